@@ -26,7 +26,7 @@ const checks = [
     ["--config", ".dependency-cruiser.cjs", "packages", "apps", "docs/examples"],
   ],
   ["purity of packages", process.execPath, ["scripts/check.mjs", "purity"]],
-  ["file names and sizes", process.execPath, ["scripts/check.mjs", "tidy"]],
+  ["file names and style", process.execPath, ["scripts/check.mjs", "tidy"]],
   ["versions and declared imports", process.execPath, ["scripts/check.mjs", "manifests"]],
   ["claims", process.execPath, ["scripts/claims.mjs", "--check"]],
 ];

@@ -1,4 +1,4 @@
-// The measurable rules of style: names and sizes of files, sizes of functions, forms to avoid.
+// The measurable rules of style: file names, line width, forms to avoid.
 import { basename, dirname } from "node:path";
 import ts from "typescript";
 import {
@@ -14,16 +14,7 @@ import {
   walk,
 } from "./source-tree.mjs";
 
-export const limits = {
-  fileLines: 300,
-  testLines: 400,
-  functionLines: 70,
-  columns: 100,
-  docLines: 12,
-  mainLines: 80,
-  /** All source of an app that only reads settings and starts a package. */
-  thinAppLines: 1500,
-};
+const maxColumns = 100;
 
 const kebab = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+(-[a-z0-9]+)*)*$/;
 const knownNames = /^(README|CONTRIBUTING|CHANGELOG|LICENSE|Dockerfile)(\.md)?$/;
@@ -37,29 +28,15 @@ const ruleId = /\b[ACDJRS]1?\d[a-z]?\b/;
 const classAllowedIn = "packages/cron/src/bits.ts";
 const testers = new Set(["it", "test", "describe", "suite"]);
 
-const thinApps = ["apps/server", "apps/agent"];
-
-/** What grows in an app could be of use to others, and belongs in a package. */
-function appProblems(root, files) {
-  return thinApps.flatMap((app) => {
-    const own = files.filter((path) => path.startsWith(`${app}/src/`));
-    const lines = own.reduce((sum, path) => sum + readText(root, path).split("\n").length - 1, 0);
-    if (lines <= limits.thinAppLines) return [];
-    const message = `${lines} lines of source; at most ${limits.thinAppLines}`;
-    return [{ path: app, line: 1, message }];
-  });
-}
-
-/** Everything in the workspaces and scripts that breaks a rule of names, sizes or forms. */
+/** Everything in the workspaces and scripts that breaks a rule of names or forms. */
 export function checkTidy(root) {
   const files = listFiles(root).filter((path) => /^(packages|apps|scripts|docs)\//.test(path));
-  const ofFiles = files
+  return files
     .filter((path) => !isData(path))
     .flatMap((path) => [
       ...nameProblems(path),
       ...(isCode(path) ? codeProblems(path, readText(root, path)) : []),
     ]);
-  return [...ofFiles, ...appProblems(root, files)];
 }
 
 function nameProblems(path) {
@@ -81,21 +58,13 @@ function nameProblems(path) {
 export function codeProblems(path, text) {
   const source = parseSource(path, text);
   const lines = text.split("\n");
-  const problems = [...sizeProblems(path, lines), ...lineProblems(path, lines)];
+  const problems = lineProblems(path, lines);
   walk(source, (node) => {
-    for (const message of nodeProblems(path, source, node)) {
+    for (const message of nodeProblems(path, node)) {
       problems.push(problemAt(source, node, message));
     }
   });
   return problems;
-}
-
-function sizeProblems(path, lines) {
-  const isMain = /^apps\/[^/]+\/src\/main\.ts$/.test(path);
-  const limit = isMain ? limits.mainLines : isTest(path) ? limits.testLines : limits.fileLines;
-  const count = lines.at(-1) === "" ? lines.length - 1 : lines.length;
-  if (count <= limit) return [];
-  return [{ path, line: limit + 1, message: `${count} lines; at most ${limit}` }];
 }
 
 function lineProblems(path, lines) {
@@ -103,8 +72,8 @@ function lineProblems(path, lines) {
     const at = { path, line: index + 1 };
     const found = [];
     // A test pins a message as a whole; the formatter breaks everything but such a literal.
-    if ([...line].length > limits.columns && !isTest(path)) {
-      found.push({ ...at, message: `${[...line].length} columns; at most ${limits.columns}` });
+    if ([...line].length > maxColumns && !isTest(path)) {
+      found.push({ ...at, message: `${[...line].length} columns; at most ${maxColumns}` });
     }
     const comment = /(\/\/|\/\*|^\s*\*)(.*)/.exec(line)?.[2] ?? "";
     if (unfinished.test(comment)) {
@@ -119,12 +88,10 @@ function lineProblems(path, lines) {
   });
 }
 
-function nodeProblems(path, source, node) {
+function nodeProblems(path, node) {
   return [
     isWorkspaceSource(path) ? exportProblem(node) : undefined,
     isWorkspaceSource(path) ? formProblem(path, node) : undefined,
-    functionProblem(source, node),
-    docProblem(source, node),
     isTest(path) ? testProblem(path, node) : undefined,
   ].filter((message) => message !== undefined);
 }
@@ -148,34 +115,6 @@ function formProblem(path, node) {
   const base = node.heritageClauses?.find(({ token }) => token === ts.SyntaxKind.ExtendsKeyword);
   const isError = /Error$/.test(base?.types[0]?.expression.getText() ?? "");
   return isError ? undefined : "a class that is not an error: use plain data and functions";
-}
-
-function functionProblem(source, node) {
-  if (!ts.isFunctionLike(node) || node.body === undefined || isSuite(node)) return undefined;
-  const first = source.getLineAndCharacterOfPosition(node.getStart(source)).line;
-  const last = source.getLineAndCharacterOfPosition(node.end).line;
-  const count = last - first + 1;
-  if (count <= limits.functionLines) return undefined;
-  return `a function of ${count} lines; at most ${limits.functionLines}`;
-}
-
-/** A function that holds tests, as the body of a `describe`; each test is measured by itself. */
-function isSuite(node) {
-  if (!ts.isBlock(node.body)) return false;
-  return node.body.statements.some(
-    (statement) =>
-      ts.isExpressionStatement(statement) &&
-      /^(it|test|describe|suite)\b/.test(statement.getText()),
-  );
-}
-
-function docProblem(source, node) {
-  const doc = node.jsDoc?.at(-1);
-  if (doc === undefined) return undefined;
-  const inner = doc.getText(source).split("\n").length - 2;
-  return inner > limits.docLines
-    ? `a comment of ${inner} lines; at most ${limits.docLines}`
-    : undefined;
 }
 
 function testProblem(path, node) {

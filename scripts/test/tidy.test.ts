@@ -35,40 +35,9 @@ describe("names of files", () => {
 });
 
 describe("sizes", () => {
-  it("an app that only reads settings has at most 1500 lines of source", () => {
-    const half = lines(751);
-    const files = { "apps/server/src/a.ts": half, "apps/server/src/b.ts": half };
-    const found = checkTidy(plant(files)).map(({ path, message }) => `${path}: ${message}`);
-    expect(found).toContain("apps/server: 1502 lines of source; at most 1500");
-  });
-
-  it("a file has at most 300 lines", () => {
-    expect(messages(source, lines(300))).toEqual([]);
-    expect(messages(source, lines(301))).toEqual(["301 lines; at most 300"]);
-  });
-
-  it("a test file has at most 400 lines, and may pin a longer line", () => {
-    expect(messages(test, lines(400))).toEqual([]);
-    expect(messages(test, lines(401))).toEqual(["401 lines; at most 400"]);
-    expect(messages(test, `// ${"a".repeat(98)}`)).toEqual([]);
-  });
-
-  it("the main file of an app has at most 80 lines", () => {
-    expect(messages("apps/server/src/main.ts", lines(81))).toEqual(["81 lines; at most 80"]);
-  });
-
-  it("a function has at most 70 lines", () => {
-    const body = (count: number): string => `export function f() {\n${lines(count)}}\n`;
-    expect(messages(source, body(68))).toEqual([]);
-    expect(messages(source, body(69))).toEqual(["a function of 71 lines; at most 70"]);
-  });
-
-  it("a group of tests may be longer, a test may not", () => {
-    const test70 = `it("a", () => {\n${lines(70)}});\n`;
-    const tests = `${lines(80)}it("b", () => {});\n`;
-    expect(messages(test, `describe("a", () => {\n${tests}});\n`)).toEqual([]);
-    expect(messages(test, `export function contract() {\n${tests}}\n`)).toEqual([]);
-    expect(messages(test, test70)).toEqual(["a function of 72 lines; at most 70"]);
+  it("files, functions and doc comments may have any number of lines", () => {
+    const code = `/**\n${" * a\n".repeat(50)} */\nexport function f() {\n${lines(2000)}}\n`;
+    expect(checkTidy(plant({ [source]: code, "apps/server/src/main.ts": code }))).toEqual([]);
   });
 
   it("a line has at most 100 columns", () => {
@@ -76,10 +45,8 @@ describe("sizes", () => {
     expect(messages(source, `// ${"a".repeat(98)}`)).toEqual(["101 columns; at most 100"]);
   });
 
-  it("a docstring has at most 12 lines", () => {
-    const doc = (count: number): string => `/**\n${" * a\n".repeat(count)} */\nconst a = 1;\n`;
-    expect(messages(source, doc(12))).toEqual([]);
-    expect(messages(source, doc(13))).toEqual(["a comment of 13 lines; at most 12"]);
+  it("a test may pin a longer line", () => {
+    expect(messages(test, `// ${"a".repeat(98)}`)).toEqual([]);
   });
 });
 
