@@ -24,7 +24,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
   cron: ["zone-data", "crontab.prop"],
   jobs: ["explorer"],
   concurrency: ["explorer"],
-  scheduler: ["recipes", "page-document", "readme", "leases"],
+  scheduler: ["docs/recipes", "docs/readme", "http/document", "worker/leases"],
   fleet: ["health", "laws.prop", "backup", "cost", "released-data"],
   cli: ["dev", "run", "problems", "second-day"],
 };

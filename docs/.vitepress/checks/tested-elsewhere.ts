@@ -4,7 +4,7 @@ import { root } from "../markdown.ts";
 
 /** Pages whose examples need PostgreSQL or a framework, and the test that executes them. */
 export const testedElsewhere: Readonly<Record<string, string>> = {
-  "docs/library/dashboard.md": "packages/scheduler/test/page-document.test.ts",
+  "docs/library/dashboard.md": "packages/scheduler/test/http/document.test.ts",
   "packages/scheduler/README.md": "packages/scheduler/system/examples.test.ts",
   "docs/library/transactions.md": "packages/scheduler/system/recipes.test.ts",
 };

@@ -3,15 +3,17 @@
  * else needs only `createScheduler`.
  */
 
-export { type ApiParts, answerApi, ROUTES as pageRoutes, type Route as PageRoute } from "./api.ts";
-export { scheduleCalls } from "./calls.ts";
-export { checkSize } from "./check-input.ts";
-export { type JobTemplate, stateOf } from "./decide-due.ts";
-export { type EnqueuedJob, recordOfJob } from "./enqueue.ts";
+export { scheduleCalls } from "./client.ts";
 export type { SchedulerEvent } from "./events.ts";
-export { trigger } from "./extra-runs.ts";
-export { gather } from "./gather.ts";
-export { randomId } from "./ids.ts";
+export { liveStreams, pageFile } from "./http/handler.ts";
+export {
+  type ApiParts,
+  answerApi,
+  ROUTES as pageRoutes,
+  type Route as PageRoute,
+} from "./http/routes.ts";
+export { type EnqueuedJob, recordOfJob } from "./jobs/enqueue.ts";
+export { passTime, type Runtime, readJobs } from "./jobs/maintenance.ts";
 export {
   factsOf,
   newRecord,
@@ -19,15 +21,14 @@ export {
   readJob,
   type WorkSpec,
   type WorkState,
-} from "./job-record.ts";
-export type { Naming } from "./job-views.ts";
-export { passTime, type Runtime, readJobs } from "./jobs.ts";
-export type { JobFilter, ListedRun, Trouble } from "./lists.ts";
-export { type Loop, startLoop } from "./loop.ts";
-export { liveStreams, pageFile } from "./page-handler.ts";
-export { givenBack } from "./report.ts";
-export { scheduleDecider } from "./schedule-pass.ts";
+} from "./jobs/record.ts";
+export { type Sending, type Sent, sendEvents } from "./jobs/transitions.ts";
+export type { Naming } from "./queries/jobs.ts";
+export { gather } from "./runtime/batcher.ts";
+export { randomId } from "./runtime/ids.ts";
+export { type Loop, startLoop } from "./runtime/loop.ts";
 export { runtimeOf } from "./scheduler.ts";
+export { type JobTemplate, stateOf } from "./schedules/decide.ts";
 export {
   type Applied,
   applySchedule,
@@ -39,10 +40,10 @@ export {
   resumeAll,
   suspend,
   suspendAll,
-} from "./schedules.ts";
-export { type Sending, type Sent, sendEvents } from "./send-events.ts";
-export { where } from "./sql-lists.ts";
-export type { Database, Run } from "./sql-store.ts";
+} from "./schedules/manage.ts";
+export { trigger } from "./schedules/manual-runs.ts";
+export { scheduleDecider } from "./schedules/tick.ts";
+export type { JobFilter, ListedRun, Trouble } from "./stores/filters.ts";
 export {
   type Columns,
   changes,
@@ -51,7 +52,9 @@ export {
   nameWithin,
   type Row,
   recordOf,
-} from "./sql-text.ts";
+} from "./stores/sql/builder.ts";
+export { where } from "./stores/sql/lists.ts";
+export type { Database, Run } from "./stores/sql/store.ts";
 export {
   type JobKey,
   type JobRecord,
@@ -59,4 +62,6 @@ export {
   type News,
   type ScheduleRecord,
   type Store,
-} from "./store.ts";
+} from "./stores/store.ts";
+export { checkSize } from "./validation/input.ts";
+export { givenBack } from "./worker/report.ts";

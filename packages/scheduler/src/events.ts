@@ -7,8 +7,8 @@ import {
   isTerminalTask,
   type Transition,
 } from "@mesh/jobs";
-import type { WorkSpec, WorkState } from "./job-record.ts";
-import type { ScheduleKey, ScheduleRecord } from "./store.ts";
+import type { WorkSpec, WorkState } from "./jobs/record.ts";
+import type { ScheduleKey, ScheduleRecord } from "./stores/store.ts";
 
 /** A structured event with a human-readable message. */
 export interface SchedulerEvent {

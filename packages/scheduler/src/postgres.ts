@@ -1,14 +1,14 @@
 import type { Instant } from "@mesh/input";
-import { checkNames } from "./check-input.ts";
 import { typeError } from "./errors.ts";
-import { pooledCalls } from "./postgres-calls.ts";
-import { postgresDatabase } from "./postgres-database.ts";
-import { migrateWithRetries } from "./postgres-migrate.ts";
-import { checkRole, checkSchema } from "./postgres-names.ts";
-import { adoptPool, type PostgresPool } from "./postgres-pool.ts";
-import { grantStatements, migrationStatement } from "./postgres-schema.ts";
-import { sqlStore } from "./sql-store.ts";
-import type { Store, StoreWarning } from "./store.ts";
+import { pooledCalls } from "./stores/postgres/calls.ts";
+import { postgresDatabase } from "./stores/postgres/database.ts";
+import { migrateWithRetries } from "./stores/postgres/migrate.ts";
+import { grantStatements, migrationStatement } from "./stores/postgres/migrations.ts";
+import { checkRole, checkSchema } from "./stores/postgres/names.ts";
+import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
+import { sqlStore } from "./stores/sql/store.ts";
+import type { Store, StoreWarning } from "./stores/store.ts";
+import { checkNames } from "./validation/input.ts";
 
 /**
  * Keeps schedules and Jobs in PostgreSQL, in a schema of their own that it creates and migrates.

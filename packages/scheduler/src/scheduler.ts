@@ -1,27 +1,27 @@
 import type { ZoneSource } from "@mesh/cron";
-import type { Authorize } from "./api.ts";
-import type { Handler, JobHandlers } from "./attempt.ts";
 import {
   type Handlers,
   type JobCalls,
   jobCalls,
   type ScheduleCalls,
   scheduleCalls,
-} from "./calls.ts";
-import { checkOptions, checkStart } from "./check-input.ts";
+} from "./client.ts";
 import type { SchedulerEvent } from "./events.ts";
-import { timedId } from "./ids.ts";
-import { PLAIN } from "./job-views.ts";
-import { passTime, type Runtime, unknownWork } from "./jobs.ts";
-import { startLoop } from "./loop.ts";
-import { inNeutralContext } from "./neutral-context.ts";
-import { pageHandler } from "./page-handler.ts";
-import { scheduleDecider } from "./schedule-pass.ts";
-import { drainMsOf, type StopOptions } from "./stop-options.ts";
-import type { Store } from "./store.ts";
-import { withTelemetry } from "./telemetry.ts";
-import { waitAtMost } from "./timers.ts";
-import { startWorker, type Worker } from "./worker.ts";
+import { pageHandler } from "./http/handler.ts";
+import type { Authorize } from "./http/routes.ts";
+import { passTime, type Runtime, unknownWork } from "./jobs/maintenance.ts";
+import { PLAIN } from "./queries/jobs.ts";
+import { timedId } from "./runtime/ids.ts";
+import { startLoop } from "./runtime/loop.ts";
+import { inNeutralContext } from "./runtime/neutral-context.ts";
+import { withTelemetry } from "./runtime/telemetry.ts";
+import { waitAtMost } from "./runtime/timers.ts";
+import { scheduleDecider } from "./schedules/tick.ts";
+import type { Store } from "./stores/store.ts";
+import { checkOptions, checkStart } from "./validation/input.ts";
+import { drainMsOf, type StopOptions } from "./validation/stop-options.ts";
+import type { Handler, JobHandlers } from "./worker/execute.ts";
+import { startWorker, type Worker } from "./worker/worker.ts";
 
 export interface SchedulerOptions<W extends JobHandlers = Handlers> {
   readonly store: Store;

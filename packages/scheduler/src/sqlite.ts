@@ -8,17 +8,17 @@ import {
   quote,
 } from "@mesh/input";
 import { typeError } from "./errors.ts";
-import { sqlStore } from "./sql-store.ts";
-import { pathOf, sqliteDatabase } from "./sqlite-database.ts";
-import { defaultDriver, type SqliteDriver } from "./sqlite-driver.ts";
-import { openFiles } from "./sqlite-file.ts";
-import { takeLock, usedByThisProcess } from "./sqlite-lock.ts";
-import type { SqliteDatabase } from "./sqlite-statement.ts";
-import type { Store } from "./store.ts";
+import { sqlStore } from "./stores/sql/store.ts";
+import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
+import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
+import { openFiles } from "./stores/sqlite/file.ts";
+import { takeLock, usedByThisProcess } from "./stores/sqlite/lock.ts";
+import type { SqliteDatabase } from "./stores/sqlite/statement.ts";
+import type { Store } from "./stores/store.ts";
 
-export type { SqliteDriver } from "./sqlite-driver.ts";
-export { migrationSql } from "./sqlite-schema.ts";
-export type { SqliteDatabase } from "./sqlite-statement.ts";
+export type { SqliteDriver } from "./stores/sqlite/driver.ts";
+export { migrationSql } from "./stores/sqlite/migrations.ts";
+export type { SqliteDatabase } from "./stores/sqlite/statement.ts";
 
 /** The options of `sqliteStore`. */
 export interface SqliteOptions {

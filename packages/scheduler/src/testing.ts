@@ -1,16 +1,16 @@
 import type { Instant } from "@mesh/input";
-import type { Handler, JobHandlers } from "./attempt.ts";
-import { type JobCalls, jobCalls, type ScheduleCalls, scheduleCalls } from "./calls.ts";
-import { checkNames, checkOptions } from "./check-input.ts";
+import { type JobCalls, jobCalls, type ScheduleCalls, scheduleCalls } from "./client.ts";
 import { rangeError } from "./errors.ts";
 import type { SchedulerEvent } from "./events.ts";
-import { clockStartOf, instantOf, type When } from "./instants.ts";
-import type { Runtime } from "./jobs.ts";
-import { memoryStore } from "./memory-store.ts";
-import { passOnce } from "./pass-once.ts";
+import type { Runtime } from "./jobs/maintenance.ts";
 import { runtimeOf, type SchedulerOptions } from "./scheduler.ts";
+import { memoryStore } from "./stores/memory/store.ts";
+import { checkNames, checkOptions } from "./validation/input.ts";
+import { clockStartOf, instantOf, type When } from "./validation/instants.ts";
+import type { Handler, JobHandlers } from "./worker/execute.ts";
+import { passOnce } from "./worker/run-once.ts";
 
-export { memoryStore } from "./memory-store.ts";
+export { memoryStore } from "./stores/memory/store.ts";
 
 /** Accepted with a warning, so that a test can spread the options of its service. */
 const SERVICE_OPTIONS = ["store", "authorize", "title", "leaseSeconds", "graceSeconds"];

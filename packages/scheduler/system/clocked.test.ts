@@ -1,7 +1,7 @@
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
 import { postgresStore } from "../src/postgres.ts";
-import { clockedContract } from "../test/clocked-contract.ts";
+import { clockedContract } from "../test/contracts/virtual-clock.ts";
 
 const connectionString = process.env.MESH_TEST_POSTGRES_URL;
 let serial = 0;

@@ -9,7 +9,7 @@ import ts from "typescript";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
-import { examplesOf } from "../test/examples.ts";
+import { examplesOf } from "../test/support/examples.ts";
 import { freshDatabase } from "./fresh-database.ts";
 import { installPacked } from "./packed.ts";
 import { startPgBouncer } from "./pgbouncer.ts";

@@ -4,8 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import ts from "typescript";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { settled } from "../test/contract.ts";
-import { examplesOf, temporaryFolder } from "../test/examples.ts";
+import { settled } from "../test/contracts/jobs.ts";
+import { examplesOf, temporaryFolder } from "../test/support/examples.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
 describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)(

@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../src/index.ts";
 import { grantsSql, migrate, migrationSql, postgresStore } from "../src/postgres.ts";
-import { quoteIfReserved } from "../src/postgres-names.ts";
-import { settled } from "../test/contract.ts";
+import { quoteIfReserved } from "../src/stores/postgres/names.ts";
+import { settled } from "../test/contracts/jobs.ts";
 import { freshDatabase } from "./fresh-database.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 

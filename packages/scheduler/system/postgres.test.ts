@@ -1,9 +1,9 @@
 import pg from "pg";
 import { postgresStore } from "../src/postgres.ts";
-import { jobContract, type StoreUnderTest } from "../test/contract.ts";
-import { overviewContract } from "../test/overview-contract.ts";
-import { placedContract } from "../test/placed-contract.ts";
-import { scheduleContract } from "../test/schedule-contract.ts";
+import { placedContract } from "../test/contracts/assignments.ts";
+import { overviewContract } from "../test/contracts/attention.ts";
+import { jobContract, type StoreUnderTest } from "../test/contracts/jobs.ts";
+import { scheduleContract } from "../test/contracts/schedules.ts";
 
 const url = process.env.MESH_TEST_POSTGRES_URL;
 

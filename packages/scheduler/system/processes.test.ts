@@ -8,7 +8,7 @@ import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
-import { settled } from "../test/contract.ts";
+import { settled } from "../test/contracts/jobs.ts";
 
 const program = fileURLToPath(new URL("../chaos/process.mjs", import.meta.url));
 const url = process.env.MESH_TEST_POSTGRES_URL;

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { temporaryFolder } from "../test/examples.ts";
+import { temporaryFolder } from "../test/support/examples.ts";
 
 const page = readFileSync(new URL("../../../docs/library/quickstart.md", import.meta.url), "utf8");
 const [, code = ""] = page.match(/^```js\n([\s\S]*?)^```$/m) ?? [];

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Scheduler } from "../src/index.ts";
-import { recipesOf, temporaryFolder } from "../test/examples.ts";
+import { recipesOf, temporaryFolder } from "../test/support/examples.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
 const { Transactions: shared = "", ...others } = recipesOf("docs/library/transactions.md");

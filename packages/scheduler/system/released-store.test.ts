@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
 import { postgresStore } from "../src/postgres.ts";
-import { fixture, releasedStoreContract } from "../test/released-store-contract.ts";
+import { fixture, releasedStoreContract } from "../test/contracts/released-store.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
 const SCHEMA = `

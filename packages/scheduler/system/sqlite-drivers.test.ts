@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
-import { inOtherProcess, newFile } from "../test/sqlite-fixture.ts";
+import { inOtherProcess, newFile } from "../test/support/sqlite.ts";
 
 const NODE_24 = process.env.MESH_TEST_NODE_24;
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { Scheduler } from "../src/index.ts";
-import { recipesOf, typeErrors } from "../test/examples.ts";
+import { recipesOf, typeErrors } from "../test/support/examples.ts";
 import { freshDatabase } from "./fresh-database.ts";
 import { type Consumer, installPacked } from "./packed.ts";
 import { libraries } from "./stacks/libraries.ts";

@@ -3,7 +3,7 @@ import pg from "pg";
 import { afterAll, expect, it, onTestFinished } from "vitest";
 import { createScheduler, isStoreError, type SchedulerEvent } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
-import { settled } from "../test/contract.ts";
+import { settled } from "../test/contracts/jobs.ts";
 
 const address = new URL(process.env.MESH_TEST_POSTGRES_URL as string);
 const schema = `unreachable_${process.pid}`;

@@ -1,0 +1,240 @@
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
+import { Readable } from "node:stream";
+import type { Runtime } from "../jobs/maintenance.ts";
+import { NOT_FOR_ROUTES } from "./request.ts";
+import {
+  type ApiParts,
+  type Authorize,
+  answerApi,
+  type Permission,
+  ROUTES,
+  refusalOf,
+  refuse,
+} from "./routes.ts";
+
+/** Serves the page and its API under any path. */
+export interface PageHandler {
+  (request: Request): Promise<Response>;
+  /** Ends the streams that tell pages of news, so that a server can close. */
+  close(): void;
+}
+
+/** Nothing from outside, and nothing that is written into the document. */
+const POLICY = [
+  ...["default-src 'none'", "script-src 'self'", "style-src 'self'", "connect-src 'self'"],
+  ...["img-src data:", "base-uri 'none'", "form-action 'none'", "frame-ancestors 'none'"],
+].join("; ");
+
+/** The document or what it asks for; nothing where the path is none of theirs. */
+export async function pageFile(path: string): Promise<Response | undefined> {
+  const { document, script, style } = await import("@mesh/page");
+  const [type, text] = path.endsWith("/page.js")
+    ? ["text/javascript", script]
+    : path.endsWith("/page.css")
+      ? ["text/css", style]
+      : path.endsWith("/")
+        ? ["text/html", document]
+        : [];
+  if (text === undefined) return undefined;
+  const headers = {
+    "content-type": `${type}; charset=utf-8`,
+    "content-security-policy": POLICY,
+    // A page of an earlier release must not meet the API of the next.
+    "cache-control": "no-cache",
+    "x-content-type-options": "nosniff",
+    "referrer-policy": "no-referrer",
+  };
+  return new Response(text, { headers });
+}
+
+export function pageHandler(parts: ApiParts, authorize?: Authorize): PageHandler {
+  const live = liveStreams(parts.ready);
+  const respond = async (request: Request, method: string): Promise<Response> => {
+    const type = request.headers.get("content-type") ?? "";
+    // A page of another site can send the user's cookies, but not this type.
+    if (method !== "GET" && !/^application\/json\b/.test(type)) {
+      return refuse(415, "send the header content-type: application/json");
+    }
+    if (authorize === undefined) {
+      return refuse(403, "access is disabled: pass `authorize` to createScheduler");
+    }
+    const { pathname } = new URL(request.url);
+    // Open to everybody, since it holds no data. Its path may have an `/api/` of the service in it.
+    const file = method === "GET" ? await pageFile(pathname) : undefined;
+    if (file !== undefined) return file;
+    const isLookedAt = request.headers.get("accept")?.includes("text/html") ?? false;
+    if (method === "GET" && isLookedAt && !pathname.includes("/api/")) {
+      // What the document asks for is beside it, which needs the slash.
+      const last = pathname.slice(pathname.lastIndexOf("/") + 1);
+      return new Response(null, { status: 307, headers: { location: `${last}/` } });
+    }
+    const permission = await permissionOf(request, authorize);
+    if (permission === false) {
+      return refuse(401, "this request was refused by the scheduler's `authorize` option");
+    }
+    if (pathname.endsWith("/api/live")) return live.open().catch(refusalOf);
+    if (pathname.includes("/api/")) {
+      const { headers, body } = request;
+      const url = await withoutCredentials(request, authorize, permission);
+      return answerApi(parts, { method, url, headers, body }, permission);
+    }
+    return refuse(404, `no route matches ${pathname}`);
+  };
+  const handler = async (request: Request): Promise<Response> => {
+    if (request.method !== "HEAD") return respond(request, request.method);
+    const { status, headers, body } = await respond(request, "GET");
+    // Releases the timers and listeners of a live stream.
+    await body?.cancel();
+    return new Response(null, { status, headers });
+  };
+  return Object.assign(handler, { close: live.close });
+}
+
+/**
+ * The URL without the query parameters that `authorize` depends on, which a route would refuse as
+ * unknown. They are recognised by asking again without those that no route takes.
+ */
+async function withoutCredentials(
+  { url, method, headers }: Request,
+  authorize: Authorize,
+  permission: Permission,
+): Promise<string> {
+  const bare = new URL(url);
+  const unknown = [...bare.searchParams.keys()].filter(
+    (name) =>
+      !NOT_FOR_ROUTES.includes(name) &&
+      !ROUTES.some(({ parameters }) => parameters?.includes(name)),
+  );
+  if (unknown.length === 0) return url;
+  for (const name of unknown) bare.searchParams.delete(name);
+  const without = await permissionOf(new Request(bare, { method, headers }), authorize);
+  return without === permission ? url : bare.href;
+}
+
+/** What cannot be decided is not allowed. */
+async function permissionOf(request: Request, authorize: Authorize): Promise<Permission> {
+  try {
+    const permission = await authorize(request);
+    return permission === true || permission === "read" ? permission : false;
+  } catch {
+    return false;
+  }
+}
+
+/** Pages ask anew at most so often, and at least so often: other processes have news, too. */
+const SOONEST_MS = 1_000;
+const LATEST_MS = 5_000;
+
+/** Tells pages when something may have changed, for as long as they are open. */
+export function liveStreams(ready: () => Promise<Runtime>) {
+  const open = new Set<() => void>();
+  return {
+    async open(): Promise<Response> {
+      const { store, watchers } = await ready();
+      let end = (): void => undefined;
+      const body = new ReadableStream<Uint8Array>({
+        start(controller) {
+          const line = new TextEncoder().encode("data: news\n\n");
+          let soon: NodeJS.Timeout | undefined;
+          const tell = (): void => {
+            soon = undefined;
+            // A reader that takes nothing gets nothing.
+            if ((controller.desiredSize ?? 0) > 0) controller.enqueue(line);
+          };
+          const news = (): void => {
+            soon ??= setTimeout(tell, SOONEST_MS);
+          };
+          const endNews = store.onNews(news);
+          watchers.add(news);
+          const always = setInterval(tell, LATEST_MS);
+          end = () => {
+            endNews();
+            watchers.delete(news);
+            clearInterval(always);
+            clearTimeout(soon);
+            open.delete(close);
+          };
+          const close = (): void => {
+            end();
+            controller.close();
+          };
+          open.add(close);
+          tell();
+        },
+        cancel: () => end(),
+      });
+      const headers = {
+        "content-type": "text/event-stream",
+        // Whatever stands between compresses nothing, and holds nothing back.
+        "cache-control": "no-store, no-transform",
+        "x-accel-buffering": "no",
+      };
+      return new Response(body, { headers });
+    },
+    close(): void {
+      for (const close of [...open]) close();
+    },
+  };
+}
+
+/**
+ * The handler for Express, Connect, NestJS, Fastify, `node:http` and `node:http2`. It needs no
+ * parsed body.
+ *
+ * @example app.use("/jobs", toExpress(scheduler.handler));
+ */
+export function toExpress(
+  handler: (request: Request) => Promise<Response>,
+): (
+  request: IncomingMessage | Http2ServerRequest,
+  response: ServerResponse | Http2ServerResponse,
+  next?: (error: unknown) => void,
+) => void {
+  return (incoming, outgoing, next) => {
+    const answer = async (): Promise<void> => {
+      // A web-standard request can have no other method.
+      const isKnown = /^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/.test(incoming.method ?? "");
+      const response = isKnown
+        ? await handler(requestOf(incoming))
+        : refuse(405, "use GET or POST");
+      // Whoever asked may have left meanwhile: then nothing else ends a stream.
+      const { destroyed, stream } = outgoing as Partial<Http2ServerResponse>;
+      if (destroyed || stream?.destroyed) return void (await response.body?.cancel());
+      outgoing.writeHead(response.status, Object.fromEntries(response.headers));
+      if (response.body === null) return void outgoing.end();
+      const body = Readable.fromWeb(response.body as Parameters<typeof Readable.fromWeb>[0]);
+      outgoing.on("close", () => body.destroy());
+      body.on("error", () => outgoing.destroy()).pipe(outgoing);
+    };
+    answer().catch(next ?? (() => outgoing.destroy()));
+  };
+}
+
+function requestOf(
+  incoming: (IncomingMessage | Http2ServerRequest) & { readonly originalUrl?: string },
+): Request {
+  const { originalUrl = incoming.url ?? "/", method = "GET" } = incoming;
+  const headers = new Headers();
+  for (const [name, value] of Object.entries(incoming.headers)) {
+    // HTTP/2 pseudo-headers, such as `:path`, are not valid header names.
+    if (name.startsWith(":")) continue;
+    for (const one of [value ?? []].flat()) headers.append(name, one);
+  }
+  const authority = incoming.headers[":authority"];
+  if (typeof authority === "string") headers.set("host", authority);
+  const body = method === "POST" ? bodyOf(incoming) : null;
+  const url = new URL(`http://localhost${originalUrl}`);
+  return new Request(url, { method, headers, body, duplex: "half" });
+}
+
+/** The unread body, or what a middleware has parsed it into. */
+function bodyOf(
+  incoming: Readable & { readonly body?: unknown },
+): AsyncIterable<Uint8Array> | string | null {
+  if (incoming.readable && !incoming.readableDidRead)
+    return incoming.iterator({ destroyOnReturn: false });
+  const { body } = incoming;
+  if (typeof body === "string" || Buffer.isBuffer(body)) return body.toString();
+  return body === undefined ? null : JSON.stringify(body);
+}

@@ -1,0 +1,59 @@
+import { describeProblems, quote, unknownName } from "@mesh/input";
+import { typeError } from "../errors.ts";
+
+export type Query = Readonly<Record<string, string>>;
+
+/** What the API reads of a request. */
+export type ApiRequest = Pick<Request, "method" | "url"> &
+  Partial<Pick<Request, "body" | "headers">>;
+
+/** Parameters that are meant for `authorize` or for a cache, and not for a route. */
+export const NOT_FOR_ROUTES = ["token", "access_token", "key", "api_key", "_"];
+const MAX_BODY_LENGTH = 1024;
+const SHORTEST_OPTION = '{"a":1}';
+
+/** The query of a request. Throws for a parameter that is repeated or not among `names`. */
+export function queryOf({ searchParams }: URL, names: readonly string[] | undefined): Query {
+  if (names === undefined) return Object.fromEntries(searchParams);
+  const query: Record<string, string> = {};
+  for (const [name, value] of searchParams) {
+    if (NOT_FOR_ROUTES.includes(name)) continue;
+    if (names.length === 0)
+      throw typeError("invalidArgument", `this route takes no parameters: remove ${quote(name)}`);
+    if (!names.includes(name)) {
+      const problems = [unknownName(name, "", names)];
+      throw typeError("invalidArgument", describeProblems("this query is not valid", problems));
+    }
+    if (name in query) throw typeError("invalidArgument", `${name} is repeated: give it once`);
+    query[name] = value;
+  }
+  return query;
+}
+
+export function decodeName(encoded: string): string {
+  try {
+    return decodeURIComponent(encoded);
+  } catch {
+    throw typeError("invalidArgument", `${quote(encoded)} is not URL-encoded: write % as %25`);
+  }
+}
+
+/** Throws for a body with content. No route reads one, so its options would be ignored. */
+export async function checkEmptyBody(request: ApiRequest): Promise<void> {
+  if (await hasEmptyBody(request)) return;
+  const fix = "put options in the query, such as ?namespace=shop";
+  throw typeError("invalidArgument", `the body must be empty or {}: ${fix}`);
+}
+
+async function hasEmptyBody({ body, headers }: ApiRequest): Promise<boolean> {
+  // An adapter or a middleware may have consumed the body. Then only its length is known.
+  if (!body || body.locked)
+    return Number(headers?.get("content-length") ?? 0) < SHORTEST_OPTION.length;
+  const decoder = new TextDecoder();
+  let text = "";
+  for await (const chunk of body.values({ preventCancel: true })) {
+    text += decoder.decode(chunk, { stream: true });
+    if (text.length > MAX_BODY_LENGTH) return false;
+  }
+  return ["", "{}", "null"].includes(text.replace(/\s/g, ""));
+}

@@ -1,0 +1,249 @@
+import { explainReason, type OutcomeReason } from "@mesh/concurrency";
+import { type Instant, quote } from "@mesh/input";
+import type { About, Attention } from "@mesh/page";
+import type { BackfillQuery, JobCalls, ScheduleCalls } from "../client.ts";
+import { rangeError, typeError } from "../errors.ts";
+import type { Runtime } from "../jobs/maintenance.ts";
+import { attentionOf, forgetShared, stripsOf } from "../queries/attention.ts";
+import { isoText, jobPage, jobRows, type Naming } from "../queries/jobs.ts";
+import type { Trouble } from "../stores/filters.ts";
+import { checkOnly, namespaceOf } from "../validation/input.ts";
+import { instantOf, optionalInstantOf } from "../validation/instants.ts";
+import { type ApiRequest, checkEmptyBody, decodeName, type Query, queryOf } from "./request.ts";
+import { refusalOf, refuse, respond } from "./response.ts";
+
+export { refusalOf, refuse };
+
+/** `true` grants full access, `"read"` read-only access, and `false` none. */
+export type Permission = boolean | "read";
+
+/** Decides what access a request has to the dashboard and its API. */
+export type Authorize = (request: Request) => Permission | Promise<Permission>;
+
+type Calls = ScheduleCalls & Pick<JobCalls<Record<string, never>>, "cancel">;
+
+/** What the API works with. */
+export interface ApiParts {
+  readonly calls: Calls;
+  readonly ready: () => Promise<Runtime>;
+  readonly naming: Naming;
+  /** What the page is told of its server. */
+  readonly about: Pick<About, "title" | "parts">;
+  /** What else a person has to look at. */
+  readonly attention?: (() => Promise<readonly Attention[]>) | undefined;
+  /** What this server can do beside all that. */
+  readonly more?: readonly Route[] | undefined;
+  /** The response for an error of this server's own kind; nothing for any other error. */
+  readonly errorResponse?: ((error: unknown) => Response | undefined) | undefined;
+}
+
+export interface Route {
+  readonly method: "GET" | "POST";
+  /** After `api/`; a name in it is passed on. */
+  readonly path: RegExp;
+  /** The query parameters that it takes; any if absent. */
+  readonly parameters?: readonly string[] | undefined;
+  readonly answer: (
+    parts: ApiParts,
+    name: string,
+    query: Query,
+    permission: Permission,
+  ) => Promise<unknown>;
+}
+
+const routeFor =
+  (method: Route["method"]) =>
+  (path: RegExp, parameters: readonly string[], answer: Route["answer"]): Route => ({
+    method,
+    path,
+    parameters,
+    answer,
+  });
+const get = routeFor("GET");
+const post = routeFor("POST");
+
+const NAMESPACE = ["namespace"];
+const SPAN = ["namespace", "from", "to", "only"];
+const RESUME = ["namespace", "catchUp"];
+const JOB_FILTER = ["namespace", "only", "since", "limit"];
+const RUN_FILTER = [...JOB_FILTER, "schedule", "outcome", "until"];
+
+/** Everything that the API can do. Options are in the query, so no request needs a body. */
+export const ROUTES: readonly Route[] = [
+  get(/^about$/, [], (parts, _, __, permission) => aboutOf(parts, permission)),
+  get(/^schedules$/, ["namespace", "after", "limit"], ({ calls }, _, query) =>
+    calls.schedules({ ...query, ...limitOf(query) }),
+  ),
+  get(/^schedules\/([^/]+)\/why$/, ["namespace", "at"], async ({ calls }, name, query) => ({
+    why: await calls.why(name, query),
+  })),
+  get(/^runs$/, RUN_FILTER, async ({ calls }, _, { only, ...query }) => {
+    const kinds = only === undefined ? {} : { only: only.split(",") as Trouble[] };
+    const runs = await calls.runs({ ...query, ...kinds, ...limitOf(query) });
+    return runs.map((run) => ({ ...run, why: explainReason(run.reason as OutcomeReason) }));
+  }),
+  get(/^attention$/, [], async ({ ready, naming, attention = async () => [] }) => [
+    ...(await attention()),
+    ...(await attentionOf(await ready(), naming)),
+  ]),
+  get(/^strips$/, ["uid", "from", "to", "steps"], async ({ ready }, _, query) => {
+    const runtime = await ready();
+    return stripsOf(runtime, ...stepsOf(query, runtime.store.now()));
+  }),
+  get(/^jobs$/, JOB_FILTER, async ({ ready, naming }, _, { only, since, ...query }) => {
+    const namespace = query.namespace === undefined ? undefined : namespaceOf(query);
+    checkOnly(only === undefined ? undefined : [only], ["failed"]);
+    const runtime = await ready();
+    const from = optionalInstantOf(since, "since", runtime.store.now());
+    const filter = { namespace, only: only as "failed" | undefined, since: from };
+    return jobRows(runtime, naming, { ...filter, ...limitOf(query) });
+  }),
+  get(/^jobs\/([^/]+)$/, NAMESPACE, async ({ ready, naming }, id, query) => {
+    const job = await jobPage(await ready(), naming, { namespace: namespaceOf(query), id });
+    if (job === undefined) throw rangeError("notFound", `there is no Job ${id}`);
+    return job;
+  }),
+  post(/^schedules\/([^/]+)\/trigger$/, NAMESPACE, async ({ calls }, name, query) => ({
+    jobId: await calls.trigger(name, query),
+  })),
+  get(/^schedules\/([^/]+)\/backfill$/, SPAN, async ({ calls }, name, query) => ({
+    occurrences: await calls.withoutRun(name, spanOf(query)),
+  })),
+  post(/^schedules\/([^/]+)\/backfill$/, SPAN, async ({ calls }, name, query) => ({
+    jobIds: await calls.backfill(name, spanOf(query)),
+  })),
+  post(/^schedules\/([^/]+)\/suspend$/, NAMESPACE, async ({ calls }, name, query) => {
+    await calls.suspend(name, query);
+    return {};
+  }),
+  post(/^schedules\/([^/]+)\/resume$/, RESUME, async ({ calls }, name, query) => {
+    const catchUp = catchUpOf(query);
+    return { passedOver: await calls.resume(name, { ...query, catchUp }) };
+  }),
+  post(/^schedules\/([^/]+)\/remove$/, NAMESPACE, async ({ calls }, name, query) => {
+    await calls.remove(name, query);
+    return {};
+  }),
+  post(/^suspend-all$/, ["until", "reason", "because"], async ({ calls }, _, query) => {
+    await calls.suspendAll(query);
+    return {};
+  }),
+  post(/^resume-all$/, [], async ({ calls }) => {
+    await calls.resumeAll();
+    return {};
+  }),
+  post(/^runs\/([^/]+)\/rerun$/, NAMESPACE, async ({ calls }, id, query) => ({
+    jobId: await calls.rerun(id, query),
+  })),
+  post(/^jobs\/([^/]+)\/cancel$/, NAMESPACE, async ({ calls }, id, query) => ({
+    cancelled: await calls.cancel(id, query),
+  })),
+];
+
+const MAX_LIMIT = 1000;
+
+function limitOf({ limit = "100" }: Query): { readonly limit: number } {
+  const most = Number(limit);
+  if (Number.isInteger(most) && most >= 1 && most <= MAX_LIMIT) return { limit: most };
+  throw rangeError("invalidArgument", `limit must be a whole number from 1 to ${MAX_LIMIT}`);
+}
+
+function catchUpOf({ catchUp = "false" }: Query): boolean {
+  if (catchUp === "true" || catchUp === "false") return catchUp === "true";
+  throw typeError("invalidArgument", `catchUp must be true or false, found ${quote(catchUp)}`);
+}
+
+const spanOf = ({ from, to, ...query }: Query): BackfillQuery => ({
+  ...query,
+  from: needed({ from }),
+  to: needed({ to }),
+});
+
+function needed(given: Readonly<Record<string, string | undefined>>): string {
+  const [[name, value] = []] = Object.entries(given);
+  if (value !== undefined) return value;
+  throw typeError(
+    "invalidArgument",
+    `${name} is missing: give an instant such as 2026-12-17T01:00Z`,
+  );
+}
+
+const MAX_STRIPS = 200;
+const MAX_STEPS = 1000;
+const MAX_MARKS = 20_000;
+
+/** Which schedules, and the steps of time that their marks are counted in. */
+function stepsOf({ uid = "", from, to, steps = "200" }: Query, now: Instant) {
+  const uids = uid.split(",").filter((one) => one !== "");
+  if (uids.length > MAX_STRIPS)
+    throw rangeError("invalidArgument", `uid may name at most ${MAX_STRIPS} schedules`);
+  const count = Number(steps);
+  if (!(Number.isInteger(count) && count >= 1 && count <= MAX_STEPS)) {
+    throw rangeError("invalidArgument", `steps must be a whole number from 1 to ${MAX_STEPS}`);
+  }
+  const span = {
+    from: instantOf(needed({ from }), "from", now),
+    to: instantOf(needed({ to }), "to", now),
+  };
+  if (span.to <= span.from) throw rangeError("invalidArgument", "to must be later than from");
+  if (uids.length * count > MAX_MARKS) {
+    throw rangeError(
+      "invalidArgument",
+      `steps and schedules together allow ${MAX_MARKS} marks: ask for fewer`,
+    );
+  }
+  const stepMs = Math.ceil((span.to - span.from) / count);
+  return [uids, { ...span, stepMs }] as const;
+}
+
+/** Answers the requests whose path has `api/` in it. Who may ask is known already. */
+export async function answerApi(
+  parts: ApiParts,
+  request: ApiRequest,
+  permission: Permission,
+): Promise<Response> {
+  const url = new URL(request.url);
+  const all = [...ROUTES, ...(parts.more ?? [])];
+  const path = pathsIn(url).find((one) => all.some((route) => route.path.test(one))) ?? "";
+  const found = all.filter((route) => route.path.test(path));
+  const wanted = request.method === "HEAD" ? "GET" : request.method;
+  const route = found.find(({ method }) => method === wanted);
+  if (found.length === 0) return refuse(404, `no route matches ${url.pathname}`);
+  if (route === undefined) return refuse(405, `use ${found.map(({ method }) => method)} here`);
+  if (route.method !== "GET" && permission === "read") {
+    return refuse(403, "read-only access: this request needs write permission");
+  }
+  if (/%00/.test(url.href)) return refuse(400, "a name must not contain a NUL character");
+  try {
+    const name = decodeName(route.path.exec(path)?.[1] ?? "");
+    const query = queryOf(url, route.parameters);
+    if (route.method === "POST") await checkEmptyBody(request);
+    const answer = await route.answer(parts, name, query, permission);
+    if (route.method === "POST") forgetShared(await parts.ready());
+    return respond(200, answer);
+  } catch (error) {
+    return parts.errorResponse?.(error) ?? refusalOf(error);
+  }
+}
+
+/**
+ * What is after each `/api/`, the longest first: a service may have its page below one, and a
+ * schedule may have that name. No route may end like another that has a name before its end.
+ */
+function pathsIn({ pathname }: URL): readonly string[] {
+  const parts = pathname.split("/api/");
+  return parts.slice(1).map((_, i) => parts.slice(i + 1).join("/api/"));
+}
+
+async function aboutOf({ ready, about }: ApiParts, permission: Permission): Promise<About> {
+  const { store } = await ready();
+  const pause = await store.pause();
+  return {
+    ...about,
+    now: isoText(store.now()),
+    isReadOnly: permission === "read",
+    ...(pause && {
+      pause: { until: isoText(pause.until), reason: pause.because, because: pause.because },
+    }),
+  };
+}

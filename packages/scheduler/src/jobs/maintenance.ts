@@ -1,0 +1,120 @@
+import type { ZoneSource } from "@mesh/cron";
+import type { Instant } from "@mesh/input";
+import type { SchedulerEvent } from "../events.ts";
+import type { Telemetry } from "../runtime/telemetry.ts";
+import type { JobRecord, JobWrite, KeptRecords, Store } from "../stores/store.ts";
+import { readJob } from "./record.ts";
+import { sweepRetention } from "./retention.ts";
+import { type Sending, sendEvents } from "./transitions.ts";
+import { advanceJob, expiryOf, isOver, type Retention, removal } from "./writes.ts";
+
+/** What all parts of a scheduler share. */
+export interface Runtime {
+  readonly store: Store;
+  /** Where time zones are looked up; the data of the JavaScript engine if absent. */
+  readonly zones?: ZoneSource | undefined;
+  readonly retention: Retention;
+  readonly keep: KeptRecords;
+  readonly emit: (event: SchedulerEvent) => void;
+  /** Called with everything that happens here. */
+  readonly watchers: Set<() => void>;
+  readonly newId: () => string;
+  /** The passes that failed when they last ran: together they are one outage of the store. */
+  readonly failing: Set<unknown>;
+  /** Present where OpenTelemetry is installed. */
+  readonly telemetry?: Telemetry | undefined;
+}
+
+const PROBLEM_MS = 60_000;
+
+/**
+ * The states of Jobs. One that cannot be read, as a newer release may write it, is put off by what
+ * `later` says, so that it holds up no other.
+ */
+export async function readJobs(
+  { store, emit }: Runtime,
+  records: readonly JobRecord[],
+  later: (record: JobRecord, until: number) => JobRecord,
+): Promise<readonly Pick<Sending, "record" | "state">[]> {
+  const at = store.now();
+  const unread: JobWrite[] = [];
+  const read = records.flatMap((record) => {
+    try {
+      return [{ record, state: readJob(record) }];
+    } catch (error) {
+      const { id: jobId, namespace, work } = record;
+      const message = `${jobId} cannot be read: ${(error as Error).message}`;
+      emit({ type: "job.problem", at, namespace, jobId, work, message });
+      unread.push({ before: record, next: later(record, at + PROBLEM_MS) });
+      return [];
+    }
+  });
+  if (unread.length > 0) await store.saveJobs(unread);
+  return read;
+}
+
+/** The same Job, to be looked at when it wants it. */
+function laterRecord(record: JobRecord, wakeAt: number | undefined): JobRecord {
+  return { ...record, version: record.version + 1, wakeAt };
+}
+
+/** Retention may have been raised since the Job finished. */
+function expire(record: JobRecord, expiresAt: Instant, now: Instant): JobWrite {
+  if (expiresAt <= now) return removal(record);
+  return { before: record, next: laterRecord(record, expiresAt) };
+}
+
+/** How many Jobs one turn looks at, so that others get theirs. */
+const PAGE = 200;
+
+/**
+ * Does what time alone brings: deadlines, and the removal of what is no longer kept. Answers when
+ * to look again.
+ */
+export async function passTime(runtime: Runtime): Promise<number | undefined> {
+  const { store } = runtime;
+  const due = await store.wakingJobs(PAGE);
+  const now = store.now();
+  const sendings: Sending[] = [];
+  const others: JobWrite[] = [];
+  for (const { record, state } of await readJobs(runtime, due, laterRecord)) {
+    const event = { type: "timeReached", at: now } as const;
+    const { step } = advanceJob(record, state, event, runtime.retention);
+    if (step.outcome === "advanced") sendings.push({ record, state, event });
+    else if (isOver(state)) others.push(expire(record, expiryOf(state, runtime.retention), now));
+    else others.push({ before: record, next: laterRecord(record, step.wake?.at) });
+  }
+  await sendEvents(runtime, sendings);
+  if (others.length > 0) await store.saveJobs(others);
+  // Last, so that its failure delays no deadline.
+  const isSweeping = await sweepRetention(runtime);
+  return isSweeping || due.length === PAGE ? now : store.nextWakeAt();
+}
+
+/** How long a Job may wait before it is asked whether any process knows its work. */
+const PATIENCE_MS = 60_000;
+
+/**
+ * A pass that says once of each kind of work that Jobs wait for it in vain, while this process has
+ * no handler for it: another one may, and would have taken them.
+ */
+export function unknownWork(
+  { store, emit }: Runtime,
+  handlers: ReadonlyMap<string, unknown>,
+): () => Promise<Instant> {
+  const said = new Set<string>();
+  return async () => {
+    const at = store.now();
+    for (const { work, since } of await store.waitingWorks()) {
+      const isLate = !handlers.has(work) && since <= at - PATIENCE_MS;
+      if (!isLate) said.delete(work);
+      if (!isLate || said.has(work)) continue;
+      said.add(work);
+      const waiting = new Date(since).toISOString();
+      const head = `Jobs have been waiting for the work ${work} since ${waiting}`;
+      const message = `${head}: no worker claims them`;
+      emit({ type: "work.unknown", at, work, message });
+    }
+    return at + PATIENCE_MS;
+  };
+}

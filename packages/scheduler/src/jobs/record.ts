@@ -1,0 +1,163 @@
+import type { Interval, ScheduleState } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import {
+  currentTask,
+  type FailurePolicy,
+  type JobEvent,
+  type JobPolicy,
+  type JobState,
+  parseJobState,
+  type Transition,
+  transitionJob,
+} from "@mesh/jobs";
+import type { JobRecord } from "../stores/store.ts";
+
+/** A Job's spec: how it is tried, what is to be done, and with what. */
+export interface WorkSpec extends JobPolicy {
+  readonly work: string;
+  readonly input?: unknown;
+  /** The loss of whoever does the work counts as a failure of it. */
+  readonly countsLost?: boolean | undefined;
+}
+
+export type WorkState = JobState<WorkSpec>;
+
+/** What a run knows of where it comes from. */
+export interface RunFacts {
+  /** `schedule`, `trigger:<id>` or `rerun:<id>`. */
+  readonly origin?: string | undefined;
+  readonly scheduledAt?: Instant | undefined;
+  readonly standsFor?: Interval | undefined;
+  /** Not to be started before this instant. */
+  readonly startAt?: Instant | undefined;
+  /** The trace of whoever enqueued it (`traceparent`). */
+  readonly trace?: string | undefined;
+  /** Tells Jobs apart that had the same id one after the other. */
+  readonly uid?: string | undefined;
+  /** How many ended runs of its schedule are kept. */
+  readonly history?: RunHistory | undefined;
+}
+
+export interface RunHistory {
+  readonly succeeded?: number | undefined;
+  readonly failed?: number | undefined;
+}
+
+/** How many ended runs the schedule wants to keep, where it says so. */
+export function historyOf({ spec }: ScheduleState): RunHistory | undefined {
+  const { successfulJobsHistoryLimit: succeeded, failedJobsHistoryLimit: failed } = spec;
+  return succeeded === undefined && failed === undefined ? undefined : { succeeded, failed };
+}
+
+/** A process that dies costs its work no attempt, unless a rule of the spec says so. */
+const FORGIVE_LOST = { action: "Ignore", onReasons: ["nodeLost"] } as const;
+
+const forgiving = (policy?: FailurePolicy): FailurePolicy => ({
+  ...policy,
+  rules: [...(policy?.rules ?? []), FORGIVE_LOST],
+});
+
+/** What `read` answers for a record, which never changes: it is often asked for several times. */
+function once<Given extends object, T>(read: (given: Given) => T): (given: Given) => T {
+  const known = new WeakMap<Given, T>();
+  return (given) => {
+    const found = known.get(given);
+    if (found !== undefined) return found;
+    const answer = read(given);
+    known.set(given, answer);
+    return answer;
+  };
+}
+
+export const factsOf = once(
+  ({ run }: Pick<JobRecord, "run">): RunFacts =>
+    run === undefined ? {} : (JSON.parse(run) as RunFacts),
+);
+
+/** A new Job as a store keeps it. */
+export function newRecord(
+  { state, wake }: Transition<WorkSpec> & { readonly state: WorkState },
+  facts: RunFacts,
+  scheduleUid?: string,
+): JobRecord {
+  const { id, namespace, spec, status, createdAt } = state.job;
+  const run = JSON.stringify(facts);
+  return {
+    namespace,
+    id,
+    version: 1,
+    work: spec.work,
+    status,
+    spec: JSON.stringify(spec),
+    createdAt,
+    dueAt: Math.max(createdAt, facts.startAt ?? createdAt),
+    wakeAt: wake?.at,
+    // Present from the start: a copy that adds a field is several times slower.
+    worker: undefined,
+    claimedAt: undefined,
+    endedAt: undefined,
+    scheduleUid,
+    run: run === "{}" ? undefined : run,
+  };
+}
+
+/**
+ * The state that a record stands for. A plain attempt is not stored as a state: it is played again
+ * from what the columns say. So a claim, which is written without reading the state, counts here.
+ */
+export const readJob = once((record: JobRecord): WorkState => {
+  const state = record.history === undefined ? freshState(record) : pastState(record);
+  const { claimedAt, endedAt, worker: nodeId = "" } = record;
+  if (claimedAt === undefined) return state;
+  const { id: taskId } = currentTask(state);
+  const assigned = play(state, [{ type: "taskAssigned", taskId, nodeId, at: claimedAt }]);
+  // A worker elsewhere says itself when it begins.
+  if (record.status === "pending") return assigned;
+  const begun = play(assigned, [
+    { type: "taskReported", taskId, status: "running", at: claimedAt },
+  ]);
+  if (endedAt === undefined) return begun;
+  const success = { status: "stopped", exitCode: 0 } as const;
+  return play(begun, [{ type: "taskReported", taskId, at: endedAt, ...success }]);
+});
+
+function play(state: WorkState, events: readonly JobEvent[]): WorkState {
+  return events.reduce((before, event) => transitionJob(before, event).state ?? before, state);
+}
+
+/** The state that `createJob` made. The spec is not checked again: the rules may have changed. */
+function freshState({ namespace, id, spec, createdAt }: JobRecord): WorkState {
+  const taskId = `${id}-1`;
+  const job: WorkState["job"] = {
+    id,
+    namespace,
+    spec: specOf(spec),
+    status: "pending",
+    attempts: 1,
+    ignoredFailures: 0,
+    taskIds: [taskId],
+    createdAt,
+    updatedAt: createdAt,
+  };
+  const task: WorkState["tasks"][number] = {
+    id: taskId,
+    jobId: id,
+    restartCount: 0,
+    actualStatus: "pending",
+    desiredStatus: "running",
+    createdAt,
+    updatedAt: createdAt,
+  };
+  return { v: 1, job, tasks: [task] };
+}
+
+function pastState({ history, spec }: JobRecord): WorkState {
+  const { job, tasks } = JSON.parse(history as string) as Pick<WorkState, "job" | "tasks">;
+  return parseJobState<WorkSpec>({ v: 1, job: { ...job, spec: specOf(spec) }, tasks });
+}
+
+function specOf(text: string): WorkSpec {
+  const spec = JSON.parse(text) as WorkSpec;
+  if (spec.countsLost) return spec;
+  return Object.assign(spec, { failurePolicy: forgiving(spec.failurePolicy) });
+}

@@ -1,0 +1,67 @@
+import type { Instant } from "@mesh/input";
+import type { JobRecord, JobWrite } from "../stores/store.ts";
+import type { Runtime } from "./maintenance.ts";
+import { readJob } from "./record.ts";
+import { expiryOf } from "./writes.ts";
+
+const PAGE = 500;
+const MIN_INTERVAL_MS = 5_000;
+const MAX_INTERVAL_MS = 3_600_000;
+/** Another process may finish an old Job with other settings, so the scan restarts this often. */
+const RESCAN_MS = 24 * 3_600_000;
+
+interface Progress {
+  sweptAt: Instant | undefined;
+  scanStartedAt: Instant;
+  after: JobRecord | undefined;
+}
+
+const progressOf = new WeakMap<Runtime, Progress>();
+
+/**
+ * Applies the current retention settings to one page of what was stored under longer ones, and to
+ * schedules that are not being decided. Returns true if more pages are left.
+ */
+export async function sweepRetention(runtime: Runtime): Promise<boolean> {
+  const { store, keep, retention } = runtime;
+  const now = store.now();
+  const progress = progressOf.get(runtime) ?? {
+    sweptAt: undefined,
+    scanStartedAt: now,
+    after: undefined,
+  };
+  progressOf.set(runtime, progress);
+  const shortestMs = Math.min(retention.jobSeconds * 1000, keep.ledgerMs, keep.evidenceMs);
+  const intervalMs = Math.max(MIN_INTERVAL_MS, Math.min(shortestMs / 10, MAX_INTERVAL_MS));
+  if (progress.sweptAt !== undefined && Math.abs(now - progress.sweptAt) < intervalMs) return false;
+  if (Math.abs(now - progress.scanStartedAt) > RESCAN_MS) {
+    progress.scanStartedAt = now;
+    progress.after = undefined;
+  }
+  const hasMore =
+    (await shortenExpiries(runtime, progress)) || (await store.pruneHistory?.(keep, PAGE)) === true;
+  if (!hasMore) progress.sweptAt = now;
+  return hasMore;
+}
+
+async function shortenExpiries(
+  { store, retention }: Runtime,
+  progress: Progress,
+): Promise<boolean> {
+  const query = { keepMs: retention.jobSeconds * 1000, after: progress.after, limit: PAGE };
+  const records = (await store.longKeptJobs?.(query)) ?? [];
+  const writes = records.flatMap((before): JobWrite[] => {
+    if (retention.mayShorten?.(before.work) === false) return [];
+    try {
+      const wakeAt = expiryOf(readJob(before), retention);
+      if (wakeAt >= (before.wakeAt ?? 0)) return [];
+      return [{ before, next: { ...before, version: before.version + 1, wakeAt } }];
+    } catch {
+      // A newer release wrote it: its stored expiry stands.
+      return [];
+    }
+  });
+  if (writes.length > 0) await store.saveJobs(writes);
+  progress.after = records.at(-1) ?? progress.after;
+  return records.length === PAGE;
+}

@@ -1,0 +1,176 @@
+import type { Instant } from "@mesh/input";
+import {
+  assignableAt,
+  currentTask,
+  isTerminalJob,
+  isTerminalTask,
+  type JobEvent,
+  type Transition,
+  transitionJob,
+} from "@mesh/jobs";
+import type { JobRecord, JobWrite } from "../stores/store.ts";
+import { factsOf, readJob, type WorkSpec, type WorkState } from "./record.ts";
+import { PLACED, TO_STOP } from "./remote-assignment.ts";
+
+/** How long ended Jobs are kept. */
+export interface Retention {
+  readonly jobSeconds: number;
+  /** Whether this process may shorten the stored retention of a handler's Jobs; true if absent. */
+  readonly mayShorten?: ((work: string) => boolean) | undefined;
+}
+
+/** When a finished Job is deleted. Its own TTL wins over the scheduler's retention. */
+export function expiryOf({ job }: WorkState, { jobSeconds }: Retention): Instant {
+  return (job.completedAt ?? 0) + (job.spec.ttlSecondsAfterFinished ?? jobSeconds) * 1000;
+}
+
+/** What an event makes of a Job; there is nothing to write where it was ignored. */
+export interface Advance {
+  readonly step: Transition<WorkSpec>;
+  readonly write?: JobWrite;
+}
+
+/** Sends an event to the Job of a record, whose state is `state`, and says what to store. */
+export function advanceJob(
+  record: JobRecord,
+  state: WorkState,
+  event: JobEvent,
+  retention: Retention,
+): Advance {
+  const { steps, write } = advanceByAll(record, state, [event], retention);
+  return { step: steps[0] as Transition<WorkSpec>, ...(write === undefined ? {} : { write }) };
+}
+
+/** The same with several events, each sent to what the one before has made; one write for all. */
+export function advanceByAll(
+  record: JobRecord,
+  first: WorkState,
+  events: readonly JobEvent[],
+  retention: Retention,
+): { readonly steps: readonly Transition<WorkSpec>[]; readonly write?: JobWrite } {
+  const steps: Transition<WorkSpec>[] = [];
+  let state = first;
+  let last: Transition<WorkSpec> | undefined;
+  for (const event of events) {
+    // Of a Job that is gone nothing can be said.
+    const isGone = last !== undefined && last.state === undefined;
+    const step = isGone
+      ? ({ outcome: "ignored", effects: [] } as const)
+      : transitionKeepingFailure(state, event);
+    steps.push(step);
+    if (step.outcome === "ignored") continue;
+    last = step;
+    state = step.state ?? state;
+  }
+  if (last === undefined) return { steps };
+  if (last.state === undefined) {
+    return { steps, write: { before: record, ...finalOf(record, state) } };
+  }
+  const [only, ...more] = events;
+  const isAlone = only !== undefined && more.length === 0;
+  const isPlain = isAlone && record.history === undefined && isPlainSuccess(only);
+  const now = events.at(-1)?.at ?? 0;
+  const next = nextRecord(record, last.state, { step: last, isPlain, retention, now });
+  // Failures are looked for, so the ledger has them at once; others when the record goes.
+  const failed = next.status === "failed" && record.status !== "failed";
+  const final = failed ? finalOf(record, last.state) : {};
+  return { steps, write: { before: record, next, endsRun: isOver(last.state), ...final } };
+}
+
+/**
+ * With a TTL of 0, one transition both fails a waiting Job at its deadline and removes it. The
+ * failure is stored first here, so that events and the ledger report it.
+ */
+function transitionKeepingFailure(state: WorkState, event: JobEvent): Transition<WorkSpec> {
+  const step = transitionJob(state, event);
+  const { job } = state;
+  if (step.state !== undefined || event.type !== "timeReached" || isTerminalJob(job.status))
+    return step;
+  const spec = { ...job.spec, ttlSecondsAfterFinished: undefined };
+  const kept = transitionJob<WorkSpec>({ ...state, job: { ...job, spec } }, event);
+  const failed = kept.state ?? state;
+  return { ...kept, state: { ...failed, job: { ...failed.job, spec: job.spec } } };
+}
+
+/** The removal of a Job that is no longer kept. */
+export function removal(record: JobRecord): JobWrite {
+  return { before: record, ...finalOf(record, readJob(record)) };
+}
+
+function finalOf(record: JobRecord, { job }: WorkState): Pick<JobWrite, "final"> {
+  const { origin, scheduledAt } = factsOf(record);
+  const { scheduleUid } = record;
+  if (scheduleUid === undefined || origin === undefined) return {};
+  const { status, lastExitCode: finalExitCode, createdAt } = job;
+  // Deleting a Job that has not ended cancels it.
+  const finalStatus = isTerminalJob(status) ? status : "cancelled";
+  const lastAt = scheduledAt ?? createdAt;
+  return { final: { scheduleUid, origin, lastAt, finalStatus, finalExitCode } };
+}
+
+function isPlainSuccess(event: JobEvent): boolean {
+  return (
+    event.type === "taskReported" &&
+    event.status === "stopped" &&
+    event.exitCode === 0 &&
+    event.message === undefined
+  );
+}
+
+function nextRecord(
+  record: JobRecord,
+  state: WorkState,
+  options: {
+    readonly step: Transition<WorkSpec>;
+    readonly isPlain: boolean;
+    readonly retention: Retention;
+    readonly now: Instant;
+  },
+): JobRecord {
+  const { job } = state;
+  const { step, isPlain, retention, now } = options;
+  const hasEnded = isTerminalJob(job.status);
+  const wakeAt = hasEnded ? expiryOf(state, retention) : step.wake?.at;
+  const base = { ...record, version: record.version + 1, status: job.status, wakeAt };
+  if (isPlain) return { ...base, dueAt: undefined, endedAt: job.completedAt };
+  const { actualStatus, desiredStatus, notBefore } = currentTask(state);
+  const isHeld = !isTerminalTask(actualStatus) && actualStatus !== "pending";
+  const assignable = assignableAt(state);
+  // A Job's times never go back. If the clock did, an attempt without a delay is due all the same.
+  const startable =
+    assignable === undefined || notBefore !== undefined ? assignable : Math.min(assignable, now);
+  const { startAt = 0 } = factsOf(record);
+  return {
+    ...base,
+    // Whoever has the task keeps its lease until the end is reported.
+    dueAt: isHeld ? leaseOf(record, desiredStatus) : startable && Math.max(startable, startAt),
+    worker: isHeld ? record.worker : undefined,
+    claimedAt: undefined,
+    endedAt: undefined,
+    history: historyText(state),
+  };
+}
+
+/** The state without its spec, as the `history` column stores it. */
+export function historyText({ job: { spec: _, ...job }, tasks }: WorkState): string {
+  return JSON.stringify({ job, tasks: withoutOldMessages(tasks) });
+}
+
+function leaseOf({ dueAt }: JobRecord, desired: "running" | "removed"): Instant | undefined {
+  return dueAt === PLACED && desired === "removed" ? TO_STOP : dueAt;
+}
+
+/** Of a Job that is tried thousands of times, each attempt would write all messages again. */
+const KEPT_MESSAGES = 20;
+
+const withoutOldMessages = (tasks: WorkState["tasks"]): WorkState["tasks"] =>
+  tasks.map((task, i) => {
+    if (i >= tasks.length - KEPT_MESSAGES || task.message === undefined) return task;
+    const { message: _, ...rest } = task;
+    return rest;
+  });
+
+/** Whether the Job has ended and nobody works on it any more. */
+export function isOver(state: WorkState): boolean {
+  return isTerminalJob(state.job.status) && isTerminalTask(currentTask(state).actualStatus);
+}

@@ -1,0 +1,115 @@
+// Fake timers of a test replace the global one, and `stop()` would wait forever.
+import { setImmediate } from "node:timers/promises";
+import type { Instant } from "@mesh/input";
+import { withError } from "../events.ts";
+import type { Runtime } from "../jobs/maintenance.ts";
+import { isStoreError } from "../stores/errors.ts";
+import { inNeutralContext } from "./neutral-context.ts";
+
+/** A repeated pass, never run twice at a time. */
+export interface Loop {
+  /** Runs a pass soon; several calls before it starts are one. */
+  look(): void;
+  /** No pass begins any more; settles when the last one is over. */
+  stop(): Promise<void>;
+}
+
+/** The longest sleep between two passes, when nothing wakes the loop. */
+const IDLE_MS = 10_000;
+const RETRY_MS = 1_000;
+
+/**
+ * Runs `pass` at once, when asked, and at the instant that the last pass named. Between two passes
+ * others get their turn, so that a backlog of any length blocks nobody.
+ */
+export function startLoop(
+  runtime: Pick<Runtime, "store" | "emit" | "failing">,
+  pass: () => Promise<Instant | undefined>,
+): Loop {
+  const { now } = runtime.store;
+  let isWanted = false;
+  let isStopped = false;
+  let running: Promise<void> | undefined;
+  let timer: ReturnType<typeof setTimeout> | undefined;
+
+  const once = async (): Promise<Instant | undefined> => {
+    try {
+      const next = await pass();
+      noteSuccess(runtime, pass);
+      return next;
+    } catch (error) {
+      noteFailure(runtime, pass, error);
+      return now() + RETRY_MS;
+    }
+  };
+  const run = async (): Promise<void> => {
+    while (isWanted && !isStopped) {
+      // Others get their turn between two passes, and what happens together is one reason to look.
+      await setImmediate();
+      isWanted = false;
+      clearTimeout(timer);
+      const next = await once();
+      if (isStopped) break;
+      // Processes that started together need not look together for ever.
+      const idle = IDLE_MS * (1 - Math.random() / 4);
+      const wait = next === undefined ? idle : Math.min(Math.max(0, next - now()), idle);
+      if (wait === 0) isWanted = true;
+      else timer = setTimeout(look, wait);
+    }
+    running = undefined;
+  };
+  const look = (): void => {
+    isWanted = true;
+    if (!isStopped) running ??= inNeutralContext(run);
+  };
+  look();
+  return {
+    look,
+    async stop() {
+      isStopped = true;
+      clearTimeout(timer);
+      await running;
+      runtime.failing.delete(pass);
+    },
+  };
+}
+
+type Reporter = Pick<Runtime, "store" | "emit" | "failing">;
+
+/** The causes reported in the current outage, by the set of its failing passes. */
+const reportedCodes = new WeakMap<Reporter["failing"], Set<string>>();
+
+const recoveredAt = new WeakMap<Reporter["failing"], number>();
+/** By then other processes have retried what the outage made fail. */
+const RECOVERY_MS = 5_000;
+
+/** Whether the store is failing, or was until a moment ago. */
+export function isRecovering({ failing }: Reporter): boolean {
+  return (
+    failing.size > 0 || performance.now() < (recoveredAt.get(failing) ?? -Infinity) + RECOVERY_MS
+  );
+}
+
+/** Emits one event for each distinct cause of an outage, however many passes fail. */
+export function noteFailure(
+  { store, emit, failing }: Reporter,
+  pass: unknown,
+  error: unknown,
+): void {
+  const codes = (failing.size > 0 && reportedCodes.get(failing)) || new Set<string>();
+  reportedCodes.set(failing, codes);
+  failing.add(pass);
+  const code = isStoreError(error) ? error.code : "failed";
+  if (codes.has(code)) return;
+  codes.add(code);
+  // Any other error is a bug here, and its stack is needed to find it.
+  const message = isStoreError(error) ? error.message : String((error as Error)?.stack ?? error);
+  emit(withError({ type: "store.unreachable", at: store.now(), code, message }, error));
+}
+
+/** Ends the outage when the last failing pass succeeds. */
+export function noteSuccess({ store, emit, failing }: Reporter, pass: unknown): void {
+  if (!failing.delete(pass) || failing.size > 0) return;
+  recoveredAt.set(failing, performance.now());
+  emit({ type: "store.reachable", at: store.now(), message: "the database can be reached again" });
+}

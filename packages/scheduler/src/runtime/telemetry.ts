@@ -1,0 +1,139 @@
+import type { Attributes, Link, MeterProvider } from "@opentelemetry/api";
+import type { SchedulerEvent } from "../events.ts";
+import type { Runtime } from "../jobs/maintenance.ts";
+import { factsOf } from "../jobs/record.ts";
+import type { JobRecord } from "../stores/store.ts";
+import type { Around, WorkContext } from "../worker/execute.ts";
+import { messageOf, summaryOf } from "../worker/thrown.ts";
+
+type Api = typeof import("@opentelemetry/api");
+
+/** Traces and figures through OpenTelemetry. They cost next to nothing while no SDK is set up. */
+export interface Telemetry {
+  /** The active span of whoever calls, as a `traceparent`. */
+  trace(): string | undefined;
+  /** Makes one span of each attempt. */
+  readonly around: Around;
+  count(event: SchedulerEvent): void;
+}
+
+/** The same runtime, observed where the package `@opentelemetry/api` is installed. */
+export async function withTelemetry(
+  runtime: Runtime,
+  load: () => Promise<Api | undefined> = loadApi,
+): Promise<Runtime> {
+  const telemetry = await load().then(
+    (api) => api && telemetryOf(api),
+    () => undefined,
+  );
+  if (telemetry === undefined) return runtime;
+  const emit = (event: SchedulerEvent): void => {
+    telemetry.count(event);
+    runtime.emit(event);
+  };
+  return { ...runtime, telemetry, emit };
+}
+
+/** Bundlers accept a missing package only if its import stands directly in a `try` block. */
+async function loadApi(): Promise<Api | undefined> {
+  try {
+    const api = await import("@opentelemetry/api");
+    // As a chunk of a split bundle, a CommonJS package has only a default export.
+    return [api, api.default as unknown as Api].find((one) => one?.trace !== undefined);
+  } catch {
+    return undefined;
+  }
+}
+
+const NAME = "@mesh/scheduler";
+/** The SDK's default boundaries are meant for milliseconds. */
+const BUCKETS_SECONDS = [
+  0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1800, 3600,
+];
+
+function telemetryOf({ trace, metrics, SpanKind, SpanStatusCode }: Api): Telemetry {
+  const meters = metersOf(() => metrics.getMeterProvider());
+  return {
+    trace() {
+      const span = trace.getActiveSpan()?.spanContext();
+      if (span === undefined || !trace.isSpanContextValid(span)) return undefined;
+      const flags = span.traceFlags.toString(16).padStart(2, "0");
+      return `00-${span.traceId}-${span.spanId}-${flags}`;
+    },
+    around(context, record, attempt) {
+      const options = {
+        kind: SpanKind.CONSUMER,
+        // The active span only woke the worker: this work is no part of it.
+        root: true,
+        links: linksOf(record),
+        attributes: attributesOf(context, record),
+      };
+      return trace.getTracer(NAME).startActiveSpan(`work ${record.work}`, options, async (span) => {
+        const began = performance.now();
+        let outcome = "failed";
+        try {
+          await attempt();
+          outcome = "succeeded";
+        } catch (error) {
+          const { name, message } = summaryOf(error);
+          span.recordException({ name, message, stack: messageOf(error) });
+          span.setStatus({ code: SpanStatusCode.ERROR, message });
+          throw error;
+        } finally {
+          const seconds = (performance.now() - began) / 1000;
+          meters().duration.record(seconds, { "mesh.work": record.work, "mesh.outcome": outcome });
+          span.end();
+        }
+      });
+    },
+    count({ type, work }) {
+      meters().events.add(1, { "mesh.event": type, ...(work && { "mesh.work": work }) });
+    },
+  };
+}
+
+/** An SDK may be set up after the scheduler; meters of before would stay silent. */
+function metersOf(current: () => MeterProvider) {
+  const make = (provider: MeterProvider) => {
+    const meter = provider.getMeter(NAME);
+    const events = { description: "What happened to schedules and Jobs" };
+    const duration = {
+      description: "How long attempts took",
+      unit: "s",
+      advice: { explicitBucketBoundaries: BUCKETS_SECONDS },
+    };
+    return {
+      provider,
+      events: meter.createCounter("mesh.events", events),
+      duration: meter.createHistogram("mesh.attempt.duration", duration),
+    };
+  };
+  let made: ReturnType<typeof make> | undefined;
+  return () => {
+    const provider = current();
+    if (made?.provider !== provider) made = make(provider);
+    return made;
+  };
+}
+
+/** The names are those that OpenTelemetry gives to messages, where it has one. */
+function attributesOf(context: WorkContext, { id, work, namespace }: JobRecord): Attributes {
+  const { attempt, scheduledAt } = context;
+  return {
+    "messaging.system": "mesh",
+    "messaging.operation.type": "process",
+    "messaging.destination.name": work,
+    "messaging.message.id": id,
+    "mesh.namespace": namespace,
+    "mesh.attempt": attempt,
+    ...(scheduledAt && { "mesh.scheduled_at": scheduledAt.toISOString() }),
+  };
+}
+
+/** The span in which the Job was enqueued, perhaps in another process and long ago. */
+function linksOf(record: JobRecord): Link[] {
+  const [, traceId, spanId, flags] =
+    /^00-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/.exec(factsOf(record).trace ?? "") ?? [];
+  if (traceId === undefined || spanId === undefined) return [];
+  return [{ context: { traceId, spanId, traceFlags: Number(`0x${flags}`), isRemote: true } }];
+}

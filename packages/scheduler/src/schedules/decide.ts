@@ -1,0 +1,226 @@
+import {
+  type ActiveRun,
+  baseOf,
+  type Decision,
+  decideSchedule,
+  type Outcome,
+  parseScheduleState,
+  recoverClock,
+  type ScheduleState,
+  stopRequest,
+} from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import { activeRun, createJob } from "@mesh/jobs";
+import { jobEvents, type SchedulerEvent } from "../events.ts";
+import type { Runtime } from "../jobs/maintenance.ts";
+import {
+  factsOf,
+  historyOf,
+  newRecord,
+  readJob,
+  type WorkSpec,
+  type WorkState,
+} from "../jobs/record.ts";
+import { advanceJob } from "../jobs/writes.ts";
+import { isRecovering } from "../runtime/loop.ts";
+import {
+  isFree,
+  type JobRecord,
+  type JobWrite,
+  KEPT_RUNS,
+  type LedgerRecord,
+  type ScheduleChange,
+  type ScheduleFacts,
+  type ScheduleRecord,
+} from "../stores/store.ts";
+import { endOf, LOST } from "../worker/execute.ts";
+import {
+  decideBesideRequestedRun,
+  isActiveRequestedRun,
+  isHeldRun,
+  releaseRuns,
+} from "./held-runs.ts";
+
+/** The Job that each run of a schedule creates. The schedule supplies its name. */
+export type JobTemplate = Omit<WorkSpec, "name">;
+
+/** A schedule that waits for a run looks again after this, should the run's end not be noticed. */
+export const LOOK_AGAIN_MS = 30_000;
+
+/** A decision with everything that it changes, not yet stored. */
+export function decideFacts(
+  runtime: Runtime,
+  { record, runs, ahead, namesInUse }: ScheduleFacts,
+  now: Instant,
+): {
+  readonly decision: Decision;
+  readonly change: ScheduleChange;
+  /** What became of runs that were lost, or are to stop. */
+  readonly events: readonly SchedulerEvent[];
+  readonly aheadUntil?: Instant;
+} {
+  const state = stateOf(record);
+  const judged: Judged[] = [];
+  const active: ActiveRun[] = [];
+  for (const before of runs.filter((run) => !isHeldRun(run))) {
+    const { scheduledAt: occurrenceAt } = factsOf(before);
+    try {
+      const one = judgeLease(runtime, before, now);
+      judged.push(one);
+      const run = activeRun(one.state, { occurrenceAt });
+      if (run !== undefined) active.push(run);
+    } catch {
+      // A newer release may have written it, and goes on with it.
+      active.push(...unreadRun(before, occurrenceAt));
+    }
+  }
+  const { schedule, decided, aheadUntil } = recoverClock(state, { now, decided: ahead.map(rowOf) });
+  const { zones } = runtime;
+  const decide = runs.some(isActiveRequestedRun) ? decideBesideRequestedRun : decideSchedule;
+  const decision = decide(schedule, active, { now, zones, decided, namesInUse });
+  const created = decision.outcomes.flatMap((outcome) =>
+    outcome.outcome === "create" ? [runRecord(record, outcome, schedule, now)] : [],
+  );
+  const stops = new Set(decision.stopRunIds);
+  const runsNow = judged.map((run) =>
+    stops.has(run.before.id)
+      ? advance(runtime, run, { type: stopRequest(decision), at: now })
+      : run,
+  );
+  const writes = runsNow.flatMap(({ write }) => write ?? []);
+  // Occurrences go first: held runs fill the gaps between them.
+  const held = runs.filter(isHeldRun);
+  const released = releaseRuns(schedule, held, { active: active.length + created.length, now });
+  const ids = [...active, ...created, ...held].map(({ id }) => id);
+  const isAllowed = schedule.spec.concurrencyPolicy === "Allow";
+  const ledger = decision.outcomes.flatMap((outcome) => ledgerRow(record, outcome, now));
+  return {
+    decision,
+    events: runsNow.flatMap(({ events }) => events),
+    change: {
+      record: {
+        ...nextRecord(record, decision, { now, writes, holdsRuns: held.length > released.length }),
+        // Allow does not look at them; another policy may be set later.
+        runs: JSON.stringify(isAllowed ? ids.slice(-KEPT_RUNS) : ids),
+      },
+      ledger,
+      evidence:
+        ledger.length === 0 ? undefined : { at: now, text: JSON.stringify(decision.evidence) },
+      jobs: created,
+      writes: [...writes, ...released],
+    },
+    ...(aheadUntil === undefined ? {} : { aheadUntil }),
+  };
+}
+
+/** What the columns alone say of a run. */
+function unreadRun(record: JobRecord, occurrenceAt?: Instant): readonly ActiveRun[] {
+  const { id, dueAt } = record;
+  if (dueAt === undefined) return [];
+  const at = occurrenceAt === undefined ? {} : { occurrenceAt };
+  return [{ id, status: isFree(record) ? "pending" : "running", ...at }];
+}
+
+interface Judged {
+  readonly before: JobRecord;
+  readonly state: WorkState;
+  readonly write?: JobWrite | undefined;
+  readonly events: readonly SchedulerEvent[];
+}
+
+/** The run of a dead process must neither skip nor hold what is due: its attempt counts as lost. */
+function judgeLease(runtime: Runtime, before: JobRecord, now: Instant): Judged {
+  const state = readJob(before);
+  const { worker, dueAt } = before;
+  const run: Judged = { before, state, events: [] };
+  if (worker === undefined || dueAt === undefined || dueAt > now) return run;
+  // Its worker may be alive, and about to renew the lease or store a result.
+  if (isRecovering(runtime)) return run;
+  return advance(runtime, run, endOf({ record: before, state }, LOST, now).event);
+}
+
+function advance(
+  { retention }: Runtime,
+  run: Judged,
+  event: Parameters<typeof advanceJob>[2],
+): Judged {
+  const { before } = run;
+  const { step, write } = advanceJob(run.write?.next ?? before, run.state, event, retention);
+  if (write === undefined) return run;
+  // Two steps are one write of the record that was read.
+  const next = write.next && { ...write.next, version: before.version + 1 };
+  const events = [...run.events, ...jobEvents(run.state, step, event.at)];
+  return { before, state: step.state ?? run.state, write: { ...write, before, next }, events };
+}
+
+function nextRecord(
+  record: ScheduleRecord,
+  { schedule, wake, outcomes }: Decision,
+  {
+    now,
+    writes,
+    holdsRuns,
+  }: { readonly now: Instant; readonly writes: readonly JobWrite[]; readonly holdsRuns: boolean },
+) {
+  // A run that nobody has ends with the request to stop: no later end would wake the schedule.
+  const hasEnded = writes.some(({ endsRun }) => endsRun);
+  const waitsForRun = (wake.kind === "runEnd" || holdsRuns) && !hasEnded;
+  const runEndAt = hasEnded ? now : now + LOOK_AGAIN_MS;
+  const nextAt = wake.kind === "runEnd" ? runEndAt : wake.kind === "at" ? wake.at : undefined;
+  // Nothing says when the Job goes that has the name of the next run.
+  const isNameTaken = outcomes.some(({ reason }) => reason === "nameTaken");
+  const wakeAt = isNameTaken || holdsRuns ? Math.min(nextAt ?? Infinity, runEndAt) : nextAt;
+  const baseAt = baseOf(schedule);
+  const state = JSON.stringify(schedule);
+  return { ...record, state, baseAt, wakeAt, waitsForRun, problem: undefined };
+}
+
+/** The Job of a run that a decision creates. */
+function runRecord(
+  { uid, namespace, template }: ScheduleRecord,
+  { at, runName, standsFor }: Extract<Outcome, { outcome: "create" }>,
+  schedule: ScheduleState,
+  now: Instant,
+): JobRecord {
+  const spec: WorkSpec = { ...(JSON.parse(template) as JobTemplate), name: runName };
+  const created = createJob(spec, { jobId: runName, namespace, now });
+  const facts = { origin: "schedule", scheduledAt: at, standsFor, history: historyOf(schedule) };
+  return newRecord(created, facts, uid);
+}
+
+function ledgerRow(
+  { uid: scheduleUid }: ScheduleRecord,
+  outcome: Outcome,
+  decidedAt: Instant,
+): readonly LedgerRecord[] {
+  if (outcome.outcome === "hold") return [];
+  const isRun = outcome.outcome === "create";
+  const span = isRun
+    ? { firstAt: outcome.at, lastAt: outcome.at, count: 1, countIsExact: true }
+    : outcome;
+  return [
+    {
+      scheduleUid,
+      origin: "schedule",
+      firstAt: span.firstAt,
+      lastAt: span.lastAt,
+      count: span.count,
+      countIsExact: span.countIsExact,
+      outcome: outcome.outcome,
+      reason: outcome.reason,
+      decidedAt,
+      jobId: isRun ? outcome.runName : undefined,
+    },
+  ];
+}
+
+/** A row as `recoverClock` takes it. */
+function rowOf({ outcome, firstAt, lastAt, count, countIsExact }: LedgerRecord) {
+  return outcome === "create"
+    ? ({ outcome, at: lastAt } as const)
+    : ({ outcome, firstAt, lastAt, count, countIsExact } as const);
+}
+
+export function stateOf(record: ScheduleRecord): ScheduleState {
+  return parseScheduleState(JSON.parse(record.state));
+}

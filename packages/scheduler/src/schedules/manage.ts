@@ -1,0 +1,287 @@
+import {
+  baseOf,
+  checkSchedule,
+  createSchedule,
+  type Interval,
+  restoreSchedule,
+  resumeSchedule,
+  type ScheduleEdit,
+  type ScheduleSpec,
+  type ScheduleState,
+  suspendSchedule,
+  updateSchedule,
+} from "@mesh/concurrency";
+import type { Diagnostic, Instant } from "@mesh/input";
+import { createJob } from "@mesh/jobs";
+import { rangeError } from "../errors.ts";
+import { passedOverEvent } from "../events.ts";
+import type { Runtime } from "../jobs/maintenance.ts";
+import type { WorkSpec } from "../jobs/record.ts";
+import type {
+  LedgerRecord,
+  Pause,
+  ScheduleChange,
+  ScheduleFacts,
+  ScheduleKey,
+  ScheduleRecord,
+} from "../stores/store.ts";
+import { checkCronJob, checkSize } from "../validation/input.ts";
+import { instantOf, type When } from "../validation/instants.ts";
+import { type JobTemplate, stateOf } from "./decide.ts";
+import { isHeldRun } from "./held-runs.ts";
+
+/** A schedule and what each of its runs does: the fields of a CronJob manifest. */
+export interface CronJob extends ScheduleSpec {
+  readonly kind?: "CronJob" | undefined;
+  readonly jobTemplate: JobTemplate;
+}
+
+/** The result of `apply`. */
+export interface Applied {
+  readonly outcome: "created" | "updated" | "unchanged";
+  /** Warnings, such as a local time that a daylight saving change skips. */
+  readonly warnings: readonly Diagnostic[];
+  /** Occurrences that were due and will not run because of the edit. */
+  readonly passedOver?: Interval | undefined;
+}
+
+/** What applying a schedule did, with the schedule before and after it. */
+export interface Edited extends Applied {
+  /** Absent if it is new. */
+  readonly before?: { readonly spec: ScheduleSpec; readonly template: string } | undefined;
+  readonly after: ScheduleSpec;
+}
+
+interface ApplyOptions {
+  /** A schedule that is there is not changed, and there is no answer. */
+  readonly mustBeNew: boolean;
+  /** Everything is checked and answered as always, and nothing is stored. */
+  readonly dryRun: boolean;
+  /** The caller's open transaction, in which the change is stored. */
+  readonly transaction?: unknown;
+}
+
+/** Creates the schedule, or changes it to this; the same content changes nothing. */
+export async function applySchedule(
+  runtime: Runtime,
+  cronJob: CronJob,
+  namespace: string,
+): Promise<Edited>;
+export async function applySchedule(
+  runtime: Runtime,
+  cronJob: CronJob,
+  namespace: string,
+  options: ApplyOptions,
+): Promise<Edited | undefined>;
+export async function applySchedule(
+  runtime: Runtime,
+  cronJob: CronJob,
+  namespace: string,
+  { mustBeNew, dryRun, transaction }: ApplyOptions = { mustBeNew: false, dryRun: false },
+): Promise<Edited | undefined> {
+  checkCronJob(cronJob);
+  const { kind: _, jobTemplate, ...spec } = cronJob;
+  const template = checkTemplate(jobTemplate);
+  const { store, zones } = runtime;
+  // A spec that is wrong is refused here, before anything is asked of the store.
+  const state = createSchedule(spec, { uid: runtime.newId(), now: store.now(), zones });
+  const key = { namespace, name: spec.name };
+  interface Decided {
+    readonly answer: Edited | undefined;
+    readonly change?: ScheduleChange;
+  }
+  const decide = (facts: ScheduleFacts | undefined): Decided => {
+    const now = store.now();
+    const warnings = checkSchedule(spec, { now, zones }).filter(
+      ({ severity }) => severity === "warning",
+    );
+    if (facts === undefined) {
+      const own = { ...key, uid: state.uid, state: JSON.stringify(state), template };
+      const record = { ...own, baseAt: baseOf(state) };
+      const fresh = { ...record, wakeAt: now, waitsForRun: false, runs: "[]" };
+      const answer = { outcome: "created", warnings, after: state.spec } as const;
+      return { answer, change: { record: fresh } };
+    }
+    if (mustBeNew) return { answer: undefined };
+    const known = stateOf(facts.record);
+    const before = { spec: known.spec, template: facts.record.template };
+    const edit = updateSchedule(known, spec, { now, zones });
+    const { passedOver, schedule } = edit;
+    const told = { warnings, before, after: schedule.spec };
+    if (schedule === known && facts.record.template === template) {
+      return { answer: { outcome: "unchanged", ...told } };
+    }
+    const change = editChange({ ...facts, record: { ...facts.record, template } }, edit, now);
+    return { answer: { outcome: "updated", ...told, passedOver }, change };
+  };
+  const applied = await store.editSchedule<Edited | undefined>(
+    key,
+    (facts) => (dryRun ? { answer: decide(facts).answer } : decide(facts)),
+    transaction,
+  );
+  // The caller may still roll back, so no event reports an edit inside a transaction.
+  if (!dryRun && transaction === undefined) tellPassedOver(runtime, key, applied?.passedOver);
+  return applied;
+}
+
+function tellPassedOver(
+  { store, emit }: Runtime,
+  key: ScheduleKey,
+  passedOver: Interval | undefined,
+  by = "an edit",
+): void {
+  if (passedOver !== undefined) emit(passedOverEvent(key, { at: store.now(), by, passedOver }));
+}
+
+/** The template as text. Throws now what would be wrong with each run, and not when one is due. */
+function checkTemplate(template: JobTemplate): string {
+  const spec: WorkSpec = { ...template, name: "run" };
+  createJob(spec, { jobId: "run", namespace: "check", now: 0 });
+  const text = JSON.stringify(template);
+  checkSize(text, "jobTemplate");
+  return text;
+}
+
+/** The next record of an edit, and what it leaves out, in one change. */
+function editChange({ record }: ScheduleFacts, edit: ScheduleEdit, now: Instant): ScheduleChange {
+  const { passedOver, reason } = edit;
+  const ledger: readonly LedgerRecord[] =
+    passedOver === undefined || reason === undefined
+      ? []
+      : [
+          {
+            ...passedOver,
+            scheduleUid: record.uid,
+            origin: "schedule",
+            outcome: "expire",
+            reason,
+            decidedAt: now,
+          },
+        ];
+  const state = JSON.stringify(edit.schedule);
+  const baseAt = baseOf(edit.schedule);
+  return { record: { ...record, state, baseAt, wakeAt: now, waitsForRun: false }, ledger };
+}
+
+export async function editSchedule<T>(
+  { store }: Runtime,
+  key: ScheduleKey,
+  edit: (facts: ScheduleFacts, now: Instant) => { answer: T; change?: ScheduleChange },
+): Promise<T> {
+  return store.editSchedule<T>(key, (facts) => {
+    if (facts === undefined) throw unknownSchedule(key);
+    return edit(facts, store.now());
+  });
+}
+
+export function unknownSchedule({ namespace, name }: ScheduleKey): RangeError {
+  return rangeError("notFound", `there is no schedule ${name} in the namespace ${namespace}`);
+}
+
+export function suspend(runtime: Runtime, key: ScheduleKey): Promise<void> {
+  return editSchedule(runtime, key, (facts, now) => ({
+    answer: undefined,
+    change: editChange(facts, suspendSchedule(stateOf(facts.record), { now }), now),
+  }));
+}
+
+/** Occurrences up to now are passed over, unless `catchUp` keeps them due. */
+export async function resume(
+  runtime: Runtime,
+  key: ScheduleKey,
+  catchUp: boolean,
+): Promise<Interval | undefined> {
+  const passedOver = await editSchedule(runtime, key, (facts, now) => {
+    const { zones } = runtime;
+    const edit = resumeSchedule(stateOf(facts.record), { now, zones, catchUp });
+    return { answer: edit.passedOver, change: editChange(facts, edit, now) };
+  });
+  tellPassedOver(runtime, key, passedOver);
+  return passedOver;
+}
+
+/**
+ * For a database that was restored from a backup: no schedule starts what came due until now, since
+ * much of it has run. Answers how many schedules there are. Doing it twice changes nothing.
+ */
+export async function restoreSchedules(runtime: Runtime): Promise<number> {
+  const { store, zones } = runtime;
+  const schedules = await store.listSchedules({ limit: Number.MAX_SAFE_INTEGER });
+  for (const key of schedules) {
+    const passedOver = await store.editSchedule(key, (facts) => {
+      const now = store.now();
+      const state = facts && readable(facts.record);
+      if (state === undefined) return { answer: undefined };
+      const edit = restoreSchedule(state, { now, zones });
+      return { answer: edit.passedOver, change: editChange(facts as ScheduleFacts, edit, now) };
+    });
+    tellPassedOver(runtime, key, passedOver, "the restore");
+  }
+  return schedules.length;
+}
+
+/** One that cannot be read is not decided either. */
+function readable(record: ScheduleRecord): ScheduleState | undefined {
+  try {
+    return stateOf(record);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Its runs go on. Its ledger can be read as long as that of others, and then all of it goes. */
+export function removeSchedule(runtime: Runtime, key: ScheduleKey): Promise<void> {
+  return editSchedule(runtime, key, ({ record, runs }, now) => {
+    // Only held runs need an early decision: a process of an older release would delete it then.
+    const wakeAt = runs.some(isHeldRun) ? now : now + runtime.keep.ledgerMs;
+    const removed = { ...record, deletedAt: now, wakeAt, waitsForRun: false };
+    return { answer: undefined, change: { record: removed } };
+  });
+}
+
+/** The latest instant that there is: until somebody resumes them. */
+const FOR_EVER = 8.64e15;
+
+/** The options of `suspendAll`. */
+export interface SuspendAll {
+  /** When the schedules resume automatically; by default only `resumeAll` resumes them. */
+  readonly until?: When | undefined;
+  /** Shown in the dashboard and by `why`; at most 200 characters. */
+  readonly reason?: string | undefined;
+  /** An alias of `reason`. If both are given, they must be equal. */
+  readonly because?: string | undefined;
+}
+
+/** Holds back every schedule, also those that are made meanwhile. */
+export async function suspendAll(
+  { store, emit }: Runtime,
+  { until, because, reason = because }: SuspendAll,
+): Promise<void> {
+  if (because !== undefined && because !== reason)
+    throw rangeError("invalidArgument", "reason and its alias because differ: pass only reason");
+  const since = store.now();
+  const end = until === undefined ? FOR_EVER : instantOf(until, "until", since);
+  if (end <= since) throw rangeError("invalidArgument", "until must be in the future");
+  if (String(reason ?? "").length > 200)
+    throw rangeError(
+      "invalidArgument",
+      `${because ? "because" : "reason"} has at most 200 characters`,
+    );
+  await store.setPause({ since, until: end, because: reason });
+  const message = `all schedules are suspended ${pauseText({ until: end, because: reason })}`;
+  emit({ type: "schedules.suspended", at: since, message });
+}
+
+/** Lets them go on; what came due meanwhile is decided as after an outage. */
+export async function resumeAll({ store, emit }: Runtime): Promise<void> {
+  await store.setPause(undefined);
+  emit({ type: "schedules.resumed", at: store.now(), message: "all schedules were resumed" });
+}
+
+/** Until when, and why. */
+export function pauseText({ until, because }: Pick<Pause, "until" | "because">): string {
+  const end = until === FOR_EVER ? "until resumed" : `until ${minuteText(until)}`;
+  return because === undefined ? end : `${end}: ${because}`;
+}
+
+const minuteText = (at: Instant): string => new Date(at).toISOString().replace(/:00\.000Z$/, "Z");

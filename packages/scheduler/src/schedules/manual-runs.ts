@@ -1,0 +1,204 @@
+import { backfillName, baseOf, rerunName, scheduleOfRun, triggerName } from "@mesh/concurrency";
+import { occurrencesBetween, parseCron } from "@mesh/cron";
+import type { Instant } from "@mesh/input";
+import { createJob } from "@mesh/jobs";
+import { rangeError } from "../errors.ts";
+import { recordOfJob } from "../jobs/enqueue.ts";
+import type { Runtime } from "../jobs/maintenance.ts";
+import { factsOf, historyOf, newRecord, type WorkSpec } from "../jobs/record.ts";
+import { randomId } from "../runtime/ids.ts";
+import type { RunFilter } from "../stores/filters.ts";
+import type {
+  JobKey,
+  JobRecord,
+  LedgerRecord,
+  ScheduleChange,
+  ScheduleFacts,
+  ScheduleKey,
+  ScheduleRecord,
+} from "../stores/store.ts";
+import { type JobTemplate, stateOf } from "./decide.ts";
+import { holdRuns } from "./held-runs.ts";
+import { editSchedule, unknownSchedule } from "./manage.ts";
+
+// Runs that somebody asks for: each has a row of its own in the ledger, beside its occurrence's.
+
+/** A run that is to be made. */
+interface ExtraRun {
+  readonly jobId: string;
+  readonly origin: string;
+  readonly at: Instant;
+}
+
+/** Starts a run now, whatever the policy says; afterwards it counts as active. */
+export function trigger(runtime: Runtime, key: ScheduleKey, id: string): Promise<string> {
+  const trace = runtime.telemetry?.trace();
+  return editSchedule(runtime, key, (facts, now) => {
+    const run = { jobId: triggerName(key.name, id), origin: `trigger:${id}`, at: now };
+    return { answer: run.jobId, change: extraRuns(facts, [run], now, trace) };
+  });
+}
+
+/** Does an occurrence again: its work is told that occurrence. */
+function rerun(runtime: Runtime, key: ScheduleKey, at: Instant, id: string): Promise<string> {
+  const trace = runtime.telemetry?.trace();
+  return editSchedule(runtime, key, (facts, now) => {
+    const run = { jobId: rerunName(key.name, id, at), origin: `rerun:${id}`, at };
+    return { answer: run.jobId, change: underPolicy(facts, extraRuns(facts, [run], now, trace)) };
+  });
+}
+
+/** Does the work of a run, or of any other Job, again. Returns the id of the new Job. */
+export async function doAgain(runtime: Runtime, key: JobKey): Promise<string> {
+  const [record] = await runtime.store.loadJobs([key]);
+  if (record !== undefined && record.scheduleUid === undefined) return repeatJob(runtime, record);
+  const { schedule, at } = await occurrenceOf(runtime, key, record);
+  return rerun(runtime, schedule, at, randomId(8));
+}
+
+/** The schedule and the instant of a run: of its record, or of the ledger when that is gone. */
+async function occurrenceOf(
+  { store }: Runtime,
+  { namespace, id }: JobKey,
+  record: JobRecord | undefined,
+): Promise<{ readonly schedule: ScheduleRecord; readonly at: Instant }> {
+  const unknown = rangeError("notFound", `there is no run ${id} in ${namespace}`);
+  const name = scheduleOfRun(id);
+  const filter = record === undefined ? { namespace, name } : { uid: record.scheduleUid };
+  if (record === undefined && name === undefined) throw unknown;
+  const [schedule] = await store.listSchedules({ ...filter, limit: 1 });
+  if (schedule === undefined && record !== undefined) {
+    throw rangeError("notFound", `${id} cannot be run again: its schedule was removed`);
+  }
+  if (schedule === undefined) throw unknown;
+  const known = record && factsOf(record).scheduledAt;
+  if (known !== undefined) return { schedule, at: known };
+  const [, ...stamp] = /(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)$/.exec(id) ?? [];
+  const [year = 0, month = 0, day = 0, hour = 0, minute = 0] = stamp.map(Number);
+  const at = Date.UTC(year, month - 1, day, hour, minute);
+  const span = { since: at, until: at };
+  const rows = await store.listRuns({ scheduleUid: schedule.uid, ...span, limit: 100 });
+  if (!rows.some(({ row }) => row.jobId === id)) throw unknown;
+  return { schedule, at };
+}
+
+/** The most runs that one call makes. */
+const MOST = 1_000;
+
+/** Occurrences between two instants, both included. */
+interface Span {
+  readonly from: Instant;
+  readonly to: Instant;
+  readonly only?: "missed" | undefined;
+}
+
+/** The occurrences of a span that have no run, oldest first. */
+export async function withoutRun(
+  { store, zones }: Runtime,
+  key: ScheduleKey,
+  { from, to, only }: Span,
+): Promise<readonly Instant[]> {
+  const [schedule] = await store.listSchedules({ ...key, limit: 1 });
+  if (schedule === undefined) throw unknownSchedule(key);
+  const { uid: scheduleUid } = schedule;
+  const state = stateOf(schedule);
+  const { schedule: expression, timezone: timeZone, dst } = state.spec;
+  // What is not decided yet may still have a run.
+  const window = { after: from - 1, through: Math.min(to, baseOf(state), store.now()) };
+  if (window.through < from) return [];
+  // Few occurrences of a long span may have been missed.
+  const searched = only === undefined ? MOST : 10 * MOST;
+  const options = { timeZone, dst, zones, limit: searched + 1 };
+  const all = atMost(searched, occurrencesBetween(parseCron(expression), window, options));
+  const rowsOf = async (filter: Pick<RunFilter, "outcome" | "only">) => {
+    const span = { since: from, until: to, limit: 10 * MOST };
+    return (await store.listRuns({ scheduleUid, ...span, ...filter })).map(({ row }) => row);
+  };
+  const done = new Set((await rowsOf({ outcome: "create" })).map(({ lastAt }) => lastAt));
+  const left = all.filter((at) => !done.has(at));
+  if (only === undefined) return left;
+  const missed = await rowsOf({ only: [only] });
+  const isMissed = (at: Instant) => missed.some((row) => row.firstAt <= at && at <= row.lastAt);
+  return atMost(MOST, left.filter(isMissed));
+}
+
+function atMost(limit: number, occurrences: readonly Instant[]): readonly Instant[] {
+  if (occurrences.length <= limit) return occurrences;
+  throw rangeError(
+    "limitExceeded",
+    `there are more than ${MOST} occurrences: choose a shorter range`,
+  );
+}
+
+/** Gives a run to each occurrence of a span that has none. */
+export async function backfill(
+  runtime: Runtime,
+  key: ScheduleKey,
+  span: Span,
+  id: string,
+): Promise<readonly string[]> {
+  const missed = await withoutRun(runtime, key, span);
+  if (missed.length === 0) return [];
+  const trace = runtime.telemetry?.trace();
+  return editSchedule(runtime, key, (facts, now) => {
+    const origin = `backfill:${id}`;
+    // Somebody else may have asked for the same at the same moment.
+    const begun = new Set(facts.runs.map((run) => factsOf(run).scheduledAt));
+    const left = missed.filter((at) => !begun.has(at));
+    if (left.length === 0) return { answer: [] };
+    const runs = left.map((at) => ({ jobId: backfillName(key.name, id, at), origin, at }));
+    const change = underPolicy(facts, extraRuns(facts, runs, now, trace));
+    return { answer: runs.map(({ jobId }) => jobId), change };
+  });
+}
+
+const AGAIN = "-rerun-";
+
+/** What the Jobs are called that do the work of this one again, the first of them first. */
+export function repeatNames(id: string, count: number): readonly string[] {
+  const [first = id] = id.split(AGAIN);
+  const short = first.slice(0, 180).replace(/[\ud800-\udbff]$/, "");
+  return Array.from({ length: count }, (_, i) => `${short}${AGAIN}${i + 1}`);
+}
+
+/** A new Job with the work of one that no schedule made. */
+export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<string> {
+  const { id, namespace, spec } = record;
+  const { name: _, ...job } = JSON.parse(spec) as WorkSpec;
+  for (const again of repeatNames(id, MOST)) {
+    const next = recordOfJob(runtime, { ...job, id: again }, namespace);
+    if ((await runtime.store.insertJobs([next])).length > 0) return again;
+  }
+  throw rangeError("limitExceeded", `${id} was rerun ${MOST} times: enqueue a new Job`);
+}
+
+function underPolicy({ record, runs }: ScheduleFacts, change: ScheduleChange): ScheduleChange {
+  return { ...change, jobs: holdRuns(stateOf(record), { jobs: change.jobs ?? [], runs }) };
+}
+
+function extraRuns(
+  { record }: ScheduleFacts,
+  extra: readonly ExtraRun[],
+  now: Instant,
+  trace: string | undefined,
+): ScheduleChange {
+  const { uid, namespace } = record;
+  const history = historyOf(stateOf(record));
+  const template = JSON.parse(record.template) as JobTemplate;
+  const ids = extra.map(({ jobId }) => jobId);
+  const runs = JSON.stringify([...(JSON.parse(record.runs) as string[]), ...ids]);
+  return {
+    // A decision follows: it also forgets what is too old, and a suspended schedule has no other.
+    record: { ...record, runs, wakeAt: now },
+    jobs: extra.map(({ jobId, origin, at }) => {
+      const created = createJob({ ...template, name: jobId }, { jobId, namespace, now });
+      return newRecord(created, { origin, scheduledAt: at, trace, history }, uid);
+    }),
+    ledger: extra.map(
+      ({ jobId, origin, at }): LedgerRecord => ({
+        ...{ scheduleUid: uid, origin, firstAt: at, lastAt: at, count: 1, countIsExact: true },
+        ...{ outcome: "create", reason: "due", decidedAt: now, jobId },
+      }),
+    ),
+  };
+}

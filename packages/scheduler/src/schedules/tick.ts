@@ -1,0 +1,99 @@
+import type { Instant } from "@mesh/input";
+import { decisionEvents, type SchedulerEvent } from "../events.ts";
+import type { Runtime } from "../jobs/maintenance.ts";
+import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../stores/store.ts";
+import { decideFacts, LOOK_AGAIN_MS } from "./decide.ts";
+import { isHeldRun, releaseUndecided } from "./held-runs.ts";
+
+/** The most schedules that one transaction decides, and after how many runs it decides no more. */
+const PAGE = 200;
+const RUNS = 100;
+const PROBLEM_MS = 5 * 60_000;
+/** When to look again for what somebody else is deciding. */
+const TAKEN_MS = 20;
+
+/** Decides some due schedules. Answers when to look again. */
+export const decideDue = (runtime: Runtime): Promise<Instant | undefined> =>
+  scheduleDecider(runtime)();
+
+/**
+ * A pass that decides due schedules, a few or many at a time: after an outage each of them may have
+ * a hundred runs to create, and neither other work nor callers should wait for all of those.
+ */
+export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undefined> {
+  const { store, emit, keep } = runtime;
+  let limit = PAGE;
+  return async () => {
+    await store.wakeAhead();
+    let events: SchedulerEvent[] = [];
+    const { count, nextAt } = await store.decideSchedules({ limit, keep }, (due) => {
+      // After a lost race this is called again: the events of the first call are not true.
+      events = [];
+      const changes: ScheduleChange[] = [];
+      let runs = 0;
+      while (changes.length < due.length && runs < RUNS) {
+        const change = decideOne(runtime, due[changes.length] as ScheduleFacts, events);
+        runs += change.jobs?.length ?? 0;
+        changes.push(change);
+      }
+      if (changes.length < due.length) limit = changes.length;
+      else if (runs < RUNS / 2) limit = Math.min(2 * limit, PAGE);
+      return changes;
+    });
+    // Another process may have decided everything meanwhile: then nothing happened here.
+    if (count > 0) for (const event of events) emit(event);
+    const isTaken = count === 0 && nextAt !== undefined && nextAt <= store.now();
+    return isTaken ? store.now() + TAKEN_MS : nextAt;
+  };
+}
+
+/** A schedule that cannot be decided says why and harms no other. */
+function decideOne(
+  runtime: Runtime,
+  facts: ScheduleFacts,
+  events: SchedulerEvent[],
+): ScheduleChange {
+  const now = runtime.store.now();
+  const { record } = facts;
+  try {
+    if (record.deletedAt !== undefined) {
+      return decideRemoved(facts, { now, expiresAt: record.deletedAt + runtime.keep.ledgerMs });
+    }
+    const { decision, change, events: ofRuns, aheadUntil } = decideFacts(runtime, facts, now);
+    const wasWaiting = record.waitsForRun && decision.wake.kind === "runEnd";
+    events.push(...ofRuns);
+    const ofDecision = decisionEvents(record, decision);
+    // That it is held was said when that began.
+    events.push(...ofDecision.filter(({ type }) => !wasWaiting || type !== "run.held"));
+    if (aheadUntil !== undefined) events.push(clockEvent(record, now, aheadUntil));
+    return change;
+  } catch (error) {
+    const problem = String((error as Error).message).replaceAll(/\s*\n\s*/g, "; ");
+    if (record.problem !== problem) {
+      const { namespace, name: schedule } = record;
+      const message = `${schedule} cannot be evaluated: ${problem}`;
+      events.push({ type: "schedule.problem", at: now, namespace, schedule, message });
+    }
+    return { record: { ...record, problem, wakeAt: now + PROBLEM_MS } };
+  }
+}
+
+/** A removed schedule still releases its held runs, and is deleted when its ledger expires. */
+function decideRemoved(
+  { record, runs }: ScheduleFacts,
+  { now, expiresAt }: { readonly now: Instant; readonly expiresAt: Instant },
+): ScheduleChange {
+  if (!runs.some(isHeldRun)) {
+    const next = { ...record, wakeAt: expiresAt, waitsForRun: false };
+    return { record: next, isRemoved: expiresAt <= now };
+  }
+  const writes = releaseUndecided({ record, runs }, now);
+  return { record: { ...record, wakeAt: now + LOOK_AGAIN_MS, waitsForRun: true }, writes };
+}
+
+function clockEvent(record: ScheduleRecord, at: Instant, until: Instant): SchedulerEvent {
+  const { namespace, name: schedule } = record;
+  const ahead = new Date(until).toISOString();
+  const message = `a clock that was ahead had decided ${schedule} up to ${ahead}: continuing`;
+  return { type: "schedule.clockAhead", at, namespace, schedule, message };
+}

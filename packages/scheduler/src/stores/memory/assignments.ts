@@ -1,0 +1,78 @@
+import type { Instant } from "@mesh/input";
+import { placementOf, successorOf, TO_STOP } from "../../jobs/remote-assignment.ts";
+import { isFree, type JobRecord, keyText, type News, type Store } from "../store.ts";
+import type { Tables } from "./store.ts";
+
+/** The records whose instant has come, the earliest first. */
+export function dueBy<T>(
+  records: Iterable<T>,
+  at: Instant,
+  limit: number,
+  of: (one: T) => unknown,
+): T[] {
+  const due = [...records].filter((one) => Number(of(one) ?? Infinity) <= at);
+  return due.sort((a, b) => Number(of(a)) - Number(of(b))).slice(0, limit);
+}
+
+/** Due Jobs of each kind of work in turn. */
+export function dueInTurn(
+  jobs: readonly JobRecord[],
+  works: readonly string[],
+  at: Instant,
+  limit: number,
+): readonly JobRecord[] {
+  const queues = works.map((work) => {
+    const own = jobs.filter((job) => job.work === work);
+    return dueBy(own, at, limit, ({ dueAt }) => dueAt);
+  });
+  const longest = Math.max(...queues.map(({ length }) => length));
+  const turns = Array.from({ length: longest }, (_, i) => queues.flatMap((one) => one[i] ?? []));
+  return turns.flat().slice(0, limit);
+}
+
+export function placeCalls({ jobs }: Tables, now: () => Instant, notify: (news: News) => void) {
+  const placedBy = (workers: readonly string[]) =>
+    [...jobs.values()].filter(
+      ({ worker, dueAt = 0 }) => workers.includes(worker ?? "") && dueAt >= TO_STOP,
+    );
+  return {
+    async placeJobs({ works, limit }, choose) {
+      const waiting = dueInTurn([...jobs.values()].filter(isFree), works, now(), limit);
+      const placed = choose(waiting).map((one) => placementOf(one, now()).next);
+      for (const job of placed) jobs.set(keyText(job), job);
+      return placed;
+    },
+    placedJobs: async (workers, { isToStop = false } = {}) =>
+      placedBy(workers).filter(({ dueAt }) => !isToStop || dueAt === TO_STOP),
+    async placedWorks(workers) {
+      const counts = new Map<string, { worker: string; work: string; count: number }>();
+      for (const { worker = "", work } of placedBy(workers)) {
+        const known = counts.get(`${worker} ${work}`) ?? { worker, work, count: 0 };
+        known.count += 1;
+        counts.set(`${worker} ${work}`, known);
+      }
+      return [...counts.values()];
+    },
+    async replaceJob(before, id, job) {
+      if (jobs.get(keyText(before))?.version !== before.version) return false;
+      jobs.set(keyText({ ...before, id }), { ...before, id, version: before.version + 1 });
+      jobs.set(keyText(job), successorOf(before, job));
+      notify("jobs");
+      return true;
+    },
+    async listJobs({ namespace, only, since = 0, after, limit }) {
+      const own = [...jobs.values()].filter(
+        (job) =>
+          (namespace ?? job.namespace) === job.namespace &&
+          job.createdAt >= since &&
+          (after === undefined ||
+            job.createdAt < after.createdAt ||
+            (job.createdAt === after.createdAt && job.id < after.id)) &&
+          (only !== "failed" || job.status === "failed") &&
+          (only !== "active" || (job.worker !== undefined && job.dueAt !== undefined)),
+      );
+      const newest = own.sort((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? 1 : -1));
+      return newest.slice(0, limit);
+    },
+  } satisfies Partial<Store>;
+}

@@ -1,0 +1,110 @@
+import type { RunCount, RunFilter, Steps, Trouble } from "../filters.ts";
+import {
+  keyText,
+  type LedgerRecord,
+  type ScheduleKey,
+  type ScheduleRecord,
+  type Store,
+} from "../store.ts";
+import type { Tables } from "./store.ts";
+
+const IS: Readonly<Record<Trouble, (row: LedgerRecord) => boolean>> = {
+  failed: ({ finalStatus }) => finalStatus === "failed",
+  missed: ({ outcome, reason }) => outcome !== "create" && /^(missed|deadline)$/.test(reason),
+};
+
+/** What can be asked of schedules and their runs. */
+export function listCalls(tables: Tables) {
+  const { schedules, ledger, jobs, evidence } = tables;
+  const key = ({ namespace, name }: ScheduleKey) => `${namespace} ${name}`;
+  return {
+    async listSchedules({ uid, namespace, name, after, isRemoved = false, hasProblem, limit }) {
+      const listed = [...schedules.values()].filter(
+        (one) =>
+          (one.deletedAt !== undefined) === isRemoved &&
+          (!hasProblem || one.problem !== undefined) &&
+          (uid ?? one.uid) === one.uid &&
+          (namespace ?? one.namespace) === one.namespace &&
+          (name ?? one.name) === one.name &&
+          (after === undefined || key(one) > key(after)),
+      );
+      return listed.sort((a, b) => (key(a) < key(b) ? -1 : 1)).slice(0, limit);
+    },
+    async listRuns({
+      scheduleUid,
+      schedule: wanted,
+      origin,
+      namespace,
+      outcome,
+      only,
+      since,
+      until,
+      after,
+      limit,
+    }) {
+      const rows = [...ledger.values()].flatMap((row) => {
+        const schedule = schedules.get(row.scheduleUid) as ScheduleRecord;
+        const isWanted =
+          (scheduleUid ?? row.scheduleUid) === row.scheduleUid &&
+          (namespace ?? schedule.namespace) === schedule.namespace &&
+          (wanted ?? schedule.name) === schedule.name &&
+          (origin ?? row.origin) === row.origin &&
+          (outcome ?? row.outcome) === row.outcome &&
+          (only === undefined || only.some((trouble) => IS[trouble](row))) &&
+          row.lastAt >= (since ?? -Infinity) &&
+          row.firstAt <= (until ?? Infinity);
+        if (!isWanted) return [];
+        const { namespace: of, name } = schedule;
+        const job = jobs.get(keyText({ namespace: of, id: row.jobId ?? "" }));
+        return [{ row, namespace: of, schedule: name, ...(job === undefined ? {} : { job }) }];
+      });
+      if (after !== undefined) {
+        const rest = rows.filter(({ row }) => newestFirst(after, row) < 0);
+        return rest.sort((a, b) => newestFirst(a.row, b.row)).slice(0, limit);
+      }
+      return rows.sort((a, b) => b.row.lastAt - a.row.lastAt).slice(0, limit);
+    },
+    countRuns: async (uids, steps) => countRuns(tables, uids, steps),
+    async listEvidence(uid, { from, through, newest = 1000 }) {
+      const all = (evidence.get(uid) ?? []).filter(({ at }) => at >= from && at <= through);
+      return all.slice(-newest).map(({ text }) => text);
+    },
+  } satisfies Partial<Store>;
+}
+
+type RunKey = NonNullable<RunFilter["after"]>;
+
+function newestFirst(a: RunKey, b: RunKey): number {
+  for (const field of ["lastAt", "scheduleUid", "origin"] as const) {
+    if (a[field] !== b[field]) return a[field] > b[field] ? -1 : 1;
+  }
+  return 0;
+}
+
+function countRuns(
+  { schedules, ledger, jobs }: Tables,
+  uids: readonly string[],
+  { from, to, stepMs }: Steps,
+): readonly RunCount[] {
+  const counts = new Map<string, RunCount>();
+  const rows = [...ledger.values()].filter(
+    ({ scheduleUid, lastAt }) => uids.includes(scheduleUid) && lastAt >= from && lastAt < to,
+  );
+  for (const { scheduleUid, outcome, reason, ...row } of rows) {
+    const { namespace = "" } = schedules.get(scheduleUid) ?? {};
+    const job = jobs.get(keyText({ namespace, id: row.jobId ?? "" }));
+    const status = job?.status ?? row.finalStatus;
+    const step = Math.floor((row.lastAt - from) / stepMs);
+    const group = JSON.stringify([scheduleUid, outcome, reason, status, step]);
+    const { count = 0, firstAt = row.firstAt, lastAt = 0 } = counts.get(group) ?? {};
+    counts.set(group, {
+      ...{ scheduleUid, namespace, outcome, reason, count: count + row.count },
+      firstAt: Math.min(firstAt, row.firstAt),
+      lastAt: Math.max(lastAt, row.lastAt),
+      ...(status === undefined ? {} : { status }),
+      ...(row.jobId === undefined ? {} : { jobId: row.jobId }),
+      ...{ startedAt: job?.claimedAt, endedAt: job?.endedAt },
+    });
+  }
+  return [...counts.values()].sort((a, b) => a.lastAt - b.lastAt);
+}

@@ -1,0 +1,290 @@
+import type { Instant } from "@mesh/input";
+import { isHeldRun } from "../../schedules/held-runs.ts";
+import { withNames } from "../name-conflicts.ts";
+import {
+  isFree,
+  type JobRecord,
+  type JobWrite,
+  KEPT_RUNS,
+  type KeptRecords,
+  keyText,
+  type LedgerRecord,
+  type News,
+  newsOf,
+  type Pause,
+  type ScheduleChange,
+  type ScheduleFacts,
+  type ScheduleRecord,
+  type Store,
+} from "../store.ts";
+import { dueBy, dueInTurn, placeCalls } from "./assignments.ts";
+import { listCalls } from "./lists.ts";
+
+export interface Tables {
+  readonly jobs: Map<string, JobRecord>;
+  readonly schedules: Map<string, ScheduleRecord>;
+  readonly ledger: Map<string, LedgerRecord>;
+  /** Evidence by schedule, each with its instant. */
+  readonly evidence: Map<string, readonly { readonly at: Instant; readonly text: string }[]>;
+}
+
+/** An in-memory store for tests. It ignores a caller's transaction. */
+export function memoryStore(now: () => Instant): Store {
+  const tables: Tables = {
+    jobs: new Map(),
+    schedules: new Map(),
+    ledger: new Map(),
+    evidence: new Map(),
+  };
+  const listeners = new Set<(news: News) => void>();
+  const tell = (news: News): void => {
+    for (const listener of listeners) listener(news);
+  };
+  return {
+    open: async () => {},
+    openWithin: async () => {},
+    close: async () => {},
+    now,
+    writers: 1,
+    onNews(listener) {
+      listeners.add(listener);
+      return () => void listeners.delete(listener);
+    },
+    ...jobCalls(tables, now, tell),
+    ...placeCalls(tables, now, tell),
+    ...scheduleCalls(tables, now, tell),
+    ...listCalls(tables),
+    ...retentionCalls(tables, now),
+  };
+}
+
+const earliest = (instants: Iterable<Instant | undefined>): Instant | undefined => {
+  let least: Instant | undefined;
+  for (const at of instants) if (at !== undefined && !(at >= (least ?? Infinity))) least = at;
+  return least;
+};
+
+function jobCalls({ jobs, ...tables }: Tables, now: () => Instant, notify: (news: News) => void) {
+  const keyOf = ({ namespace, id }: JobRecord) => ({ namespace, id });
+  let first = -1;
+  return {
+    async insertJobs(records) {
+      const added = records.filter((record) => !jobs.has(keyText(record)));
+      for (const record of added) jobs.set(keyText(record), record);
+      if (added.some(isFree)) notify("jobs");
+      return added.map(keyOf);
+    },
+    loadJobs: async (keys) => keys.flatMap((key) => jobs.get(keyText(key)) ?? []),
+    async claimJobs({ works, worker, limit, leaseMs }) {
+      const claimedAt = now();
+      first = (first + 1) % works.length;
+      const inTurn = [...works.slice(first), ...works.slice(0, first)];
+      return dueInTurn([...jobs.values()].filter(isFree), inTurn, claimedAt, limit).map((job) => {
+        const dueAt = claimedAt + leaseMs;
+        const next = { ...job, worker, claimedAt, dueAt, version: job.version + 1 };
+        jobs.set(keyText(job), { ...next, status: "running" });
+        return { ...next, status: "running" };
+      });
+    },
+    async lapsedJobs(works, limit) {
+      const claimed = [...jobs.values()].filter(
+        ({ work, worker }) => worker !== undefined && works.includes(work),
+      );
+      return dueBy(claimed, now(), limit, ({ dueAt }) => dueAt);
+    },
+    async nextDueAt(works, of) {
+      const all = [...jobs.values()].filter(
+        ({ work, worker }) => works.includes(work) && (worker === undefined) === (of === "waiting"),
+      );
+      return earliest(all.map(({ dueAt }) => dueAt));
+    },
+    async saveJobs(writes) {
+      const written = writes.filter((write) => writeJob({ jobs, ...tables }, write));
+      const ended = new Set(
+        written.flatMap(({ endsRun, before }) => (endsRun ? (before.scheduleUid ?? []) : [])),
+      );
+      for (const record of tables.schedules.values()) {
+        if (!ended.has(record.uid) || !record.waitsForRun) continue;
+        tables.schedules.set(record.uid, { ...record, wakeAt: now(), waitsForRun: false });
+        notify("schedules");
+      }
+      for (const news of newsOf(written)) notify(news);
+      return written.map(({ before }) => keyOf(before));
+    },
+    async keepJobs(records, leaseMs) {
+      const kept = records.filter((job) => {
+        const now = jobs.get(keyText(job));
+        return isUnchanged(job, now) && now?.dueAt !== undefined;
+      });
+      for (const job of kept) jobs.set(keyText(job), { ...job, dueAt: now() + leaseMs });
+      return kept.map(keyOf);
+    },
+    wakingJobs: async (limit) => dueBy(jobs.values(), now(), limit, ({ wakeAt }) => wakeAt),
+    nextWakeAt: async () => earliest([...jobs.values()].map(({ wakeAt }) => wakeAt)),
+    async waitingWorks() {
+      const waiting = [...jobs.values()].filter(({ worker }) => worker === undefined);
+      return [...new Set(waiting.map(({ work }) => work))].flatMap((work) => {
+        const since = earliest(waiting.map((job) => (job.work === work ? job.dueAt : undefined)));
+        return since === undefined ? [] : [{ work, since }];
+      });
+    },
+  } satisfies Partial<Store>;
+}
+
+const isUnchanged = (read: JobRecord, stored: JobRecord | undefined): boolean =>
+  stored?.version === read.version && stored.createdAt === read.createdAt;
+
+function writeJob({ jobs, ledger }: Tables, { before, next, final }: JobWrite): boolean {
+  const key = keyText(before);
+  if (!isUnchanged(before, jobs.get(key))) return false;
+  if (next !== undefined) jobs.set(key, next);
+  else jobs.delete(key);
+  const row = final && ledger.get(rowKey(final));
+  if (row !== undefined) ledger.set(rowKey(row), { ...row, ...final });
+  return true;
+}
+
+const rowKey = ({
+  scheduleUid,
+  lastAt,
+  origin,
+}: Pick<LedgerRecord, "scheduleUid" | "lastAt" | "origin">) => `${scheduleUid} ${lastAt} ${origin}`;
+
+function scheduleCalls(tables: Tables, now: () => Instant, notify: (news: News) => void) {
+  const { schedules, jobs, ledger } = tables;
+  const factsOf = (record: ScheduleRecord): ScheduleFacts => ({
+    record,
+    runs: (JSON.parse(record.runs) as string[]).flatMap(
+      (id) => jobs.get(keyText({ namespace: record.namespace, id })) ?? [],
+    ),
+    ahead: [...ledger.values()].filter(
+      ({ scheduleUid, lastAt, origin }) =>
+        scheduleUid === record.uid &&
+        lastAt > Math.min(record.baseAt, now()) &&
+        origin === "schedule",
+    ),
+  });
+  const withAllRuns = (record: ScheduleRecord): ScheduleRecord => {
+    if ((JSON.parse(record.runs) as unknown[]).length < KEPT_RUNS) return record;
+    const unfinished = [...jobs.values()].filter(
+      (job) => job.scheduleUid === record.uid && (job.dueAt !== undefined || isHeldRun(job)),
+    );
+    return { ...record, runs: JSON.stringify(unfinished.map(({ id }) => id)) };
+  };
+  let pause: Pause | undefined;
+  const heldBack = () => (pause !== undefined && pause.until > now() ? pause : undefined);
+  const commit = (change: ScheduleChange): void => {
+    applyChange(tables, change);
+    if (change.jobs?.length || newsOf(change.writes ?? []).includes("jobs")) notify("jobs");
+    if (change.writes?.length) notify("changes");
+  };
+  return {
+    async decideSchedules({ limit, keep }, decide) {
+      const held = heldBack();
+      if (held !== undefined) return { count: 0, nextAt: held.until };
+      const due = dueBy(schedules.values(), now(), limit, ({ wakeAt }) => wakeAt);
+      const facts = due.map(factsOf);
+      const first = decide(facts);
+      const made = first.flatMap((change) => change.jobs ?? []);
+      const anew = withNames(
+        facts,
+        made.filter((job) => jobs.has(keyText(job))),
+      );
+      for (const change of anew === undefined ? first : decide(anew)) {
+        commit(change);
+        forget(tables, change.record, now(), keep);
+      }
+      return { count: due.length, nextAt: earliest([...schedules.values()].map((s) => s.wakeAt)) };
+    },
+    async setPause(next) {
+      const held = heldBack();
+      if (next !== undefined) pause = { ...next, since: held?.since ?? next.since };
+      else if (held !== undefined) pause = { ...held, until: now() };
+      notify("schedules");
+    },
+    pause: async () => heldBack(),
+    lastPause: async () => pause,
+    wakeAhead: async () => wakeAhead(tables, now(), notify),
+    async editSchedule({ namespace, name }, edit) {
+      const found = [...schedules.values()].find(
+        (one) => one.namespace === namespace && one.name === name && one.deletedAt === undefined,
+      );
+      const { answer, change } = edit(found && factsOf(withAllRuns(found)));
+      if (change !== undefined) commit(change);
+      if (change?.record.wakeAt !== undefined) notify("schedules");
+      return answer;
+    },
+  } satisfies Partial<Store>;
+}
+
+function applyChange(tables: Tables, { record, ...change }: ScheduleChange): void {
+  const { jobs, schedules, ledger, evidence } = tables;
+  for (const job of change.jobs ?? []) if (!jobs.has(keyText(job))) jobs.set(keyText(job), job);
+  for (const write of change.writes ?? []) writeJob(tables, write);
+  for (const row of change.ledger ?? []) ledger.set(rowKey(row), row);
+  const known = evidence.get(record.uid) ?? [];
+  if (change.evidence !== undefined) evidence.set(record.uid, [...known, change.evidence]);
+  schedules.set(record.uid, record);
+  if (!change.isRemoved) return;
+  schedules.delete(record.uid);
+  evidence.delete(record.uid);
+  for (const [key, row] of ledger) if (row.scheduleUid === record.uid) ledger.delete(key);
+}
+
+function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (news: News) => void): void {
+  for (const [uid, one] of schedules) {
+    const isAhead = (one.wakeAt ?? at) > at && one.baseAt > at;
+    if (isAhead) schedules.set(uid, { ...one, wakeAt: at });
+  }
+  for (const [key, job] of jobs) {
+    const isOwn = job.run?.includes('"startAt"') ?? false;
+    const isAhead = isFree(job) && !isOwn && Number(job.dueAt) > at && job.createdAt > at;
+    if (!isAhead) continue;
+    jobs.set(key, { ...job, dueAt: at });
+    notify("jobs");
+  }
+}
+
+function retentionCalls(
+  tables: Tables,
+  now: () => Instant,
+): Pick<Store, "longKeptJobs" | "pruneHistory"> {
+  const order = (a: JobRecord, b: JobRecord): number =>
+    a.createdAt - b.createdAt || keyText(a).localeCompare(keyText(b));
+  return {
+    async longKeptJobs({ keepMs, after, limit }) {
+      const found = [...tables.jobs.values()].filter(
+        (job) =>
+          job.dueAt === undefined &&
+          job.status !== "pending" &&
+          job.createdAt <= now() - keepMs &&
+          (after === undefined || order(job, after) > 0),
+      );
+      return found.sort(order).slice(0, limit);
+    },
+    async pruneHistory(keep) {
+      for (const record of tables.schedules.values()) {
+        forget(tables, record, now(), keep);
+        if (record.deletedAt === undefined || record.waitsForRun) continue;
+        const wakeAt = Math.min(record.wakeAt ?? Infinity, record.deletedAt + keep.ledgerMs);
+        tables.schedules.set(record.uid, { ...record, wakeAt });
+      }
+      return false;
+    },
+  };
+}
+
+function forget(
+  { ledger, evidence }: Tables,
+  { uid }: ScheduleRecord,
+  now: Instant,
+  { ledgerMs, evidenceMs }: KeptRecords,
+): void {
+  for (const [key, row] of ledger) {
+    if (row.scheduleUid === uid && Math.max(row.lastAt, row.decidedAt) < now - ledgerMs)
+      ledger.delete(key);
+  }
+  const kept = (evidence.get(uid) ?? []).filter(({ at }) => at >= now - evidenceMs);
+  if (kept.length > 0) evidence.set(uid, kept);
+  else evidence.delete(uid);
+}

@@ -1,0 +1,143 @@
+import { performance } from "node:perf_hooks";
+import { isStoreError, LostRaceError } from "../errors.ts";
+import type { Run } from "../sql/store.ts";
+import {
+  LOCK_TIMEOUT,
+  lockError,
+  poolExhausted,
+  READ_ONLY,
+  sqlStateOf,
+  translate,
+} from "./errors.ts";
+import {
+  connect,
+  ignore,
+  type PostgresPool,
+  sharedOn,
+  sizeOf,
+  type Timeouts,
+  timeoutsOf,
+} from "./pool.ts";
+import { type Session, sessionOn } from "./session.ts";
+import { type Limiter, limiter } from "./waiting.ts";
+
+/** Calls through the pool. Each is retried only after an error that proves it had no effect. */
+export interface Calls {
+  readonly run: Run;
+  withSession<T>(work: (session: Session) => Promise<T>, options?: CallOptions): Promise<T>;
+}
+
+interface CallOptions {
+  readonly timeouts?: Timeouts;
+  /** False to reject at the first lock timeout. */
+  readonly retriesLocks?: boolean;
+  /** True for a heartbeat, which must not queue behind other calls. */
+  readonly isUrgent?: boolean;
+}
+
+/** What all stores on one pool share. */
+interface Usage {
+  readonly limit: Limiter;
+  /** One slot that stands in for the reserved client while that is unavailable. */
+  readonly urgentLimit: Limiter;
+  /** False once a pooler has lost a prepared statement. */
+  canPrepare: boolean;
+  /** Explains the timeout of calls that were queued behind the failed one. */
+  lastFailure?: unknown;
+  /** Until then, new connections are expected to be read-only as well. */
+  readOnlyUntil: number;
+}
+
+/** Marks a batch that gives up on a lock early, so that its items can be sent one by one. */
+export const IMPATIENT = ", (select set_config('lock_timeout', '500', true)) soon";
+
+const RACE_ATTEMPTS = 10;
+const READ_ONLY_MS = 10_000;
+
+/** How long a call keeps retrying after lock timeouts. */
+export const lockRetryMs = (pool: PostgresPool): number => (timeoutsOf(pool).responseMs * 2) / 3;
+
+/**
+ * All stores together use at most half of the pool. A call that waits on a lock returns its client
+ * after each short lock timeout and queues again, so the service and other calls get a turn.
+ */
+export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ignore): Calls {
+  const usage = sharedOn<Usage>(pool, "usage.1", () => ({
+    limit: limiter(Math.max(1, Math.floor(sizeOf(pool) / 2))),
+    urgentLimit: limiter(1),
+    canPrepare: true,
+    readOnlyUntil: 0,
+  }));
+  const defaults = timeoutsOf(pool);
+  const attempt = async <T>(work: (session: Session) => Promise<T>, timeouts: Timeouts) => {
+    const client = await connect(pool);
+    const session = sessionOn(client, timeouts, usage.canPrepare);
+    try {
+      return await work(session);
+    } catch (error) {
+      throw sqlStateOf(error) === LOCK_TIMEOUT
+        ? await lockError(session.run, schema, error)
+        : error;
+    } finally {
+      client.release(session.isBroken());
+      client.off("error", ignore);
+    }
+  };
+  const withSession: Calls["withSession"] = async (work, options = {}) => {
+    const { timeouts = defaults, retriesLocks = true } = options;
+    const limit = options.isUrgent ? usage.urgentLimit : usage.limit;
+    const mayRetry = retryPolicy(pool, usage, retriesLocks);
+    const earlierFailure = usage.lastFailure;
+    const queueError = (): unknown =>
+      usage.lastFailure === earlierFailure ? poolExhausted(defaults.responseMs) : usage.lastFailure;
+    for (;;) {
+      try {
+        return await limit(() => attempt(work, timeouts), defaults.responseMs, queueError);
+      } catch (thrown) {
+        const error = translate(thrown);
+        if (isStoreError(error)) usage.lastFailure = error;
+        if (sqlStateOf(error) === READ_ONLY) onReadOnly();
+        if (!mayRetry(error)) throw error;
+      }
+    }
+  };
+  return {
+    withSession,
+    run(text, values) {
+      const work = (session: Session) => session.run(text, values);
+      if (!text.includes(IMPATIENT)) return withSession(work);
+      return withSession(work, { retriesLocks: false }).catch((error: Error) => {
+        // A StoreError would fail every item of the batch.
+        throw sqlStateOf(error) === LOCK_TIMEOUT ? error.cause : error;
+      });
+    },
+  };
+}
+
+/** Decides, for each error of one call, whether to try again. */
+function retryPolicy(pool: PostgresPool, usage: Usage, retriesLocks: boolean) {
+  const startedAt = performance.now();
+  let races = 0;
+  let discarded = 0;
+  return (error: unknown): boolean => {
+    const sqlState = sqlStateOf(error);
+    const now = performance.now();
+    if (sqlState === LOCK_TIMEOUT) return retriesLocks && now - startedAt < lockRetryMs(pool);
+    if (sqlState === READ_ONLY) {
+      discarded += 1;
+      // Avoid a storm of connections while there is no primary at all.
+      if (now < usage.readOnlyUntil) return discarded === 1;
+      // After a failover, every client of the pool may lead to the former primary.
+      if (discarded <= sizeOf(pool)) return true;
+      usage.readOnlyUntil = now + READ_ONLY_MS;
+      return false;
+    }
+    // A prepared statement is unknown or exists already.
+    const isLostStatement = /^(26000|42P05)$/.test(sqlState);
+    if (isLostStatement) usage.canPrepare = false;
+    // A deadlock, a serialization failure, or a name that another process took at the same moment.
+    const isRace = error instanceof LostRaceError || /^(40P01|40001|23505)$/.test(sqlState);
+    races += 1;
+    return (isRace || isLostStatement) && races < RACE_ATTEMPTS;
+  };
+}

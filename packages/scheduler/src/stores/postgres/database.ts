@@ -1,0 +1,159 @@
+import { performance } from "node:perf_hooks";
+import { fewRows } from "../sql/builder.ts";
+import type { Database, Run, Statement } from "../sql/store.ts";
+import type { StoreWarning } from "../store.ts";
+import { type Calls, IMPATIENT, lockRetryMs, pooledCalls } from "./calls.ts";
+import { databaseClock } from "./clock.ts";
+import { LOCK_TIMEOUT, lockError, noResponse, sqlStateOf } from "./errors.ts";
+import { type Listener, listenerOf } from "./listener.ts";
+import { migrateWithin, migrateWithRetries, runMigration } from "./migrate.ts";
+import { quoteIfReserved } from "./names.ts";
+import { notifications } from "./notifications.ts";
+import { type PostgresPool, timeoutsOf } from "./pool.ts";
+import { within } from "./transaction.ts";
+import { limiter } from "./waiting.ts";
+
+/** The tables of `schema`. Notifications and heartbeats use one client of `listen`. */
+export function postgresDatabase(
+  pool: PostgresPool,
+  schema: string,
+  listen: PostgresPool,
+): Database {
+  const warningListeners = new Set<(warning: StoreWarning) => void>();
+  const warn = (warning: StoreWarning): void => {
+    for (const listener of warningListeners) listener(warning);
+  };
+  const calls = pooledCalls(pool, schema, listenerOf(listen).suspect);
+  const { run } = calls;
+  const clock = databaseClock(calls);
+  const news = notifications({ pool, listen, schema, run, warn });
+  const prefix = quoteIfReserved(schema);
+  /** Counts closes, and departures of the last scheduler: both end a migration's retries. */
+  let cancellations = 0;
+  return {
+    table: (name) => `${prefix}.${name}`,
+    isPostgres: true,
+    rows: (columns) => {
+      const types = columns.map(([member, , type]) => `"${member}" ${type}`).join(", ");
+      const [key] = columns.flatMap(([member, , type]) => (type === "text" ? `r."${member}"` : []));
+      const all = `select * from json_to_recordset($1::text::json) as r(${types})`;
+      return `(${all} where ${fewRows(key as string)})`;
+    },
+    skipLocked: " for update skip locked",
+    locked: " for update",
+    impatient: IMPATIENT,
+    async open() {
+      const before = cancellations;
+      const isCancelled = () => cancellations > before && warningListeners.size === 0;
+      await migrateWithRetries(calls, schema, { warn, isCancelled });
+      await clock.start();
+    },
+    async openWithin(transaction) {
+      const own = within(transaction);
+      await migrateWithin(own, schema);
+      await clock.read(own);
+    },
+    async close() {
+      cancellations += 1;
+      clock.stop();
+    },
+    now: clock.now,
+    writers: 2,
+    run,
+    urgent: heartbeats(pool, schema, listenerOf(listen), calls),
+    transact: transactions(calls, warn),
+    async sendAll(run, statements, what) {
+      const [text, values] = together([...statements, ...what.map(news.statement)]);
+      await run(text, values);
+    },
+    within,
+    onNews: news.onNews,
+    onWarning(listener) {
+      warningListeners.add(listener);
+      return () => {
+        warningListeners.delete(listener);
+        cancellations += 1;
+      };
+    },
+    grew: statistics(run, prefix),
+    async notify(what, own) {
+      if (own === undefined) news.notify(what);
+      else await own(...news.statement(what));
+    },
+  };
+}
+
+function transactions(calls: Calls, warn: (warning: StoreWarning) => void): Database["transact"] {
+  return (work, options) =>
+    options?.isMigration
+      ? runMigration(calls, work, warn)
+      : calls.withSession((session) => session.transact(work));
+}
+
+/**
+ * Sends on the reserved connection, which handlers cannot use up, and through the pool if that
+ * fails. Statements must be idempotent. They keep their order, so that no lease is shortened.
+ */
+function heartbeats(pool: PostgresPool, schema: string, listener: Listener, calls: Calls): Run {
+  const viaPool: Run = (text, values) =>
+    calls.withSession(({ run }) => run(text, values), { isUrgent: true });
+  const inTurn = limiter(1);
+  const { responseMs } = timeoutsOf(pool);
+  return (text, values) => {
+    const retryUntil = performance.now() + lockRetryMs(pool);
+    const send = async (): ReturnType<Run> => {
+      const reserved = listener.reservedFor(pool);
+      if (reserved === undefined) return viaPool(text, values);
+      try {
+        return await reserved(text, values);
+      } catch (error) {
+        if (sqlStateOf(error) !== LOCK_TIMEOUT) return viaPool(text, values);
+        if (performance.now() < retryUntil) return send();
+        throw await lockError(reserved, schema, error);
+      }
+    };
+    return inTurn(send, responseMs, () => noResponse(responseMs));
+  };
+}
+
+/** One statement of many, for one round trip: what writes is a part of its `with`. */
+function together(statements: readonly Statement[]): Statement {
+  const parts: string[] = [];
+  const answers: string[] = [];
+  const values: unknown[] = [];
+  for (const [text, own] of statements) {
+    const first = values.length;
+    const renumbered = text.replace(/\$(\d+)/g, (_, place) => `$${Number(place) + first}`);
+    values.push(...own);
+    // Only what writes is done although nobody asks for its answer.
+    if (text.startsWith("select")) answers.push(`(${renumbered})`);
+    else parts.push(`w${parts.length} as (${renumbered})`);
+  }
+  return [`with ${parts.join(", ")} select ${answers.join(", ")}`, values];
+}
+
+const GROWN = 500;
+const FORGOTTEN_MS = 600_000;
+
+/**
+ * PostgreSQL plans by what it last knew of a table. One that was empty then, and grows fast, would
+ * be read as a whole by each statement, until the server looks again by itself. So it is told to
+ * look, each time after twice as many rows.
+ */
+function statistics(run: Run, schema: string): (rows: number) => void {
+  // One column of each is enough to see how many rows there are.
+  const tables = ["jobs (due_at)", "schedules (wake_at)", "ledger (last_at)", "decisions (at)"];
+  const text = `analyze (skip_locked) ${tables.map((table) => `${schema}.${table}`).join(", ")}`;
+  let grown = 0;
+  let next = GROWN;
+  let last = 0;
+  return (rows) => {
+    grown += rows;
+    if (performance.now() - last > FORGOTTEN_MS) next = GROWN;
+    if (grown < next) return;
+    grown = 0;
+    next *= 2;
+    last = performance.now();
+    run(text, []).catch(() => {});
+  };
+}

@@ -1,0 +1,95 @@
+import { isStoreError, StoreError, type StoreErrorCode, unreachable } from "../errors.ts";
+import type { Run } from "../sql/store.ts";
+
+export const LOCK_TIMEOUT = "55P03";
+export const READ_ONLY = "25006";
+export const PERMISSION_DENIED = "42501";
+
+const CHECK_SERVER = "check that PostgreSQL runs, and that its address and password are right";
+
+type Cause = readonly [sqlState: RegExp, code: StoreErrorCode, reason: string, help: string];
+
+/** Conditions that stop all work, as opposed to errors in the data of one call. */
+const CAUSES: readonly Cause[] = [
+  [/^25006$/, "notWritable", "PostgreSQL is read-only", "connect to the primary server"],
+  [/^28/, "authentication", "PostgreSQL authentication failed", "check the user and password"],
+  [
+    /^42501$/,
+    "permissionDenied",
+    "the PostgreSQL role lacks a privilege",
+    "run the result of grantsSql({ schema, role }) as the owner of the tables",
+  ],
+  [
+    /^(42P01|3F000|3D000)$/,
+    "missingTables",
+    "the scheduler's tables are missing",
+    "check the database and schema; restore the tables, or create them with migrate(pool)",
+  ],
+  [/^53100$/, "full", "the disk of PostgreSQL is full", "free disk space on the server"],
+  [
+    /^(57014|25P03|25P04)$/,
+    "unreachable",
+    "PostgreSQL timed out or cancelled the call",
+    "check the load of the server, or raise the pool's query_timeout",
+  ],
+  [/^XX00[12]$/, "damaged", "PostgreSQL found corrupt data", "reindex, or restore a backup"],
+  [/^(53[024]00|58\w{3})$/, "failed", "PostgreSQL lacks a resource", "check the server's log"],
+];
+
+/** The SQLSTATE of a driver error, also of one that a `StoreError` wraps. */
+export function sqlStateOf(error: unknown): string {
+  const original = isStoreError(error) ? error.cause : error;
+  return String((original as { code?: unknown } | undefined)?.code);
+}
+
+/** A `StoreError` for a condition that stops all work; any other error is returned unchanged. */
+export function translate(error: unknown): unknown {
+  if (isStoreError(error)) return error;
+  const cause = CAUSES.find(([sqlState]) => sqlState.test(sqlStateOf(error)));
+  if (cause === undefined) return unreachable(error, "PostgreSQL", CHECK_SERVER);
+  const [, code, reason, help] = cause;
+  return new StoreError(code, `${reason}: ${(error as Error).message}`, help, error);
+}
+
+/** Every failure to connect stops all work, including those without a SQLSTATE, such as TLS. */
+export function connectionError(error: unknown): StoreError {
+  const known = translate(error);
+  if (isStoreError(known)) return known;
+  const reason = `cannot connect to PostgreSQL: ${(error as Error).message}`;
+  return new StoreError("failed", reason, CHECK_SERVER, error);
+}
+
+export function noResponse(timeoutMs: number, cause?: unknown): StoreError {
+  const reason = `PostgreSQL cannot be reached: no response within ${timeoutMs} ms`;
+  return new StoreError("unreachable", reason, CHECK_SERVER, cause);
+}
+
+export function poolExhausted(waitMs: number, code: StoreErrorCode = "poolExhausted"): StoreError {
+  const reason = `the PostgreSQL pool is exhausted: no client became free within ${waitMs} ms`;
+  return new StoreError(code, reason, "raise the pool's max, or release its clients sooner");
+}
+
+/** The wait is over by now, so this is an estimate: the strongest lock, then the oldest. */
+const LOCK_HOLDER = `
+  select l.pid, l.mode, c.relname, a.application_name
+  from pg_locks l
+  join pg_database d on d.oid = l.database and d.datname = current_database()
+  join pg_class c on c.oid = l.relation and c.relkind = 'r'
+  join pg_namespace n on n.oid = c.relnamespace and n.nspname = $1
+  join pg_stat_activity a on a.pid = l.pid
+  where l.granted and a.wait_event_type is distinct from 'Lock'
+  order by l.mode ~ '^(AccessExclusive|Exclusive|ShareRowExclusive|Share)Lock$' desc, a.xact_start
+  limit 1`;
+
+/** The error for a lock timeout, naming the session that probably holds the lock. */
+export async function lockError(run: Run, schema: string, cause: unknown): Promise<StoreError> {
+  const [holder] = await run(LOCK_HOLDER, [schema]).catch(() => []);
+  let reason = `lock timeout in the PostgreSQL schema ${schema}`;
+  if (holder !== undefined) {
+    const { pid, mode, relname, application_name: application } = holder;
+    const session = application ? `${pid} (${application})` : pid;
+    reason += `: process ${session} holds ${mode} on ${relname}`;
+  }
+  const help = "wait for the transaction that holds the lock, or end it; see pg_stat_activity";
+  return new StoreError("locked", reason, help, cause);
+}

@@ -1,0 +1,163 @@
+import type { Run } from "../sql/store.ts";
+import type { StoreWarning } from "../store.ts";
+import { connect, ignore, type PostgresPool, sharedOn } from "./pool.ts";
+import { type Reserved, reserve } from "./reserved.ts";
+import { clearTimer, setTimer } from "./waiting.ts";
+
+/** A store that waits for notifications. */
+export interface Subscriber {
+  readonly channel: string;
+  /** The pool that the store writes to, and a call through it. */
+  readonly pool: PostgresPool;
+  readonly run: Run;
+  onNotification(payload: string): void;
+  /** Called when notifications may have been missed. */
+  poll(): void;
+  warn(warning: StoreWarning): void;
+}
+
+/** The one listen connection of a pool. Subscribers are polled whenever it does not deliver. */
+export interface Listener {
+  subscribe(subscriber: Subscriber): () => void;
+  /** The connection, if it is known to lead to the database of `pool`. */
+  reservedFor(pool: PostgresPool): Run | undefined;
+  /** Has the connection checked soon, because a failover is suspected. */
+  suspect(): void;
+}
+
+interface State {
+  readonly pool: PostgresPool;
+  readonly subscribers: Set<Subscriber>;
+  /** The channels that the connection listens on. */
+  readonly channels: Set<string>;
+  connection?: Reserved | undefined;
+  /** Undefined until the connection has been probed. */
+  delivers?: boolean | undefined;
+  isMaintaining: boolean;
+  ticksSinceCheck: number;
+}
+
+const TICK_MS = 500;
+const TICKS_PER_CHECK = 20;
+/** So many stores for one schema on one pool are unlikely to be intended. */
+const STALE_COUNT = 5;
+
+export function listenerOf(pool: PostgresPool): Listener {
+  return sharedOn(pool, "listener.1", () => createListener(pool));
+}
+
+function createListener(pool: PostgresPool): Listener {
+  const subscribers = new Set<Subscriber>();
+  const channels = new Set<string>();
+  const state: State = { pool, subscribers, channels, isMaintaining: false, ticksSinceCheck: 0 };
+  let timer: ReturnType<typeof setTimer> | undefined;
+  const tick = (): void => {
+    timer = setTimer(tick, TICK_MS).unref();
+    state.ticksSinceCheck += 1;
+    void maintain(state);
+    for (const { channel, poll } of subscribers) if (!channels.has(channel)) poll();
+  };
+  return {
+    subscribe(subscriber) {
+      if (subscribers.size === 0) timer = setTimer(tick, TICK_MS).unref();
+      subscribers.add(subscriber);
+      const { length } = [...subscribers].filter(({ channel }) => channel === subscriber.channel);
+      if (length >= STALE_COUNT) subscriber.warn(staleInstances(length));
+      void maintain(state);
+      return () => {
+        subscribers.delete(subscriber);
+        if (subscribers.size > 0) return;
+        clearTimer(timer);
+        state.connection?.discard();
+      };
+    },
+    reservedFor: (other) => (other === pool || state.delivers ? state.connection?.run : undefined),
+    suspect() {
+      state.ticksSinceCheck = TICKS_PER_CHECK;
+    },
+  };
+}
+
+/** Connects, checks, probes and listens, as far as each is due. The next tick retries a failure. */
+async function maintain(state: State): Promise<void> {
+  if (state.isMaintaining) return;
+  state.isMaintaining = true;
+  const connection = state.connection ?? (await open(state));
+  if (connection !== undefined) await refresh(state, connection).catch(ignore);
+  state.isMaintaining = false;
+}
+
+async function open(state: State): Promise<Reserved | undefined> {
+  const { pool, subscribers } = state;
+  const client = await connect(pool).catch((error: Error) => {
+    // An outage of a store's own pool is reported by its calls.
+    const warning = polling(`the listen pool does not connect: ${error.message}`);
+    for (const subscriber of subscribers) if (subscriber.pool !== pool) subscriber.warn(warning);
+  });
+  if (!client) return undefined;
+  state.ticksSinceCheck = TICKS_PER_CHECK;
+  state.connection = reserve(pool, client, {
+    onNotification(channel, payload) {
+      for (const one of subscribers) if (one.channel === channel) one.onNotification(payload);
+    },
+    onClose() {
+      state.connection = undefined;
+      state.delivers = undefined;
+      state.channels.clear();
+    },
+  });
+  return state.connection;
+}
+
+async function refresh(state: State, connection: Reserved): Promise<void> {
+  const { pool, subscribers } = state;
+  const [first] = subscribers;
+  if (first === undefined) return connection.discard();
+  if (state.ticksSinceCheck >= TICKS_PER_CHECK) {
+    state.ticksSinceCheck = 0;
+    await connection.check();
+    if (!connection.isOpen() && first.pool !== pool) {
+      first.warn(polling("the connection of the listen pool is read-only or does not respond"));
+    }
+  }
+  const delivers =
+    state.delivers ?? (await connection.receivesFrom(first.run, first.pool === pool));
+  if (!connection.isOpen()) return;
+  state.delivers = delivers;
+  if (delivers) return updateChannels(state, connection);
+  for (const subscriber of subscribers) subscriber.warn(polling(NOT_DELIVERED));
+}
+
+async function updateChannels(
+  { subscribers, channels }: State,
+  connection: Reserved,
+): Promise<void> {
+  const wanted = new Set([...subscribers].map(({ channel }) => channel));
+  for (const channel of channels) {
+    if (wanted.has(channel)) continue;
+    channels.delete(channel);
+    await connection.run(`unlisten ${channel}`, []);
+  }
+  for (const { channel } of subscribers) {
+    if (channels.has(channel)) continue;
+    await connection.run(`listen ${channel}`, []);
+    if (!connection.isOpen()) return;
+    channels.add(channel);
+    for (const subscriber of subscribers) if (subscriber.channel === channel) subscriber.poll();
+  }
+}
+
+const NOT_DELIVERED =
+  "PostgreSQL notifications do not arrive, as behind PgBouncer in transaction mode\n" +
+  "help: pass a pool that connects directly to the same database: postgresStore(pool, { listen })";
+
+function polling(reason: string): StoreWarning {
+  return { code: "noNotifications", message: `polling every ${TICK_MS} ms, because ${reason}` };
+}
+
+function staleInstances(count: number): StoreWarning {
+  const message =
+    `${count} schedulers run on the same pool and schema; after a hot reload, the earlier ones ` +
+    "still claim Jobs with their old handlers\nhelp: stop the previous scheduler when reloading";
+  return { code: "staleInstances", message };
+}

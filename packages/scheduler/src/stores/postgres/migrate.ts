@@ -1,0 +1,130 @@
+import { performance } from "node:perf_hooks";
+import { isStoreError, migrationError, StoreError } from "../errors.ts";
+import type { Run } from "../sql/store.ts";
+import type { StoreWarning } from "../store.ts";
+import type { Calls } from "./calls.ts";
+import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
+import { currentStepSql, LATEST_STEP, migrationStatement } from "./migrations.ts";
+import { quote } from "./names.ts";
+import type { Timeouts } from "./pool.ts";
+import type { Session } from "./session.ts";
+import { sleep, UNLIMITED_MS } from "./waiting.ts";
+
+/** `lockMs` is the wait for another replica's migration: tables get a shorter one. */
+const TIMEOUTS: Timeouts = { lockMs: 5_000, statementMs: 0, responseMs: UNLIMITED_MS };
+const RETRY_MS = 1_000;
+const WARN_MS = 60_000;
+const STILL_RUNNING: StoreWarning = {
+  code: "migrationWaiting",
+  message: "the migration is still running; restart if pg_stat_activity does not show it",
+};
+/** The setting exists from PostgreSQL 17 on. */
+const NO_TRANSACTION_TIMEOUT =
+  "select set_config(name, '0', true) from pg_settings where name = 'transaction_timeout'";
+
+interface MigrationOptions {
+  readonly warn: (warning: StoreWarning) => void;
+  readonly isCancelled?: () => boolean;
+}
+
+/** Brings the schema up to date. Lock timeouts are retried until it is cancelled. */
+export async function migrateWithRetries(
+  calls: Calls,
+  schema: string,
+  { warn, isCancelled }: MigrationOptions,
+): Promise<void> {
+  const check = (session: Session) => isDue(session.run, schema);
+  const apply = (session: Session) =>
+    session.transact(async (run) => {
+      await run(NO_TRANSACTION_TIMEOUT, []);
+      await applySteps(run, schema);
+    });
+  let warnAt = 0;
+  for (;;) {
+    try {
+      if (await calls.withSession(check, { retriesLocks: false })) {
+        // No timeout applies, so a connection that died would otherwise go unnoticed.
+        const reminder = setInterval(() => warn(STILL_RUNNING), WARN_MS);
+        await calls
+          .withSession(apply, { timeouts: TIMEOUTS, retriesLocks: false })
+          .finally(() => clearInterval(reminder));
+      }
+      return;
+    } catch (error) {
+      if (sqlStateOf(error) !== LOCK_TIMEOUT) throw failure(schema, error);
+      if (performance.now() >= warnAt) {
+        warnAt = performance.now() + WARN_MS;
+        const message = `the migration is retried after a ${(error as Error).message}`;
+        warn({ code: "migrationWaiting", message });
+      }
+      await sleep(RETRY_MS * (1 + Math.random()));
+      if (isCancelled?.()) throw error;
+    }
+  }
+}
+
+/** Commits a migration of other tables in the schema, with the same timeouts as our own. */
+export async function runMigration<T>(
+  calls: Calls,
+  work: (run: Run) => Promise<T>,
+  warn: MigrationOptions["warn"],
+): Promise<T> {
+  const apply = (session: Session) =>
+    session.transact(async (run) => {
+      await run(NO_TRANSACTION_TIMEOUT, []);
+      return work(run);
+    });
+  const reminder = setInterval(() => warn(STILL_RUNNING), WARN_MS);
+  try {
+    for (;;) {
+      try {
+        return await calls.withSession(apply, { timeouts: TIMEOUTS, retriesLocks: false });
+      } catch (error) {
+        if (sqlStateOf(error) !== LOCK_TIMEOUT) throw error;
+        await sleep(RETRY_MS * (1 + Math.random()));
+      }
+    }
+  } finally {
+    clearInterval(reminder);
+  }
+}
+
+/** Brings the schema up to date in a caller's transaction, where a failure cannot be retried. */
+export async function migrateWithin(run: Run, schema: string): Promise<void> {
+  try {
+    if (await isDue(run, schema)) await applySteps(run, schema);
+  } catch (error) {
+    throw failure(schema, error);
+  }
+}
+
+async function isDue(run: Run, schema: string): Promise<boolean> {
+  const steps = `${quote(schema)}.steps`;
+  const [found] = await run("select to_regclass($1::text) is not null as there", [steps]);
+  if (found?.there !== true) return true;
+  const [row] = await run(`select ${currentStepSql(schema)} as step`, []);
+  const step = Number(row?.step);
+  if (step > LATEST_STEP) {
+    const reason = `the schema ${schema} was written by a newer release of @mesh/scheduler`;
+    throw new StoreError("newer", reason, "install that release, or a newer one, in every process");
+  }
+  return step < LATEST_STEP;
+}
+
+async function applySteps(run: Run, schema: string): Promise<void> {
+  await run(migrationStatement(schema), []).catch((error: Error) => {
+    if (sqlStateOf(error) !== PERMISSION_DENIED) throw error;
+    const reason = `the schema ${schema} needs a migration that this role may not run`;
+    const help = "run migrate(pool) or migrationSql() as the owner, and then grantsSql({ role })";
+    throw new StoreError("failed", `${reason}: ${error.message}`, help, error);
+  });
+  // Refuses the schema if a newer release migrated it while we waited.
+  await isDue(run, schema);
+}
+
+/** Whatever the server refuses while a store opens has the code `failed`. */
+function failure(schema: string, error: unknown): unknown {
+  if (!isStoreError(error)) return migrationError(`the schema ${schema}`, error);
+  if (["newer", "unreachable", "poolExhausted"].includes(error.code)) return error;
+  return new StoreError("failed", error.reason, error.help, error.cause);
+}

@@ -1,0 +1,123 @@
+import { performance } from "node:perf_hooks";
+import { typeError } from "../../errors.ts";
+import { connectionError, noResponse, poolExhausted } from "./errors.ts";
+import { UNLIMITED_MS, withTimeout } from "./waiting.ts";
+
+/** What is needed of a client of the package `pg`. */
+export interface PostgresClient {
+  query(query: object): Promise<{
+    readonly rows: readonly unknown[];
+    readonly command?: string | undefined;
+  }>;
+  release(error?: Error | boolean): void;
+  on(
+    event: string,
+    listener: (message: { readonly payload?: string | undefined }) => void,
+  ): unknown;
+  off(event: "error", listener: () => void): unknown;
+}
+
+/** What is needed of a `Pool` of the package `pg`. */
+export interface PostgresPool {
+  query(query: object): Promise<{ readonly rows: readonly unknown[] }>;
+  connect(callback: (error: unknown, client?: PostgresClient) => void): void;
+  on(event: "error", listener: () => void): unknown;
+  readonly options?:
+    | { readonly max?: number | undefined; readonly query_timeout?: number | false | undefined }
+    | undefined;
+}
+
+/** Options of `pg` that are used where a pool has them. */
+interface PoolOptions {
+  max?: number | undefined;
+  query_timeout?: number | false | undefined;
+  statement_timeout?: number | false | undefined;
+  connectionTimeoutMillis?: number | undefined;
+}
+
+/** The server's limits are shorter than the client's, so no abandoned statement keeps running. */
+export interface Timeouts {
+  /** For one wait on a lock, on the server. */
+  readonly lockMs: number;
+  /** For one statement, on the server; 0 is unlimited. */
+  readonly statementMs: number;
+  /** For one response, after which the connection counts as lost. */
+  readonly responseMs: number;
+}
+
+export function timeoutsOf(pool: PostgresPool, atMostMs = UNLIMITED_MS): Timeouts {
+  const options: PoolOptions = pool.options ?? {};
+  const responseMs = Math.min(options.query_timeout || 15_000, atMostMs);
+  const marginMs = Math.min(responseMs / 5, 1_000);
+  const statementMs = Math.ceil(
+    Math.min(responseMs - marginMs, options.statement_timeout || UNLIMITED_MS),
+  );
+  return { lockMs: Math.min(Math.ceil(statementMs / 2), 1_000), statementMs, responseMs };
+}
+
+export const sizeOf = (pool: PostgresPool): number => pool.options?.max ?? 10;
+
+/**
+ * A broken connection is reported twice: to the call that uses it, and as an event. Node.js ends
+ * the process where nobody listens for the event.
+ */
+export const ignore = (): void => undefined;
+
+/** Refuses anything but a pool, and keeps errors of its idle clients from ending the process. */
+export function adoptPool(name: string, pool: PostgresPool): void {
+  const given = pool as { connect?: unknown; connectionParameters?: unknown } | undefined;
+  const isClient = given?.connectionParameters !== undefined;
+  if (typeof given?.connect !== "function" || isClient) {
+    const message = `${name} must be a pool of pg: new pg.Pool({ connectionString })`;
+    throw typeError("invalidArgument", message);
+  }
+  sharedOn(pool, "errorListener", () => pool.on("error", ignore));
+}
+
+/**
+ * One value per pool and key. It is kept on the pool, where a reloaded module or another copy of
+ * this package finds it, so a value that changes its shape needs a new key.
+ */
+export function sharedOn<T>(pool: PostgresPool, key: string, create: () => T): T {
+  const symbol = Symbol.for(`@mesh/scheduler/postgres/${key}`);
+  if (!(symbol in pool)) Object.defineProperty(pool, symbol, { value: create() });
+  return Reflect.get(pool, symbol) as T;
+}
+
+/** Checks out a client within a time limit, or rejects with a `StoreError`. */
+export function connect(pool: PostgresPool): Promise<PostgresClient> {
+  const options: PoolOptions = pool.options ?? {};
+  const configuredMs = options.connectionTimeoutMillis;
+  const waitMs = configuredMs || timeoutsOf(pool).responseMs;
+  const { totalCount = 0, idleCount = 0 } = pool as { totalCount?: number; idleCount?: number };
+  const isQueued = idleCount > 0 || totalCount >= sizeOf(pool);
+  const startedAt = performance.now();
+  let isAbandoned = false;
+  const timedOut = (cause?: unknown): unknown => {
+    isAbandoned = true;
+    if (!isQueued) return noResponse(waitMs, cause);
+    // Callers know the expiry of the pool's own timeout by the code `unreachable`.
+    return poolExhausted(waitMs, configuredMs ? "unreachable" : "poolExhausted");
+  };
+  const connected = new Promise<PostgresClient>((resolve, reject) => {
+    // Only the pool can close a socket that never answers, or drop a queued request. It reads
+    // this option synchronously, so the service's own requests are unaffected.
+    options.connectionTimeoutMillis = waitMs;
+    try {
+      // With the pool's promise, a client could break before it has an error listener.
+      pool.connect((error, client) => {
+        if (client === undefined) {
+          const isLate = performance.now() - startedAt >= waitMs * 0.9;
+          reject(isLate ? timedOut(error) : connectionError(error));
+        } else if (isAbandoned) client.release();
+        else {
+          client.on("error", ignore);
+          resolve(client);
+        }
+      });
+    } finally {
+      options.connectionTimeoutMillis = configuredMs;
+    }
+  });
+  return withTimeout(connected, waitMs, timedOut);
+}

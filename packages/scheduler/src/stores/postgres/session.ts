@@ -1,0 +1,72 @@
+import { StoreError } from "../errors.ts";
+import type { Run } from "../sql/store.ts";
+import { noResponse, READ_ONLY, sqlStateOf } from "./errors.ts";
+import { type Pipeline, type Result, sendPipeline } from "./pipeline.ts";
+import type { PostgresClient, Timeouts } from "./pool.ts";
+import { asParameter } from "./transaction.ts";
+import { withTimeout } from "./waiting.ts";
+
+/** Transactions on one client, one at a time. No setting outlives its transaction. */
+export interface Session {
+  /** Commits one statement. */
+  readonly run: Run;
+  /** Commits everything that `work` sends, or nothing. */
+  transact<T>(work: (run: Run) => Promise<T>): Promise<T>;
+  /** Whether the client must be discarded. */
+  isBroken(): boolean;
+}
+
+/** A process that freezes or loses its network must not keep its locks. */
+const IDLE_TIMEOUT = "set local idle_in_transaction_session_timeout = 10000";
+const ROLLBACK_MS = 1_000;
+
+export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared = false): Session {
+  const begin = [
+    // Our statements rely on row locks and on seeing what was committed while they waited.
+    "begin isolation level read committed",
+    `set local lock_timeout = ${timeouts.lockMs}`,
+    `set local statement_timeout = ${timeouts.statementMs}`,
+  ];
+  let isBroken = false;
+  const send = (pipeline: Pipeline, timeoutMs = timeouts.responseMs): Promise<Result> =>
+    withTimeout(sendPipeline(client, pipeline), timeoutMs, () => {
+      isBroken = true;
+      return noResponse(timeoutMs);
+    });
+  const between =
+    (before: readonly string[], after: readonly string[]): Run =>
+    async (text, values) =>
+      (await send({ before, text, values: values.map(asParameter), after, isPrepared })).rows;
+  const rollBack = async (error: unknown): Promise<never> => {
+    // Closing a client in mid-transaction makes a pooler discard its server connection, too.
+    isBroken ||= sqlStateOf(error) === READ_ONLY;
+    if (!isBroken) {
+      await send(command("rollback"), ROLLBACK_MS).catch(() => {
+        isBroken = true;
+      });
+    }
+    throw error;
+  };
+  return {
+    run: (text, values) => between(begin, ["commit"])(text, values).catch(rollBack),
+    async transact(work) {
+      try {
+        await send(command(IDLE_TIMEOUT, begin));
+        const result = await work(between([], []));
+        // This is the response to a commit after `work` has swallowed an error.
+        if ((await send(command("commit"))).command === "ROLLBACK") {
+          const help = "look for the failed statement in the server's log";
+          throw new StoreError("failed", "PostgreSQL rolled back the transaction", help);
+        }
+        return result;
+      } catch (error) {
+        return rollBack(error);
+      }
+    },
+    isBroken: () => isBroken,
+  };
+}
+
+function command(text: string, before: readonly string[] = []): Pipeline {
+  return { before, text, values: [], after: [], isPrepared: false };
+}

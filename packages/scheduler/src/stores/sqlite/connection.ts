@@ -1,0 +1,151 @@
+import { performance } from "node:perf_hooks";
+import { StoreError } from "../errors.ts";
+import type { Row } from "../sql/builder.ts";
+import { openReadOnly, type SqliteDriver } from "./driver.ts";
+import {
+  descriptorsOf,
+  holdsLock,
+  holdsWriteLock,
+  type Inode,
+  inodeAt,
+  inodeOf,
+  isSameInode,
+  lacksHeader,
+} from "./inodes.ts";
+import { prepare, query, type Send, type SqliteDatabase } from "./statement.ts";
+
+// A connection that believes it is the last one deletes the write-ahead log when it closes. It is
+// mistaken if it runs on a second copy of SQLite in this process, or if this process has lost its
+// POSIX locks. SQLite then keeps committing to the deleted log without an error.
+
+/** A connection in WAL mode that knows which files it has opened. */
+export interface Connection {
+  readonly database: SqliteDatabase;
+  all(text: string, values: readonly unknown[]): readonly Row[];
+  /** Whether the path still leads to the database that was opened. */
+  hasDatabase(): boolean;
+  /** The same for the log and its index. */
+  hasLog(): boolean;
+  /** Whether the lock that keeps other processes from deleting the log has been released. */
+  hasLostLock(): boolean;
+  /** Copies a deleted log into the database. Returns whether every commit is now on disk. */
+  saveLog(): boolean;
+  /** Whether other connections of this process use the deleted log. Also works after `close`. */
+  isLogShared(): boolean;
+  /** What a second copy of SQLite in this process is doing with the file. */
+  secondCopy(): "absent" | "open" | "writing";
+  close(): void;
+}
+
+/** How long SQLite itself waits for a lock, which blocks the event loop. */
+const BUSY_TIMEOUT_MS = 5;
+/** Changes to a file within this time may get the same timestamp. */
+const TIMESTAMP_STEP_MS = 20;
+
+export function connect(Driver: SqliteDriver, path: string): Connection {
+  const database = new Driver(path);
+  let reader: SqliteDatabase | undefined;
+  try {
+    database.exec(`pragma busy_timeout = ${BUSY_TIMEOUT_MS}; pragma journal_mode = wal;
+      pragma synchronous = full; pragma cache_size = -16000; pragma schema_version`);
+    // It is empty for a database in memory.
+    const file = String(query(database, "pragma database_list")[0]?.file);
+    if (file !== "") {
+      reader = openReadOnly(Driver, file);
+      reader.exec(`pragma busy_timeout = ${BUSY_TIMEOUT_MS}; pragma schema_version`);
+      // Connections of one copy share the log's index, even a deleted one.
+      if (inodeAt(`${file}-wal`) && !inodeAt(`${file}-shm`)) throw logStillInUse(file);
+    }
+    return connectionOver(database, reader, file);
+  } catch (error) {
+    database.close();
+    reader?.close();
+    throw error;
+  }
+}
+
+export function logStillInUse(file: string): StoreError {
+  return new StoreError(
+    "inUse",
+    `the write-ahead log of ${file} was deleted, and a connection of this process still uses it`,
+    "close your own connections to the file, then open them again with the store's driver",
+  );
+}
+
+/** `reader` is never queried. Closing it last keeps the log: a read-only one cannot delete it. */
+function connectionOver(
+  database: SqliteDatabase,
+  reader: SqliteDatabase | undefined,
+  file: string,
+): Connection {
+  const at = (suffix: string) => (file === "" ? undefined : inodeAt(file + suffix));
+  const [main, log, index] = ["", "-wal", "-shm"].map(at);
+  const statements = new Map<string, Send>();
+  const descriptors = descriptorsOf(main);
+  const locked = descriptors.filter(holdsLock);
+  const isOverwritten = (one: number) => lacksHeader(one) && isSameInode(inodeOf(one), main);
+  const hasDatabase = () => isSameInode(at(""), main) && !descriptors.some(isOverwritten);
+  const secondCopy = secondCopyDetector(() => at("-shm"));
+  let isOpen = true;
+  const hasLog = () => isOpen && isSameInode(at("-wal"), log) && isSameInode(at("-shm"), index);
+  const saveLog = (): boolean => {
+    const current = at("-wal");
+    // Pages of the old log would corrupt what somebody has written to a new one.
+    const isSuperseded = current !== undefined && current.size > 0 && !isSameInode(current, log);
+    if (!isOpen || isSuperseded || !hasDatabase()) return false;
+    const [result] = query(database, "pragma wal_checkpoint(passive)");
+    return result?.busy === 0 && result.log === result.checkpointed;
+  };
+  return {
+    database,
+    all(text, values) {
+      const send = statements.get(text) ?? prepare(database, text, values);
+      statements.set(text, send);
+      return send(values);
+    },
+    hasDatabase,
+    hasLog,
+    hasLostLock: () => !locked.every(holdsLock),
+    saveLog,
+    isLogShared() {
+      if (isOpen) return descriptorsOf(log).length > [database, reader].length;
+      // A new file may have reused the inode number.
+      return [log, index].flatMap(descriptorsOf).some((one) => inodeOf(one)?.nlink === 0n);
+    },
+    secondCopy,
+    close() {
+      if (!isOpen) return;
+      const ownsLog = hasDatabase() && hasLog() && secondCopy() === "absent";
+      if (!hasLog()) saveLog();
+      isOpen = false;
+      statements.clear();
+      for (const one of ownsLog ? [reader, database] : [database, reader]) one?.close();
+    },
+  };
+}
+
+/**
+ * Each copy of SQLite opens the log's index once. A second copy also rebuilds it, so descriptors
+ * are searched only when the index has a new timestamp.
+ */
+function secondCopyDetector(currentIndex: () => Inode | undefined): Connection["secondCopy"] {
+  let descriptors: readonly number[] = [];
+  let timestamp: bigint | undefined;
+  let changedAt = 0;
+  let searchedAt = 0;
+  return () => {
+    const index = currentIndex();
+    if (index?.mtimeNs !== timestamp) {
+      timestamp = index?.mtimeNs;
+      changedAt = performance.now();
+    }
+    if (searchedAt < changedAt + TIMESTAMP_STEP_MS) {
+      searchedAt = performance.now();
+      descriptors = descriptorsOf(index);
+    } else if (descriptors.length > 1) {
+      descriptors = descriptors.filter((one) => isSameInode(inodeOf(one), index));
+    }
+    if (descriptors.length < 2) return "absent";
+    return descriptors.some(holdsWriteLock) ? "writing" : "open";
+  };
+}

@@ -1,0 +1,173 @@
+import type { Instant } from "@mesh/input";
+import { LostRaceError, StoreError } from "../errors.ts";
+import type { Dialect } from "../sql/builder.ts";
+import type { Database, Run } from "../sql/store.ts";
+import type { News, StoreWarning } from "../store.ts";
+import { realTimers } from "./commits.ts";
+import {
+  checkedDriver,
+  defaultDriver,
+  isSameCopy,
+  type SqliteDriver,
+  withScratch,
+} from "./driver.ts";
+import { explained } from "./errors.ts";
+import { type FileUser, type OpenFile, openFile, openFiles } from "./file.ts";
+import { realPath } from "./inodes.ts";
+import { IN_MEMORY, usedByThisProcess } from "./lock.ts";
+import { makeTables } from "./migrations.ts";
+import { ONE_ROW, prepare, type SqliteDatabase } from "./statement.ts";
+import { checkConnection, connectionOf } from "./transaction.ts";
+
+/** When to poll for what a caller's transaction has written: nothing says when it commits. */
+const POLLS_MS = [0, 5, 20, 100, 500];
+
+/** One process writes at a time, so no row is ever locked. */
+const DIALECT: Dialect = {
+  table: (name) => `mesh_${name}`,
+  isPostgres: false,
+  rows: () => ONE_ROW,
+  skipLocked: "",
+  locked: "",
+  impatient: "",
+};
+
+/** The real path of a file. `node:sqlite` also accepts a URI, which is left as it is. */
+export const pathOf = (file: string): string =>
+  file === IN_MEMORY || file.startsWith("file:") ? file : realPath(file);
+
+export function sqliteDatabase(
+  name: string,
+  now: () => Instant,
+  driver: SqliteDriver | undefined,
+): Database {
+  const { current, opened, checked, ...lifecycle } = fileHandle(name, driver);
+  const broadcast = (news: News): void => {
+    for (const user of current()?.users ?? []) user.notify(news);
+  };
+  const notify: Database["notify"] = async (news, run) => {
+    if (run === undefined || run === current()?.run) realTimers.setImmediate(broadcast, news);
+    else for (const delay of POLLS_MS) realTimers.setTimeout(broadcast, delay, news).unref();
+  };
+  const transact: Database["transact"] = async (work) => {
+    for (;;) {
+      const { commits, run } = opened();
+      try {
+        return await commits.add(() => work(run));
+      } catch (error) {
+        if (!(error instanceof LostRaceError)) throw error;
+      }
+    }
+  };
+  const run: Run = (text, values) => transact((send) => send(text, values));
+  return {
+    ...DIALECT,
+    ...lifecycle,
+    openWithin: async (transaction) => makeTables(await checked(connectionOf(transaction)), name),
+    now,
+    writers: 1,
+    run,
+    urgent: run,
+    transact,
+    async sendAll(run, statements, news) {
+      for (const [text, values] of statements) await run(text, values);
+      for (const what of news) await notify(what, run);
+    },
+    within(transaction) {
+      const own = connectionOf(transaction);
+      return async (text, values) => {
+        const rows = prepare(await checked(own), text, values)(values);
+        current()?.verify();
+        return rows;
+      };
+    },
+    notify,
+    grew: () => undefined,
+  };
+}
+
+/** One store's share of a file, which other stores of the process may have open too. */
+function fileHandle(name: string, given: SqliteDriver | undefined) {
+  const news = emitter<News>();
+  const warnings = emitter<StoreWarning>();
+  const user: FileUser = { notify: news.emit, warn: warnings.emit, canWarn: warnings.hasListeners };
+  const accepted = new WeakSet<SqliteDatabase>();
+  let file: OpenFile | undefined;
+  let path: string | undefined;
+  let chosen: SqliteDriver | undefined;
+  const chooseDriver = async (path: string): Promise<SqliteDriver> => {
+    chosen ??= given
+      ? checkedDriver(given)
+      : (openFiles().get(path)?.driver ?? (await defaultDriver()));
+    return chosen;
+  };
+  return {
+    current: () => file,
+    opened(): OpenFile {
+      if (file !== undefined) return file;
+      throw new StoreError("notOpen", `${name} is not open`, "start the scheduler");
+    },
+    /** Returns a caller's connection if it is safe to write with. */
+    async checked(own: SqliteDatabase): Promise<SqliteDatabase> {
+      path ??= pathOf(name);
+      if (!accepted.has(own)) checkConnection(own, await chooseDriver(path), path);
+      accepted.add(own);
+      file?.verify();
+      return own;
+    },
+    async open(): Promise<void> {
+      path = pathOf(name);
+      const driver = await chooseDriver(path);
+      openFiles().get(path)?.closeIfDeleted();
+      const shared = openFiles().get(path);
+      // Sharing is never silent: a store whose warnings nobody receives is refused.
+      if (shared !== undefined && !user.canWarn()) throw usedByThisProcess(path);
+      file = shared ? join(shared, driver, path, user) : openFile(driver, path, user);
+      try {
+        await file.ready;
+        file.verify();
+      } catch (error) {
+        throw explained(error);
+      }
+    },
+    async close(): Promise<void> {
+      const closing = file;
+      await closing?.commits.settled();
+      // A call that is under way may queue one more statement.
+      await new Promise((resolve) => realTimers.setImmediate(resolve));
+      file = undefined;
+      await closing?.commits.settled();
+      closing?.leave(user);
+    },
+    onNews: news.listen,
+    onWarning: warnings.listen,
+  };
+}
+
+/** Shares a file that is already open, as after a hot reload. Claimed Jobs stay claimed. */
+function join(file: OpenFile, driver: SqliteDriver, path: string, user: FileUser): OpenFile {
+  if (!withScratch(driver, (scratch) => isSameCopy(file.driver, scratch))) {
+    const reason = `this process already uses ${path} with another copy of SQLite`;
+    throw new StoreError("inUse", reason, "pass the same driver to every sqliteStore of a file");
+  }
+  file.users.add(user);
+  const message =
+    `${path} is already open in this process, as after a hot reload: ` +
+    "an earlier scheduler keeps running Jobs with its old handlers until you call its stop()";
+  user.warn({ code: "sqliteAlreadyOpen", message });
+  return file;
+}
+
+function emitter<T>() {
+  const listeners = new Set<(value: T) => void>();
+  return {
+    listen(listener: (value: T) => void): () => void {
+      listeners.add(listener);
+      return () => void listeners.delete(listener);
+    },
+    emit(value: T): void {
+      for (const listener of listeners) listener(value);
+    },
+    hasListeners: () => listeners.size > 0,
+  };
+}

@@ -1,0 +1,110 @@
+import { createRequire } from "node:module";
+import { resolve } from "node:path";
+import { StoreError } from "../errors.ts";
+import { query, type SqliteDatabase } from "./statement.ts";
+
+/** `DatabaseSync` of `node:sqlite` or `@photostructure/sqlite`, or `better-sqlite3` itself. */
+export type SqliteDriver = new (file: string) => SqliteDatabase;
+
+const BUILTIN = "node:sqlite";
+/** The built-in driver comes first: a package may have been built for another Node.js. */
+const DRIVERS = [BUILTIN, "@photostructure/sqlite", "better-sqlite3"];
+
+/**
+ * Returns the driver that the process has already loaded, or else the first one that is installed.
+ * Each driver contains its own copy of SQLite, and copies in one process ignore each other's locks.
+ */
+export async function defaultDriver(): Promise<SqliteDriver> {
+  const loaders = [
+    ...DRIVERS.map((name) => () => alreadyLoaded(name)),
+    ...DRIVERS.map((name) => () => load(name)),
+  ];
+  const errors: unknown[] = [];
+  for (const loader of loaders) {
+    try {
+      const found = (await loader()) as { DatabaseSync?: unknown; default?: unknown } | undefined;
+      if (found === undefined) continue;
+      return checkedDriver((found.DatabaseSync ?? found.default ?? found) as SqliteDriver);
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  throw new StoreError(
+    "noDriver",
+    "no SQLite driver is installed, or none can be loaded",
+    "run npm install @photostructure/sqlite, use Node.js 22.13 or newer, or pass { driver }",
+    new AggregateError(errors, "loading each driver failed"),
+  );
+}
+
+/** Returns the driver once it has run a query: some load their native code only then. */
+export function checkedDriver(Driver: SqliteDriver): SqliteDriver {
+  try {
+    withScratch(Driver, (scratch) => query(scratch, "select 1"));
+    return Driver;
+  } catch (error) {
+    const reason = `the SQLite driver does not work: ${(error as Error).message}`;
+    const help = `pass the database class of one of ${DRIVERS.join(", ")}, built for this Node.js`;
+    throw new StoreError("noDriver", reason, help, error);
+  }
+}
+
+/** Calls `work` with an empty in-memory database. */
+export function withScratch<T>(Driver: SqliteDriver, work: (scratch: SqliteDatabase) => T): T {
+  const scratch = new Driver(":memory:");
+  try {
+    return work(scratch);
+  } finally {
+    scratch.close();
+  }
+}
+
+/**
+ * Whether a connection runs on the driver's copy of SQLite. Classes do not tell: they are wrapped
+ * and reloaded. The soft heap limit is global to a copy, so only that copy sees it change.
+ */
+export function isSameCopy(Driver: SqliteDriver, connection: SqliteDatabase): boolean {
+  const limitOf = (database: SqliteDatabase) =>
+    Number(query(database, "pragma soft_heap_limit")[0]?.soft_heap_limit);
+  return withScratch(Driver, (scratch) => {
+    const limit = limitOf(scratch);
+    if (limitOf(connection) !== limit) return false;
+    scratch.exec(`pragma soft_heap_limit = ${limit === 0 ? Number.MAX_SAFE_INTEGER : limit - 1}`);
+    try {
+      return limitOf(connection) !== limit;
+    } finally {
+      scratch.exec(`pragma soft_heap_limit = ${limit}`);
+    }
+  });
+}
+
+export function openReadOnly(driver: SqliteDriver, file: string): SqliteDatabase {
+  const Driver = driver as new (file: string, options: object) => SqliteDatabase;
+  // `better-sqlite3`, the one with a `table` method, spells the option differently.
+  return new Driver(file, "table" in Driver.prototype ? { readonly: true } : { readOnly: true });
+}
+
+function alreadyLoaded(name: string): unknown {
+  if (name === BUILTIN) {
+    const { moduleLoadList } = process as { moduleLoadList?: readonly string[] };
+    return moduleLoadList?.includes("NativeModule sqlite") ? load(name) : undefined;
+  }
+  const loaded = Object.keys(programRequire().cache).find((path) =>
+    path.replaceAll("\\", "/").includes(`/node_modules/${name}/`),
+  );
+  // Resolved from the loaded file, because several versions may be installed.
+  return loaded === undefined ? undefined : createRequire(loaded)(name);
+}
+
+async function load(name: string): Promise<unknown> {
+  // Jest and bundlers cannot resolve a built-in module that exists only with the `node:` prefix.
+  if (name === BUILTIN) return process.getBuiltinModule(name);
+  try {
+    return await import(/* webpackIgnore: true */ /* @vite-ignore */ name);
+  } catch {
+    // Some bundles and test sandboxes have no dynamic import.
+    return programRequire()(name);
+  }
+}
+
+const programRequire = () => createRequire(resolve(process.argv[1] ?? "index.js"));

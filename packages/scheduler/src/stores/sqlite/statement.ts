@@ -1,0 +1,96 @@
+import { isRows, type Row, storable } from "../sql/builder.ts";
+
+/** The methods that the store needs from `node:sqlite` or a compatible driver. */
+export interface SqliteDatabase {
+  prepare(text: string): {
+    all(...values: unknown[]): unknown[];
+    run(...values: unknown[]): unknown;
+  };
+  exec(text: string): unknown;
+  close(): unknown;
+}
+
+/** Sends a prepared statement with its values. */
+export type Send = (values: readonly unknown[]) => readonly Row[];
+
+/** Stands for the rows in a statement, whose values become parameters. */
+export const ONE_ROW = "(select 1)";
+
+/** What a write of rows returns are members of those that it found. */
+const RETURNING = /\breturning [\w., ]+$/;
+const UPDATE_FROM = /^(update .*) from \(select 1\) i\s+where /s;
+/** An insert that can neither fail for one row alone nor has to say which ones it took. */
+const PLAIN_INSERT = /^(insert into .*)\s+select (.*) from \(select 1\) i where true$/s;
+/** How many rows of such an insert go in one call: most of what a call costs is the call itself. */
+const TOGETHER = 16;
+
+/**
+ * Prepares a statement as `sql-text.ts` writes it. For rows it is sent once for each of them: in
+ * the same process that is faster than one statement that takes many rows apart. What it would
+ * return is known from the count of its changes.
+ */
+export function prepare(database: SqliteDatabase, text: string, given: readonly unknown[]): Send {
+  const ofRows = isRows(given[0]);
+  /** For each parameter the member of a row, or the place among the values. */
+  const sources: (string | number)[] = [];
+  const own = ofRows ? text.replace(RETURNING, "").replace(UPDATE_FROM, "$1 where ") : text;
+  const statement = plainStatement(
+    database,
+    own.replace(/\bi\."(\w+)"|\$(\d+)/g, (_, member: string | undefined, place: string) => {
+      sources.push(member ?? Number(place) - 1);
+      return "?";
+    }),
+  );
+  const isQuery = /^(select|with)\b|\breturning\b/.test(own);
+  const valuesOf = (values: readonly unknown[], item: Row = {}) =>
+    sources.map((source) => asValue(typeof source === "number" ? values[source] : item[source]));
+  const [, into, one] = PLAIN_INSERT.exec(own) ?? [];
+  const isPlain = into !== undefined && sources.every((source) => typeof source === "string");
+  const row = `(${one?.replace(/i\."\w+"/g, "?")})`;
+  const rowsAtOnce = Array<string>(TOGETHER).fill(row).join(", ");
+  const together = isPlain ? database.prepare(`${into} values ${rowsAtOnce}`) : undefined;
+  const sendOne = (values: readonly unknown[], item: Row): readonly Row[] => {
+    if (isQuery) return statement.all(...valuesOf(values, item)) as Row[];
+    const { changes } = statement.run(...valuesOf(values, item)) as { changes: number };
+    return changes > 0 ? [item] : [];
+  };
+  return (values) => {
+    const [rows] = values;
+    if (isRows(rows)) {
+      const items = rows.items as readonly Row[];
+      let sent = 0;
+      for (; together !== undefined && sent + TOGETHER <= items.length; sent += TOGETHER) {
+        const some = items.slice(sent, sent + TOGETHER);
+        together.run(...some.flatMap((item) => valuesOf(values, item)));
+      }
+      return [
+        ...items.slice(0, sent),
+        ...items.slice(sent).flatMap((item) => sendOne(values, item)),
+      ];
+    }
+    if (isQuery) return statement.all(...valuesOf(values)) as Row[];
+    statement.run(...valuesOf(values));
+    return [];
+  };
+}
+
+/** The rows of a statement without parameters. */
+export const query = (database: SqliteDatabase, text: string): readonly Row[] =>
+  plainStatement(database, text).all() as Row[];
+
+type RowSettings = Partial<
+  Record<"safeIntegers" | "setReadBigInts" | "setReturnArrays", (isOn: boolean) => unknown>
+>;
+
+/** A statement that returns objects and numbers, whatever the connection's defaults are. */
+function plainStatement(database: SqliteDatabase, text: string) {
+  const statement = database.prepare(text);
+  const settings = statement as RowSettings;
+  settings.safeIntegers?.(false);
+  settings.setReadBigInts?.(false);
+  settings.setReturnArrays?.(false);
+  return statement;
+}
+
+const asValue = (value: unknown): unknown =>
+  typeof value === "boolean" ? Number(value) : (storable(value) ?? null);

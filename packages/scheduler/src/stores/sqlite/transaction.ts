@@ -1,0 +1,51 @@
+import { typeError } from "../../errors.ts";
+import { isSameCopy, type SqliteDriver } from "./driver.ts";
+import { realPath } from "./inodes.ts";
+import { query, type SqliteDatabase } from "./statement.ts";
+
+/** Returns a caller's transaction as a connection; throws if it is something else. */
+export function connectionOf(transaction: unknown): SqliteDatabase {
+  const own = transaction as (SqliteDatabase & { isOpen?: unknown; open?: unknown }) | null;
+  if (typeof own?.prepare !== "function") {
+    throw refusal("must be the connection that your transaction runs on");
+  }
+  if (own.isOpen === false || own.open === false) {
+    throw refusal("is a closed connection: await the call before you commit and close");
+  }
+  return own;
+}
+
+/** Throws unless the connection writes to the tables at `path` with the driver's copy of SQLite. */
+export function checkConnection(own: SqliteDatabase, driver: SqliteDriver, path: string): void {
+  const databases = query(own, "pragma database_list");
+  if (!Array.isArray(databases)) {
+    throw refusal("must be a connection of a synchronous SQLite driver, such as node:sqlite");
+  }
+  const found = databases.length > 1 && databases.find(({ name }) => hasTables(own, name));
+  const file = String((found || databases[0])?.file);
+  if (file === "" || realPath(file) !== realPath(withoutUri(path))) {
+    throw refusal(
+      `is a connection to ${file || "a private in-memory database"}, ` +
+        `but the store uses ${path}: open the same file in both`,
+    );
+  }
+  if (!isSameCopy(driver, own)) {
+    throw refusal(
+      "comes from a second copy of SQLite, which ignores the store's locks: " +
+        "pass your connection's class as the driver, sqliteStore(file, { driver })",
+    );
+  }
+}
+
+/** SQLite resolves a table name to the first attached database that has it. */
+function hasTables(own: SqliteDatabase, database: string): boolean {
+  const schema = `"${database.replaceAll('"', '""')}".sqlite_master`;
+  return query(own, `select 1 from ${schema} where name = 'mesh_jobs'`).length > 0;
+}
+
+function withoutUri(path: string): string {
+  const [, encoded] = /^file:([^?#]*)/.exec(path) ?? [];
+  return encoded === undefined ? path : decodeURIComponent(encoded);
+}
+
+const refusal = (reason: string) => typeError("invalidTransaction", `transaction ${reason}`);

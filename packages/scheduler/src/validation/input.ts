@@ -1,0 +1,170 @@
+import {
+  type Check,
+  type Diagnostic,
+  describeProblems,
+  flag,
+  isLabel,
+  mapOf,
+  numberFrom,
+  oneOf,
+  problem,
+  quote,
+  utf8Length,
+  wholeNumber,
+} from "@mesh/input";
+import { rangeError, typeError } from "../errors.ts";
+import type { JobTemplate } from "../schedules/decide.ts";
+import { DEFAULT_NAMESPACE } from "../worker/execute.ts";
+
+export type { When } from "./instants.ts";
+
+// What callers pass is checked at once, so that nothing wrong waits in the database.
+
+/** Throws a `TypeError` that says everything that is wrong with a value. */
+export function check(value: unknown, shape: Check, headline: string): void {
+  const problems: Diagnostic[] = [];
+  shape(value, "", problems);
+  if (problems.length > 0) throw typeError("invalidArgument", describeProblems(headline, problems));
+}
+
+export const whatever: Check = () => undefined;
+
+/** Accepts what passes the test; `wanted` says what that is. */
+export const being =
+  (isRight: (value: unknown) => boolean, wanted: string): Check =>
+  (value, pointer, problems) => {
+    if (isRight(value)) return;
+    problems.push(problem("shape.type", pointer, `must be ${wanted}`, { found: quote(value) }));
+  };
+
+const callable = being((value) => typeof value === "function", "a function");
+
+const hasCall = (name: string) => (value: unknown) =>
+  typeof (value as Record<string, unknown> | null)?.[name] === "function";
+
+/** A name that every database keeps: PostgreSQL has no NUL, and half a character is none. */
+const nameUpTo = (most: number) =>
+  being(
+    (value) =>
+      typeof value === "string" && value.length <= most && /^[^\p{Cc}\p{Cs}]+$/u.test(value),
+    `a string of 1 to ${most} characters, without control characters`,
+  );
+
+const workName = nameUpTo(500);
+
+const handlers: Check = (value, pointer, problems) => {
+  mapOf({}, {}, { open: true })(value, pointer, problems);
+  for (const [name, handler] of Object.entries(value ?? {})) {
+    workName(name, pointer, problems);
+    callable(handler, `${pointer}/${name}`, problems);
+  }
+};
+
+const days = numberFrom(0, 100_000);
+const seconds = numberFrom(0.1, 1_000_000);
+
+const optionsShape = mapOf(
+  {
+    store: being(hasCall("claimJobs"), "what postgresStore(pool) or sqliteStore(file) returns"),
+  },
+  {
+    work: handlers,
+    authorize: callable,
+    title: nameUpTo(100),
+    onEvent: callable,
+    keepDays: mapOf({}, { jobs: days, ledger: days, evidence: days }),
+    leaseSeconds: seconds,
+    graceSeconds: numberFrom(0, 1_000_000),
+    zones: being(
+      (value) => typeof value === "object" || typeof value === "function",
+      "a source of time zones",
+    ),
+  },
+);
+
+/** Throws for an unknown option: ignored, it would look as if it were obeyed. */
+export function checkNames(call: string, options: unknown, names: readonly string[]): void {
+  if (options === undefined) return;
+  const shape = mapOf({}, Object.fromEntries(names.map((name) => [name, whatever])));
+  check(options, shape, `${call} received invalid options`);
+}
+
+export function checkOptions(options: unknown): void {
+  check(options, optionsShape, "invalid scheduler options");
+}
+
+const startShape = mapOf({}, { concurrency: wholeNumber(1, 100_000) });
+
+export function checkStart(options: unknown): void {
+  check(options, startShape, "invalid start options");
+}
+
+/** What `createJob` looks at more closely; the names must all be here. */
+const TEMPLATE = {
+  input: whatever,
+  backoffLimit: whatever,
+  backoff: whatever,
+  activeDeadlineSeconds: whatever,
+  attemptDeadlineSeconds: whatever,
+  ttlSecondsAfterFinished: whatever,
+  failurePolicy: whatever,
+  countsLost: flag,
+} satisfies Record<Exclude<keyof JobTemplate, "work">, Check>;
+
+const jobShape = mapOf({ work: workName }, { ...TEMPLATE, id: nameUpTo(200), startAt: whatever });
+
+export function checkJob(job: unknown): void {
+  check(job, jobShape, "this Job cannot be enqueued");
+}
+
+const cronJobShape = mapOf(
+  { jobTemplate: mapOf({ work: workName }, TEMPLATE) },
+  { kind: oneOf(["CronJob"]) },
+  { open: true },
+);
+
+/** The schedule itself is for `createSchedule` to check. */
+export function checkCronJob(cronJob: unknown): void {
+  check(cronJob, cronJobShape, "this schedule cannot be applied");
+}
+
+const MAX_BYTES = 256 * 1024;
+
+/** What is too big makes every statement slow that touches it. */
+export function checkSize(json: string, of: string): void {
+  if (json.length * 3 <= MAX_BYTES) return;
+  const bytes = utf8Length(json);
+  if (bytes <= MAX_BYTES) return;
+  throw rangeError(
+    "limitExceeded",
+    `the input of ${of} has ${Math.ceil(bytes / 1024)} KiB, at most ${MAX_BYTES / 1024} are ` +
+      "allowed: store it elsewhere and pass its key",
+  );
+}
+
+export function checkLimit(limit: unknown): void {
+  if (Number.isSafeInteger(limit) && Number(limit) >= 1) return;
+  throw rangeError("invalidArgument", `limit must be a positive integer, found ${quote(limit)}`);
+}
+
+/** Throws for a kind of trouble that cannot be asked for. */
+export function checkOnly(only: unknown, kinds: readonly string[] = ["failed", "missed"]): void {
+  if (only === undefined) return;
+  const isRight =
+    Array.isArray(only) && only.length > 0 && only.every((one) => kinds.includes(one));
+  if (isRight) return;
+  const found = Array.isArray(only)
+    ? only.slice(0, 5).map(quote).join(", ") || "an empty list"
+    : `${quote(only)} instead of a list`;
+  throw rangeError("invalidArgument", `only can be ${kinds.join(" or ")}, found ${found}`);
+}
+
+export function namespaceOf({
+  namespace = DEFAULT_NAMESPACE,
+}: {
+  readonly namespace?: unknown;
+} = {}): string {
+  if (typeof namespace === "string" && isLabel(namespace)) return namespace;
+  const allowed = "1 to 63 lower-case letters, digits and inner hyphens";
+  throw typeError("invalidArgument", `namespace must be ${allowed}, found ${quote(namespace)}`);
+}

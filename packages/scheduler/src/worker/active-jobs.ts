@@ -1,0 +1,207 @@
+import { crashIsolationMs, currentTask } from "@mesh/jobs";
+import type { WorkState } from "../jobs/record.ts";
+import { isSameJob, sendEvents } from "../jobs/transitions.ts";
+import { inNeutralContext } from "../runtime/neutral-context.ts";
+import { MAX_TIMER_MS, waitAtMost } from "../runtime/timers.ts";
+import { stateOf } from "../schedules/decide.ts";
+import type { JobRecord } from "../stores/store.ts";
+import { type AttemptEnding, attemptWork, endOf, type Handler, LOST } from "./execute.ts";
+import { giveBack, report, reportLate } from "./report.ts";
+import type { ClaimedJob, Running, WorkerState } from "./state.ts";
+
+/** Takes a slot and starts the handler of a claimed Job. */
+export function begin(worker: WorkerState, { record, state }: ClaimedJob): void {
+  const startedAt = performance.now();
+  let markStored = (): void => undefined;
+  const stored = new Promise<void>((resolve) => {
+    markStored = resolve;
+  });
+  const attempt: Running = {
+    record,
+    state,
+    controller: undefined,
+    abortReason: undefined,
+    startedAt,
+    leaseEndsAt: startedAt + (record.dueAt ?? 0) - worker.runtime.store.now(),
+    isolatedUntil: startedAt + crashIsolationMs(state),
+    ending: undefined,
+    stored,
+    markStored,
+    deadlineTimer: undefined,
+    graceTimer: undefined,
+    abandonFor: undefined,
+    isInterrupted: false,
+    isReleased: false,
+  };
+  worker.running.add(attempt);
+  worker.busy += 1;
+  worker.progressAt = startedAt;
+  watchDeadline(worker, attempt);
+  const handler = worker.handlers.get(record.work) as Handler;
+  const signal = (): AbortSignal => signalOf(attempt);
+  const around = worker.runtime.telemetry?.around;
+  void attemptWork(handler, { record, state, signal, around }).then((ending) => {
+    if (attempt.ending === undefined) void finish(worker, attempt, ending);
+    // It was abandoned. If its result cannot be stored, the retry does the work.
+    else reportLate(worker, attempt, ending).catch(() => undefined);
+  });
+}
+
+/** Frees the slot and stores the ending. */
+async function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): Promise<void> {
+  attempt.ending = ending;
+  clearTimers(attempt);
+  worker.busy -= 1;
+  // The next attempt can start while this ending is stored.
+  if (worker.isBehind) worker.look();
+  if (!isCutShort(attempt)) await report(worker, attempt, ending);
+  else if (!attempt.isReleased) await release(worker, attempt);
+  worker.running.delete(attempt);
+  attempt.markStored();
+}
+
+/** Undoes the claim of an interrupted attempt, or else records it as lost. */
+async function release(worker: WorkerState, attempt: Running): Promise<void> {
+  if (!(await giveBack(worker, [attempt]))) await report(worker, attempt, LOST);
+}
+
+/** A handler that fails because its process stops or lost the lease has not failed the work. */
+const isCutShort = ({ isInterrupted, ending }: Running): boolean =>
+  isInterrupted && ending?.status === "failed";
+
+function clearTimers({ deadlineTimer, graceTimer }: Running): void {
+  clearTimeout(deadlineTimer);
+  clearTimeout(graceTimer);
+}
+
+function signalOf(attempt: Running): AbortSignal {
+  attempt.controller ??= new AbortController();
+  if (attempt.abortReason !== undefined) attempt.controller.abort(attempt.abortReason);
+  return attempt.controller.signal;
+}
+
+/** Why a signal is aborted. `takenOver` is a lost lease that the store has confirmed. */
+const REASONS = {
+  cancelled: { code: "cancelled", text: "the Job was cancelled" },
+  deadline: { code: "deadline", text: "its deadline has passed" },
+  leaseLost: { code: "leaseLost", text: "its lease was lost" },
+  takenOver: { code: "leaseLost", text: "its lease was lost" },
+  stopping: { code: "stopping", text: "the process is stopping" },
+} as const;
+
+type AbortCause = keyof typeof REASONS;
+
+/** Aborts the handler's signal and starts its grace period. Repeating a cause changes nothing. */
+export function abort(worker: WorkerState, attempt: Running, cause: AbortCause): void {
+  if (attempt.ending !== undefined || attempt.isReleased) return;
+  const { code, text } = REASONS[cause];
+  attempt.isInterrupted ||= code === "leaseLost" || code === "stopping";
+  const isFirst = attempt.abortReason === undefined;
+  const before = attempt.abandonFor;
+  if (cause === "cancelled") attempt.abandonFor ??= cause;
+  if (cause === "deadline" || cause === "takenOver") attempt.abandonFor = cause;
+  if (!isFirst && attempt.abandonFor === before) return;
+  clearTimeout(attempt.graceTimer);
+  attempt.graceTimer = setTimeout(() => void endGrace(worker, attempt, text), worker.graceMs);
+  attempt.abortReason ??= Object.assign(new Error(text), { code });
+  inNeutralContext(() => attempt.controller?.abort(attempt.abortReason));
+}
+
+/** A handler cannot be killed. Abandoning it frees its slot and lets its Job move on. */
+async function endGrace(worker: WorkerState, attempt: Running, reason: string): Promise<void> {
+  const { store, emit } = worker.runtime;
+  const { id: jobId, namespace, work } = attempt.record;
+  const message = `${jobId} was asked to stop, because ${reason}, and still runs`;
+  emit({ type: "job.notStopping", at: store.now(), namespace, jobId, work, message });
+  const { abandonFor } = attempt;
+  if (abandonFor === undefined) return;
+  if (abandonFor === "cancelled" && (await mustAwaitEnd(worker, attempt))) return;
+  if (attempt.ending !== undefined || attempt.isReleased) return;
+  const graceSeconds = worker.graceMs / 1000;
+  await finish(worker, attempt, {
+    status: "failed",
+    reason: abandonFor === "deadline" ? "deadlineExceeded" : "unknown",
+    message: `abandoned: ${reason}, and the handler ignored its signal for ${graceSeconds} s`,
+  });
+}
+
+/** `Supersede` cancels runs routinely, and promises that the next one waits for their real end. */
+async function mustAwaitEnd({ runtime }: WorkerState, attempt: Running): Promise<boolean> {
+  const { scheduleUid: uid } = attempt.record;
+  if (uid === undefined) return false;
+  try {
+    const [schedule] = await runtime.store.listSchedules({ uid, limit: 1 });
+    return schedule !== undefined && stateOf(schedule).spec.concurrencyPolicy === "Supersede";
+  } catch {
+    // An overlap is worse than a slot in use.
+    return true;
+  }
+}
+
+/** A deadline that falls while the handler runs; the store has it too, should this process die. */
+function watchDeadline(worker: WorkerState, attempt: Running): void {
+  const { job } = attempt.state;
+  const { activeDeadlineSeconds, attemptDeadlineSeconds } = job.spec;
+  if (!activeDeadlineSeconds && !attemptDeadlineSeconds) return;
+  const { now } = worker.runtime.store;
+  const started = currentTask(attempt.state).startedAt ?? now();
+  const end = Math.min(
+    job.createdAt + (activeDeadlineSeconds ?? Infinity) * 1000,
+    started + (attemptDeadlineSeconds ?? Infinity) * 1000,
+  );
+  const wait = (): void => {
+    const left = Math.max(0, end - now());
+    const next = left > MAX_TIMER_MS ? wait : expire;
+    attempt.deadlineTimer = setTimeout(next, Math.min(left, MAX_TIMER_MS));
+  };
+  const expire = async (): Promise<void> => {
+    const { record, state } = attempt;
+    const event = { type: "timeReached", at: Math.max(now(), end) } as const;
+    const sent = await worker.send({ record, state, event }).catch(() => undefined);
+    const isTakenOver = sent?.record !== undefined && !isSameAttempt(worker, attempt, sent);
+    if (sent?.record !== undefined && !isTakenOver) {
+      attempt.record = sent.record;
+      attempt.state = sent.state;
+    }
+    abort(worker, attempt, isTakenOver ? "takenOver" : "deadline");
+  };
+  wait();
+}
+
+/** Whether this process still has the attempt, when its Job has become `now`. */
+export function isSameAttempt(
+  worker: WorkerState,
+  { record, state }: Running,
+  now: { readonly record?: JobRecord | undefined; readonly state: WorkState },
+): boolean {
+  return (
+    now.record?.worker === worker.id &&
+    isSameJob(now.record, record) &&
+    currentTask(now.state).id === currentTask(state).id
+  );
+}
+
+/** Resolves when every attempt that runs now has ended and is stored. */
+export function allStored({ running }: WorkerState): Promise<unknown> {
+  return Promise.all(Array.from(running, ({ stored }) => stored));
+}
+
+/** Aborts all handlers, and gives back the Jobs of those that outlast the grace period. */
+export async function abortAll(worker: WorkerState): Promise<void> {
+  const { running, graceMs, runtime } = worker;
+  for (const attempt of running) abort(worker, attempt, "stopping");
+  await waitAtMost(allStored(worker), graceMs);
+  const late = [...running];
+  for (const attempt of late) {
+    attempt.isReleased = true;
+    clearTimers(attempt);
+  }
+  const ends = late.flatMap((attempt) =>
+    attempt.ending === undefined || isCutShort(attempt)
+      ? []
+      : [endOf(attempt, attempt.ending, runtime.store.now())],
+  );
+  const open = late.filter((attempt) => attempt.ending === undefined || isCutShort(attempt));
+  // If this fails, other processes reclaim them when their leases expire.
+  await Promise.all([sendEvents(runtime, ends).catch(() => []), giveBack(worker, open)]);
+}

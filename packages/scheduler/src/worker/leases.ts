@@ -1,0 +1,121 @@
+import type { Instant } from "@mesh/input";
+import { currentTask, isTerminalTask } from "@mesh/jobs";
+import { readJobs } from "../jobs/maintenance.ts";
+import { readJob } from "../jobs/record.ts";
+import { sendEvents } from "../jobs/transitions.ts";
+import { keyText } from "../stores/store.ts";
+import { abort, isSameAttempt } from "./active-jobs.ts";
+import { endOf, LOST } from "./execute.ts";
+import { givenBack } from "./report.ts";
+import type { WorkerState } from "./state.ts";
+
+/** A suspended machine looks like a blocked event loop, and must not get leases of hours. */
+const MAX_EXTENSION_MS = 30 * 60_000;
+const EXTENSION_LASTS_MS = 60 * 60_000;
+
+/** The lease to ask for now: longer than configured if the event loop was recently blocked. */
+export function currentLeaseMs(worker: WorkerState): number {
+  const now = detectBlocking(worker);
+  const { ms, until } = worker.extension;
+  return worker.leaseMs + (now < until ? ms : 0);
+}
+
+/** Notices that heartbeats could not be sent in time. Returns the monotonic time. */
+function detectBlocking(worker: WorkerState): number {
+  const { runtime, running, leaseMs, extension } = worker;
+  const now = performance.now();
+  const blockedMs = Math.round(now - worker.tickAt);
+  worker.tickAt = now;
+  // Up to a third of a lease has passed when its heartbeat is due.
+  if (blockedMs <= (2 * leaseMs) / 3 || running.size === 0) return now;
+  const previousMs = now < extension.until ? extension.ms : 0;
+  const ms = Math.max(previousMs, Math.min(2 * blockedMs, MAX_EXTENSION_MS));
+  worker.extension = { ms, until: now + EXTENSION_LASTS_MS };
+  // An expired lease that nobody has reclaimed can be renewed, so try that before aborting.
+  for (const attempt of running) {
+    attempt.leaseEndsAt = Math.max(attempt.leaseEndsAt, now + leaseMs / 3);
+  }
+  worker.renewSoon();
+  const works = [...new Set(Array.from(running, ({ record }) => record.work))];
+  const message =
+    `the event loop was blocked for ${blockedMs / 1000} s while running ` +
+    `${works.slice(0, 5).join(", ")}, so no heartbeat was sent and Jobs may run twice\n` +
+    `help: move synchronous work to a worker thread, or raise leaseSeconds (${leaseMs / 1000})`;
+  runtime.emit({ type: "worker.blocked", at: runtime.store.now(), message });
+  return now;
+}
+
+/** Renews the leases, and aborts attempts that were cancelled, timed out or taken over. */
+export async function renewLeases(worker: WorkerState): Promise<undefined> {
+  const { store } = worker.runtime;
+  const attempts = [...worker.running].filter(({ abandonFor }) => abandonFor !== "takenOver");
+  if (attempts.length === 0) return;
+  const leaseMs = currentLeaseMs(worker);
+  const dueAt = store.now() + leaseMs;
+  const leaseEndsAt = performance.now() + leaseMs;
+  // A retry can start here before its lost attempt has ended: the later one holds the lease.
+  const latest = new Map(attempts.map((attempt) => [keyText(attempt.record), attempt]));
+  const records = Array.from(latest.values(), ({ record }) => record);
+  const keys = await store.keepJobs(records, leaseMs);
+  const renewed = new Set(keys.flatMap((key) => latest.get(keyText(key)) ?? []));
+  for (const attempt of renewed) {
+    attempt.record = { ...attempt.record, dueAt };
+    attempt.leaseEndsAt = leaseEndsAt;
+  }
+  const changed = attempts.filter((attempt) => !renewed.has(attempt) && !attempt.ending);
+  if (changed.length === 0) return;
+  const found = await store.loadJobs(changed.map(({ record }) => record));
+  const byKey = new Map(found.map((record) => [keyText(record), record]));
+  for (const attempt of changed) {
+    const record = byKey.get(keyText(attempt.record));
+    const state = record?.worker === worker.id ? readJob(record) : undefined;
+    if (record === undefined || !state || !isSameAttempt(worker, attempt, { record, state })) {
+      abort(worker, attempt, "takenOver");
+      continue;
+    }
+    const task = currentTask(state);
+    // Its end is stored, although the response has not arrived yet.
+    if (isTerminalTask(task.actualStatus)) continue;
+    attempt.record = record;
+    attempt.state = state;
+    if (task.desiredStatus === "running") continue;
+    abort(worker, attempt, state.job.status === "cancelled" ? "cancelled" : "deadline");
+  }
+}
+
+/** Aborts attempts whose lease could not be renewed in time: another process may claim them. */
+export function abortExpired(worker: WorkerState): void {
+  const now = detectBlocking(worker);
+  for (const attempt of worker.running) {
+    if (attempt.leaseEndsAt <= now) abort(worker, attempt, "leaseLost");
+  }
+}
+
+/** A pass that declares attempts with an expired lease lost. Returns when the next lease ends. */
+export function reclaimer(worker: WorkerState): () => Promise<Instant | undefined> {
+  const { runtime, works, leaseMs } = worker;
+  const { store } = runtime;
+  let hasFailed = false;
+  let hasWaited = false;
+  return async () => {
+    if (works.length === 0) return undefined;
+    const followsFailure = hasFailed;
+    const startedAt = performance.now();
+    hasFailed = true;
+    // A process that slept is not dead.
+    await renewLeases(worker);
+    const records = await store.lapsedJobs(works, 200);
+    hasFailed = false;
+    // An outage kept the others from renewing, too: give them time for one heartbeat.
+    const followsOutage = followsFailure || performance.now() - startedAt > leaseMs / 3;
+    hasWaited = followsOutage && records.length > 0 && !hasWaited;
+    if (hasWaited) return store.now() + leaseMs / 2;
+    const expired = await readJobs(runtime, records, givenBack);
+    const at = store.now();
+    await sendEvents(
+      runtime,
+      expired.map((job) => endOf(job, LOST, at)),
+    );
+    return store.nextDueAt(works, "claimed");
+  };
+}

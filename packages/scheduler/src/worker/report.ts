@@ -1,0 +1,104 @@
+import { currentTask, lateSuccess } from "@mesh/jobs";
+import { readJob } from "../jobs/record.ts";
+import { isSameJob } from "../jobs/transitions.ts";
+import { noteFailure, noteSuccess } from "../runtime/loop.ts";
+import { isStoreError } from "../stores/errors.ts";
+import type { JobRecord } from "../stores/store.ts";
+import { type AttemptEnding, endOf } from "./execute.ts";
+import type { Running, WorkerState } from "./state.ts";
+
+/** How long a result is kept for a database that is down or locked. */
+const OUTAGE_MS = 3_600_000;
+
+/** Stores how an attempt ended, and retries while the store fails. */
+export async function report(
+  worker: WorkerState,
+  attempt: Running,
+  ending: AttemptEnding,
+): Promise<void> {
+  const { runtime } = worker;
+  const since = runtime.store.now();
+  for (let delayMs = 50; !attempt.isReleased; delayMs = Math.min(delayMs * 2, 2_000)) {
+    try {
+      const sent = await worker.send(endOf(attempt, ending, runtime.store.now()));
+      if (sent?.wasIgnored) await reportLate(worker, attempt, ending);
+      return noteSuccess(runtime, attempt);
+    } catch (error) {
+      noteFailure(runtime, attempt, error);
+      if (runtime.store.now() - since > (isStoreError(error) ? OUTAGE_MS : worker.leaseMs)) {
+        emitProblem(
+          worker,
+          attempt,
+          "finished, but its result could not be stored: it will run again",
+        );
+        break;
+      }
+      await new Promise((resolve) => setTimeout(resolve, delayMs));
+    }
+  }
+  runtime.failing.delete(attempt);
+}
+
+/** Completes the Job if this attempt succeeded after another process had declared it lost. */
+export async function reportLate(
+  worker: WorkerState,
+  attempt: Running,
+  ending: AttemptEnding,
+): Promise<void> {
+  // A handler that saw its signal aborted may have returned without doing the work.
+  if (ending.status !== "stopped" || attempt.controller?.signal.aborted) return;
+  const { store } = worker.runtime;
+  const { id: taskId, restartCount } = currentTask(attempt.state);
+  // Repeats only if yet another attempt started in between, which the retry limit bounds.
+  while (!worker.isStopped || worker.running.has(attempt)) {
+    const [record] = await store.loadJobs([attempt.record]);
+    if (record === undefined || !isSameJob(record, attempt.record)) return;
+    const state = readJob(record);
+    const event = lateSuccess(state, { taskId, at: store.now() });
+    if (event === undefined) {
+      if (
+        state.job.status === "failed" &&
+        state.tasks[restartCount]?.failureReason === "nodeLost"
+      ) {
+        emitProblem(
+          worker,
+          attempt,
+          "succeeded after its lease had expired and the Job had failed",
+        );
+      }
+      return;
+    }
+    if (!(await worker.send({ record, state, event }))?.wasIgnored) return;
+  }
+}
+
+function emitProblem({ runtime }: WorkerState, { record }: Running, problem: string): void {
+  const { id: jobId, namespace, work } = record;
+  const message = `${jobId} ${problem}`;
+  runtime.emit({ type: "job.problem", at: runtime.store.now(), namespace, jobId, work, message });
+}
+
+/** A claimed Job as it was before, to be claimed later. */
+export function givenBack(record: JobRecord, dueAt: number): JobRecord {
+  const next = { ...record, version: record.version + 1, dueAt };
+  // Without `claimedAt` the claim is a part of `history`, and clearing columns would not undo it.
+  if (record.claimedAt === undefined) return next;
+  return { ...next, status: "pending", worker: undefined, claimedAt: undefined };
+}
+
+/**
+ * Undoes the claims of Jobs whose work was not done because the process stops: that is no attempt.
+ * Answers whether all of them could be given back.
+ */
+export async function giveBack(
+  { runtime }: WorkerState,
+  ones: readonly Pick<Running, "record">[],
+): Promise<boolean> {
+  const writes = ones.flatMap(({ record }) =>
+    record.claimedAt === undefined
+      ? []
+      : [{ before: record, next: givenBack(record, record.claimedAt) }],
+  );
+  const written = await runtime.store.saveJobs(writes).catch(() => []);
+  return written.length === ones.length;
+}

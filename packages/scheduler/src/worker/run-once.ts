@@ -1,0 +1,34 @@
+import type { Instant } from "@mesh/input";
+import { passTime, type Runtime } from "../jobs/maintenance.ts";
+import { readJob } from "../jobs/record.ts";
+import { sendEvents } from "../jobs/transitions.ts";
+import { decideDue } from "../schedules/tick.ts";
+import { attemptWork, endOf, type Handler } from "./execute.ts";
+
+/**
+ * Does all that is due now, once and without a timer: for tests, whose time is their own. Answers
+ * when something is due next.
+ */
+export async function passOnce(
+  runtime: Runtime,
+  handlers: ReadonlyMap<string, Handler>,
+): Promise<Instant | undefined> {
+  const { store } = runtime;
+  const works = [...handlers.keys()];
+  const decisions = await decideDue(runtime);
+  const times = await passTime(runtime);
+  const claimed = await store.claimJobs({ works, worker: "test", limit: 100, leaseMs: 3_600_000 });
+  for (const record of claimed) {
+    const state = readJob(record);
+    const controller = new AbortController();
+    const handler = handlers.get(record.work) as Handler;
+    const signal = () => controller.signal;
+    const ending = await attemptWork(handler, { record, state, signal });
+    await sendEvents(runtime, [endOf({ record, state }, ending, store.now())]);
+  }
+  if (claimed.length > 0) return store.now();
+  const next = [decisions, times, await store.nextDueAt(works, "waiting")].filter(
+    (at) => at !== undefined,
+  );
+  return next.length === 0 ? undefined : Math.min(...next);
+}

@@ -1,0 +1,240 @@
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { recordOfJob } from "../../src/jobs/enqueue.ts";
+import { attentionOf, forgetShared, stripsOf } from "../../src/queries/attention.ts";
+import { jobPage, jobRows, PLAIN } from "../../src/queries/jobs.ts";
+import { runtimeOf } from "../../src/scheduler.ts";
+import { applySchedule, resume, suspend } from "../../src/schedules/manage.ts";
+import { backfill, doAgain, repeatJob, withoutRun } from "../../src/schedules/manual-runs.ts";
+import type { Trouble } from "../../src/stores/filters.ts";
+import type { JobRecord } from "../../src/stores/store.ts";
+import type { Handler } from "../../src/worker/execute.ts";
+import { passOnce } from "../../src/worker/run-once.ts";
+import type { StoreUnderTest } from "./jobs.ts";
+
+const MINUTE = 60_000;
+
+/** What every store has to find for the page. */
+export function overviewContract(name: string, make: () => Promise<StoreUnderTest>): void {
+  describe(`what the page shows, ${name}`, () => {
+    let under: StoreUnderTest;
+    beforeAll(async () => {
+      under = await make();
+    });
+    afterAll(() => under.end());
+
+    /** A namespace with a clock of its own, in which each minute's work does as it is told. */
+    const open = (namespace: string) => {
+      const noon = Date.parse("2026-10-13T12:00Z");
+      let now = noon + 30_000;
+      let isBroken = false;
+      const runtime = runtimeOf({
+        store: { ...under.store, now: () => now },
+        onEvent: () => undefined,
+      });
+      const work: Handler = () => {
+        if (isBroken) throw new Error("no connection");
+      };
+      const until = async (minute: number, broken = false): Promise<void> => {
+        now = noon + minute * MINUTE;
+        isBroken = broken;
+        const handlers = new Map([[namespace, work]]);
+        for (let i = 0; i < 3; i += 1) await passOnce(runtime, handlers);
+      };
+      const apply = (more: object = {}) => {
+        const schedule = { name: "each", schedule: "* * * * *", ...more };
+        return applySchedule(
+          runtime,
+          { ...schedule, jobTemplate: { work: namespace, backoffLimit: 0 } },
+          namespace,
+        );
+      };
+      const attention = async () => {
+        forgetShared(runtime);
+        const all = await attentionOf(runtime, PLAIN);
+        return all
+          .filter((one) => one.namespace === namespace)
+          .map(({ kind, count, lastAt, message }) => `${kind} ${count} ${lastAt} ${message}`);
+      };
+      return { runtime, until, apply, attention, noon };
+    };
+
+    it("failures need a person until a run succeeds", async () => {
+      const { until, apply, attention } = open("failing");
+      await apply();
+      await until(1);
+      expect(await attention()).toEqual([]);
+      for (const minute of [2, 3]) await until(minute, true);
+      const [failed, ...others] = await attention();
+      expect(others).toEqual([]);
+      expect(failed).toMatch(/^failed 2 2026-10-13T12:03:00.000Z Error: no connection/);
+      await until(4);
+      expect(await attention()).toEqual([]);
+    });
+
+    it("what is done again settles its own occurrence, a later run all before it", async () => {
+      const { runtime, until, apply, attention } = open("nights");
+      await apply();
+      await until(1);
+      for (const minute of [2, 3]) await until(minute, true);
+      await suspend(runtime, { namespace: "nights", name: "each" });
+      await until(4);
+      const again = (minute: number) =>
+        doAgain(runtime, { namespace: "nights", id: `each-20261013120${minute}` });
+      await again(3);
+      await until(5, true);
+      expect(await attention()).toMatchObject([expect.stringMatching(/^failed 2 .*12:03:00/)]);
+      await again(3);
+      await until(6);
+      expect(await attention()).toMatchObject([expect.stringMatching(/^failed 1 .*12:02:00/)]);
+      await resume(runtime, { namespace: "nights", name: "each" }, false);
+      await until(7);
+      expect(await attention()).toEqual([]);
+    });
+
+    it("a failure that was done again long after it is settled", async () => {
+      const { runtime, until, apply, attention } = open("long-ago");
+      await apply();
+      await until(1);
+      for (let minute = 2; minute <= 30; minute += 1) await until(minute, true);
+      expect(await attention()).toMatchObject([expect.stringMatching(/^failed 29 /)]);
+      await suspend(runtime, { namespace: "long-ago", name: "each" });
+      await doAgain(runtime, { namespace: "long-ago", id: "each-202610131202" });
+      await until(31);
+      expect(await attention()).toMatchObject([expect.stringMatching(/^failed 28 /)]);
+    });
+
+    it("a Job of its own needs a person until the same work is done", async () => {
+      const { runtime, until, attention } = open("single");
+      const enqueue = async (id: string) => {
+        const job = { work: "single", id, backoffLimit: 0 };
+        await under.store.insertJobs([recordOfJob(runtime, job, "single")]);
+      };
+      await enqueue("one");
+      await until(1, true);
+      await enqueue("two");
+      await until(2);
+      expect(await attention()).toMatchObject([expect.stringMatching(/^failed 1 .*no connection/)]);
+      const [record] = await under.store.loadJobs([{ namespace: "single", id: "one" }]);
+      expect(await repeatJob(runtime, record as JobRecord)).toBe("one-rerun-1");
+      await until(3, true);
+      const [again] = await under.store.loadJobs([{ namespace: "single", id: "one-rerun-1" }]);
+      expect(await attention()).toMatchObject([expect.stringMatching(/^failed 1/)]);
+      expect(await repeatJob(runtime, again as JobRecord)).toBe("one-rerun-2");
+      await until(4);
+      expect(await attention()).toEqual([]);
+      expect(await repeatJob(runtime, again as JobRecord)).toBe("one-rerun-3");
+      await until(5, true);
+      expect(await attention()).toMatchObject([expect.stringMatching(/^failed 1/)]);
+    });
+
+    it("what was missed needs a person until it is done, and is done once", async () => {
+      const { runtime, until, apply, attention, noon } = open("missing");
+      await apply({ missed: "None" });
+      await until(1);
+      await until(6);
+      expect(await attention()).toEqual([
+        "missed 4 2026-10-13T12:05:00.000Z it was missed, and missed occurrences are not started",
+      ]);
+      const key = { namespace: "missing", name: "each" };
+      const span = { from: noon + 2 * MINUTE, to: noon + 10 * MINUTE };
+      const twice = [backfill(runtime, key, span, "a"), backfill(runtime, key, span, "b")];
+      const [made, again] = await Promise.all(twice);
+      // Whichever is first makes all of them.
+      const id = again?.length === 0 ? "a" : "b";
+      const names = [2, 3, 4, 5].map((minute) => `each-b${id}-20261013120${minute}`);
+      expect([made, again]).toEqual(id === "a" ? [names, []] : [[], names]);
+      expect(await backfill(runtime, key, span, "b")).toEqual([]);
+      await until(7);
+      expect(await attention()).toEqual([]);
+      const job = await jobPage(runtime, PLAIN, { namespace: "missing", id: names[0] as string });
+      expect(job).toMatchObject({
+        ...{ schedule: "each", status: "succeeded", occurrenceAt: "2026-10-13T12:02:00.000Z" },
+        ...{ attempts: 1, list: [{ exitCode: 0 }] },
+      });
+    });
+
+    it("what went wrong is found by itself: failed runs, missed occurrences, or both", async () => {
+      const { until, apply, noon } = open("wrong");
+      await apply({ missed: "None" });
+      await until(1);
+      await until(2, true);
+      await until(5);
+      await until(6, true);
+      const find = async (...only: readonly Trouble[]) => {
+        const query = { namespace: "wrong", only, since: noon + 2 * MINUTE, limit: 10 };
+        const found = await under.store.listRuns(query);
+        return found.map(({ row: { outcome, firstAt, count } }) => [
+          ...[outcome, (firstAt - noon) / MINUTE, count],
+        ]);
+      };
+      const [first, missed, last] = [
+        ["create", 2, 1],
+        ["expire", 3, 2],
+        ["create", 6, 1],
+      ];
+      expect(await find("failed")).toEqual([last, first]);
+      expect(await find("missed")).toEqual([missed]);
+      expect(await find("failed", "missed")).toEqual([last, missed, first]);
+    });
+
+    it("a backfill can be only of what was missed, and can be looked at first", async () => {
+      const { runtime, until, apply, noon } = open("filled");
+      const key = { namespace: "filled", name: "each" };
+      await apply({ missed: "None" });
+      await until(1);
+      await suspend(runtime, key);
+      await until(3);
+      await resume(runtime, key, false);
+      await until(6);
+      const span = { from: noon + MINUTE, to: noon + 10 * MINUTE };
+      const minutes = async (only?: "missed") =>
+        (await withoutRun(runtime, key, { ...span, only })).map((at) => (at - noon) / MINUTE);
+      expect(await minutes()).toEqual([2, 3, 4, 5]);
+      expect(await minutes("missed")).toEqual([4, 5]);
+      const made = await backfill(runtime, key, { ...span, only: "missed" }, "a");
+      expect(made).toEqual(["each-ba-202610131204", "each-ba-202610131205"]);
+      expect(await minutes()).toEqual([2, 3]);
+    });
+
+    it("a strip has a mark for each occurrence, and for many the count of each kind", async () => {
+      const { runtime, until, apply, noon } = open("marked");
+      await apply({ missed: "None" });
+      await until(1);
+      await until(2, true);
+      await until(5);
+      const [schedule] = await under.store.listSchedules({ namespace: "marked", limit: 1 });
+      const uid = schedule?.uid ?? "";
+      const span = { from: noon, to: noon + 10 * MINUTE };
+      const strip = async (stepMs: number) => {
+        const strips = await stripsOf(runtime, [uid, "nobody"], { ...span, stepMs });
+        expect(Object.keys(strips)).toEqual([uid, "nobody"]);
+        return strips[uid]?.map(({ kind, count, jobId }) => [kind, count, jobId]);
+      };
+      expect(await strip(MINUTE)).toEqual([
+        ["succeeded", 1, "each-202610131201"],
+        ["failed", 1, "each-202610131202"],
+        ["expire", 2, undefined],
+        ["succeeded", 1, "each-202610131205"],
+      ]);
+      const whole = await strip(10 * MINUTE);
+      expect(whole).toHaveLength(3);
+      expect(whole).toContainEqual(["succeeded", 2, undefined]);
+    });
+
+    it("pages of schedules go through all namespaces, and Jobs know their schedule", async () => {
+      const { runtime, until, apply } = open("paged");
+      await apply({ name: "a-b" });
+      await apply({ name: "b" });
+      const all = await under.store.listSchedules({ limit: 1000 });
+      const paged: string[] = [];
+      for (let after = all[0]; after !== undefined; ) {
+        paged.push(after.uid);
+        [after] = await under.store.listSchedules({ after, limit: 1 });
+      }
+      expect(paged).toEqual(all.map(({ uid }) => uid));
+      await until(1);
+      const jobs = await jobRows(runtime, PLAIN, { namespace: "paged", limit: 10 });
+      expect(jobs.map(({ schedule }) => schedule).sort()).toEqual(["a-b", "b"]);
+    });
+  });
+}

@@ -1,0 +1,368 @@
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import {
+  createScheduler,
+  type Handlers,
+  type Scheduler,
+  type SchedulerEvent,
+} from "../../src/index.ts";
+import { readJob } from "../../src/jobs/record.ts";
+import { sendEvents } from "../../src/jobs/transitions.ts";
+import { runtimeOf } from "../../src/scheduler.ts";
+import type { JobRecord, Store } from "../../src/stores/store.ts";
+import { endOf } from "../../src/worker/execute.ts";
+
+/** One kind of store, as the tests below need it. */
+export interface StoreUnderTest {
+  /** The store, open. */
+  readonly store: Store;
+  /** Runs a caller's own transaction, which `end` commits or undoes. */
+  transact?(
+    end: "commit" | "rollback",
+    work: (transaction: unknown) => Promise<void>,
+  ): Promise<void>;
+  end(): Promise<void>;
+}
+
+export const settled = async (holds: () => unknown, what = "it"): Promise<void> => {
+  for (let tries = 0; tries < 1000; tries += 1) {
+    if (await holds()) return;
+    await wait(10);
+  }
+  throw new Error(`${what} did not happen within 10 seconds`);
+};
+
+/** Starts schedulers that end with the test, and keeps what they say. */
+export const starterOf =
+  (store: () => Store) =>
+  async <W extends Handlers>(
+    work: W,
+    { concurrency, ...options }: { graceSeconds?: number; concurrency?: number } = {},
+  ): Promise<{ scheduler: Scheduler<W>; events: SchedulerEvent[] }> => {
+    const events: SchedulerEvent[] = [];
+    const onEvent = (event: SchedulerEvent) => void events.push(event);
+    const scheduler = createScheduler({ store: store(), work, onEvent, ...options });
+    await scheduler.start({ concurrency });
+    onTestFinished(() => scheduler.stop());
+    return { scheduler, events };
+  };
+
+/** What every store has to keep of Jobs, whatever is behind it. */
+export function jobContract(name: string, make: () => Promise<StoreUnderTest>): void {
+  describe(name, () => {
+    let under: StoreUnderTest;
+    beforeAll(async () => {
+      under = await make();
+    });
+    afterAll(() => under.end());
+
+    const started = starterOf(() => under.store);
+
+    it("a Job is done once, however often its id is enqueued", async () => {
+      const done: unknown[] = [];
+      const { scheduler, events } = await started({
+        mail: ({ input, runId }: { input: string; runId: string }) => done.push([runId, input]),
+      });
+      const job = { work: "mail", id: "invoice-17", input: "a" } as const;
+      const twice = [job, { ...job, input: "other" }].map((one) => scheduler.enqueue(one));
+      const views = await Promise.all(twice);
+      expect(views.map(({ isNew }) => isNew)).toEqual([true, false]);
+      await settled(() => events.some(({ type }) => type === "job.succeeded"));
+      const again = await scheduler.enqueue({ ...job, input: "b" });
+      expect(again).toMatchObject({ isNew: false, status: "succeeded" });
+      expect(done).toEqual([["invoice-17", "a"]]);
+    });
+
+    it("a failure is retried as often as its Job says, and what it threw is kept", async () => {
+      const attempts: number[] = [];
+      const { scheduler, events } = await started({
+        fail: ({ attempt }: { attempt: number }) => {
+          attempts.push(attempt);
+          throw new Error(`no ${attempt}`);
+        },
+      });
+      const { id } = await scheduler.enqueue({ work: "fail", backoffLimit: 2 });
+      await settled(() => events.some(({ type }) => type === "job.failed"));
+      expect(attempts).toEqual([1, 2, 3]);
+      const [record] = await under.store.loadJobs([{ namespace: "default", id }]);
+      const { tasks } = readJob(record as never);
+      expect(tasks.map(({ message }) => message?.split("\n")[0])).toEqual(
+        [1, 2, 3].map((attempt) => `Error: no ${attempt}`),
+      );
+    });
+
+    it("a cancelled Job hears of it, and so does one whose deadline passes", async () => {
+      const reasons: string[] = [];
+      const { scheduler, events } = await started({
+        wait: ({ signal }: { signal: AbortSignal }) =>
+          new Promise((_, reject) => {
+            signal.addEventListener("abort", () => {
+              reasons.push(signal.reason.code);
+              reject(signal.reason);
+            });
+          }),
+      });
+      const { id } = await scheduler.enqueue({ work: "wait" });
+      const isRunning = async () =>
+        (await under.store.loadJobs([{ namespace: "default", id }]))[0]?.status === "running";
+      await settled(isRunning);
+      expect(await scheduler.job(id)).toMatchObject({ status: "running", attempts: 1 });
+      expect(await scheduler.cancel(id)).toBe(true);
+      expect(await scheduler.cancel(id)).toBe(false);
+      await settled(async () => (await scheduler.job(id))?.endedAt);
+      expect(await scheduler.job(id)).toMatchObject({ work: "wait", status: "cancelled" });
+      expect(await scheduler.job("nobody")).toBeUndefined();
+      await scheduler.enqueue({ work: "wait", attemptDeadlineSeconds: 1 });
+      await settled(() => events.some(({ type }) => type === "job.failed"));
+      expect(reasons).toEqual(["cancelled", "deadline"]);
+    });
+
+    it("a process that stops gives its work back, and that costs no attempt", async () => {
+      const first = await started(
+        { slow: ({ signal }: { signal: AbortSignal }) => until(signal) },
+        { graceSeconds: 5 },
+      );
+      const { id } = await first.scheduler.enqueue({ work: "slow" });
+      const recordOf = async () => (await under.store.loadJobs([{ namespace: "default", id }]))[0];
+      await settled(async () => (await recordOf())?.status === "running");
+      await first.scheduler.stop();
+      expect(await recordOf()).toMatchObject({ status: "pending" });
+      const attempts: number[] = [];
+      const second = await started({
+        slow: ({ attempt }: { attempt: number }) => attempts.push(attempt),
+      });
+      await settled(() => second.events.some(({ type }) => type === "job.succeeded"));
+      expect(readJob((await recordOf()) as never).job).toMatchObject({ attempts: 1 });
+      // It is as if it had never begun.
+      expect(attempts).toEqual([1]);
+    });
+
+    it("the work of a dead process is taken over when its lease ends", async () => {
+      const store = under.store;
+      const dead = createScheduler({ store, work: { orphan: () => undefined } });
+      onTestFinished(() => dead.stop());
+      const { id } = await dead.enqueue({ work: "orphan" });
+      const request = { works: ["orphan"], worker: "dead", limit: 5, leaseMs: 300 };
+      expect(await store.claimJobs(request)).toMatchObject([{ id, worker: "dead" }]);
+      expect(await store.claimJobs(request)).toEqual([]);
+      const { events } = await started({ orphan: () => undefined });
+      await settled(() => events.some(({ type }) => type === "job.succeeded"));
+    });
+
+    it("a scheduler that is stopped twice leaves the store to the others", async () => {
+      const scheduler = createScheduler({ store: under.store });
+      await scheduler.schedules();
+      await Promise.all([scheduler.stop(), scheduler.stop()]);
+      expect(await under.store.loadJobs([{ namespace: "default", id: "none" }])).toEqual([]);
+    });
+
+    it("the lease of a Job that has ended is not prolonged", async () => {
+      const store = under.store;
+      const { scheduler, events } = await started({ quick: () => undefined });
+      const { id } = await scheduler.enqueue({ work: "quick" });
+      await settled(() => events.some(({ jobId }) => jobId === id));
+      const ended = await store.loadJobs([{ namespace: "default", id }]);
+      expect(ended).toMatchObject([{ status: "succeeded" }]);
+      expect(await store.keepJobs(ended, 1000)).toEqual([]);
+      expect(await store.loadJobs(ended)).toEqual(ended);
+    });
+
+    it("a process that always has something to do takes over the work of a dead one, too", async () => {
+      const store = under.store;
+      const caller = createScheduler({ store, work: { abandoned: () => undefined } });
+      onTestFinished(() => caller.stop());
+      await caller.enqueue({ work: "abandoned" });
+      await store.claimJobs({ works: ["abandoned"], worker: "dead", limit: 1, leaseMs: 300 });
+      let isTaken = false;
+      const work = {
+        abandoned: () => {
+          isTaken = true;
+        },
+        busy: async (): Promise<unknown> => isTaken || scheduler.enqueue({ work: "busy" }),
+      };
+      const { scheduler } = await started(work, { concurrency: 1 });
+      await Promise.all([1, 2, 3].map(() => scheduler.enqueue({ work: "busy" })));
+      await settled(() => isTaken);
+    });
+
+    it("a Job whose id is enqueued many times at once runs once", async () => {
+      const done: string[] = [];
+      const work = { once: ({ runId }: { runId: string }) => done.push(runId) };
+      const { scheduler, events } = await started(work);
+      await scheduler.enqueue({ work: "once", id: "first" });
+      await settled(() => done.length === 1);
+      const same = Array.from({ length: 20 }, () =>
+        scheduler.enqueue({ work: "once", id: "same" }),
+      );
+      const views = await Promise.all(same);
+      expect(views.filter(({ isNew }) => isNew)).toHaveLength(1);
+      await settled(() => events.length === 2);
+      expect(done).toEqual(["first", "same"]);
+    });
+
+    it("of two events of one Job at once, the second is sent to what the first has made of it", async () => {
+      const { store } = under;
+      const caller = createScheduler({ store });
+      onTestFinished(() => caller.stop());
+      await caller.enqueue({ work: "contested" });
+      const request = { works: ["contested"], worker: "me", limit: 1, leaseMs: 60_000 };
+      const [record] = await store.claimJobs(request);
+      const one = { record: record as JobRecord, state: readJob(record as JobRecord) };
+      const events: SchedulerEvent[] = [];
+      const runtime = runtimeOf({ store, onEvent: (event) => void events.push(event) });
+      const success = { status: "stopped", exitCode: 0 } as const;
+      const failure = { status: "failed", exitCode: 1 } as const;
+      const ends = [success, failure].map((ending) => endOf(one, ending, store.now()));
+      expect((await sendEvents(runtime, ends)).map((sent) => sent?.wasIgnored)).toEqual([
+        false,
+        true,
+      ]);
+      expect(events.map(({ type }) => type)).toEqual(["job.succeeded"]);
+    });
+
+    it("a Job that failed by its deadline stays failed, whatever its handler says later", async () => {
+      const work = { deaf: () => wait(1500) };
+      const { scheduler, events } = await started(work);
+      const { id } = await scheduler.enqueue({ work: "deaf", activeDeadlineSeconds: 1 });
+      await settled(() => events.some(({ type }) => type === "job.failed"));
+      await wait(800);
+      expect(await scheduler.job(id)).toMatchObject({ status: "failed" });
+      expect(events.map(({ type }) => type)).toEqual(["job.failed"]);
+    });
+
+    it("no kind of work waits for the backlog of another", async () => {
+      const done: string[] = [];
+      const work = {
+        slow: () => wait(10).then(() => done.push("slow")),
+        mail: () => done.push("mail"),
+      };
+      const caller = createScheduler({ store: under.store });
+      onTestFinished(() => caller.stop());
+      await Promise.all(Array.from({ length: 50 }, () => caller.enqueue({ work: "slow" })));
+      await wait(5);
+      await caller.enqueue({ work: "mail" });
+      await started(work, { concurrency: 1 });
+      await settled(() => done.length === 51);
+      expect(done.indexOf("mail")).toBeLessThan(5);
+    });
+
+    it("whenever a handler ends, the next Job begins, and never more than there are places", async () => {
+      let busy = 0;
+      let most = 0;
+      const work = {
+        async uneven({ input }: { input: number }) {
+          busy += 1;
+          most = Math.max(most, busy);
+          await wait(input);
+          busy -= 1;
+        },
+      };
+      const { scheduler, events } = await started(work, { concurrency: 5 });
+      const inputs = Array.from({ length: 300 }, (_, i) => (i * 7) % 11);
+      await Promise.all(inputs.map((input) => scheduler.enqueue({ work: "uneven", input })));
+      await settled(() => events.length === inputs.length, "the end of all Jobs");
+      expect(most).toBe(5);
+    });
+
+    it("a new Job begins where it is enqueued, without another write", async () => {
+      const { scheduler, events } = await started({ quick: () => undefined });
+      const versionAtEnd = async () => {
+        const { id } = await scheduler.enqueue({ work: "quick" });
+        await settled(() => events.some(({ jobId }) => jobId === id));
+        const [record] = await under.store.loadJobs([{ namespace: "default", id }]);
+        return record?.version;
+      };
+      // One write stores it, and one its end, as soon as it is known that nothing else waits.
+      await settled(async () => (await versionAtEnd()) === 2, "a Job without a claim");
+    });
+
+    it("of two processes with different work, each does what it knows", async () => {
+      const done: string[] = [];
+      const work = {
+        draw: ({ runId }: { runId: string }) => done.push(`draws ${runId}`),
+        print: ({ runId }: { runId: string }) => done.push(`prints ${runId}`),
+      };
+      await started({ draw: work.draw });
+      await started({ print: work.print });
+      const web = createScheduler<typeof work>({ store: under.store });
+      onTestFinished(() => web.stop());
+      const jobs = ["draw", "print", "print", "draw"] as const;
+      await Promise.all(jobs.map((kind, i) => web.enqueue({ work: kind, id: `own-${i}` })));
+      await settled(() => done.length === 4);
+      expect(done.sort()).toEqual(["draws own-0", "draws own-3", "prints own-1", "prints own-2"]);
+    });
+
+    it("a Job that cannot be read is put off, and those beside it are done", async () => {
+      const store = under.store;
+      const work = { read: ({ runId }: { runId: string }) => done.push(runId) };
+      const done: string[] = [];
+      const web = createScheduler({ store, work });
+      onTestFinished(() => web.stop());
+      for (const id of ["newer-1", "newer-2", "newer-3"]) await web.enqueue({ work: "read", id });
+      const [before] = await store.loadJobs([{ namespace: "default", id: "newer-1" }]);
+      const record = before as JobRecord;
+      const next = { ...record, version: record.version + 1, history: '{"job":{},"tasks":[]}' };
+      await store.saveJobs([{ before: record, next }]);
+      const { events } = await started(work);
+      await settled(() => done.length === 2);
+      expect(done.sort()).toEqual(["newer-2", "newer-3"]);
+      expect(events.find(({ type }) => type === "job.problem")).toMatchObject({ jobId: "newer-1" });
+      const [after] = await store.loadJobs([record]);
+      expect(after).toMatchObject({ status: "pending", history: next.history });
+      expect(after?.worker).toBeUndefined();
+    });
+
+    it("a write that somebody else was quicker with is refused, and only that one", async () => {
+      const store = under.store;
+      const scheduler = createScheduler({ store, work: { a: () => undefined } });
+      onTestFinished(() => scheduler.stop());
+      const ids = await Promise.all([1, 2].map(() => scheduler.enqueue({ work: "a" })));
+      const keys = ids.map(({ id }) => ({ namespace: "default", id }));
+      const records = await store.loadJobs(keys);
+      const writes = records.map((before) => ({
+        before,
+        next: { ...before, version: before.version + 1, dueAt: before.createdAt + 3_600_000 },
+      }));
+      expect(await store.saveJobs(writes.slice(0, 1))).toHaveLength(1);
+      expect(await store.saveJobs(writes)).toEqual([{ namespace: "default", id: records[1]?.id }]);
+      expect(await store.saveJobs(records.map((before) => ({ before })))).toEqual([]);
+    });
+
+    it("a Job in the caller's transaction exists exactly when that is committed", async ({
+      skip,
+    }) => {
+      if (under.transact === undefined) return skip("there are no transactions in memory");
+      const { scheduler } = await started({ a: () => undefined });
+      const counts: number[] = [];
+      for (const end of ["rollback", "commit"] as const) {
+        await under.transact(end, async (transaction) => {
+          await scheduler.enqueue({ work: "a", id: `own-${end}` }, { transaction });
+        });
+        const found = await under.store.loadJobs([{ namespace: "default", id: `own-${end}` }]);
+        counts.push(found.length);
+      }
+      expect(counts).toEqual([0, 1]);
+    });
+
+    it("a Job that is there already can be enqueued in the caller's transaction, too", async ({
+      skip,
+    }) => {
+      if (under.transact === undefined) return skip("there are no transactions in memory");
+      const { scheduler, events } = await started({ a: () => undefined });
+      const job = { work: "a", id: "twice" } as const;
+      await scheduler.enqueue(job);
+      // Jobs of earlier tests may end here, too.
+      await settled(() => events.some(({ jobId }) => jobId === "twice"));
+      await under.transact("commit", async (transaction) => {
+        const view = await scheduler.enqueue(job, { transaction });
+        expect(view).toMatchObject({ isNew: false, status: "succeeded" });
+      });
+    });
+  });
+}
+
+const wait = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+
+const until = (signal: AbortSignal) =>
+  new Promise((_, reject) => {
+    signal.addEventListener("abort", () => reject(signal.reason));
+  });

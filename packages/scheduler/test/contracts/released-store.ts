@@ -1,0 +1,117 @@
+import { readFileSync } from "node:fs";
+import { expect, it, onTestFinished } from "vitest";
+import { createScheduler, type Store, type WorkContext } from "../../src/index.ts";
+import { readStore, WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
+
+export const fixture = (name: string) => new URL(`../fixtures/e67ec33/${name}`, import.meta.url);
+
+export interface TestDatabase {
+  store(now: () => number): Store;
+  /** Tables, columns, indexes and applied migrations, from the catalog. */
+  schema(): Promise<unknown[]>;
+}
+
+/** Wording may change between releases; the instants, ids and counts in an explanation may not. */
+const factsIn = (text: unknown) => String(text).match(/[\w-]*\d(?:[\w:+-]*\w)?/g) ?? [];
+
+/** Outside the default namespace, a run id is `namespace/id`. */
+const jobIdOf = (runId: string) => runId.replace(/^.*\//, "");
+
+/** Each attempt that the unfinished work needs: the run id, then its number. */
+const UNFINISHED = [
+  "billing/pending 1",
+  "backing-off 2",
+  "delayed 1",
+  "forbid-202603020900 1",
+  "pending 1",
+  "queue-202603020900 1",
+  "replace-202603021000 1",
+  "replace-202603021100 1",
+  "running 2",
+  "skip-202603020900 1",
+  "supersede-202603021100 1",
+];
+
+/** The occurrences at noon, and the earlier ones that were held behind an active run. */
+const DUE_AFTER_PAUSE = [
+  ...["allow", "forbid", "latest", "none", "queue", "replace", "skip", "supersede"].map(
+    (name) => `${name}-202603021200 1`,
+  ),
+  "forbid-202603021000 1",
+  "forbid-202603021100 1",
+  "queue-202603021000 1",
+  "queue-202603021100 1",
+];
+
+/** What must hold for a store that release e67ec33 wrote. */
+export function releasedStoreContract(
+  kind: "sqlite" | "postgres",
+  create: (contents: "released" | "empty") => Promise<TestDatabase>,
+) {
+  const recorded = JSON.parse(readFileSync(fixture(`${kind}.json`), "utf8"));
+
+  it("reads every record as the release did", async () => {
+    const found = await readStore((await create("released")).store(() => WRITTEN_AT));
+    expect(Object.keys(found).sort()).toEqual(Object.keys(recorded).sort());
+    for (const key of Object.keys(recorded)) {
+      if (key.startsWith("why ")) {
+        expect(factsIn(found[key]), key).toEqual(expect.arrayContaining(factsIn(recorded[key])));
+      } else expect(found[key], key).toMatchObject(recorded[key]);
+    }
+  });
+
+  it("runs unfinished Jobs once, and due occurrences when the pause ends", async () => {
+    const store = (await create("released")).store(() => Date.parse("2026-03-02T12:00Z"));
+    const calls: WorkContext[] = [];
+    const record = (context: WorkContext) => void calls.push(context);
+    const problems: string[] = [];
+    const scheduler = createScheduler({
+      store,
+      work: { succeed: record, fail: record, flaky: record, block: record, remote: record },
+      onEvent: ({ type, message }) => /problem|failed/.test(type) && problems.push(message),
+    });
+    onTestFinished(() => scheduler.stop());
+    const progress = async () => ({
+      open: (await store.listJobs({ limit: 1000 }))
+        .filter(({ status, dueAt }) => /pending|running/.test(status) || dueAt !== undefined)
+        .map(({ id }) => id),
+      attempts: calls.map((call) => `${call.runId} ${call.attempt}`).sort(),
+    });
+    const expectFinished = (attempts: string[]) =>
+      expect
+        .poll(progress, { timeout: 25_000 })
+        .toEqual({ open: [], attempts: attempts.toSorted() });
+
+    await scheduler.start();
+    await expectFinished(UNFINISHED);
+    for (const { namespace, runId, input } of calls) {
+      expect(input).toEqual(recorded[`job ${namespace}/${jobIdOf(runId)}`].input);
+    }
+
+    await scheduler.resumeAll();
+    await expectFinished([...UNFINISHED, ...DUE_AFTER_PAUSE]);
+    for (const { namespace, runId } of calls) {
+      expect(await scheduler.job(jobIdOf(runId), { namespace })).toMatchObject({
+        status: "succeeded",
+      });
+    }
+    expect(await scheduler.job("cancelling")).toMatchObject({ status: "cancelled" });
+    expect(await scheduler.enqueue({ id: "succeeded", work: "succeed" })).toMatchObject({
+      isNew: false,
+    });
+    expect(problems).toEqual([]);
+  }, 60_000);
+
+  // An edit of a released migration reaches only new databases, so the two schemas would differ.
+  it("migrates to the schema of a new database: released migrations are unchanged", async () => {
+    const migrate = async (database: TestDatabase) => {
+      const store = database.store(() => WRITTEN_AT);
+      await store.open();
+      await store.close();
+      return database.schema();
+    };
+    const upgraded = await migrate(await create("released"));
+    expect(JSON.stringify(upgraded)).toContain("ledger");
+    expect(await migrate(await create("empty"))).toEqual(upgraded);
+  });
+}

@@ -1,0 +1,36 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, it } from "vitest";
+import { examplesOf, recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
+
+/** Node.js 20 has no SQLite of its own; the package here is the same. */
+const examples = [
+  ...examplesOf("packages/scheduler/README.md"),
+  ...examplesOf("docs/library/observability.md"),
+  ...examplesOf("docs/library/testing.md"),
+  String(recipesOf("docs/library/transactions.md").SQLite),
+].map((code) => code.replaceAll('"node:sqlite"', '"@photostructure/sqlite"'));
+/** What needs PostgreSQL runs in `system/examples.test.ts`. */
+const alone = examples.filter((code) => !code.includes("@mesh/scheduler/postgres"));
+
+describe("the examples of the README and the manual", () => {
+  it("compile as they stand", () => {
+    const folder = temporaryFolder();
+    const files = examples.map((code, i) => {
+      const file = join(folder, `example-${i}.ts`);
+      writeFileSync(file, code);
+      return file;
+    });
+    expect(typeErrors(files)).toEqual([]);
+  }, 120_000);
+
+  it.each(alone.map((code, i) => [i + 1, code] as const))("example %i runs", async (i, code) => {
+    const folder = temporaryFolder();
+    const file = join(folder, `example-${i}.ts`);
+    // A worker cannot change its folder, so the file of the database gets one.
+    writeFileSync(file, code.replaceAll('"service.db"', JSON.stringify(join(folder, "a.db"))));
+    await import(/* @vite-ignore */ file);
+  });
+
+  it("there are some that run here", () => expect(alone.length).toBeGreaterThanOrEqual(2));
+});

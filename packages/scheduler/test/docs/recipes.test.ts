@@ -1,0 +1,73 @@
+import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { createScheduler, type Handlers, type Scheduler } from "../../src/index.ts";
+import { memoryStore } from "../../src/testing.ts";
+import { settled } from "../contracts/jobs.ts";
+import { recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
+
+const recipes = {
+  ...recipesOf("docs/library/transactions.md"),
+  ...recipesOf("docs/library/external-tasks.md"),
+};
+const { Transactions: shared = "", ...others } = recipes;
+
+// The system tests install the other libraries and compile their recipes.
+// readme.test.ts covers SQLite.
+const installed = Object.entries(others).filter(
+  ([name]) => !/Prisma|postgres\.js|TypeORM|SQLite/.test(name),
+);
+
+const elsewhere = "External tasks";
+
+describe("the recipes", () => {
+  it("compile as they stand", () => {
+    const folder = temporaryFolder();
+    writeFileSync(join(folder, "scheduler.ts"), shared);
+    const written = installed.map(([, code], i) => {
+      const file = join(folder, `recipe-${i}.ts`);
+      writeFileSync(file, code);
+      return file;
+    });
+    expect(written.length).toBe(5);
+    expect(typeErrors(written)).toEqual([]);
+  }, 120_000);
+
+  it("work that goes on elsewhere is found again by another process, and ended when cancelled", async () => {
+    const tasks = new Map<string, string>();
+    const asked: string[] = [];
+    const service = createServer(({ method, url = "" }, response) => {
+      if (method !== "GET") asked.push(`${method} ${url}`);
+      if (method === "PUT" && !tasks.has(url)) tasks.set(url, "running");
+      response.end(JSON.stringify({ status: tasks.get(url) }));
+    });
+    await new Promise<void>((done) => service.listen(0, "127.0.0.1", done));
+    onTestFinished(() => void service.close());
+    process.env.BATCH_URL = `http://127.0.0.1:${(service.address() as AddressInfo).port}`;
+    const file = join(temporaryFolder(), "a.ts");
+    writeFileSync(file, others[elsewhere] ?? "");
+    const work = (await import(/* @vite-ignore */ file)) as Handlers;
+    const store = memoryStore(Date.now);
+    const schedulers = [1, 2].map(() => createScheduler({ store, work }));
+    const [first, second] = schedulers as [Scheduler, Scheduler];
+    onTestFinished(() => second.stop());
+
+    await first.start();
+    await first.enqueue({ work: "encode", id: "film", input: {} });
+    await settled(() => tasks.size === 1);
+    await first.stop();
+    await second.start();
+    await settled(() => asked.length === 2);
+    const [film = ""] = tasks.keys();
+    tasks.set(film, "succeeded");
+    await settled(async () => (await second.job("film"))?.status === "succeeded");
+    await second.enqueue({ work: "encode", id: "other", input: {} });
+    await settled(() => tasks.size === 2);
+    await second.cancel("other");
+    await settled(() => asked.length === 4);
+    const [, other] = tasks.keys();
+    expect(asked).toEqual([`PUT ${film}`, `PUT ${film}`, `PUT ${other}`, `DELETE ${other}`]);
+  });
+});

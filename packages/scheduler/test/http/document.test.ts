@@ -1,0 +1,93 @@
+import { writeFileSync } from "node:fs";
+import { createServer, type RequestListener } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import type { Scheduler } from "../../src/index.ts";
+import { recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
+
+const { Authorization: shared = "", ...frameworks } = recipesOf("docs/library/dashboard.md");
+
+/** What the examples find in every project. */
+const own = {
+  "app.module.ts": `import { Module } from "@nestjs/common";
+    export class AppModule {}
+    Module({})(AppModule);`,
+  "users.ts": `export async function userOf(cookie: string | null) {
+      return cookie === null ? undefined : { isAdmin: cookie === "user=ada" };
+    }`,
+};
+
+type Ask = (path: string, init: RequestInit) => Response | Promise<Response>;
+
+async function serve(listener: RequestListener): Promise<Ask> {
+  const server = createServer(listener);
+  await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
+  onTestFinished(() => void server.close());
+  const { port } = server.address() as AddressInfo;
+  return (path, init) => fetch(`http://127.0.0.1:${port}${path}`, init);
+}
+
+/** How a request reaches what each example exports. */
+const reach: Readonly<Record<string, (example: never) => Promise<Ask>>> = {
+  Express: ({ app }: { app: RequestListener }) => serve(app),
+  async NestJS({ app }: { app: { init(): Promise<void>; getHttpAdapter(): never } }) {
+    await app.init();
+    return serve((app.getHttpAdapter() as { getInstance(): RequestListener }).getInstance());
+  },
+  async Fastify({ app }: { app: { ready(): Promise<void>; routing: RequestListener } }) {
+    await app.ready();
+    return serve(app.routing);
+  },
+  Hono: async ({ app }: { app: { request: Ask } }) => app.request,
+  async "Next.js and other routers with a function for each method"(
+    methods: Record<string, (request: Request) => Promise<Response>>,
+  ) {
+    return (path, init) => {
+      const answer = methods[init.method ?? "GET"] as (request: Request) => Promise<Response>;
+      return answer(new Request(`http://localhost${path}`, init));
+    };
+  },
+};
+
+function write(folder: string, files: Readonly<Record<string, string>>): readonly string[] {
+  return Object.entries(files).map(([name, code]) => {
+    const file = join(folder, name);
+    writeFileSync(file, code);
+    return file;
+  });
+}
+
+describe("the examples of the page's document", () => {
+  it("compile as they stand", () => {
+    const folder = temporaryFolder();
+    write(folder, { ...own, "scheduler.ts": shared });
+    const examples = Object.values(frameworks).map((code, i) => [`example-${i}.ts`, code]);
+    expect(examples.length).toBe(Object.keys(reach).length);
+    expect(typeErrors(write(folder, Object.fromEntries(examples)))).toEqual([]);
+  }, 120_000);
+
+  it.each(Object.entries(reach))("%s serves the page, to whom it allows", async (name, open) => {
+    const folder = temporaryFolder();
+    const scheduler = shared.replace('"service.db"', JSON.stringify(join(folder, "a.db")));
+    write(folder, { ...own, "scheduler.ts": scheduler, "a.ts": frameworks[name] ?? "" });
+    const ask = await open((await import(/* @vite-ignore */ join(folder, "a.ts"))) as never);
+    const { scheduler: one } = (await import(/* @vite-ignore */ join(folder, "scheduler.ts"))) as {
+      readonly scheduler: Scheduler;
+    };
+    onTestFinished(() => one.stop());
+    const jobTemplate = { work: "mail" };
+    await one.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate });
+
+    expect((await ask("/jobs/api/schedules", {})).status).toBe(401);
+    const post = { method: "POST", headers: { "content-type": "application/json" } };
+    const as = (cookie: string) => ({ headers: { ...post.headers, cookie } });
+    const page = await ask("/jobs/", as("user=bob"));
+    expect(page.headers.get("content-security-policy")).toContain("default-src 'none'");
+    expect(await page.text()).toContain('src="page.js"');
+    const trigger = "/jobs/api/schedules/nightly/trigger";
+    expect((await ask(trigger, { ...post, ...as("user=bob") })).status).toBe(403);
+    const triggered = await ask(trigger, { ...post, ...as("user=ada") });
+    expect(await triggered.json()).toEqual({ jobId: expect.stringMatching(/^nightly-/) });
+  });
+});

@@ -1,0 +1,26 @@
+import { createJob } from "@mesh/jobs";
+import { expect, it } from "vitest";
+import { newRecord, readJob } from "../../src/jobs/record.ts";
+import { advanceByAll } from "../../src/jobs/writes.ts";
+
+it("a Job is read from its columns as it was created", () => {
+  const spec = { name: "a", work: "a", backoffLimit: 2 };
+  const created = createJob(spec, { jobId: "a", namespace: "default", now: 5 });
+  const { job, ...rest } = created.state;
+  const expected = { ...job, spec: { ...job.spec, failurePolicy: expect.anything() } };
+  expect(readJob(newRecord(created, {}))).toEqual({ ...rest, job: expected });
+});
+
+it("an attempt that follows after the clock was set back is due at once, not when it was", () => {
+  const spec = { name: "a", work: "a", backoffLimit: 1 };
+  const ahead = 3_600_000;
+  const record = newRecord(createJob(spec, { jobId: "a", namespace: "default", now: ahead }), {});
+  const [taskId = ""] = readJob(record).job.taskIds;
+  const failed = { status: "stopped", exitCode: 1 } as const;
+  const events = [
+    { type: "taskAssigned", taskId, nodeId: "n1", at: ahead },
+    { type: "taskReported", taskId, ...failed, at: 7 },
+  ] as const;
+  const { write } = advanceByAll(record, readJob(record), events, { jobSeconds: 60 } as never);
+  expect(write?.next).toMatchObject({ status: "pending", dueAt: 7 });
+});

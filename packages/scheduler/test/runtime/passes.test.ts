@@ -1,0 +1,143 @@
+import { expect, it, onTestFinished } from "vitest";
+import { createScheduler, type SchedulerEvent } from "../../src/index.ts";
+import { passTime, unknownWork } from "../../src/jobs/maintenance.ts";
+import { runtimeOf } from "../../src/scheduler.ts";
+import { applySchedule, resumeAll, suspendAll } from "../../src/schedules/manage.ts";
+import { decideDue, scheduleDecider } from "../../src/schedules/tick.ts";
+import { sqliteStore } from "../../src/sqlite.ts";
+import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+
+function timed(start: string) {
+  const clock = { now: Date.parse(start) };
+  const store = memoryStore(() => clock.now);
+  const events: SchedulerEvent[] = [];
+  const runtime = runtimeOf({ store, onEvent: (event) => void events.push(event) });
+  return { clock, store, events, runtime };
+}
+
+it("a Job whose work no process knows waits, and that is said once", async () => {
+  const { clock, store, events, runtime } = timed("2026-10-13T00:00Z");
+  const web = createScheduler({ store, work: { report: () => undefined } });
+  await web.enqueue({ work: "report", id: "a" });
+  const look = unknownWork(runtime, new Map());
+  await look();
+  clock.now += 59_000;
+  await look();
+  expect(events).toEqual([]);
+  for (let i = 0; i < 3; i += 1) {
+    clock.now += 60_000;
+    await look();
+  }
+  expect(events).toMatchObject([
+    {
+      type: "work.unknown",
+      work: "report",
+      message:
+        "Jobs have been waiting for the work report since 2026-10-13T00:00:00.000Z: no worker claims them",
+    },
+  ]);
+  // A process that knows it need not be told.
+  await unknownWork(runtime, new Map([["report", () => undefined]]))();
+  expect(events).toHaveLength(1);
+  expect(await store.loadJobs([{ namespace: "default", id: "a" }])).toMatchObject([
+    { status: "pending" },
+  ]);
+});
+
+it("`why` says that this process has no handler for what a run waits for", async () => {
+  const test = createTestScheduler({ now: "2026-10-13T00:00Z", work: {} });
+  const jobTemplate = { work: "report" };
+  await test.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate });
+  await test.runUntil("2026-10-13T03:00Z");
+  expect(await test.why("nightly", { at: "2026-10-13T02:00Z" })).toMatch(
+    /; it waits: this process has no handler for report$/,
+  );
+});
+
+it("a schedule that cannot be read stops no other, is listed, and can be made anew", async () => {
+  const { clock, store, events, runtime } = timed("2026-10-13T00:00Z");
+  const scheduler = createScheduler({ store, work: { report: () => undefined } });
+  const spec = { schedule: "* * * * *", jobTemplate: { work: "report" } };
+  for (const name of ["a", "bad", "c"]) await scheduler.apply({ ...spec, name });
+  // As a newer release may write it.
+  await store.editSchedule({ namespace: "default", name: "bad" }, (facts) => {
+    if (facts === undefined) throw new Error("it is not there");
+    const state = JSON.stringify({ ...JSON.parse(facts.record.state), v: 9 });
+    return { answer: undefined, change: { record: { ...facts.record, state } } };
+  });
+  const ids = async () => (await store.listRuns({ limit: 10 })).map(({ row }) => row.jobId).sort();
+  for (let i = 0; i < 2; i += 1) {
+    clock.now += 60_000;
+    await decideDue(runtime);
+  }
+  expect(await ids()).toEqual(
+    ["a", "c"].flatMap((name) => [1, 2].map((m) => `${name}-20261013000${m}`)),
+  );
+  const problems = events.filter(({ type }) => type === "schedule.problem");
+  expect(problems).toMatchObject([
+    { schedule: "bad", message: expect.stringMatching(/version 1/) },
+  ]);
+  const listed = await scheduler.schedules();
+  expect(listed.map(({ name, problem }) => [name, problem !== undefined])).toEqual([
+    ["a", false],
+    ["bad", true],
+    ["c", false],
+  ]);
+  await scheduler.remove("bad");
+  await scheduler.apply({ ...spec, name: "bad" });
+  clock.now += 60_000;
+  await decideDue(runtime);
+  expect(await ids()).toContain("bad-202610130003");
+});
+
+it("a Job that cannot be read does not keep others from their deadlines", async () => {
+  const { clock, store, events, runtime } = timed("2026-10-13T00:00Z");
+  const web = createScheduler({ store, work: { report: () => undefined } });
+  const late = { work: "report", activeDeadlineSeconds: 10 } as const;
+  for (const id of ["newer", "other"]) await web.enqueue({ ...late, id });
+  for (const before of await store.loadJobs([{ namespace: "default", id: "newer" }])) {
+    const next = { ...before, version: before.version + 1, history: "{}" };
+    await store.saveJobs([{ before, next }]);
+  }
+  clock.now += 11_000;
+  for (let i = 0; i < 3; i += 1) await passTime(runtime);
+  expect(events.map(({ type, jobId }) => [type, jobId])).toEqual([
+    ["job.problem", "newer"],
+    ["job.failed", "other"],
+  ]);
+});
+
+it("schedules that were resumed by a clock that was ahead are not held back again", async () => {
+  let aheadMs = 365 * 86_400_000;
+  const store = sqliteStore(":memory:", { now: () => Date.now() + aheadMs });
+  await store.open();
+  onTestFinished(() => store.close());
+  const runtime = runtimeOf({ store, onEvent: () => undefined });
+  await suspendAll(runtime, {});
+  await resumeAll(runtime);
+  aheadMs = 0;
+  await decideDue(runtime);
+  expect(await store.pause()).toBeUndefined();
+  await suspendAll(runtime, {});
+  aheadMs = -60_000;
+  await decideDue(runtime);
+  expect(await store.pause()).toBeDefined();
+});
+
+it("after a clock that was ahead, a schedule goes on at once, and nothing runs twice", async () => {
+  const { clock, events, runtime } = timed("2026-10-13T12:00:30Z");
+  const jobTemplate = { work: "report" };
+  await applySchedule(runtime, { name: "tick", schedule: "* * * * *", jobTemplate }, "default");
+  const pass = scheduleDecider(runtime);
+  const at = async (time: string) => {
+    clock.now = Date.parse(`2026-10-13T${time}Z`);
+    for (let next = clock.now; next <= clock.now; ) next = (await pass()) ?? Infinity;
+  };
+  for (const time of ["12:01:01", "12:02:01", "12:12:01", "12:13:01"]) await at(time);
+  for (let minute = 3; minute < 20; minute += 1)
+    await at(`12:${String(minute).padStart(2, "0")}:05`);
+  const runs = events.flatMap(({ type, jobId }) => (type === "run.created" ? [jobId] : []));
+  expect(new Set(runs).size).toBe(runs.length);
+  expect(runs).toHaveLength(19);
+  expect(runs.at(-1)).toBe("tick-202610131219");
+});

@@ -1,0 +1,148 @@
+import { context, metrics, SpanKind, SpanStatusCode, trace } from "@opentelemetry/api";
+import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
+import {
+  AggregationTemporality,
+  InMemoryMetricExporter,
+  MeterProvider,
+  PeriodicExportingMetricReader,
+} from "@opentelemetry/sdk-metrics";
+import {
+  BasicTracerProvider,
+  InMemorySpanExporter,
+  type ReadableSpan,
+  SimpleSpanProcessor,
+} from "@opentelemetry/sdk-trace-base";
+import { afterAll, afterEach, expect, it, onTestFinished } from "vitest";
+import { createScheduler, type Handlers, type SchedulerEvent } from "../../src/index.ts";
+import { withTelemetry } from "../../src/runtime/telemetry.ts";
+import { runtimeOf } from "../../src/scheduler.ts";
+import { memoryStore } from "../../src/testing.ts";
+import { settled } from "../contracts/jobs.ts";
+
+const spans = new InMemorySpanExporter();
+trace.setGlobalTracerProvider(
+  new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(spans)] }),
+);
+context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
+const tracer = trace.getTracer("test");
+
+afterEach(() => spans.reset());
+afterAll(() => {
+  for (const api of [trace, context, metrics]) api.disable();
+});
+
+async function started<W extends Handlers>(work: W) {
+  const events: SchedulerEvent[] = [];
+  const onEvent = (event: SchedulerEvent) => void events.push(event);
+  const scheduler = createScheduler({ store: memoryStore(Date.now), work, onEvent });
+  onTestFinished(() => scheduler.stop());
+  await scheduler.start();
+  const ended = (count: number) =>
+    settled(() => events.filter(({ type }) => /succeeded|failed/.test(type)).length === count);
+  return { scheduler, events, ended };
+}
+
+const named = (name: string): ReadableSpan[] =>
+  spans.getFinishedSpans().filter((span) => span.name === name);
+
+it("each attempt is a span of its own, linked to the one that enqueued the Job", async () => {
+  const { scheduler, ended } = await started({
+    report: async ({ attempt }: { attempt: number }) => {
+      tracer.startSpan("query").end();
+      if (attempt === 1) throw new RangeError("no paper\nleft");
+    },
+  });
+  await tracer.startActiveSpan("request", async (span) => {
+    await scheduler.enqueue({ work: "report", id: "invoice-17", backoffLimit: 1 });
+    span.end();
+  });
+  await ended(1);
+  const [request] = named("request");
+  const attempts = named("work report");
+  expect(attempts).toHaveLength(2);
+  for (const [i, span] of attempts.entries()) {
+    expect(span.kind).toBe(SpanKind.CONSUMER);
+    expect(span.parentSpanContext).toBeUndefined();
+    expect(span.links).toMatchObject([
+      {
+        context: { traceId: request?.spanContext().traceId, spanId: request?.spanContext().spanId },
+      },
+    ]);
+    expect(span.attributes).toMatchObject({
+      "messaging.destination.name": "report",
+      "messaging.message.id": "invoice-17",
+      "mesh.attempt": i + 1,
+    });
+    // What the handler does belongs to its attempt.
+    expect(named("query")[i]?.parentSpanContext?.spanId).toBe(span.spanContext().spanId);
+  }
+  const [failed, succeeded] = attempts;
+  expect(failed?.status).toEqual({ code: SpanStatusCode.ERROR, message: "RangeError: no paper" });
+  expect(failed?.events[0]?.attributes).toMatchObject({
+    "exception.type": "RangeError",
+    "exception.stacktrace": expect.stringContaining("telemetry.test.ts"),
+  });
+  expect(succeeded?.status.code).toBe(SpanStatusCode.UNSET);
+});
+
+it.each([
+  ["Error", "timeout: no response"],
+  ["S3.NoSuchKey", Object.assign(new Error("missing"), { name: "S3.NoSuchKey" })],
+])("the exception type %s does not depend on the message", async (type, thrown) => {
+  const { scheduler, ended } = await started({ report: () => Promise.reject(thrown) });
+  await scheduler.enqueue({ work: "report" });
+  await ended(1);
+  expect(named("work report")[0]?.events[0]?.attributes?.["exception.type"]).toBe(type);
+});
+
+it("a run that somebody triggers is linked to that, and one of the clock to nothing", async () => {
+  const { scheduler, ended } = await started({ report: () => undefined });
+  const jobTemplate = { work: "report" };
+  await scheduler.apply({ name: "nightly", schedule: "0 2 1 1 *", jobTemplate });
+  await scheduler.trigger("nightly");
+  await ended(1);
+  await tracer.startActiveSpan("click", async (span) => {
+    await scheduler.trigger("nightly");
+    span.end();
+  });
+  await ended(2);
+  const runs = named("work report");
+  // The click woke the worker, but the work is no part of it.
+  expect(runs.map(({ parentSpanContext }) => parentSpanContext)).toEqual([undefined, undefined]);
+  const links = runs.map((span) => span.links.map((link) => link.context.spanId));
+  expect(links).toEqual([[], [named("click")[0]?.spanContext().spanId]]);
+});
+
+it("events are counted and attempts are timed, also by an SDK that comes later", async () => {
+  const { scheduler, ended } = await started({ report: () => undefined });
+  await scheduler.enqueue({ work: "report" });
+  await ended(1);
+  const exporter = new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE);
+  const reader = new PeriodicExportingMetricReader({ exporter, exportIntervalMillis: 3_600_000 });
+  const provider = new MeterProvider({ readers: [reader] });
+  onTestFinished(() => provider.shutdown());
+  metrics.setGlobalMeterProvider(provider);
+  await Promise.all([1, 2].map(() => scheduler.enqueue({ work: "report" })));
+  await ended(3);
+  await reader.forceFlush();
+  const found = exporter.getMetrics().flatMap(({ scopeMetrics }) => scopeMetrics[0]?.metrics ?? []);
+  const points = found.map(({ descriptor, dataPoints }) => [descriptor.name, dataPoints]);
+  expect(Object.fromEntries(points)).toMatchObject({
+    "mesh.events": [
+      { value: 2, attributes: { "mesh.event": "job.succeeded", "mesh.work": "report" } },
+    ],
+    "mesh.attempt.duration": [
+      {
+        value: { count: 2, buckets: { boundaries: expect.arrayContaining([0.01, 0.5, 60, 3600]) } },
+        attributes: { "mesh.work": "report", "mesh.outcome": "succeeded" },
+      },
+    ],
+  });
+});
+
+it("without the package nothing is traced, and nothing fails", async () => {
+  const runtime = runtimeOf({ store: memoryStore(Date.now) });
+  const missing = Object.assign(new Error("not installed"), { code: "ERR_MODULE_NOT_FOUND" });
+  expect(await withTelemetry(runtime, () => Promise.reject(missing))).toBe(runtime);
+  expect(await withTelemetry(runtime)).toHaveProperty("telemetry");
+});

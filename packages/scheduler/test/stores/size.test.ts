@@ -1,0 +1,53 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { DatabaseSync } from "@photostructure/sqlite";
+import { expect, it, onTestFinished } from "vitest";
+import { runtimeOf } from "../../src/scheduler.ts";
+import { applySchedule } from "../../src/schedules/manage.ts";
+import { decideDue } from "../../src/schedules/tick.ts";
+import { sqliteStore } from "../../src/sqlite.ts";
+import { memoryStore } from "../../src/stores/memory/store.ts";
+import { passOnce } from "../../src/worker/run-once.ts";
+
+const START = Date.parse("2026-10-13T00:00:30Z");
+const minutely = (i: number) => ({
+  ...{ name: `minutely-${i}`, schedule: "* * * * *" },
+  jobTemplate: { work: "report", backoffLimit: 3 },
+});
+
+it("a run that went as expected takes at most 1500 bytes, with all that explains it (S2a)", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "mesh-size-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, "jobs.db");
+  let now = START;
+  let runs = 0;
+  const store = sqliteStore(file, { now: () => now });
+  await store.open();
+  const runtime = runtimeOf({ store });
+  for (let i = 0; i < 20; i += 1) await applySchedule(runtime, minutely(i), "default");
+  const handlers = new Map([["report", () => (runs += 1)]]);
+  for (let next: number | undefined = now; next !== undefined && next <= START + 3_600_000; ) {
+    now = Math.max(now, next);
+    next = await passOnce(runtime, handlers);
+  }
+  await store.close();
+  expect(runs).toBe(20 * 60);
+  const database = new DatabaseSync(file);
+  const [row] = database
+    .prepare("select page_count * page_size as bytes from pragma_page_count(), pragma_page_size()")
+    .all() as { bytes: number }[];
+  database.close();
+  expect((row?.bytes ?? Number.NaN) / runs).toBeLessThan(1500);
+});
+
+it("after an outage a pass creates some runs, not all, so that others get their turn", async () => {
+  let now = START;
+  const store = memoryStore(() => now);
+  const runtime = runtimeOf({ store });
+  for (let i = 0; i < 20; i += 1) await applySchedule(runtime, minutely(i), "default");
+  now += 86_400_000;
+  await decideDue(runtime);
+  const runs = await store.listRuns({ outcome: "create", limit: 10_000 });
+  expect(runs).toHaveLength(100);
+});

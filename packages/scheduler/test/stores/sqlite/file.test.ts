@@ -1,0 +1,140 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { monitorEventLoopDelay } from "node:perf_hooks";
+import { DatabaseSync } from "@photostructure/sqlite";
+import { afterAll, expect, it, onTestFinished } from "vitest";
+import { createScheduler, isStoreError } from "../../../src/index.ts";
+import { sqliteStore } from "../../../src/sqlite.ts";
+import { settled } from "../../contracts/jobs.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "mesh-scheduler-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+const newFile = (): string => join(mkdtempSync(join(folder, "file-")), "jobs.db");
+
+const open = async (file: string): Promise<void> => {
+  const scheduler = createScheduler({ store: sqliteStore(file), work: { a: () => undefined } });
+  onTestFinished(() => scheduler.stop());
+  await scheduler.start();
+  await scheduler.enqueue({ work: "a" });
+};
+
+const failure = async (file: string): Promise<string> => {
+  const error = await open(file).catch((reason: unknown) => reason);
+  expect(isStoreError(error)).toBe(true);
+  return String(error);
+};
+
+const tablesOf = (file: string): unknown[] => {
+  const own = new DatabaseSync(file);
+  const rows = own.prepare("select name from sqlite_master where type = 'table'").all();
+  own.close();
+  return (rows as { name: string }[]).map(({ name }) => name).filter((name) => /^mesh/.test(name));
+};
+
+it("a second process on the same file is refused, until the first is dead", async () => {
+  const file = newFile();
+  const hold = `const guard = new (require("@photostructure/sqlite").DatabaseSync)(process.argv[1]);
+    guard.exec("pragma locking_mode = exclusive; begin exclusive");
+    console.log("held");
+    setTimeout(() => {}, 20_000);`;
+  const other = spawn(process.execPath, ["-e", hold, `${file}-lock`], { cwd: import.meta.dirname });
+  onTestFinished(() => void other.kill("SIGKILL"));
+  await once(other.stdout, "data");
+  expect(await failure(file)).toMatch(/another process uses .*\nhelp: use PostgreSQL for several/);
+  writeFileSync(file, "");
+  symlinkSync(file, `${file}-link`);
+  expect(await failure(`${file}-link`)).toMatch(/another process uses/);
+  other.kill("SIGKILL");
+  await once(other, "exit");
+  await open(file);
+});
+
+it("a file of a newer release is refused, and left as it is", async () => {
+  const file = newFile();
+  const store = sqliteStore(file);
+  await store.open();
+  await store.close();
+  const own = new DatabaseSync(file);
+  own.exec("insert into mesh_steps values (1000)");
+  own.close();
+  expect(await failure(file)).toMatch(/written by a newer release .*\nhelp: install that release/);
+});
+
+it("a migration that fails halfway leaves nothing behind, and works once that is mended", async () => {
+  const file = newFile();
+  const own = new DatabaseSync(file);
+  own.exec("create table mesh_ledger (mine int)");
+  expect(await failure(file)).toMatch(/mesh_ledger already exists\nhelp: .* nothing was changed/);
+  expect(tablesOf(file)).toEqual(["mesh_ledger"]);
+  own.exec("drop table mesh_ledger");
+  own.close();
+  await open(file);
+  expect(tablesOf(file)).toContain("mesh_jobs");
+});
+
+it("a file that cannot be one says what to do", async () => {
+  expect(await failure(join(folder, "none", "jobs.db"))).toMatch(/help: create its directory/);
+  const text = newFile();
+  writeFileSync(text, "just some text, and long enough to be read as a header".repeat(100));
+  expect(await failure(text)).toMatch(/help: choose another file/);
+});
+
+it("the Jobs of a process that died are taken over as soon as the file is opened again", async () => {
+  const file = newFile();
+  const store = sqliteStore(file);
+  const before = createScheduler({ store });
+  const { id } = await before.enqueue({ work: "a" });
+  const request = { works: ["a"], worker: "dead", limit: 1, leaseMs: 3_600_000 };
+  expect(await store.claimJobs(request)).toHaveLength(1);
+  await before.stop();
+  const after = createScheduler({ store, work: { a: () => undefined } });
+  onTestFinished(() => after.stop());
+  await after.start();
+  await settled(async () => (await after.job(id))?.status === "succeeded");
+});
+
+it("a transaction of the caller's that takes its time stops nobody but writers", async () => {
+  const file = newFile();
+  const scheduler = createScheduler({ store: sqliteStore(file) });
+  onTestFinished(() => scheduler.stop());
+  await scheduler.schedules();
+  const own = new DatabaseSync(file);
+  own.exec("begin immediate");
+  const enqueued = scheduler.enqueue({ work: "a" });
+  const delay = monitorEventLoopDelay({ resolution: 1 });
+  delay.enable();
+  await new Promise((resolve) => setTimeout(resolve, 300));
+  delay.disable();
+  expect(delay.max / 1e6).toBeLessThan(150);
+  own.exec("commit");
+  own.close();
+  expect(await enqueued).toMatchObject({ isNew: true });
+});
+
+it("a run that failed before the ledger knew of failures is found after an upgrade", async () => {
+  const file = newFile();
+  const work = { a: () => Promise.reject(new Error("no")) };
+  const start = async () => {
+    const scheduler = createScheduler({
+      ...{ store: sqliteStore(file), work, onEvent: () => undefined },
+    });
+    onTestFinished(() => scheduler.stop());
+    await scheduler.start();
+    return scheduler;
+  };
+  const before = await start();
+  await before.apply({ name: "each", schedule: "0 0 1 1 *", jobTemplate: { work: "a" } });
+  const jobId = await before.trigger("each");
+  const failed = () => before.runs({ only: ["failed"] });
+  await expect.poll(failed, { timeout: 5_000 }).toMatchObject([{ jobId }]);
+  await before.stop();
+  const own = new DatabaseSync(file);
+  own.exec(`drop index mesh_ledger_trouble; alter table mesh_pauses drop column began_at;
+    update mesh_ledger set final_status = null; delete from mesh_steps where step = 3`);
+  own.close();
+  const after = await start();
+  expect(await after.runs({ only: ["failed"] })).toMatchObject([{ jobId, status: "failed" }]);
+});

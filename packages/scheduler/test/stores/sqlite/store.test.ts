@@ -1,0 +1,143 @@
+import { symlinkSync } from "node:fs";
+import { DatabaseSync } from "@photostructure/sqlite";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { lockSqlite, migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { connectionTo, newFile, schedulerOn } from "../../support/sqlite.ts";
+
+vi.setConfig({ testTimeout: 30_000 });
+
+it.each([
+  ["", {}, /file must be/],
+  ["a\0b", {}, /file must be/],
+  ["a.db", { drivr: DatabaseSync }, /drivr/],
+  ["a.db", { driver: "better-sqlite3" }, /driver: must be a database class/],
+  ["a.db", { now: 5 }, /now: must be a function/],
+  ["a.db", null, /invalid options/],
+])("sqliteStore(%j, %j) is refused", (file, options, message) => {
+  const call = () => sqliteStore(file, options as never);
+  expect(call).toThrow(message);
+  expect(call).toThrow(expect.objectContaining({ name: "TypeError", code: "invalidArgument" }));
+});
+
+it("a class that is not a driver is refused", async () => {
+  const store = sqliteStore(newFile(), { driver: Date as never, now: undefined });
+  await expect(store.open()).rejects.toMatchObject({ code: "noDriver" });
+});
+
+it("a transaction on another database is refused, also as the first call", async () => {
+  const { enqueue } = schedulerOn(sqliteStore(newFile(), { driver: DatabaseSync }));
+  const [other, closed] = [connectionTo(newFile()), connectionTo(":memory:")];
+  closed.close();
+  for (const own of [other, connectionTo(":memory:"), closed, {}]) {
+    await expect(enqueue("a", own)).rejects.toMatchObject({
+      name: "TypeError",
+      code: "invalidTransaction",
+    });
+  }
+  expect(other.prepare("select name from sqlite_master").all()).toEqual([]);
+});
+
+it("a transaction may be the first call, or reach the file by a link or attachment", async () => {
+  const file = newFile();
+  const { enqueue, scheduler } = schedulerOn(sqliteStore(file));
+  const first = connectionTo(file);
+  first.exec("begin immediate");
+  await enqueue("first", first);
+  first.exec("commit");
+  symlinkSync(file, `${file}-link`);
+  await enqueue("linked", connectionTo(`${file}-link`));
+  const other = connectionTo(":memory:");
+  other.prepare("attach ? as jobs").run(file);
+  await enqueue("attached", other);
+  for (const id of ["first", "linked", "attached"]) expect(await scheduler.job(id)).toBeDefined();
+});
+
+it("a caller's connection returns plain rows, whatever its defaults are", async () => {
+  const file = newFile();
+  const store = sqliteStore(file, { now: () => 5 });
+  await schedulerOn(store).enqueue("a");
+  const run = store.database?.within(connectionTo(file, { readBigInts: true, returnArrays: true }));
+  expect(await run?.("select created_at from mesh_jobs", [])).toEqual([{ created_at: 5 }]);
+});
+
+it("a reloaded module shares the file, warns, and leaves running Jobs alone", async () => {
+  const file = newFile();
+  const ran: string[] = [];
+  let finish = () => {};
+  const old = schedulerOn(sqliteStore(file), () => {
+    ran.push("old");
+    return new Promise<void>((resolve) => {
+      finish = resolve;
+    });
+  });
+  await old.scheduler.start({ concurrency: 1 });
+  await old.enqueue("slow");
+  await expect.poll(() => ran, { timeout: 10_000 }).toEqual(["old"]);
+  vi.resetModules();
+  const reloaded = await import("../../../src/sqlite.ts");
+  const fresh = schedulerOn(reloaded.sqliteStore(file), () => void ran.push("new"));
+  const succeeds = (id: string) =>
+    expect
+      .poll(() => fresh.scheduler.job(id), { timeout: 10_000 })
+      .toMatchObject({ status: "succeeded" });
+  await fresh.scheduler.start();
+  await old.enqueue("second");
+  await succeeds("second");
+  finish();
+  await succeeds("slow");
+  await old.scheduler.stop();
+  await fresh.enqueue("third");
+  await succeeds("third");
+  expect(ran).toEqual(["old", "new", "new"]);
+  expect(fresh.warnings).toEqual(["sqliteAlreadyOpen"]);
+});
+
+it("a lock and a store without a scheduler never share a file", async () => {
+  const file = newFile();
+  const { enqueue } = schedulerOn(sqliteStore(file));
+  const lock = await lockSqlite(file);
+  await expect(enqueue("a")).rejects.toMatchObject({ code: "inUse" });
+  lock.close();
+  await enqueue("a");
+  await expect(lockSqlite(file)).rejects.toThrow(/this process already uses/);
+  await expect(sqliteStore(file).open()).rejects.toThrow(/this process already uses/);
+});
+
+it.each([
+  ["as they are", "select 1"],
+  ["with mesh_steps empty", "delete from mesh_steps"],
+  ["without mesh_steps", "drop table mesh_steps"],
+  [
+    "at an older, unrecorded step",
+    `delete from mesh_steps; drop index mesh_ledger_trouble;
+      alter table mesh_pauses drop column began_at`,
+  ],
+])("the tables of migrationSql() open %s", async (_, change) => {
+  const [file, usual] = [newFile(), newFile()];
+  connectionTo(file).exec(migrationSql() + change);
+  for (const one of [file, usual]) await schedulerOn(sqliteStore(one)).enqueue("a");
+  const schemaOf = (one: string) =>
+    connectionTo(one)
+      .prepare("select name from sqlite_master union select * from mesh_steps")
+      .all();
+  expect(schemaOf(file)).toEqual(schemaOf(usual));
+});
+
+it("an incomplete schema without a version names what is missing", async () => {
+  const file = newFile();
+  connectionTo(file).exec(`${migrationSql()} delete from mesh_steps; drop index mesh_jobs_wake`);
+  await expect(sqliteStore(file).open()).rejects.toThrow(/help: create mesh_jobs_wake as in/);
+});
+
+it("the store opens, waits for a lock and closes under fake timers", async () => {
+  const file = newFile();
+  const own = connectionTo(file);
+  own.exec("begin immediate");
+  setTimeout(() => own.exec("commit"), 100);
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const store = sqliteStore(file);
+  await store.open();
+  expect(await store.pause()).toBeUndefined();
+  await store.close();
+});

@@ -1,0 +1,6 @@
+import { sqliteStore } from "../../src/sqlite.ts";
+import { memoryStore } from "../../src/testing.ts";
+import { clockedContract } from "../contracts/virtual-clock.ts";
+
+clockedContract("memory", memoryStore);
+clockedContract("sqlite", (now) => sqliteStore(":memory:", { now }));

@@ -1,0 +1,47 @@
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { DatabaseSync } from "@photostructure/sqlite";
+import { onTestFinished } from "vitest";
+import { createScheduler } from "../../src/index.ts";
+import type { Store } from "../../src/stores/store.ts";
+
+export function newFile(): string {
+  const folder = mkdtempSync(join(tmpdir(), "mesh-sqlite-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return join(folder, "jobs.db");
+}
+
+/** A scheduler with the handler `a`, and the codes of the warnings that it has raised. */
+export function schedulerOn(store: Store, a: () => unknown = () => undefined) {
+  const warnings: unknown[] = [];
+  const scheduler = createScheduler({
+    store,
+    work: { a },
+    onEvent: (event) => void (event.type === "store.warning" && warnings.push(event.code)),
+  });
+  onTestFinished(() => scheduler.stop());
+  const enqueue = (id: string, transaction?: unknown) =>
+    scheduler.enqueue({ work: "a", id }, { transaction });
+  return { scheduler, warnings, enqueue };
+}
+
+export function connectionTo(file: string, options = {}) {
+  const own = new DatabaseSync(file, options);
+  onTestFinished(() => void (own.isOpen && own.close()));
+  return own;
+}
+
+/** The first column of a statement that another process runs before it closes the file. */
+export function inOtherProcess(
+  file: string,
+  sql = "select id from mesh_jobs order by id",
+): unknown {
+  const program = `const own = new (require("@photostructure/sqlite").DatabaseSync)(process.argv[1]);
+    const rows = own.prepare(process.argv[2]).all();
+    console.log(JSON.stringify(rows.map((row) => Object.values(row)[0])));
+    own.close();`;
+  const options = { cwd: import.meta.dirname, encoding: "utf8", stdio: "pipe" } as const;
+  return JSON.parse(execFileSync(process.execPath, ["-e", program, file, sql], options));
+}

@@ -1,0 +1,38 @@
+import { onTestFinished } from "vitest";
+import {
+  createScheduler,
+  type JobHandlers,
+  type SchedulerEvent,
+  type SchedulerOptions,
+} from "../../src/index.ts";
+import { memoryStore } from "../../src/testing.ts";
+import { settled } from "../contracts/jobs.ts";
+
+/** A started scheduler that records its events and stops with the test. */
+export async function started(
+  work: JobHandlers,
+  { concurrency, ...options }: Partial<SchedulerOptions> & { concurrency?: number } = {},
+) {
+  const events: SchedulerEvent[] = [];
+  const { store = memoryStore(Date.now) } = options;
+  const onEvent = (event: SchedulerEvent) => void events.push(event);
+  const scheduler = createScheduler({ onEvent, graceSeconds: 0.1, ...options, store, work });
+  onTestFinished(() => scheduler.stop());
+  await scheduler.start({ concurrency });
+  const reaches = (id: string, status: string) =>
+    settled(async () => (await scheduler.job(id))?.status === status, `${id} being ${status}`);
+  const eventOf = async (wanted: SchedulerEvent["type"]) => {
+    await settled(() => events.some(({ type }) => type === wanted), wanted);
+    return events.find(({ type }) => type === wanted) as SchedulerEvent;
+  };
+  return { scheduler, store, events, reaches, eventOf };
+}
+
+/** A promise that the test resolves. */
+export function gate() {
+  let open = () => {};
+  const opened = new Promise<void>((resolve) => {
+    open = resolve;
+  });
+  return { open, opened };
+}

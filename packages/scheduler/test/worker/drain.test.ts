@@ -1,0 +1,75 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, it } from "vitest";
+import type { JobContext } from "../../src/index.ts";
+import { gate, started } from "../support/started.ts";
+
+async function busy() {
+  const end = gate();
+  const codes: string[] = [];
+  const w = ({ signal }: JobContext) =>
+    new Promise((resolve, reject) => {
+      void end.opened.then(resolve);
+      signal.addEventListener("abort", () => {
+        codes.push(signal.reason.code);
+        reject(signal.reason);
+      });
+    });
+  const service = await started({ w }, { leaseSeconds: 1 });
+  await service.scheduler.enqueue({ work: "w", id: "a" });
+  await service.reaches("a", "running");
+  return { ...service, end, codes };
+}
+
+it("a drain claims nothing new, renews its leases, and ends with the last handler", async () => {
+  const { scheduler, store, end, codes } = await busy();
+  const stops = [scheduler.stop({ drainSeconds: 600 }), scheduler.stop({ drainSeconds: 600 })];
+  await scheduler.enqueue({ work: "w", id: "b" });
+  const ran: string[] = [];
+  await started({ w: ({ runId }) => ran.push(runId) }, { store });
+  await sleep(1_500);
+  end.open();
+  await Promise.all(stops);
+  expect(await scheduler.job("a")).toMatchObject({ status: "succeeded", attempts: 1 });
+  expect([ran, codes]).toEqual([["b"], []]);
+});
+
+it.each([
+  [{ drainSeconds: 0.1 }],
+  [undefined],
+  ["SIGTERM"],
+  [{ signal: "SIGTERM" }],
+  [new Event("abort")],
+])("stop(%o) aborts and gives the Job back, also during a longer drain", async (given) => {
+  const { scheduler, codes } = await busy();
+  await Promise.all([scheduler.stop({ drainSeconds: 600 }), scheduler.stop(given as never)]);
+  expect(codes).toEqual(["stopping"]);
+  // Test runners pass `done` to a hook that declares a parameter.
+  expect(scheduler.stop).toHaveLength(0);
+  expect(await scheduler.job("a")).toMatchObject({ status: "pending", attempts: 0 });
+});
+
+it("a Job can be cancelled during a drain", async () => {
+  const { scheduler, codes } = await busy();
+  const stopped = scheduler.stop({ drainSeconds: 600 });
+  await scheduler.cancel("a");
+  await stopped;
+  expect(codes).toEqual(["cancelled"]);
+});
+
+it.each([{ drainSeconds: -1 }, { drainSeconds: Number.NaN }, { drainSeconds: "5" }, { drain: 5 }])(
+  "stop(%o) is refused and stops nothing",
+  async (given) => {
+    const { scheduler, codes } = await busy();
+    await expect(scheduler.stop(given as never)).rejects.toThrow(/drainSeconds/);
+    expect(codes).toEqual([]);
+  },
+);
+
+it("a second start changes the concurrency", async () => {
+  const { scheduler, reaches } = await started({ w: () => gate().opened }, { concurrency: 1 });
+  for (const id of ["a", "b"]) await scheduler.enqueue({ work: "w", id });
+  await reaches("a", "running");
+  expect(await scheduler.job("b")).toMatchObject({ status: "pending" });
+  await scheduler.start({ concurrency: 2 });
+  await reaches("b", "running");
+});

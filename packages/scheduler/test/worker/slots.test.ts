@@ -1,0 +1,123 @@
+import { expect, it, onTestFinished } from "vitest";
+import { createScheduler, type Handlers, type SchedulerOptions } from "../../src/index.ts";
+import { sqliteStore } from "../../src/sqlite.ts";
+import type { Store } from "../../src/stores/store.ts";
+import { memoryStore } from "../../src/testing.ts";
+import { settled } from "../contracts/jobs.ts";
+
+const wait = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+
+async function started<W extends Handlers>(
+  work: W,
+  { concurrency, ...options }: Partial<SchedulerOptions<W>> & { concurrency?: number } = {},
+) {
+  const scheduler = createScheduler({ store: memoryStore(Date.now), work, ...options });
+  onTestFinished(() => scheduler.stop());
+  await scheduler.start({ concurrency });
+  // Its first look is over: from now on, what is enqueued begins at once.
+  await wait(50);
+  return scheduler;
+}
+
+/** A store whose calls are counted, and whose inserts take their time. */
+function slowStore(insertMs = 0) {
+  const store = memoryStore(Date.now);
+  const calls: string[] = [];
+  const counted = Object.entries(store).map(([name, call]) => [
+    name,
+    typeof call !== "function" || name === "now"
+      ? call
+      : async (...values: unknown[]) => {
+          calls.push(name);
+          if (name === "insertJobs") await wait(insertMs);
+          return call(...values);
+        },
+  ]);
+  return { calls, store: { ...Object.fromEntries(counted), onNews: store.onNews } as Store };
+}
+
+it("a scheduler with nothing to do leaves its store alone", async () => {
+  const { calls, store } = slowStore();
+  const done: string[] = [];
+  const scheduler = await started({ a: ({ runId }) => done.push(runId) }, { store });
+  await scheduler.enqueue({ work: "a" });
+  await scheduler.enqueue({ work: "a", startAt: Date.now() + 3_600_000 });
+  await settled(() => done.length === 1);
+  await wait(100);
+  calls.length = 0;
+  await wait(300);
+  expect(calls).toEqual([]);
+});
+
+it("a Job that is for later takes no place from one that is due", async () => {
+  const done: string[] = [];
+  const scheduler = await started({ a: ({ runId }) => done.push(runId) }, { concurrency: 1 });
+  await scheduler.enqueue({ work: "a", id: "later", startAt: Date.now() + 3_600_000 });
+  for (const id of ["one", "two"]) await scheduler.enqueue({ work: "a", id });
+  await settled(() => done.length === 2);
+});
+
+it("no handler begins once the scheduler has stopped, whatever the store was doing", async () => {
+  const { store } = slowStore(100);
+  const done: string[] = [];
+  const scheduler = await started({ a: ({ runId }) => done.push(runId) }, { store });
+  const enqueued = scheduler.enqueue({ work: "a", id: "one" });
+  await wait(50);
+  await scheduler.stop();
+  await enqueued;
+  await wait(50);
+  expect(done).toEqual([]);
+  expect(await store.loadJobs([{ namespace: "default", id: "one" }])).toMatchObject([
+    { status: "pending", worker: undefined },
+  ]);
+});
+
+it("a handler that outlives its scheduler no longer decides its Job", async () => {
+  const store = memoryStore(Date.now);
+  let isOver = false;
+  const slow = async () => {
+    await wait(200);
+    isOver = true;
+  };
+  const first = await started({ slow }, { store, graceSeconds: 0.05 });
+  await first.enqueue({ work: "slow", id: "one" });
+  await first.stop();
+  const second = await started({ slow: () => wait(400) }, { store });
+  await settled(() => isOver);
+  await wait(50);
+  expect(await second.job("one")).toMatchObject({ status: "running" });
+});
+
+it("a handler that blocks its process for longer than the lease fails no Job by that", async () => {
+  let calls = 0;
+  const block = async ({ signal }: { signal: AbortSignal }) => {
+    calls += 1;
+    if (calls > 1) return;
+    for (const until = Date.now() + 400; Date.now() < until; );
+    await wait(100);
+    signal.throwIfAborted();
+  };
+  const scheduler = await started({ block }, { leaseSeconds: 0.2 });
+  await scheduler.enqueue({ work: "block", id: "one", backoffLimit: 0 });
+  await settled(async () => (await scheduler.job("one"))?.endedAt);
+  expect(await scheduler.job("one")).toMatchObject({ status: "succeeded" });
+});
+
+it("after a clock that was ahead, Jobs go on at once, but for those that asked for later", async () => {
+  const start = Date.now();
+  let ahead = 3_600_000;
+  const now = () => Date.now() + ahead;
+  for (const store of [memoryStore(now), sqliteStore(":memory:", { now })]) {
+    ahead = 3_600_000;
+    const done: string[] = [];
+    const scheduler = createScheduler({ store, work: { a: ({ runId }) => done.push(runId) } });
+    onTestFinished(() => scheduler.stop());
+    await scheduler.enqueue({ work: "a", id: "now" });
+    await scheduler.enqueue({ work: "a", id: "later", startAt: start + 2 * 3_600_000 });
+    ahead = 0;
+    await scheduler.start();
+    await settled(() => done.length > 0);
+    await wait(50);
+    expect(done).toEqual(["now"]);
+  }
+});
