@@ -6,9 +6,9 @@ import { engineZones } from "@mesh/cron";
 import type { HostBound } from "@mesh/declaration";
 import { isLabel } from "@mesh/input";
 import packageFile from "../package.json" with { type: "json" };
-import type { Clock } from "./clock.ts";
-import type { RegistryCredentials } from "./engine/image-pull.ts";
-import type { HostSettings } from "./host/settings.ts";
+import type { RegistryCredentials } from "./engine/docker/image-pull.ts";
+import type { Clock } from "./runtime/clock.ts";
+import type { HostSettings } from "./settings.ts";
 import { StartError } from "./start-error.ts";
 
 /** What runs containers: a container engine's socket, or the host's own processes. */

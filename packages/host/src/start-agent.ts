@@ -1,19 +1,19 @@
 import { join, resolve } from "node:path";
 import { pino } from "pino";
-import { type Clock, systemClock } from "./clock.ts";
 import { type AgentConfig, prefersRuntimeFolder, RUNTIME_FOLDER, settingsOf } from "./config.ts";
-import { dockerEngine } from "./engine/docker.ts";
+import { mappedAccounts, ownAccount } from "./containers/accounts.ts";
+import { askVersion } from "./engine/detect.ts";
+import { dockerEngine } from "./engine/docker/engine.ts";
 import type { Engine } from "./engine/engine.ts";
-import { rawExecEngine } from "./engine/raw-exec.ts";
-import { moduleFiles } from "./files/module-files.ts";
-import { askVersion } from "./find-engine.ts";
-import { mappedAccounts, ownAccount } from "./host/accounts.ts";
-import { startHost } from "./host/host.ts";
-import { secretFiles } from "./host/secrets.ts";
-import { sqliteJournal } from "./journal/sqlite-journal.ts";
-import { limitedFetch } from "./link/limited-fetch.ts";
-import { nodeClient } from "./link/node-client.ts";
+import { rawExecEngine } from "./engine/raw-exec/engine.ts";
+import { startHost } from "./host.ts";
+import { sqliteJournal } from "./journal/sqlite.ts";
+import { moduleFiles } from "./modules/files.ts";
+import { type Clock, systemClock } from "./runtime/clock.ts";
+import { nodeClient } from "./server/client.ts";
+import { limitedFetch } from "./server/limited-fetch.ts";
 import { StartError } from "./start-error.ts";
+import { secretFiles } from "./tasks/secrets.ts";
 
 export interface RunningAgent {
   readonly node: string;

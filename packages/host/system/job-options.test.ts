@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { systemClock } from "../src/clock.ts";
-import { socketClient } from "../src/engine/connection.ts";
-import { dockerEngine } from "../src/engine/docker.ts";
+import { socketClient } from "../src/engine/docker/connection.ts";
+import { dockerEngine } from "../src/engine/docker/engine.ts";
 import type { ContainerSpec } from "../src/engine/engine.ts";
+import { systemClock } from "../src/runtime/clock.ts";
 
 const { MESH_TEST_DOCKER_SOCKET: socketPath = "", MESH_TEST_IMAGE: base = "" } = process.env;
 const repo = `${process.env.MESH_TEST_REGISTRY}/options-${process.pid}`;

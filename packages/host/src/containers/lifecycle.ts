@@ -1,0 +1,176 @@
+import type { ContainerSpec, ContainerState, Engine } from "../engine/engine.ts";
+import { EngineError, isEngineError } from "../engine/errors.ts";
+import { persist } from "../engine/retry.ts";
+import { type Clock, orAborted } from "../runtime/clock.ts";
+import type { Log } from "../runtime/log.ts";
+import type { HostSettings } from "../settings.ts";
+import { failure, type RunEnd, runEndOf, runEndOfError, TEXT_LIMIT } from "./exit-status.ts";
+import type { Outputs } from "./log-collector.ts";
+
+/** A container that ends by itself, from its creation to its end: a task's or a module's. */
+export interface ContainerLife {
+  /** Rejects only when the agent ends before the container. */
+  readonly end: Promise<LifeEnd>;
+  /** Asks the container to end. The first reason counts, and the shortest grace. */
+  stop(reason: StopReason, graceSeconds?: number): Promise<void>;
+  isStopping(): boolean;
+}
+
+export type StopReason = "removed" | "replaced" | "deadlineExceeded" | "nodeLost" | "agentStops";
+
+export const STOP_TEXTS: Readonly<Record<StopReason, string>> = {
+  removed: "stopped, because it is no longer declared",
+  replaced: "stopped, because its declaration changed",
+  deadlineExceeded: "stopped, because it ran longer than this host allows",
+  nodeLost: "stopped, because the node could not renew its lease",
+  agentStops: "stopped, because the host stops all its containers",
+};
+
+export interface LifeEnd {
+  readonly end: RunEnd;
+  /** Why it was asked to end, if it was. */
+  readonly stopReason: StopReason | undefined;
+  readonly finishedAt: number;
+  /** The last of what it printed. */
+  readonly output: string | undefined;
+  /** `undefined` if no container is known to have been created. */
+  readonly containerId: string | undefined;
+}
+
+/** What differs between the containers of tasks and of modules. */
+export interface Work {
+  /** The id of the task or run. */
+  readonly id: string;
+  /** The container that was created before, or says what to create. */
+  readonly container: string | (() => ContainerSpec);
+  /** Throws if the container must not start any more. */
+  readonly checkStart?: () => void;
+  readonly onCreated?: (containerId: string) => void;
+  /** Called once the container runs or has run, also if an earlier agent has started it. */
+  readonly onStarted: (containerId: string, startedAt: number) => void;
+}
+
+export interface LifeContext {
+  readonly engine: Engine;
+  readonly clock: Clock;
+  readonly settings: HostSettings;
+  readonly log: Log;
+  readonly outputs: Outputs;
+  /** Aborts when the agent ends; containers go on. */
+  readonly signal: AbortSignal;
+}
+
+/** Creates the container unless it is there, starts it unless it has run, and waits for its end. */
+export function beginLife(context: LifeContext, work: Work): ContainerLife {
+  const { engine, clock, signal, outputs } = context;
+  let containerId = typeof work.container === "string" ? work.container : undefined;
+  let isStarted = false;
+  let stopReason: StopReason | undefined;
+  let grace = context.settings.stopGraceSeconds;
+  /** Aborts when the container is to end: then it does not wait for its image any longer. */
+  const unwanted = new AbortController();
+  const checkWanted = (): void => {
+    if (stopReason !== undefined) throw new EngineError("neverStarted", STOP_TEXTS[stopReason]);
+  };
+  const askToEnd = async (): Promise<void> => {
+    const id = containerId;
+    // Before it has started, the start itself looks at the reason.
+    if (id !== undefined && isStarted) await persist(clock, signal, () => engine.stop(id, grace));
+  };
+  const create = async (spec: ContainerSpec): Promise<string> => {
+    const either = AbortSignal.any([unwanted.signal, signal]);
+    await pullImage(context, spec, either).catch((error: unknown) => {
+      checkWanted();
+      throw error;
+    });
+    checkWanted();
+    containerId = await engine.create(spec);
+    work.onCreated?.(containerId);
+    return containerId;
+  };
+  const start = async (): Promise<string> => {
+    const { container } = work;
+    const id = typeof container === "string" ? container : await create(container());
+    const found = await ensureRunning(context, id, () => {
+      checkWanted();
+      work.checkStart?.();
+    });
+    isStarted = true;
+    work.onStarted(id, found?.startedAt ?? clock.now());
+    if (stopReason !== undefined) void askToEnd().catch(() => undefined);
+    return id;
+  };
+  const carry = async (): Promise<LifeEnd> => {
+    let end: RunEnd;
+    let finishedAt: number | undefined;
+    try {
+      const id = await start();
+      outputs.follow(work.id, id);
+      const state = await engine.wait(id, signal);
+      finishedAt = state.phase === "exited" ? state.finishedAt : undefined;
+      end = state.phase === "exited" ? runEndOf(state.exit) : failure("unknown", "it did not end");
+    } catch (error) {
+      signal.throwIfAborted();
+      end = runEndOfError(error);
+    }
+    const reason = stopReason;
+    await outputs.finish(work.id);
+    const output = await lastOutput(engine, containerId);
+    signal.throwIfAborted();
+    finishedAt ??= clock.now();
+    return { end, stopReason: reason, finishedAt, output, containerId };
+  };
+  return {
+    end: carry(),
+    stop: (reason, graceSeconds = grace) => {
+      stopReason ??= reason;
+      grace = Math.min(grace, graceSeconds);
+      unwanted.abort();
+      return askToEnd();
+    },
+    isStopping: () => stopReason !== undefined,
+  };
+}
+
+function pullImage(
+  { engine, log }: LifeContext,
+  { image, imagePullPolicy: policy }: ContainerSpec,
+  signal: AbortSignal,
+): Promise<void> {
+  const onFallback = (reason: string): void => {
+    log.warn({ image, reason }, "pull failed; using the local image");
+  };
+  return orAborted(engine.ensureImage(image, { policy, signal, onFallback }), signal);
+}
+
+/**
+ * Starts a container that was created and never ran; one that ran or runs is left as it is, so that
+ * nothing is started twice. `beforeStart` may throw to prevent the start. Returns what was found of
+ * a container that had been started before.
+ */
+async function ensureRunning(
+  { engine, clock, signal }: LifeContext,
+  id: string,
+  beforeStart: () => void,
+): Promise<Exclude<ContainerState, { phase: "created" }> | undefined> {
+  const look = () => persist(clock, signal, () => engine.inspect(id));
+  const found = await look();
+  if (found?.phase !== "created") return found;
+  beforeStart();
+  try {
+    await engine.start(id);
+    return undefined;
+  } catch (error) {
+    // No answer is no failure yet: the engine may have started it all the same.
+    if (!isEngineError(error) || error.code !== "unavailable") throw error;
+    const after = await look();
+    if (after === undefined || after.phase === "created") throw error;
+    return after;
+  }
+}
+
+async function lastOutput(engine: Engine, id: string | undefined): Promise<string | undefined> {
+  if (id === undefined) return undefined;
+  const text = await engine.outputTail(id, TEXT_LIMIT).catch(() => "");
+  return text === "" ? undefined : text;
+}

@@ -1,0 +1,218 @@
+import type { Engine, Printed } from "../engine/engine.ts";
+import { messageOf } from "../engine/errors.ts";
+import type { Journal, OutputState } from "../journal/journal.ts";
+import type { Clock } from "../runtime/clock.ts";
+import { pause } from "../runtime/clock.ts";
+import type { Log } from "../runtime/log.ts";
+import type { HostSettings } from "../settings.ts";
+
+/** What containers print while they run, on its way to the journal and from there to the server. */
+export interface Outputs {
+  /** Reads what a container prints, from where an earlier agent ended. `of` is its task or run. */
+  follow(of: string, containerId: string): void;
+  /** Resolves when all output of a container that has ended is on disk, or after two seconds. */
+  finish(of: string): Promise<void>;
+}
+
+export interface OutputsContext {
+  readonly engine: Engine;
+  readonly journal: Journal;
+  readonly clock: Clock;
+  readonly settings: HostSettings;
+  readonly log: Log;
+  /** Aborts when the agent ends; the next one goes on reading. */
+  readonly signal: AbortSignal;
+  /** Called after something new is to be sent. */
+  readonly onOutput: () => void;
+  readonly onFatal: (error: unknown) => void;
+}
+
+/** How long output waits for more that can be sent with it. */
+const GATHER_MS = 250;
+/** How long the end of a container may wait for the end of its output. */
+const FINISH_MS = 2000;
+/** A piece may hold twice as much, but a server limits the size of a request. */
+const PIECE_LENGTH = 32_768;
+/** While so much waits for the server, of each container only the last part is kept. */
+const MOST_WAITING = 64 * 1024 * 1024;
+const LAST_PART = 4096;
+
+/** What was read of a container's output and is not on disk yet. */
+interface Source {
+  state: OutputState;
+  readonly text: Text;
+  /** Until when of elapsed time it sends nothing more: it has printed too much. */
+  quietUntil: number;
+  readonly giveUp: AbortController;
+  /** Settles when all was read. */
+  read: Promise<void>;
+}
+
+export function createOutputs(context: OutputsContext): Outputs {
+  const { engine, journal, clock, settings, signal, log } = context;
+  const sources = new Map<string, Source>();
+  let isSoon = false;
+  const save = (all: readonly Source[]): void => {
+    try {
+      journal.transaction(() => {
+        for (const source of all) put(context, source);
+      });
+      context.onOutput();
+    } catch (error) {
+      if (!signal.aborted) context.onFatal(error);
+    }
+  };
+  /** Saves what is due, and comes back while there is more. */
+  const saveSoon = (): void => {
+    if (isSoon) return;
+    isSoon = true;
+    clock.after(GATHER_MS, () => {
+      isSoon = false;
+      if (signal.aborted) return;
+      const filled = [...sources.values()].filter(({ text }) => !isEmpty(text));
+      const due = filled.filter((source) => isDue(context, source));
+      if (due.length > 0) save(due);
+      if (filled.length > due.length) saveSoon();
+    });
+  };
+  return {
+    follow: (of, containerId) => {
+      if (sources.has(of)) return;
+      const state = startOf(context, of, containerId);
+      const giveUp = new AbortController();
+      const text = { start: "", end: "", cut: 0 };
+      const source: Source = { state, text, quietUntil: 0, giveUp, read: Promise.resolve() };
+      sources.set(of, source);
+      const take = (printed: Printed): void => {
+        add(source, printed, settings.output.charactersPerSecond);
+        saveSoon();
+      };
+      const options = {
+        from: state.position === "" ? undefined : state.position,
+        signal: AbortSignal.any([giveUp.signal, signal]),
+      };
+      source.read = engine.follow(containerId, take, options).catch((error: unknown) => {
+        if (!options.signal.aborted) log.warn({ of, reason: messageOf(error) }, "output is lost");
+      });
+    },
+    finish: async (of) => {
+      const source = sources.get(of);
+      if (source === undefined) return;
+      const enough = new AbortController();
+      await Promise.race([source.read, pause(clock, FINISH_MS, enough.signal)]);
+      enough.abort();
+      source.giveUp.abort();
+      sources.delete(of);
+      if (!signal.aborted && !isEmpty(source.text)) save([source]);
+    },
+  };
+}
+
+/** Goes on where the last agent ended, or after the container of an earlier attempt. */
+function startOf(
+  { journal, settings }: OutputsContext,
+  of: string,
+  containerId: string,
+): OutputState {
+  const known = journal.output(of);
+  if (known?.containerId === containerId) return known;
+  const { wholeCharacters: wholeLeft } = settings.output;
+  return { of, number: known?.number ?? 0, containerId, position: "", rest: "", wholeLeft };
+}
+
+/** The beginning of a text, how many characters were left out after it, and its end. */
+interface Text {
+  start: string;
+  end: string;
+  cut: number;
+}
+
+function isEmpty({ start, end, cut }: Text): boolean {
+  return start === "" && end === "" && cut === 0;
+}
+
+/** Adds what was printed. Of what is more than a second's share, the middle is left out. */
+function add(source: Source, { bytes, next, missed = 0 }: Printed, perSecond: number): void {
+  const { state, text } = source;
+  const all = Buffer.concat([Buffer.from(state.rest, "hex"), bytes]);
+  const length = all.length - unfinishedBytes(all);
+  source.state = { ...state, position: next, rest: all.toString("hex", length) };
+  let printed = all.toString("utf8", 0, length).replaceAll("\0", "\uFFFD");
+  if (missed > 0) {
+    text.cut += text.end.length + missed;
+    text.end = "";
+  }
+  if (text.cut === 0 && text.end === "") {
+    const room = state.wholeLeft + perSecond / 2 - text.start.length;
+    const at = boundary(printed, room);
+    text.start += printed.slice(0, at);
+    printed = printed.slice(at);
+  }
+  text.end += printed;
+  if (text.end.length <= perSecond) return;
+  const at = boundary(text.end, text.end.length - perSecond / 2);
+  text.cut += at;
+  text.end = text.end.slice(at);
+}
+
+function isDue({ journal, clock }: OutputsContext, { state, quietUntil }: Source): boolean {
+  if (state.wholeLeft > 0) return true;
+  return clock.elapsed() >= quietUntil && !journal.hasPieces(state.of);
+}
+
+/** Puts all that was read into the journal, as pieces and with the place where reading goes on. */
+function put({ journal, clock, settings }: OutputsContext, source: Source): void {
+  const { state, text } = source;
+  const { start, end, cut } = journal.piecesLength() > MOST_WAITING ? lastPart(text) : text;
+  const pieces = [
+    ...split(start).map((part) => ({ text: part })),
+    ...(cut > 0 ? split(end, true) : split(end)).map((part, index) =>
+      index === 0 && cut > 0 ? { text: part, cut } : { text: part },
+    ),
+  ];
+  pieces.forEach((piece, index) => {
+    journal.addPiece({ of: state.of, number: state.number + index, at: clock.now(), ...piece });
+  });
+  const length = text.start.length + text.end.length;
+  const tooMuch = Math.max(0, length - state.wholeLeft);
+  source.quietUntil = clock.elapsed() + (tooMuch / settings.output.charactersPerSecond) * 1000;
+  const number = state.number + pieces.length;
+  source.state = { ...state, number, wholeLeft: Math.max(0, state.wholeLeft - length) };
+  journal.putOutput(source.state);
+  Object.assign(text, { start: "", end: "", cut: 0 });
+}
+
+function lastPart({ start, end, cut }: Text): Text {
+  const all = start + end;
+  const at = boundary(all, Math.max(0, all.length - LAST_PART));
+  return { start: "", end: all.slice(at), cut: cut + at };
+}
+
+/** The text in parts that each fit into a piece; `orEmpty` makes at least one. */
+function split(text: string, orEmpty = false): readonly string[] {
+  const parts: string[] = [];
+  for (let from = 0; from < text.length; ) {
+    const to = from + boundary(text.slice(from, from + PIECE_LENGTH + 1), PIECE_LENGTH);
+    parts.push(text.slice(from, to));
+    from = to;
+  }
+  return parts.length === 0 && orEmpty ? [""] : parts;
+}
+
+/** The place nearest before `at` that is not within a surrogate pair. */
+function boundary(text: string, at: number): number {
+  const place = Math.trunc(at);
+  if (place >= text.length) return text.length;
+  return /[\uD800-\uDBFF]/.test(text.charAt(place - 1)) ? place - 1 : place;
+}
+
+/** How many bytes at the end begin a character that is not complete yet. */
+function unfinishedBytes(bytes: Buffer): number {
+  for (let count = 1; count <= Math.min(3, bytes.length); count += 1) {
+    const byte = bytes.readUInt8(bytes.length - count);
+    if ((byte & 0xc0) === 0x80) continue;
+    const needed = byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : byte >= 0xc0 ? 2 : 1;
+    return needed > count ? count : 0;
+  }
+  return 0;
+}

@@ -1,0 +1,92 @@
+import type Dockerode from "dockerode";
+import type { ContainerSpec } from "../engine.ts";
+
+/** Below this the engine refuses a limit, and a container's first process may not fit. */
+const LEAST_MEMORY_BYTES = 6 * 1024 * 1024;
+/** Below this the kernel refuses a quota. */
+const LEAST_CPU_MILLICORES = 10;
+/** Shorter values, such as `1` or `true`, occur in messages by chance. */
+const LEAST_REDACTED_LENGTH = 6;
+
+/**
+ * The argument of `createContainer`. Without `_query` and `_body`, the library copies every option
+ * into the URL, where proxies and the engine would log the environment.
+ */
+export function createRequest(kind: "docker" | "podman", spec: ContainerSpec): object {
+  return { _query: { name: spec.name }, _body: createOptions(kind, spec) };
+}
+
+/** The environment as `NAME=value` entries. */
+export function environmentOf({ environment }: ContainerSpec): string[] {
+  return Object.entries(environment).map(([key, value]) => `${key}=${value}`);
+}
+
+/** An engine's error message with `$NAME` in place of each environment value that it quotes. */
+export function withoutValues(message: string, environment: readonly string[]): string {
+  const variables = environment
+    .filter((entry) => !entry.startsWith("MESH_"))
+    .map((entry) => {
+      const [name = ""] = entry.split("=", 1);
+      return { name, value: entry.slice(name.length + 1) };
+    })
+    .filter(({ value }) => value !== "")
+    // Longest first, because one value can contain another.
+    .sort((a, b) => b.value.length - a.value.length);
+  let text = message;
+  for (const { name, value } of variables) {
+    const prefix = value.length < LEAST_REDACTED_LENGTH ? `${name}=` : "";
+    for (const form of new Set([JSON.stringify(value).slice(1, -1), value])) {
+      text = text.replaceAll(prefix + form, () => `${prefix}$${name}`);
+    }
+  }
+  return text;
+}
+
+/** The bound in the engine's words: no privilege, no capability, own namespaces, and limits. */
+function createOptions(
+  kind: "docker" | "podman",
+  spec: ContainerSpec,
+): Dockerode.ContainerCreateOptions {
+  const { entrypoint, memoryBytes, cpuMillicores } = spec;
+  // The engine reads 0 as no limit, and [""] as no entrypoint.
+  const memory = memoryBytes === "none" ? 0 : Math.max(memoryBytes, LEAST_MEMORY_BYTES);
+  const cpu = cpuMillicores === "none" ? 0 : Math.max(cpuMillicores, LEAST_CPU_MILLICORES);
+  return {
+    Image: spec.image,
+    ...(entrypoint && { Entrypoint: entrypoint.length === 0 ? [""] : [...entrypoint] }),
+    ...(spec.command === undefined ? {} : { Cmd: [...spec.command] }),
+    Env: environmentOf(spec),
+    Labels: { ...spec.labels },
+    User: `${spec.uid}:${spec.gid}`,
+    AttachStdin: false,
+    AttachStdout: false,
+    AttachStderr: false,
+    OpenStdin: false,
+    Tty: false,
+    HostConfig: {
+      Mounts: spec.mounts.map((mount) => ({
+        Type: "bind",
+        Source: mount.source,
+        Target: mount.target,
+        ReadOnly: mount.readOnly,
+      })),
+      Privileged: false,
+      CapDrop: ["ALL"],
+      SecurityOpt: ["no-new-privileges"],
+      IpcMode: "private",
+      Memory: memory,
+      MemorySwap: memory,
+      NanoCpus: cpu * 1_000_000,
+      PidsLimit: spec.pids,
+      RestartPolicy: { Name: "no" },
+      AutoRemove: false,
+      PublishAllPorts: false,
+      ...(kind === "docker"
+        ? {
+            CgroupnsMode: "private",
+            LogConfig: { Type: "json-file", Config: { "max-size": "10m", "max-file": "2" } },
+          }
+        : {}),
+    },
+  };
+}

@@ -1,0 +1,289 @@
+import { randomUUID } from "node:crypto";
+import { rmSync, writeFileSync } from "node:fs";
+import { isScheduleStateError, parseScheduleState } from "@mesh/concurrency";
+import type { AppliedResource, HostDeclaration } from "@mesh/declaration";
+import type { Report } from "@mesh/protocol";
+import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import { StartError } from "../start-error.ts";
+import type {
+  HeldTask,
+  InstalledSchedule,
+  Journal,
+  LeaseDeadline,
+  OpenRun,
+  OutputState,
+} from "./journal.ts";
+import { createPieces } from "./log-chunks.ts";
+
+/** Raised by each change of the tables below. */
+const FORMAT = 1;
+/** Acknowledged reports that are kept for a look back. */
+const KEPT_REPORTS = 5000;
+
+const TABLES = `
+CREATE TABLE entries (
+  kind TEXT NOT NULL,
+  key TEXT NOT NULL,
+  body TEXT NOT NULL,
+  PRIMARY KEY (kind, key)
+) STRICT, WITHOUT ROWID;
+CREATE TABLE reports (
+  seq INTEGER PRIMARY KEY AUTOINCREMENT,
+  body TEXT NOT NULL,
+  acknowledged INTEGER NOT NULL DEFAULT 0
+) STRICT;
+CREATE INDEX reports_pending ON reports (seq) WHERE acknowledged = 0;
+PRAGMA user_version = ${FORMAT};
+`;
+
+type Kind = "meta" | "applied" | "schedule" | "run" | "task" | "account" | "output";
+
+/**
+ * The journal in one SQLite file, or in memory for `:memory:`. It is on disk at each commit, and
+ * held by one process alone: a second agent on the same folder is refused with a `StartError`.
+ */
+export function sqliteJournal(file: string): Journal {
+  const database = open(file);
+  const entries = createEntries(database);
+  const reports = createReports(database, journalId(entries));
+  const two = (module: string, container: string): string => `${module} ${container}`;
+  return {
+    transaction: (work) => transact(database, work),
+    declaration: () => entries.get<HostDeclaration>("meta", "declaration"),
+    setDeclaration: (declaration) => entries.put("meta", "declaration", declaration),
+    appliedGeneration: () => entries.get<number>("meta", "appliedGeneration") ?? 0,
+    setAppliedGeneration: (generation) => entries.put("meta", "appliedGeneration", generation),
+    appliedModules: () => entries.all("applied").map(([module]) => module),
+    applied: (module) => entries.get<readonly AppliedResource[]>("applied", module) ?? [],
+    setApplied: (module, resources) => {
+      if (resources.length === 0) entries.remove("applied", module);
+      else entries.put("applied", module, resources);
+    },
+    schedules: () => entries.all<InstalledSchedule>("schedule").flatMap(([, one]) => readable(one)),
+    schedule: (module, container) => {
+      const found = entries.get<InstalledSchedule>("schedule", two(module, container));
+      return found === undefined ? undefined : readable(found)[0];
+    },
+    putSchedule: (schedule) =>
+      entries.put("schedule", two(schedule.module, schedule.resource.name), schedule),
+    removeSchedule: (module, container) => entries.remove("schedule", two(module, container)),
+    runs: () => entries.all<OpenRun>("run").map(([, run]) => run),
+    putRun: (run) => entries.put("run", run.runId, run),
+    removeRun: (runId) => entries.remove("run", runId),
+    tasks: () => entries.all<HeldTask>("task").map(([, task]) => task),
+    task: (taskId) => entries.get<HeldTask>("task", taskId),
+    putTask: (task) => entries.put("task", task.taskId, task),
+    removeTask: (taskId) => entries.remove("task", taskId),
+    ...reports,
+    acknowledge: (ids) => {
+      const known = new Set(ids);
+      transact(database, () => {
+        reports.acknowledge(ids);
+        for (const [key, task] of entries.all<HeldTask>("task")) {
+          if (task.endReportId === undefined || !known.has(task.endReportId)) continue;
+          entries.put("task", key, { ...task, endAcknowledged: true });
+        }
+      });
+    },
+    output: (of) => entries.get<OutputState>("output", of),
+    putOutput: (state) => entries.put("output", state.of, state),
+    removeOutput: (of) => entries.remove("output", of),
+    ...createPieces(database),
+    lease: () => entries.get<LeaseDeadline>("meta", "lease"),
+    setLease: (lease) => entries.put("meta", "lease", lease),
+    uid: (account) => entries.get<number>("account", account),
+    accounts: () => new Map(entries.all<number>("account")),
+    setUid: (account, uid) => entries.put("account", account, uid),
+    close: () => database.close(),
+  };
+}
+
+/** Commits all that `work` does, or nothing; within another transaction it is a part of that. */
+function transact<T>(database: DatabaseSyncInstance, work: () => T): T {
+  if (database.isTransaction) return work();
+  database.exec("begin immediate");
+  try {
+    const answer = work();
+    database.exec("commit");
+    return answer;
+  } catch (error) {
+    if (database.isTransaction) database.exec("rollback");
+    throw error;
+  }
+}
+
+function open(file: string): DatabaseSyncInstance {
+  let database: DatabaseSyncInstance | undefined;
+  try {
+    database = new DatabaseSync(file);
+    database.exec(`pragma busy_timeout = 250; pragma locking_mode = exclusive;
+      pragma journal_mode = wal; pragma synchronous = full`);
+    migrate(database);
+    const found = pragma(database, "quick_check(1)");
+    if (found !== "ok") throw damaged(file, new Error(String(found)));
+    if (file !== ":memory:") checkRoom(file);
+    return database;
+  } catch (error) {
+    database?.close();
+    throw asStartError(file, error);
+  }
+}
+
+/** Room for the records of some hours, without much output. */
+const ROOM_BYTES = 1024 * 1024;
+
+/**
+ * On a full disk an agent would register, end at its first record, and be started again: so its
+ * node would never be lost, and keep Jobs that it cannot run.
+ */
+function checkRoom(file: string): void {
+  const probe = `${file}-room`;
+  try {
+    writeFileSync(probe, Buffer.alloc(ROOM_BYTES));
+  } catch (error) {
+    throw notWritable(file, error);
+  } finally {
+    rmSync(probe, { force: true });
+  }
+}
+
+const pragma = (database: DatabaseSyncInstance, name: string): unknown =>
+  Object.values(database.prepare(`pragma ${name}`).get() ?? {})[0];
+
+function migrate(database: DatabaseSyncInstance): void {
+  transact(database, () => {
+    const found = pragma(database, "user_version") as number;
+    if (found > FORMAT) {
+      throw new StartError(
+        "data-dir.newer",
+        `the journal was written by a newer agent (format ${found}, this one knows ${FORMAT})`,
+        "start the agent of that version again, or give this one a data folder of its own",
+      );
+    }
+    if (found === 0) database.exec(TABLES);
+  });
+}
+
+function asStartError(file: string, error: unknown): unknown {
+  // SQLite's own number: what it says beyond the last eight bits is about the same fault.
+  const { errcode } = error as { errcode?: number };
+  if (errcode === undefined) return error;
+  const number = errcode & 0xff;
+  if (number === 5 || number === 6) {
+    return new StartError(
+      "data-dir.locked",
+      `another agent holds ${file}`,
+      "stop that agent, or give this one a data folder of its own",
+      error,
+    );
+  }
+  if (number === 11 || number === 26) return damaged(file, error);
+  if (number === 13 || number === 10) return notWritable(file, error);
+  if (number !== 14 && number !== 8) return error;
+  return new StartError(
+    "data-dir.not-writable",
+    `the journal ${file} cannot be written`,
+    "make the data folder writable for the agent, or name another one",
+    error,
+  );
+}
+
+function notWritable(file: string, error: unknown): StartError {
+  return new StartError(
+    "data-dir.not-writable",
+    `the journal ${file} cannot be read or written: ${(error as Error).message}`,
+    "free disk space, and check the disk for errors",
+    error,
+  );
+}
+
+function damaged(file: string, error: unknown): StartError {
+  return new StartError(
+    "data-dir.damaged",
+    `the journal ${file} is damaged: ${(error as Error).message}`,
+    "restore the data folder from a backup; without a journal, run-once steps run again",
+    error,
+  );
+}
+
+function createEntries(database: DatabaseSyncInstance) {
+  const get = database.prepare("SELECT body FROM entries WHERE kind = ? AND key = ?");
+  const all = database.prepare("SELECT key, body FROM entries WHERE kind = ? ORDER BY key");
+  const put = database.prepare(
+    `INSERT INTO entries VALUES (?, ?, ?)
+      ON CONFLICT (kind, key) DO UPDATE SET body = excluded.body`,
+  );
+  const remove = database.prepare("DELETE FROM entries WHERE kind = ? AND key = ?");
+  return {
+    get<T>(kind: Kind, key: string): T | undefined {
+      const row = get.get(kind, key) as { body: string } | undefined;
+      return row === undefined ? undefined : (JSON.parse(row.body) as T);
+    },
+    all<T>(kind: Kind): [string, T][] {
+      const rows = all.all(kind) as { key: string; body: string }[];
+      return rows.map(({ key, body }) => [key, JSON.parse(body) as T]);
+    },
+    put(kind: Kind, key: string, value: unknown): void {
+      put.run(kind, key, JSON.stringify(value));
+    },
+    remove(kind: Kind, key: string): void {
+      remove.run(kind, key);
+    },
+  };
+}
+
+/** Part of every report's id, so that a journal made anew never repeats the ids of the old one. */
+function journalId(entries: ReturnType<typeof createEntries>): string {
+  const found = entries.get<string>("meta", "journalId");
+  if (found !== undefined) return found;
+  const id = randomUUID().slice(0, 8);
+  entries.put("meta", "journalId", id);
+  return id;
+}
+
+type Reports = Pick<Journal, "addReport" | "pendingReports" | "acknowledge" | "records">;
+
+function createReports(database: DatabaseSyncInstance, id: string): Reports {
+  const add = database.prepare("INSERT INTO reports (body) VALUES (?)");
+  const read = "SELECT seq, body FROM reports";
+  const pending = database.prepare(`${read} WHERE acknowledged = 0 ORDER BY seq LIMIT ?`);
+  const every = database.prepare(`${read} ORDER BY seq`);
+  const acknowledge = database.prepare("UPDATE reports SET acknowledged = 1 WHERE seq = ?");
+  const prune = database.prepare(
+    `DELETE FROM reports WHERE acknowledged = 1
+      AND seq <= (SELECT coalesce(max(seq), 0) FROM reports) - ${KEPT_REPORTS}`,
+  );
+  const revive = (rows: unknown[]): readonly Report[] =>
+    (rows as { seq: number; body: string }[]).map(({ seq, body }) => ({
+      ...JSON.parse(body),
+      id: `${id}-${seq}`,
+    }));
+  return {
+    addReport: (report) => {
+      const { lastInsertRowid } = add.run(JSON.stringify(report));
+      return { ...report, id: `${id}-${lastInsertRowid}` } as Report;
+    },
+    pendingReports: (limit) => revive(pending.all(limit)),
+    acknowledge: (ids) => {
+      for (const one of ids) {
+        const [owner, seq] = one.split("-");
+        if (owner === id) acknowledge.run(Number(seq));
+      }
+      prune.run();
+    },
+    records: () => revive(every.all()),
+  };
+}
+
+/**
+ * What comes back from disk is checked, and brought to the present form. A schedule that
+ * cannot be read is as good as gone: the next apply installs it anew, and no other is held up.
+ */
+function readable(schedule: InstalledSchedule): readonly InstalledSchedule[] {
+  try {
+    return [{ ...schedule, state: parseScheduleState(schedule.state) }];
+  } catch (error) {
+    if (isScheduleStateError(error)) return [];
+    throw error;
+  }
+}

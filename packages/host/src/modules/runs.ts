@@ -1,0 +1,205 @@
+import { failure, type RunEnd } from "../containers/exit-status.ts";
+import {
+  beginLife,
+  type ContainerLife,
+  type LifeContext,
+  type LifeEnd,
+  STOP_TEXTS,
+  type StopReason,
+} from "../containers/lifecycle.ts";
+import { EngineError, messageOf } from "../engine/errors.ts";
+import { containerName, type Owner } from "../engine/labels.ts";
+import { persist } from "../engine/retry.ts";
+import type { Journal, OpenRun } from "../journal/journal.ts";
+import type { Log } from "../runtime/log.ts";
+import type { ContainerSpecs } from "./container-spec.ts";
+import { recordEnd, startedReport } from "./run-records.ts";
+
+/** A run's id: the same for one step on one node, and for no other. */
+export function runIdOf(node: string, module: string, name: string): string {
+  return `${node}.${module}.${name}`;
+}
+
+/** Runs of modules' containers that end by themselves: scheduled ones and run-once steps. */
+export interface Runs {
+  /**
+   * Carries a run, whose row the journal holds, to its end and records it. Resolves with the end
+   * once it is on disk; rejects only when the agent stops meanwhile.
+   * `containerId` is the container that was found for it, if it was begun before.
+   */
+  carry(run: OpenRun, containerId?: string): Promise<RunEnd>;
+  /** Asks a run to end, with grace. Resolves when its end is recorded. */
+  stop(runId: string, reason: StopReason): Promise<void>;
+  /** Records the end of a run of which no container is left. */
+  close(run: OpenRun, end: RunEnd): void;
+  /** What goes on at present, on the whole host or for a module or for one container of it. */
+  active(of?: { readonly module: string; readonly container?: string }): readonly ActiveView[];
+  /** Resolves when everything that goes on has ended. */
+  idle(): Promise<void>;
+}
+
+export interface ActiveView {
+  readonly run: OpenRun;
+  readonly stopping: boolean;
+}
+
+/** An occurrence younger than this is on time. */
+export const ON_TIME_MS = 60_000;
+
+interface Live {
+  run: OpenRun;
+  readonly life: ContainerLife;
+  readonly ended: Promise<RunEnd>;
+}
+
+export interface RunsContext extends LifeContext {
+  readonly journal: Journal;
+  readonly specs: ContainerSpecs;
+  readonly log: Log;
+  /** Called after something new is to be reported. */
+  readonly onReport: () => void;
+  /** The journal cannot be written: what happened could not be told any more. */
+  readonly onFatal: (error: unknown) => void;
+}
+
+export function createRuns(context: RunsContext): Runs {
+  const lives = new Map<string, Live>();
+  return {
+    carry: (run, containerId) => {
+      const known = lives.get(run.runId);
+      if (known !== undefined) return known.ended;
+      const live = begin(context, run, containerId, () => lives.delete(run.runId));
+      lives.set(run.runId, live);
+      // Nobody may be waiting. It rejects when the agent stops, or when its records fail it.
+      live.ended.catch((error: unknown) => {
+        if (!context.signal.aborted) context.onFatal(error);
+      });
+      return live.ended;
+    },
+    stop: async (runId, reason) => {
+      const live = lives.get(runId);
+      if (live === undefined) return;
+      await live.life.stop(reason);
+      await live.ended;
+    },
+    close: (run, end) => {
+      const facts = { finishedAt: context.clock.now(), output: undefined };
+      context.journal.transaction(() => recordEnd(context, run, end, facts));
+      context.onReport();
+    },
+    active: (of) =>
+      [...lives.values()]
+        .filter(({ run }) => of === undefined || run.module === of.module)
+        .filter(({ run }) => of?.container === undefined || run.resource.name === of.container)
+        .map((live) => ({ run: live.run, stopping: live.life.isStopping() })),
+    idle: async () => {
+      await Promise.allSettled([...lives.values()].map((live) => live.ended));
+    },
+  };
+}
+
+/** The owner that the container of a run is labelled with. */
+function ownerOf(run: OpenRun): Owner {
+  const { module, runId, resource } = run;
+  const common = { module, container: resource.name, hash: resource.hash, runId };
+  if (run.kind === "runOnce") return { kind: "runOnce", ...common, attempt: run.attempt };
+  return {
+    kind: "scheduled",
+    ...common,
+    schedule: resource.schedule ?? "",
+    occurrenceAt: run.occurrenceAt ?? 0,
+  };
+}
+
+/** Carries a run to its end and records it. */
+function begin(
+  context: RunsContext,
+  run: OpenRun,
+  containerId: string | undefined,
+  onEnd: () => void,
+): Live {
+  const { clock } = context;
+  let cancelLimit = (): void => undefined;
+  const life = beginLife(context, {
+    id: run.runId,
+    container: containerId ?? (() => specOf(context, run)),
+    checkStart: () => {
+      if (containerId !== undefined) checkNotLate(run, clock.now());
+    },
+    onStarted: (id, startedAt) => {
+      if (run.phase === "starting") {
+        live.run = { ...run, phase: "running", containerId: id, startedAt };
+        recordStart(context, live.run);
+      }
+      cancelLimit = limitTime(context, live);
+    },
+  });
+  const ended = life.end
+    .finally(() => cancelLimit())
+    .then((end) => finish(context, live.run, end))
+    .finally(onEnd);
+  const live: Live = { run, life, ended };
+  return live;
+}
+
+function specOf({ specs, log }: RunsContext, run: OpenRun) {
+  const { module, resource, occurrenceAt, runId, attempt } = run;
+  const spec = specs.forModule(run, ownerOf(run), {
+    runId,
+    attempt: 1,
+    name: resource.name,
+    ...(occurrenceAt === undefined ? {} : { scheduledAt: occurrenceAt }),
+  });
+  log.info({ module, container: resource.name, runId, attempt }, "run");
+  return spec;
+}
+
+/** A run whose agent died before it could start is not started late. */
+function checkNotLate({ occurrenceAt }: OpenRun, now: number): void {
+  if (occurrenceAt === undefined || now - occurrenceAt < ON_TIME_MS) return;
+  throw new EngineError("neverStarted", "the agent stopped before it could start the container");
+}
+
+function recordStart({ journal, clock, onReport }: RunsContext, run: OpenRun): void {
+  journal.transaction(() => {
+    journal.putRun(run);
+    const started = startedReport(run, clock.now());
+    if (started !== undefined) journal.addReport(started);
+  });
+  onReport();
+}
+
+/** The host's own limit, if it has one; counted from the start, however often adopted. */
+function limitTime({ settings, clock, log }: RunsContext, { run, life }: Live): () => void {
+  const { kind, startedAt, runId } = run;
+  if (settings.maxRunSeconds === undefined || kind !== "scheduled" || startedAt === undefined) {
+    return () => undefined;
+  }
+  const limitMs = settings.maxRunSeconds * 1000;
+  const ranMs = Math.min(Math.max(0, clock.now() - startedAt), limitMs);
+  return clock.after(limitMs - ranMs, () => {
+    life.stop("deadlineExceeded").catch((error: unknown) => {
+      log.warn({ runId, reason: messageOf(error) }, "stop failed");
+    });
+  });
+}
+
+/** Records the end, and removes the container in the end. */
+function finish(context: RunsContext, run: OpenRun, life: LifeEnd): RunEnd {
+  const { journal, clock, signal, engine, log, settings } = context;
+  const end = withStopReason(life.end, life.stopReason);
+  journal.transaction(() => recordEnd(context, run, end, life));
+  context.onReport();
+  // Where no answer came to its creation, the container goes by its name.
+  const containerId = life.containerId ?? containerName(settings.host, ownerOf(run));
+  persist(clock, signal, () => engine.remove(containerId)).catch((error: unknown) => {
+    if (!signal.aborted) log.warn({ containerId, reason: messageOf(error) }, "remove failed");
+  });
+  return end;
+}
+
+function withStopReason(end: RunEnd, reason: StopReason | undefined): RunEnd {
+  if (reason === undefined || end.kind !== "code") return end;
+  if (reason !== "deadlineExceeded") return { ...end, message: STOP_TEXTS[reason] };
+  return { ...failure("deadlineExceeded", STOP_TEXTS[reason]), exitCode: end.exitCode };
+}

@@ -1,0 +1,223 @@
+import {
+  type HeartbeatRequest,
+  isApiError,
+  isLinkError,
+  type Lease,
+  type MeshClient,
+  type NodeStatus,
+  type PollAnswer,
+  type RegisterRequest,
+} from "@mesh/protocol";
+import { messageOf } from "../engine/errors.ts";
+import type { Grant, Journal } from "../journal/journal.ts";
+import { backoffMs, type Clock, pause } from "../runtime/clock.ts";
+import type { Log } from "../runtime/log.ts";
+import type { Bell } from "../runtime/wake-signal.ts";
+import { createOutbox, createOutputBox, type Outbox } from "./outbox.ts";
+
+/** The calls that an agent repeats. */
+export type AgentClient = Pick<
+  MeshClient,
+  "register" | "heartbeat" | "poll" | "report" | "sendOutput"
+>;
+
+export interface LinkContext {
+  readonly client: AgentClient;
+  readonly registration: RegisterRequest;
+  readonly journal: Journal;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+  /** Rings when something is to be reported. */
+  readonly reports: Bell;
+  /** Rings when there is output to be sent. */
+  readonly output: Bell;
+  /** Rings when the status may have changed. */
+  readonly beats: Bell;
+  readonly status: () => NodeStatus;
+  /** The generation of the declaration that was sent last. */
+  readonly generation: () => number;
+  /** Tasks that the server has asked to stop, and whose end it does not know yet. */
+  readonly stopping: () => readonly string[];
+  readonly onLease: (grant: Grant) => void;
+  /** Returns whether all of the answer was taken over; otherwise everything is asked for again. */
+  readonly onPoll: (answer: PollAnswer) => boolean;
+  readonly onAcknowledged: () => void;
+}
+
+/** The agent's side of the link: it asks, reports and repeats; nothing else waits for it. */
+export interface Link {
+  /** Runs until the signal aborts; never rejects. It asks for work once `begun` resolves. */
+  run(begun: Promise<void>): Promise<void>;
+  /** Sends what is left, once; for a stop that everything else came to an end before. */
+  flush(): Promise<void>;
+}
+
+/** Longest pause between two tries of a call that the server refuses. */
+const LONGEST_PAUSE_MS = 30_000;
+/** The same for heartbeats, and in an outage: after it, schedules wait only briefly for reports. */
+const LONGEST_URGENT_PAUSE_MS = 2_000;
+/** When a trouble that goes on is told again. */
+const TOLD_AGAIN_MS = 600_000;
+/** A lease below this could not be renewed in time; one above it would outlive any outage. */
+const LEAST_LEASE_SECONDS = 1;
+const MOST_LEASE_SECONDS = 86_400;
+/** How often the node asks for everything, in case that it or the server has missed something. */
+const WHOLE_EVERY_MS = 60_000;
+/** The protocol allows no more in one poll; the server names the others again. */
+const MOST_STOPPING = 1000;
+/** The pause before the server is asked again for what could not be taken over. */
+const NOT_TAKEN_MS = 1000;
+/** A server holds a poll until there is news; one that answers at once for ever is slowed down. */
+const QUICK_MS = 1000;
+const QUICK_ANSWERS = 20;
+const SLOW_DOWN_MS = 100;
+
+export function createLink(context: LinkContext): Link {
+  const { client, registration, beats } = context;
+  const { node } = registration;
+  const session: Session = { wholeAt: undefined, registered: false, quickAnswers: 0 };
+  const [outbox, outputBox] = [createOutbox(context), createOutputBox(context)];
+  const empty = async (box: Outbox): Promise<void> => {
+    if ((await box.send()) === 0) await box.wait();
+  };
+  return {
+    flush: async () => {
+      const sendOutput = async (): Promise<void> => {
+        while ((await outputBox.send()) > 0);
+      };
+      await sendOutput().catch(() => undefined);
+      await outbox.send();
+      await client.heartbeat({ node, status: context.status() });
+    },
+    run: async (begun) => {
+      // Nothing else is asked of the server before it knows the node.
+      await repeat(
+        context,
+        "register",
+        () => register(context, session),
+        () => session.registered,
+      );
+      await Promise.all([
+        repeat(context, "heartbeat", () => beat(context, session, beats)),
+        begun.then(() => repeat(context, "poll", () => poll(context, session))),
+        repeat(context, "report", () => empty(outbox)),
+        repeat(context, "output", () => empty(outputBox)),
+      ]);
+    },
+  };
+}
+
+interface Session {
+  /**
+   * When the last answer that had everything was asked for, in elapsed time. `undefined` if there
+   * was none, or if an answer since then was lost.
+   */
+  wholeAt: number | undefined;
+  registered: boolean;
+  /** Polls in a row that were answered at once. */
+  quickAnswers: number;
+}
+
+async function register(context: LinkContext, session: Session): Promise<void> {
+  const { client, registration, clock, onLease, log } = context;
+  const sentAt = clock.elapsed();
+  const grant = grantOf(await client.register(registration), sentAt);
+  session.registered = true;
+  log.info({ leaseSeconds: grant.leaseSeconds }, "registered");
+  onLease(grant);
+}
+
+async function beat(context: LinkContext, session: Session, bell: Bell): Promise<void> {
+  const { client, registration, clock, signal, onLease } = context;
+  if (!session.registered) await register(context, session);
+  const request: HeartbeatRequest = { node: registration.node, status: context.status() };
+  const sentAt = clock.elapsed();
+  const answer = await client.heartbeat(request).catch((error: unknown) => {
+    // A server that does not know the node any more is told again who it is.
+    if (isApiError(error) && error.status === 404) session.registered = false;
+    throw error;
+  });
+  const grant = grantOf(answer, sentAt);
+  onLease(grant);
+  await bell.wait(signal, { clock, withinMs: (grant.leaseSeconds * 1000) / 4 });
+}
+
+async function poll(context: LinkContext, session: Session): Promise<void> {
+  const { client, registration, clock, signal, generation, stopping, onPoll } = context;
+  const askedAt = clock.elapsed();
+  const { wholeAt } = session;
+  const isCurrent = wholeAt !== undefined && askedAt - wholeAt < WHOLE_EVERY_MS;
+  // Whatever goes wrong from here on, the next poll asks for everything.
+  session.wholeAt = undefined;
+  const answer = await client.poll(
+    {
+      node: registration.node,
+      generation: generation(),
+      ...(isCurrent ? { isCurrent } : {}),
+      stopping: stopping().slice(0, MOST_STOPPING),
+    },
+    { signal },
+  );
+  if (signal.aborted) return;
+  if (!onPoll(answer)) return pause(clock, NOT_TAKEN_MS, signal);
+  session.wholeAt = answer.isWhole ? askedAt : wholeAt;
+  session.quickAnswers = clock.elapsed() - askedAt < QUICK_MS ? session.quickAnswers + 1 : 0;
+  if (session.quickAnswers > QUICK_ANSWERS) await pause(clock, SLOW_DOWN_MS, signal);
+}
+
+/** Throws for a lease that would never end, or never let work begin. */
+function grantOf({ leaseSeconds, disconnectToleranceSeconds }: Lease, sentAt: number): Grant {
+  if (leaseSeconds >= LEAST_LEASE_SECONDS && leaseSeconds <= MOST_LEASE_SECONDS) {
+    return { sentAt, leaseSeconds, disconnectToleranceSeconds };
+  }
+  throw new RangeError(`the server's lease of ${leaseSeconds} seconds is invalid`);
+}
+
+/** What is wrong with the server or the way to it, and what to change. */
+function trouble(error: unknown): { message: string; help?: { help: string | undefined } } {
+  if (isLinkError(error)) return { message: error.message, help: { help: error.help } };
+  if (!isApiError(error)) return { message: messageOf(error) };
+  const { code, message, help } = error.error;
+  const isToken = error.status === 401 || code === "auth.node";
+  return {
+    message: `the server rejected a request: ${message}`,
+    help: { help: isToken ? HOW_TO_JOIN : help },
+  };
+}
+
+const HOW_TO_JOIN =
+  "set MESH_JOIN_TOKEN to a token that `mesh node token` prints, and leave out MESH_TOKEN";
+
+/** Repeats `action` until the agent stops or it is done; a failure is waited out and logged. */
+async function repeat(
+  { clock, log, signal }: LinkContext,
+  what: "register" | "heartbeat" | "poll" | "report" | "output",
+  action: () => Promise<void>,
+  isDone: () => boolean = () => false,
+): Promise<void> {
+  const isForLease = what === "register" || what === "heartbeat";
+  let failures = 0;
+  let known = "";
+  let toldAt = 0;
+  while (!signal.aborted && !isDone()) {
+    try {
+      await action();
+      if (failures > 0) log.info({ call: what }, "reconnected to the server");
+      failures = 0;
+      known = "";
+    } catch (error) {
+      if (signal.aborted) return;
+      failures += 1;
+      const { message, help } = trouble(error);
+      if (message !== known || clock.elapsed() - toldAt >= TOLD_AGAIN_MS) {
+        log.warn({ call: what, failures, ...help }, message);
+        toldAt = clock.elapsed();
+      }
+      known = message;
+      const isOutage = isLinkError(error) || (isApiError(error) && error.status >= 500);
+      const longestMs = isForLease || isOutage ? LONGEST_URGENT_PAUSE_MS : LONGEST_PAUSE_MS;
+      await pause(clock, Math.min(backoffMs(failures), longestMs), signal);
+    }
+  }
+}

@@ -1,0 +1,149 @@
+import { type ApiError, isApiError, type Report } from "@mesh/protocol";
+import type { LinkContext } from "./connection.ts";
+
+/** What the server does not have yet, on its way to it. */
+export interface Outbox {
+  /** Sends the oldest that are due; resolves with how many the server took or refused. */
+  send(): Promise<number>;
+  /** Resolves when there may be something to send again. */
+  wait(): Promise<void>;
+}
+
+/** At most this many at a time; the protocol allows 500 reports and 100 pieces of output. */
+const BATCH = 100;
+/** At most this many bytes of JSON at a time: servers limit what they read at once. */
+const BATCH_BYTES = 200_000;
+/** Refusals that a single item's content can cause, so that others must not wait behind it. */
+const REFUSALS = [400, 413, 422, 500];
+/** When a report is sent again that the server refused. */
+const REFUSED_MS = 60_000;
+/** How long the report of an end waits for the output before it. */
+const OUTPUT_MS = 2000;
+
+/** A report that the server refuses is put aside for a while and holds up no other. */
+export function createOutbox(context: LinkContext): Outbox {
+  const { client, registration, journal, clock, log, signal } = context;
+  const { node } = registration;
+  /** Until when of elapsed time each refused report is left aside. */
+  const aside = new Map<string, number>();
+  /** Whether some wait for the output of their runs. */
+  let isWaiting = false;
+  const deliver = async (reports: readonly Report[]): Promise<void> => {
+    const { acknowledged } = await client.report({ node, reports: [...reports] });
+    const sent = new Set(reports.map(({ id }) => id));
+    const known = acknowledged.filter((id) => sent.has(id));
+    if (known.length === 0) throw new Error("the server acknowledged no report");
+    for (const id of known) aside.delete(id);
+    journal.acknowledge(known);
+    context.onAcknowledged();
+  };
+  const deliverEach = async (reports: readonly Report[]): Promise<void> => {
+    for (const report of reports) {
+      try {
+        await deliver([report]);
+      } catch (error) {
+        if (!isRefusal(error)) throw error;
+        aside.set(report.id, clock.elapsed() + REFUSED_MS);
+        log.error({ report, reason: error.message }, "the server rejected a report");
+      }
+    }
+  };
+  const hasOutputBefore = (report: Report): boolean => {
+    const age = clock.now() - report.at;
+    const run = endedRun(report);
+    return run !== undefined && age >= 0 && age < OUTPUT_MS && journal.hasPieces(run);
+  };
+  return {
+    send: async () => {
+      const pending = journal
+        .pendingReports(BATCH + aside.size)
+        .filter(({ id }) => (aside.get(id) ?? 0) <= clock.elapsed());
+      const ready = pending.filter((report) => !hasOutputBefore(report));
+      isWaiting = ready.length < pending.length;
+      const batch = fitting(ready.slice(0, BATCH));
+      if (batch.length === 0) return 0;
+      try {
+        await deliver(batch);
+      } catch (error) {
+        if (!isRefusal(error)) throw error;
+        await deliverEach(batch);
+      }
+      return batch.length;
+    },
+    wait: () => {
+      const withinMs = isWaiting ? OUTPUT_MS : REFUSED_MS;
+      return context.reports.wait(
+        signal,
+        isWaiting || aside.size > 0 ? { clock, withinMs } : undefined,
+      );
+    },
+  };
+}
+
+/** The output of containers. What the server cannot read is given up. */
+export function createOutputBox(context: LinkContext): Outbox {
+  const { client, registration, journal, log, signal } = context;
+  const { node } = registration;
+  type Piece = ReturnType<typeof journal.pieces>[number];
+  const deliver = async (found: readonly Piece[]): Promise<void> => {
+    await client.sendOutput({ node, pieces: found.map(({ piece }) => piece) });
+    remove(found);
+  };
+  const remove = (found: readonly Piece[]): void => {
+    journal.transaction(() => journal.removePieces(found.map(({ key }) => key)));
+    // The report of an end may have waited for this.
+    context.reports.ring();
+  };
+  /** If the server takes none of them, its trouble is not what they contain. */
+  const deliverEach = async (batch: readonly Piece[], error: ApiError): Promise<void> => {
+    const refused: Piece[] = [];
+    for (const one of batch) {
+      await deliver([one]).catch((reason: unknown) => {
+        if (!isRefusal(reason)) throw reason;
+        refused.push(one);
+      });
+    }
+    if (refused.length === batch.length && error.status === 500) throw error;
+    remove(refused);
+    const runs = [...new Set(refused.map(({ piece }) => piece.of))];
+    log.error({ runs, reason: error.message }, "the server rejected output");
+  };
+  return {
+    send: async () => {
+      const batch = fitting(journal.pieces(BATCH));
+      if (batch.length === 0) return 0;
+      try {
+        await deliver(batch);
+      } catch (error) {
+        if (!isRefusal(error)) throw error;
+        await deliverEach(batch, error);
+      }
+      return batch.length;
+    },
+    wait: () => context.output.wait(signal),
+  };
+}
+
+function isRefusal(error: unknown): error is ApiError {
+  return isApiError(error) && REFUSALS.includes(error.status);
+}
+
+/** The task or run whose end this report tells. */
+function endedRun(report: Report): string | undefined {
+  if (report.kind === "task") {
+    const isEnd = report.report.status !== "running" && report.report.status !== "healthy";
+    return isEnd ? report.taskId : undefined;
+  }
+  const { outcome } = report.record;
+  return outcome === "succeeded" || outcome === "failed" ? report.record.runId : undefined;
+}
+
+/** The first of these that one request can hold; at least one. */
+function fitting<Item>(pending: readonly Item[]): readonly Item[] {
+  let bytes = 0;
+  const end = pending.findIndex((item, index) => {
+    bytes += Buffer.byteLength(JSON.stringify(item));
+    return index > 0 && bytes > BATCH_BYTES;
+  });
+  return end < 0 ? pending : pending.slice(0, end);
+}

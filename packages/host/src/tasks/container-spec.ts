@@ -1,0 +1,150 @@
+import { chmodSync, chownSync, mkdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { type HostBound, safeParseImageReference, safeParseManifest } from "@mesh/declaration";
+import { runEnvironment } from "@mesh/jobs";
+import type { TaskAssignment } from "@mesh/protocol";
+import { type Accounts, namespaceAccount } from "../containers/accounts.ts";
+import { type ContainerSpec, type Mount, SECRETS_VARIABLE } from "../engine/engine.ts";
+import { EngineError } from "../engine/errors.ts";
+import type { Owner } from "../engine/labels.ts";
+import type { ContainerSpecs } from "../modules/container-spec.ts";
+import type { Ownership } from "../modules/files.ts";
+import type { HostSettings } from "../settings.ts";
+import { isSecretName, SECRETS_TARGET, type Secrets } from "./secrets.ts";
+
+export interface TaskSpecContext {
+  readonly specs: ContainerSpecs;
+  readonly accounts: Accounts;
+  readonly secrets: Secrets;
+  readonly settings: HostSettings;
+}
+
+const NAME = /^[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?$/;
+
+/**
+ * What the engine is asked for to run a task. The assignment comes from the link, so the bound
+ * holds for it as for a declaration: what it may not have is a failed start that says why.
+ */
+export function taskSpec(context: TaskSpecContext, assignment: TaskAssignment): ContainerSpec {
+  const { specs, accounts, settings } = context;
+  const { taskId, jobId, jobName, namespace, attempt, scheduledAt, standsFor, work } = assignment;
+  checkWork(assignment, settings.bound);
+  const limits = work.limits ?? work;
+  const cpuMillicores = allowedLimit("cpu", limits.cpuMillicores, settings);
+  const memoryBytes = allowedLimit("memory", limits.memoryBytes, settings);
+  const user = accounts(namespaceAccount(namespace));
+  const owner: Owner = { kind: "task", taskId };
+  const facts = { name: jobName, attempt, runId: jobId, scheduledAt, standsFor, taskId, namespace };
+  const secrets = secretMounts(context, assignment, user);
+  return specs.forWork(owner, {
+    image: canonicalImage(work.image),
+    imagePullPolicy: work.imagePullPolicy,
+    entrypoint: work.entrypoint,
+    ...(work.command === undefined ? {} : { command: work.command }),
+    environment: {
+      ...work.environment,
+      ...runEnvironment(facts),
+      ...(secrets.length === 0 ? {} : { [SECRETS_VARIABLE]: SECRETS_TARGET }),
+    },
+    ...user,
+    mounts: [...claimMounts(settings, assignment, user), ...secrets],
+    cpuMillicores,
+    memoryBytes,
+  });
+}
+
+/** The limit for the engine. Refuses one that exceeds a maximum in the host's file. */
+function allowedLimit(
+  kind: "cpu" | "memory",
+  limit: number | "none",
+  { bound, allowsNoLimit }: HostSettings,
+): number | "none" {
+  const maximum = bound.maximum[kind];
+  if (limit === 0) refuse(`the ${kind} limit cannot be 0`);
+  // The maximum is then the machine's size, and Docker refuses more cpus than there are.
+  if (allowsNoLimit[kind]) return limit === "none" ? limit : Math.min(limit, maximum);
+  if (limit !== "none" && limit <= maximum) return limit;
+  const unit = kind === "cpu" ? "millicores" : "bytes";
+  return refuse(
+    `resources.limits.${kind} is ${limit === "none" ? limit : `${limit} ${unit}`}, ` +
+      `but this host allows ${maximum} ${unit} at most; ` +
+      `set a limit within that, or remove bound.maximum.${kind} from the host's file`,
+  );
+}
+
+function checkWork({ namespace, jobName, work }: TaskAssignment, bound: HostBound): void {
+  const { maximum, registries } = bound;
+  const { image, entrypoint, command, environment, volumeClaims = [], secrets = [] } = work;
+  if (!NAME.test(namespace)) refuse(`the namespace ${JSON.stringify(namespace)} is invalid`);
+  // An engine reads zero as no limit at all.
+  if (work.memoryBytes < 1 || work.cpuMillicores < 1) refuse("a task must request memory and cpu");
+  if (work.memoryBytes > maximum.memory) refuse(`this host allows ${maximum.memory} bytes at most`);
+  if (work.cpuMillicores > maximum.cpu)
+    refuse(`this host allows ${maximum.cpu} millicores at most`);
+  // The same rules as where the Job was written: names, targets, what no process can be given.
+  const said = { entrypoint, command, environment, volumeClaims };
+  const judged = safeParseManifest({ kind: "Job", name: jobName, image, ...present(said) });
+  // Names that no manifest may have are those that schedules give to their runs.
+  const fault = (judged.ok ? [] : judged.diagnostics).find(
+    ({ severity, code }) => severity === "error" && code !== "name.reserved",
+  );
+  if (fault !== undefined) refuse(fault.message);
+  const registry = registryOf(canonicalImage(image));
+  if (registries !== undefined && !registries.includes(registry)) {
+    refuse(`this host does not allow images from ${registry}`);
+  }
+  for (const { name } of secrets) {
+    if (!isSecretName(name)) refuse(`the secret ${JSON.stringify(name)} is not a valid file name`);
+  }
+  for (const { target } of volumeClaims) {
+    if (target === SECRETS_TARGET || target.startsWith(`${SECRETS_TARGET}/`)) {
+      refuse(`cannot mount a volume at ${target}: reserved for secrets`);
+    }
+  }
+}
+
+function present(said: object): object {
+  return Object.fromEntries(Object.entries(said).filter(([, value]) => value !== undefined));
+}
+
+function refuse(why: string): never {
+  throw new EngineError("neverStarted", why);
+}
+
+function canonicalImage(image: string): string {
+  const parsed = safeParseImageReference(image);
+  return parsed.ok ? parsed.value.canonical : image;
+}
+
+function registryOf(canonical: string): string {
+  return canonical.slice(0, canonical.indexOf("/"));
+}
+
+/** A claim is a folder of this host, made on first use, for its namespace's account alone. */
+function claimMounts(
+  { volumesFolder }: HostSettings,
+  { namespace, work }: TaskAssignment,
+  owner: Ownership,
+): readonly Mount[] {
+  return (work.volumeClaims ?? []).map(({ claim, target, readOnly = false }) => {
+    const source = join(volumesFolder, namespace, claim);
+    mkdirSync(source, { recursive: true, mode: 0o711 });
+    // Told by the owner and not by who made it: an agent may have been killed in between.
+    const isRoot = process.getuid?.() === 0;
+    if (isRoot && statSync(source).uid !== owner.uid) {
+      chmodSync(source, 0o700);
+      chownSync(source, owner.uid, owner.gid);
+    }
+    return { source, target, readOnly };
+  });
+}
+
+function secretMounts(
+  { secrets }: TaskSpecContext,
+  { taskId, work }: TaskAssignment,
+  owner: Ownership,
+): readonly Mount[] {
+  if (work.secrets === undefined || work.secrets.length === 0) return [];
+  const source = secrets.put(taskId, work.secrets, owner);
+  return [{ source, target: SECRETS_TARGET, readOnly: true }];
+}

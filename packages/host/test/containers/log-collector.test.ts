@@ -1,0 +1,213 @@
+import { ApiError } from "@mesh/protocol";
+import { describe, expect, it } from "vitest";
+import { createOutputs } from "../../src/containers/log-collector.ts";
+import type { Engine } from "../../src/engine/engine.ts";
+import { silentLog } from "../../src/runtime/log.ts";
+import { assignment, told } from "../support/assignments.ts";
+import type { Behaviour } from "../support/simulated-engine.ts";
+import { createWorld, moduleOf, runOnce, scheduled, type World } from "../support/world.ts";
+
+/** A world of one task; of its output 1000 characters are sent whole, and then 100 a second. */
+async function worldWith(behaviour: Behaviour): Promise<World> {
+  const world = createWorld({ now: "09:00:00", behave: () => behaviour });
+  await world.start();
+  world.server.setTasks([assignment()]);
+  return world;
+}
+
+/** Something is printed each 100 ms; every text is another one. */
+function prints(count: number, length = 0): NonNullable<Behaviour["prints"]> {
+  return Array.from({ length: count }, (_, index) => ({
+    afterMs: (index + 1) * 100,
+    text: `${index},`.padEnd(length, "x"),
+  }));
+}
+
+const textOf = (all: NonNullable<Behaviour["prints"]>) => all.map(({ text }) => text).join("");
+const isEnd = (one: { kind: string; report?: { status: string } }) =>
+  one.kind === "task" && one.report?.status === "stopped";
+
+describe("the output of a task", () => {
+  it("reaches the server while the task runs, within half a second", async () => {
+    const world = await worldWith({ prints: [{ afterMs: 5000, text: "half way" }] });
+    await world.until("09:00:05.500");
+    expect(world.server.printed("t1")).toBe("half way");
+    expect(told(world).at(-1)).toMatchObject({ status: "running" });
+  });
+
+  it("that prints nothing costs no request and no timer", async () => {
+    const world = await worldWith({ afterMs: 60_000 });
+    await world.until("09:00:01");
+    const waiting = world.clock.waiting;
+    await world.until("09:00:59");
+    expect(world.clock.waiting).toBe(waiting);
+    await world.until("09:01:30");
+    expect(world.server.pieces).toEqual([]);
+    expect(told(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
+  });
+
+  it("is sent in few pieces when much is printed", async () => {
+    const all = prints(200);
+    const world = await worldWith({ prints: all, afterMs: 30_000 });
+    await world.until("09:00:40");
+    expect(world.server.printed("t1")).toBe(textOf(all));
+    expect(world.server.pieces.length).toBeLessThan(100);
+  });
+
+  it("is whole at the server before the end of the task is known there", async () => {
+    const world = await worldWith({ afterMs: 1000, output: "first", lastWords: "" });
+    const { client } = world.server;
+    const { sendOutput, report } = client;
+    const order: string[] = [];
+    Object.assign(client, {
+      sendOutput: async (request: never) => {
+        await new Promise<void>((resolve) => world.clock.after(700, resolve));
+        order.push("output");
+        return sendOutput(request);
+      },
+      report: async (request: { reports: never[] }) => {
+        if (request.reports.some(isEnd)) order.push("end");
+        return report(request as never);
+      },
+    });
+    await world.until("09:00:05");
+    expect(order).toEqual(["output", "end"]);
+  });
+
+  it("that the server does not take holds up the report of the end for two seconds only", async () => {
+    const world = await worldWith({ afterMs: 1000, output: "text" });
+    const refuse = () => Promise.reject(new ApiError(500, { code: "no", message: "no" }));
+    Object.assign(world.server.client, { sendOutput: refuse });
+    await world.until("09:00:02.500");
+    expect(told(world).at(-1)).toMatchObject({ status: "running" });
+    await world.until("09:00:03.500");
+    expect(told(world).at(-1)).toMatchObject({ status: "stopped" });
+  });
+
+  it("is neither lost nor doubled while the server is away for a while", async () => {
+    const all = prints(150);
+    const world = await worldWith({ prints: all, afterMs: 20_000 });
+    await world.until("09:00:03");
+    world.server.deafen(true);
+    await world.until("09:00:06");
+    world.server.cut(true);
+    world.server.deafen(false);
+    await world.until("09:00:15");
+    world.server.cut(false);
+    await world.until("09:01:30");
+    expect(world.server.printed("t1")).toBe(textOf(all));
+    expect(world.journal.pieces(1)).toEqual([]);
+  });
+
+  it("is neither lost nor doubled wherever the agent is killed", async () => {
+    const all = [...prints(40), { afterMs: 4100, text: "€ and 😀" }];
+    for (let deed = 1; deed < 60; deed += 1) {
+      const world = createWorld({
+        now: "09:00:00",
+        behave: () => ({ prints: all, afterMs: 5000, exitCode: 5 }),
+      });
+      world.server.setTasks([assignment()]);
+      await world.start({ killAt: deed });
+      await world.until("09:00:06");
+      world.kill();
+      await world.start();
+      await world.until("09:01:00");
+      expect(world.server.printed("t1"), `killed at deed ${deed}`).toBe(textOf(all));
+      expect(told(world).at(-1)).toEqual({ status: "stopped", exitCode: 5 });
+      expect(world.journal.output("t1")).toBeUndefined();
+    }
+  });
+});
+
+describe("a task that prints too much", () => {
+  it("is cut in the middle, and says how much was left out: 10 MB at once", async () => {
+    const all = prints(100, 100_000);
+    const world = await worldWith({ prints: all, afterMs: 11_000 });
+    await world.until("09:00:15");
+    const text = textOf(all);
+    const printed = world.server.printed("t1");
+    expect(printed.slice(0, 1000)).toBe(text.slice(0, 1000));
+    expect(printed.slice(-40)).toBe(text.slice(-40));
+    const pieces = world.server.pieces;
+    const sent = pieces.reduce((sum, piece) => sum + piece.text.length, 0);
+    const cut = pieces.reduce((sum, piece) => sum + (piece.cut ?? 0), 0);
+    expect(sent + cut).toBe(text.length);
+    expect(sent).toBeLessThan(1000 + 12 * 150);
+  });
+
+  it("for ever, while the server is away, fills neither disk nor memory", async () => {
+    const world = await worldWith({ prints: prints(3000, 1000) });
+    await world.until("09:00:01");
+    world.server.cut(true);
+    await world.until("09:05:00");
+    expect(world.journal.piecesLength()).toBeLessThan(2000);
+    world.server.cut(false);
+    await world.until("09:06:00");
+    expect(world.server.printed("t1")).toMatch(/<[0-9]{5,}>/);
+  });
+
+  it("characters of two halves are never torn apart", async () => {
+    const world = await worldWith({ output: `a${"😀".repeat(5000)}`, afterMs: 1000 });
+    await world.until("09:00:05");
+    expect(world.server.printed("t1")).toMatch(/^a(😀)+<[0-9]+>(😀)+$/u);
+  });
+});
+
+describe("a character that is printed in two parts", () => {
+  it("is whole, also when the agent is restarted between them", async () => {
+    const world = createWorld();
+    const bytes = Buffer.from("10 €!");
+    const readers: { give: (from: number, to: number) => void; from: string | undefined }[] = [];
+    const engine = {
+      ...world.engine,
+      follow: (async (_, take, { from }) => {
+        const give = (start: number, end: number) =>
+          take({ bytes: bytes.subarray(start, end), next: String(end) });
+        readers.push({ give, from });
+        return new Promise(() => undefined);
+      }) satisfies Engine["follow"],
+    };
+    const idle = { onOutput: () => undefined, onFatal: () => undefined, log: silentLog };
+    const agent = () => {
+      const end = new AbortController();
+      createOutputs({ ...world, ...idle, engine, signal: end.signal }).follow("t1", "c1");
+      return end;
+    };
+    const first = agent();
+    readers[0]?.give(0, 4);
+    await world.clock.advance(1000);
+    first.abort();
+    agent();
+    expect(readers[1]?.from).toBe("4");
+    readers[1]?.give(4, bytes.length);
+    await world.clock.advance(1000);
+    expect(world.journal.pieces(9).map(({ piece }) => piece.text)).toEqual(["10 ", "€!"]);
+  });
+});
+
+describe("the output of a module's containers", () => {
+  it("is sent under the id of each run", async () => {
+    const behave = () => ({ output: "one page\0", afterMs: 500 });
+    const world = createWorld({ now: "12:00:30", behave });
+    await world.start();
+    await world.declare(moduleOf("kometa", scheduled("* * * * *")));
+    await world.until("12:02:30");
+    const runs = world.startsOf("kometa-sync").map(({ spec }) => spec.environment.MESH_RUN_ID);
+    expect(runs).toHaveLength(2);
+    for (const run of runs) expect(world.server.printed(run ?? "")).toBe("one page\uFFFD");
+  });
+
+  it("goes on with the next attempt at a run-once step, which has the same id", async () => {
+    let nth = 0;
+    const behave = () => {
+      nth += 1;
+      return { output: `try ${nth};`, exitCode: 1, afterMs: 1 };
+    };
+    const world = createWorld({ now: "12:00:30", behave });
+    await world.start();
+    await world.declare(moduleOf("kometa", runOnce()));
+    await world.until("12:00:35");
+    const [run] = world.startsOf("kometa-seed");
+    expect(world.server.printed(run?.spec.environment.MESH_RUN_ID ?? "")).toMatch(/^try 1;try 2;/);
+  });
+});

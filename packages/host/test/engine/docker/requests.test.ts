@@ -1,0 +1,124 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { askVersion } from "../../../src/engine/detect.ts";
+import { dockerEngine } from "../../../src/engine/docker/engine.ts";
+import { virtualClock } from "../../support/virtual-clock.ts";
+
+const Env = ["TOKEN=made-up\nvalue", "PIN=42"];
+const spec = {
+  name: "report",
+  labels: {},
+  image: "app:1",
+  environment: { TOKEN: "made-up\nvalue", PIN: "42" },
+  uid: 1,
+  gid: 1,
+  mounts: [],
+  memoryBytes: 2 ** 27,
+  cpuMillicores: 100,
+  pids: 10,
+};
+
+/** An engine on a socket of its own. While `error` is set, every POST fails with it. */
+async function serve(state: { hasImage?: boolean; error?: string | undefined } = {}) {
+  const folder = mkdtempSync(join(tmpdir(), "mesh-requests-"));
+  const socketPath = join(folder, "socket");
+  const clock = virtualClock(0);
+  const posts: { url: string; body: string; at: number }[] = [];
+  const server = createServer(async (request, response) => {
+    const { url = "", method } = request;
+    const body = await text(request);
+    if (method === "POST") posts.push({ url, body, at: clock.now() });
+    if (method === "POST" && state.error) response.statusCode = 500;
+    if (method === "GET" && url.startsWith("/images") && !state.hasImage) response.statusCode = 404;
+    const json = { Id: "c1", Version: "29", Config: { Env }, message: state.error };
+    response.end(`${JSON.stringify(json)}\n`);
+  });
+  await new Promise<void>((resolve) => server.listen(socketPath, resolve));
+  onTestFinished(() => {
+    server.close().closeAllConnections();
+    rmSync(folder, { recursive: true, force: true });
+    vi.unstubAllEnvs();
+  });
+  const connect = () => dockerEngine({ kind: "docker", socketPath, version: "29", clock });
+  return { engine: connect(), connect, socketPath, folder, posts, clock, state };
+}
+
+it.each(["tcp://127.0.0.1:0", "tcp://["])("the socket wins over DOCKER_HOST=%s", async (host) => {
+  const { connect, socketPath, folder } = await serve();
+  vi.stubEnv("DOCKER_HOST", host);
+  vi.stubEnv("DOCKER_TLS_VERIFY", "1");
+  vi.stubEnv("DOCKER_CERT_PATH", folder);
+  expect(await askVersion(socketPath)).toMatchObject({ version: "29" });
+  expect(await connect().create(spec)).toBe("c1");
+  expect(process.env.DOCKER_HOST).toBe(host);
+});
+
+describe("environment values", () => {
+  it("are sent in the body only", async () => {
+    const { engine, posts } = await serve();
+    await engine.create(spec);
+    expect(posts[0]?.url).toBe("/containers/create?name=report");
+    expect(JSON.parse(posts[0]?.body ?? "")).toMatchObject({ Env });
+  });
+
+  it("are removed from the engine's errors", async () => {
+    const { engine } = await serve({ error: `error 42: ${JSON.stringify(Env)}, made-up\nvalue` });
+    const message = 'error 42: ["TOKEN=$TOKEN","PIN=$PIN"], $TOKEN';
+    await expect(engine.create(spec)).rejects.toMatchObject({ message });
+    await expect(engine.start("c1")).rejects.toMatchObject({ message });
+  });
+});
+
+describe("image pulls", () => {
+  it.each([
+    ["app:latest", undefined, 1],
+    ["app", undefined, 1],
+    ["app:1", undefined, 0],
+    [`app:latest@sha256:${"0".repeat(64)}`, undefined, 0],
+    ["app:1", "Always", 1],
+    ["app:latest", "IfNotPresent", 0],
+    ["app:latest", "Never", 0],
+  ] as const)("a local %s with the policy %s is pulled %i times", async (image, policy, pulls) => {
+    const { engine, posts } = await serve({ hasImage: true });
+    await engine.ensureImage(image, { policy });
+    expect(posts).toHaveLength(pulls);
+  });
+
+  it("Never fails without a local copy", async () => {
+    const { engine, posts } = await serve();
+    await expect(engine.ensureImage("app:1", { policy: "Never" })).rejects.toThrow("is Never");
+    expect(posts).toEqual([]);
+  });
+
+  it(":latest falls back to the local copy, and is not pulled during the backoff", async () => {
+    const { engine, posts, clock } = await serve({ hasImage: true, error: "rate limit" });
+    const reasons: string[] = [];
+    for (const ms of [0, 999, 1]) {
+      await clock.advance(ms);
+      await engine.ensureImage("app:latest", { onFallback: (reason) => reasons.push(reason) });
+    }
+    expect(posts.map(({ at }) => at)).toEqual([0, 1000]);
+    expect(reasons).toEqual(Array(3).fill(expect.stringContaining("rate limit")));
+  });
+
+  it("the delay doubles after each failure, and a success resets it", async () => {
+    const { engine, posts, clock, state } = await serve({ hasImage: true });
+    for (const [i, delayMs] of [0, 1000, 2000, 4000, 0, 1000].entries()) {
+      state.error = i === 3 ? undefined : "rate limit";
+      const pull = () => engine.ensureImage("app:1", { policy: "Always" });
+      const both = Promise.allSettled([pull(), pull()]);
+      if (delayMs > 0) {
+        await clock.advance(delayMs - 1);
+        // A round trip, in which a pull that did not wait would arrive.
+        await engine.hasImage("app:1");
+        await clock.advance(1);
+      }
+      expect((await both)[0].status).toBe(i === 3 ? "fulfilled" : "rejected");
+    }
+    expect(posts.map(({ at }) => at)).toEqual([0, 1000, 3000, 7000, 7000, 8000]);
+  });
+});

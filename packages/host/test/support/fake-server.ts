@@ -1,0 +1,219 @@
+import type { HostDeclaration } from "@mesh/declaration";
+import type { Lease } from "@mesh/protocol";
+import {
+  LinkError,
+  type NodeStatus,
+  type PollAnswer,
+  type PollRequest,
+  type Report,
+  type TaskAssignment,
+} from "@mesh/protocol";
+import type { OutputPiece } from "../../src/journal/journal.ts";
+import type { Clock } from "../../src/runtime/clock.ts";
+import type { AgentClient } from "../../src/server/connection.ts";
+
+/** A server in memory: it says what a node should hold and keeps what the node tells. */
+export interface FakeServer {
+  readonly client: AgentClient;
+  declare(declaration: unknown): void;
+  setTasks(tasks: readonly TaskAssignment[]): void;
+  /** While cut, nobody answers. */
+  cut(isCut: boolean): void;
+  /** Takes reports without acknowledging them. */
+  deafen(isDeaf: boolean): void;
+  /** Lets a test change, delay or lose the next answer to a poll on its way to the agent. */
+  onNextAnswer(travel: (answer: PollAnswer) => Promise<PollAnswer>): void;
+  /** What was answered to polls, in order; lost answers too. */
+  readonly answers: readonly PollAnswer[];
+  /** Every report as received, repetitions included. */
+  readonly received: readonly Report[];
+  /** What a task or run has printed; `<n>` stands for n characters that were left out. */
+  printed(of: string): string;
+  /** Every piece of output as received, repetitions included. */
+  readonly pieces: readonly OutputPiece[];
+  /** Each report once, as a server keeps them. */
+  reports(): readonly Report[];
+  readonly statuses: readonly { readonly at: number; readonly status: NodeStatus }[];
+  readonly heartbeats: readonly number[];
+  lastStatus(): NodeStatus | undefined;
+}
+
+/** A poll is answered after this long at the latest, as the server does it. */
+const HELD_MS = 25_000;
+
+export function fakeServer(options: {
+  clock: Clock;
+  leaseSeconds?: number;
+  disconnectToleranceSeconds?: number | undefined;
+}): FakeServer {
+  const state: ServerState = {
+    clock: options.clock,
+    lease: {
+      leaseSeconds: options.leaseSeconds ?? 30,
+      disconnectToleranceSeconds: options.disconnectToleranceSeconds,
+      serverVersion: "test",
+    },
+    declaration: undefined,
+    isUnsent: false,
+    tasks: [],
+    sent: new Set(),
+    travel: undefined,
+    answers: [],
+    isCut: false,
+    isDeaf: false,
+    received: [],
+    pieces: [],
+    kept: new Map(),
+    statuses: [],
+    heartbeats: [],
+    waiting: [],
+  };
+  return {
+    client: clientOf(state),
+    declare: (value) => {
+      state.declaration = JSON.parse(JSON.stringify(value));
+      state.isUnsent = true;
+      wakeAll(state);
+    },
+    setTasks: (value) => {
+      state.tasks = value;
+      wakeAll(state);
+    },
+    cut: (value) => {
+      state.isCut = value;
+      wakeAll(state);
+    },
+    onNextAnswer: (travel) => {
+      state.travel = travel;
+    },
+    answers: state.answers,
+    deafen: (value) => {
+      state.isDeaf = value;
+    },
+    received: state.received,
+    pieces: state.pieces,
+    printed: (of) => printed(state.pieces, of),
+    reports: () => [...state.kept.values()],
+    statuses: state.statuses,
+    heartbeats: state.heartbeats,
+    lastStatus: () => state.statuses.at(-1)?.status,
+  };
+}
+
+interface ServerState {
+  readonly clock: Clock;
+  readonly lease: Lease;
+  declaration: unknown;
+  /** A declaration is sent once whatever its generation, and again while the node has another. */
+  isUnsent: boolean;
+  tasks: readonly TaskAssignment[];
+  /** Tasks that were sent since the last answer that had everything, this included. */
+  readonly sent: Set<string>;
+  travel: ((answer: PollAnswer) => Promise<PollAnswer>) | undefined;
+  readonly answers: PollAnswer[];
+  isCut: boolean;
+  isDeaf: boolean;
+  readonly received: Report[];
+  readonly pieces: OutputPiece[];
+  readonly kept: Map<string, Report>;
+  readonly statuses: { at: number; status: NodeStatus }[];
+  readonly heartbeats: number[];
+  readonly waiting: (() => void)[];
+}
+
+function wakeAll(state: ServerState): void {
+  for (const wake of state.waiting.splice(0)) wake();
+}
+
+function clientOf(state: ServerState): AgentClient {
+  const check = (): void => {
+    if (state.isCut) throw new LinkError("http://server", new Error("connect ECONNREFUSED"));
+  };
+  return {
+    register: async () => {
+      check();
+      return state.lease;
+    },
+    heartbeat: async ({ status }) => {
+      check();
+      state.heartbeats.push(state.clock.now());
+      state.statuses.push({ at: state.clock.now(), status });
+      return state.lease;
+    },
+    poll: async (request, call) => {
+      check();
+      const signal = call?.signal as AbortSignal | undefined;
+      const isWhole = request.isCurrent !== true;
+      if (isWhole) state.sent.clear();
+      else if (newsFor(state, request) === undefined) await changed(state, signal);
+      check();
+      const answer = { isWhole, tasks: [], ...newsFor(state, request) };
+      for (const { taskId } of answer.tasks) state.sent.add(taskId);
+      state.isUnsent = false;
+      state.answers.push(answer);
+      const { travel } = state;
+      state.travel = undefined;
+      return travel === undefined ? answer : travel(answer);
+    },
+    sendOutput: async ({ pieces }) => {
+      check();
+      state.pieces.push(...pieces);
+      if (state.isDeaf) throw new LinkError("http://server", new Error("socket hang up"));
+    },
+    report: async ({ reports }) => {
+      check();
+      state.received.push(...reports);
+      if (state.isDeaf) throw new LinkError("http://server", new Error("socket hang up"));
+      for (const report of reports) state.kept.set(report.id, report);
+      return { acknowledged: reports.map(({ id }) => id) };
+    },
+  };
+}
+
+/** As a server keeps it: the first of each number, and no number may be missing. */
+function printed(pieces: readonly OutputPiece[], of: string): string {
+  const kept = new Map<number, string>();
+  for (const { of: run, number, text, cut } of pieces) {
+    if (run !== of || kept.has(number)) continue;
+    if (number !== kept.size) throw new Error(`piece ${number} came after ${kept.size} others`);
+    kept.set(number, cut === undefined ? text : `<${cut}>${text}`);
+  }
+  return [...kept.values()].join("");
+}
+
+/** What the node has to learn: tasks that it does not have or is to stop, a declaration. */
+function newsFor(
+  { tasks, sent, kept, declaration, isUnsent }: ServerState,
+  { generation, stopping = [] }: PollRequest,
+): Partial<PollAnswer> | undefined {
+  const ended = new Set(
+    [...kept.values()].flatMap((one) =>
+      one.kind === "task" && !["running", "healthy"].includes(one.report.status)
+        ? [one.taskId]
+        : [],
+    ),
+  );
+  const news = tasks
+    .filter(({ taskId }) => !ended.has(taskId))
+    .filter(({ taskId, desiredStatus }) =>
+      desiredStatus === "removed" ? !stopping.includes(taskId) : !sent.has(taskId),
+    );
+  const found = (declaration as HostDeclaration | undefined)?.generation;
+  const isNewer = isUnsent || (found !== undefined && found !== generation);
+  if (news.length === 0 && !isNewer) return undefined;
+  return { tasks: news, ...(isNewer ? { declaration: declaration as HostDeclaration } : {}) };
+}
+
+async function changed(state: ServerState, signal: AbortSignal | undefined): Promise<void> {
+  await new Promise<void>((resolve) => {
+    const done = (): void => {
+      signal?.removeEventListener("abort", done);
+      cancel();
+      resolve();
+    };
+    const cancel = state.clock.after(HELD_MS, done);
+    state.waiting.push(done);
+    signal?.addEventListener("abort", done);
+  });
+  signal?.throwIfAborted();
+}

@@ -1,0 +1,56 @@
+import { tmpdir } from "node:os";
+import { expect, it } from "vitest";
+import { defaultBound, settingsOf } from "../../src/config.ts";
+import { assignment, told } from "../support/assignments.ts";
+import { createWorld } from "../support/world.ts";
+
+const GiB = 2 ** 30;
+const machine = defaultBound("n1").maximum;
+
+async function run(task: ReturnType<typeof assignment>, maximum = {}) {
+  const { bound, allowsNoLimit } = settingsOf({
+    node: "n1",
+    serverUrl: "http://127.0.0.1",
+    dataDir: tmpdir(),
+    engine: { kind: "docker", socketPath: "/unused.sock" },
+    bound: { maximum },
+  });
+  const world = createWorld({ now: "09:00:00", settings: { bound, allowsNoLimit } });
+  await world.start();
+  world.server.setTasks([task]);
+  await world.until("09:00:10");
+  return { spec: world.engine.stretches[0]?.spec, report: told(world).at(-1) };
+}
+
+const limited = ([cpuMillicores, memoryBytes]: readonly unknown[]) =>
+  assignment({}, { limits: { cpuMillicores, memoryBytes } });
+
+it.each([
+  { maximum: {}, limits: ["none", "none"], applied: ["none", "none"] },
+  { maximum: {}, limits: [1e6, 2 ** 50], applied: [machine.cpu, machine.memory] },
+  { maximum: { memory: GiB }, limits: ["none", GiB], applied: ["none", GiB] },
+])("a host with the maximum $maximum accepts $limits", async ({ maximum, limits, applied }) => {
+  const { spec } = await run(limited(limits), maximum);
+  expect([spec?.cpuMillicores, spec?.memoryBytes]).toEqual(applied);
+});
+
+it.each([
+  [{ cpu: 500 }, ["none", GiB], "resources.limits.cpu is none, but this host allows 500"],
+  [{ cpu: 500 }, [501, GiB], "bound.maximum.cpu"],
+  [{ memory: GiB }, [100, "none"], "bound.maximum.memory"],
+  [{}, [100, 0], "cannot be 0"],
+])("a host with the maximum %j refuses %j (R7)", async (maximum, limits, text) => {
+  expect(await run(limited(limits), maximum)).toMatchObject({
+    spec: undefined,
+    report: { reason: "neverStarted", message: expect.stringContaining(text) },
+  });
+});
+
+it("a container gets its entrypoint, pull policy and missed occurrences", async () => {
+  const standsFor = { firstAt: Date.UTC(2026, 9, 13, 8), count: 4 };
+  const work = { entrypoint: ["sh", "-c"], imagePullPolicy: "Always" };
+  expect((await run(assignment({ standsFor }, work))).spec).toMatchObject({
+    ...work,
+    environment: { MESH_MISSED_SINCE: "2026-10-13T08:00:00Z", MESH_MISSED_COUNT: "4" },
+  });
+});
