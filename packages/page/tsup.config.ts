@@ -60,7 +60,7 @@ function writeTryPage(): void {
 export default defineConfig({
   ...script,
   clean: true,
-  entry: { page: "src/main.tsx", "try-page": "src/try-page.tsx" },
+  entry: { page: "src/main.tsx", "try-page": "src/playground/standalone.tsx" },
   onSuccess: async () => {
     writeTexts();
     writeTryPage();

@@ -14,4 +14,4 @@ export type {
   RunRow,
   ScheduleRow,
   Strips,
-} from "./data.ts";
+} from "./api/data.ts";

@@ -1,17 +1,17 @@
-import "./page.css";
-import "./views.css";
+import "./styles/base.css";
+import "./styles/views.css";
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { resumeAll } from "./actions.ts";
-import { follow, signIn, useData, useLink, useNow } from "./connection.ts";
-import type { About, Pause } from "./data.ts";
-import { JobsView, JobView } from "./job-view.tsx";
-import { ActionButton, Actions, to, zoneName } from "./kit.tsx";
-import { NodesView } from "./nodes-view.tsx";
-import { ScheduleView } from "./schedule-view.tsx";
-import { SchedulesView } from "./schedules-view.tsx";
+import { resumeAll } from "./api/actions.ts";
+import { follow, signIn, useData, useLink, useNow } from "./api/connection.ts";
+import type { About, Pause } from "./api/data.ts";
+import { ActionButton, Actions, to, zoneName } from "./components/kit.tsx";
+import { TryView } from "./playground/view.tsx";
 import { clock, DAY, moment } from "./times.ts";
-import { TryView } from "./try-view.tsx";
+import { JobsView, JobView } from "./views/jobs.tsx";
+import { NodesView } from "./views/nodes.tsx";
+import { ScheduleView } from "./views/schedule.tsx";
+import { SchedulesView } from "./views/schedules.tsx";
 
 /** The part of the address after `#`, so that the page works under any path. */
 function useRoute() {

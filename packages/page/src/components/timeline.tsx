@@ -1,7 +1,7 @@
 import { useRef, useState } from "preact/hooks";
-import type { Mark } from "./data.ts";
+import type { Mark } from "../api/data.ts";
+import { clock, length, MINUTE, moment } from "../times.ts";
 import { to, WORDS } from "./kit.tsx";
-import { clock, length, MINUTE, moment } from "./times.ts";
 
 /** What a strip shows from its left to its right end. */
 export interface Span {

@@ -1,13 +1,13 @@
 import { useMemo, useState } from "preact/hooks";
-import { resume, suspend, suspendAll } from "./actions.ts";
-import { Needs } from "./attention.tsx";
-import { useData, useNow } from "./connection.ts";
-import type { Attention, Pause, ScheduleRow } from "./data.ts";
-import { ActionButton, Fault } from "./kit.tsx";
-import { Table } from "./schedule-table.tsx";
-import { useSchedules } from "./schedules.ts";
-import { Legend, type Span } from "./strip.tsx";
-import { DAY, HOUR, MINUTE } from "./times.ts";
+import { resume, suspend, suspendAll } from "../api/actions.ts";
+import { useData, useNow } from "../api/connection.ts";
+import type { Attention, Pause, ScheduleRow } from "../api/data.ts";
+import { useSchedules } from "../api/schedules.ts";
+import { Needs } from "../components/attention.tsx";
+import { ActionButton, Fault } from "../components/kit.tsx";
+import { Table } from "../components/schedule-table.tsx";
+import { Legend, type Span } from "../components/timeline.tsx";
+import { DAY, HOUR, MINUTE } from "../times.ts";
 
 // What went wrong tonight, what comes next?
 

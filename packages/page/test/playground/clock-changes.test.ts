@@ -1,6 +1,11 @@
 import { localTime, parseCron } from "@mesh/cron";
 import { describe, expect, it } from "vitest";
-import { clockChanges, nextTouches, type Reading, sayTouch } from "../src/try-clock.ts";
+import {
+  clockChanges,
+  nextTouches,
+  type Reading,
+  sayTouch,
+} from "../../src/playground/clock-changes.ts";
 
 const now = Date.parse("2026-12-17T18:00Z");
 const belgrade: Reading = { timeZone: "Europe/Belgrade" };

@@ -1,13 +1,13 @@
 import { isTimeZone, occurrencesBetween, parseCron } from "@mesh/cron";
 import { useState } from "preact/hooks";
-import { remove, resume, runAgain, runNow, suspend } from "./actions.ts";
-import { useData, useNow } from "./connection.ts";
-import type { RunRow, ScheduleRow, Strips } from "./data.ts";
-import { ActionButton, Fault, Status, Time, to } from "./kit.tsx";
-import { Ticks } from "./schedule-table.tsx";
-import { timingOf, useSchedules } from "./schedules.ts";
-import { type Drawn, Strip } from "./strip.tsx";
-import { clock, DAY, fromNow, length, MINUTE, shortDay, viewerZone } from "./times.ts";
+import { remove, resume, runAgain, runNow, suspend } from "../api/actions.ts";
+import { useData, useNow } from "../api/connection.ts";
+import type { RunRow, ScheduleRow, Strips } from "../api/data.ts";
+import { timingOf, useSchedules } from "../api/schedules.ts";
+import { ActionButton, Fault, Status, Time, to } from "../components/kit.tsx";
+import { Ticks } from "../components/schedule-table.tsx";
+import { type Drawn, Strip } from "../components/timeline.tsx";
+import { clock, DAY, fromNow, length, MINUTE, shortDay, viewerZone } from "../times.ts";
 
 // Can I trust this schedule?
 

@@ -1,8 +1,8 @@
 import { type Diagnostic, describeCron, parseCron } from "@mesh/cron";
 import { useMemo, useState } from "preact/hooks";
-import { viewerZone } from "./times.ts";
-import type { Correction } from "./try-corrections.ts";
-import { sentence } from "./try-elsewhere.ts";
+import { viewerZone } from "../times.ts";
+import type { Correction } from "./corrections.ts";
+import { sentence } from "./dialects.ts";
 
 // The fields of "Try an expression", each with what is wrong in it and how to mend that.
 

@@ -1,5 +1,5 @@
 import { type CronExpression, type Instant, localTime, occurrencesBetween } from "@mesh/cron";
-import { clock, DAY, day, fromNow, viewerZone } from "./times.ts";
+import { clock, DAY, day, fromNow, viewerZone } from "../times.ts";
 import {
   type ClockChange,
   hasFixedTime,
@@ -7,8 +7,8 @@ import {
   type Reading,
   sayTouch,
   shown,
-} from "./try-clock.ts";
-import type { Elsewhere } from "./try-elsewhere.ts";
+} from "./clock-changes.ts";
+import type { Elsewhere } from "./dialects.ts";
 
 // What an expression means: in times, when clocks change, and to other programs.
 

@@ -1,7 +1,7 @@
+import type { Action } from "../components/kit.tsx";
+import { moment } from "../times.ts";
 import { post } from "./connection.ts";
 import type { Attention, RunRow, ScheduleRow } from "./data.ts";
-import type { Action } from "./kit.tsx";
-import { moment } from "./times.ts";
 
 // Everything that can be changed from here.
 

@@ -1,9 +1,9 @@
 import { isTimeZone } from "@mesh/cron";
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { useNow } from "./connection.ts";
-import type { At } from "./data.ts";
-import { clock, fromNow, moment, viewerZone } from "./times.ts";
+import { useNow } from "../api/connection.ts";
+import type { At } from "../api/data.ts";
+import { clock, fromNow, moment, viewerZone } from "../times.ts";
 
 // What all views are made of.
 

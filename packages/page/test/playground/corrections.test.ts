@@ -1,6 +1,6 @@
 import { isTimeZone, safeParseCron } from "@mesh/cron";
 import { describe, expect, it } from "vitest";
-import { correctionsOf } from "../src/try-corrections.ts";
+import { correctionsOf } from "../../src/playground/corrections.ts";
 
 const texts = (text: string): readonly string[] =>
   correctionsOf(text).map(({ expression }) => expression);

@@ -5,10 +5,10 @@ import { describe, expect, it } from "vitest";
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
 
 describe("docs/try-an-expression.html", () => {
-  const page = read("../../../docs/try-an-expression.html");
+  const page = read("../../../../docs/try-an-expression.html");
 
   it("is what the build gives", () => {
-    const isBuilt = page === read("../dist/try-an-expression.html");
+    const isBuilt = page === read("../../dist/try-an-expression.html");
     expect(isBuilt, "it is old: run `npm run docs` in packages/page").toBe(true);
   });
 

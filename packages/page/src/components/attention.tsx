@@ -1,9 +1,9 @@
 import { useState } from "preact/hooks";
-import { runAgain, runMissed } from "./actions.ts";
-import type { Attention, ScheduleRow } from "./data.ts";
+import { runAgain, runMissed } from "../api/actions.ts";
+import type { Attention, ScheduleRow } from "../api/data.ts";
+import { timingOf } from "../api/schedules.ts";
+import { moment } from "../times.ts";
 import { ActionButton, to, workName } from "./kit.tsx";
-import { timingOf } from "./schedules.ts";
-import { moment } from "./times.ts";
 
 /** After a bad night the schedules should still be in sight. */
 const SHOWN = 5;

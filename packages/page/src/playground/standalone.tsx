@@ -1,7 +1,7 @@
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import "./page.css";
-import { TryView } from "./try-view.tsx";
+import "../styles/base.css";
+import { TryView } from "./view.tsx";
 
 // "Try an expression" as a page of its own, which needs no server.
 

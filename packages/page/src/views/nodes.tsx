@@ -1,8 +1,8 @@
-import { useData, useNow } from "./connection.ts";
-import type { ContainerStrip } from "./data.ts";
-import { Ago, Fault } from "./kit.tsx";
-import { Strip } from "./strip.tsx";
-import { DAY } from "./times.ts";
+import { useData, useNow } from "../api/connection.ts";
+import type { ContainerStrip } from "../api/data.ts";
+import { Ago, Fault } from "../components/kit.tsx";
+import { Strip } from "../components/timeline.tsx";
+import { DAY } from "../times.ts";
 
 // Is each machine as declared, and if not, why?
 

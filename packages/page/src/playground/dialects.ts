@@ -10,7 +10,7 @@ import {
   safeParseCron,
 } from "@mesh/cron";
 import { type CrontabLine, convertCrontab } from "@mesh/cron/crontab";
-import { clock, day, HOUR, MINUTE } from "./times.ts";
+import { clock, day, HOUR, MINUTE } from "../times.ts";
 import {
   type ClockChange,
   changedTimes,
@@ -18,7 +18,7 @@ import {
   isSkip,
   type Reading,
   shown,
-} from "./try-clock.ts";
+} from "./clock-changes.ts";
 
 // What a line means to other cron programs, next to what it means here.
 

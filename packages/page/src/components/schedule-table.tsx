@@ -1,10 +1,10 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { useData } from "./connection.ts";
-import type { Mark, ScheduleRow, Strips } from "./data.ts";
+import { useData } from "../api/connection.ts";
+import type { Mark, ScheduleRow, Strips } from "../api/data.ts";
+import { timingOf } from "../api/schedules.ts";
+import { clock, DAY, fromNow, HOUR, MINUTE, moment, viewerZone } from "../times.ts";
 import { to } from "./kit.tsx";
-import { timingOf } from "./schedules.ts";
-import { type Span, Strip } from "./strip.tsx";
-import { clock, DAY, fromNow, HOUR, MINUTE, moment, viewerZone } from "./times.ts";
+import { type Span, Strip } from "./timeline.tsx";
 
 const ROW = 52;
 /** Rows above and below what can be seen, so that scrolling shows no gap. */

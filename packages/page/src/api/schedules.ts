@@ -6,9 +6,9 @@ import {
   safeParseCron,
 } from "@mesh/cron";
 import { useEffect, useRef, useState } from "preact/hooks";
+import type { Drawn } from "../components/timeline.tsx";
 import { get, useLink } from "./connection.ts";
 import type { ScheduleRow } from "./data.ts";
-import type { Drawn } from "./strip.tsx";
 
 const PAGE = 1_000;
 /** How often a long list is read anew: what happens to its schedules comes at once. */

@@ -1,8 +1,8 @@
 import { parseCron } from "@mesh/cron";
 import { convertCrontab } from "@mesh/cron/crontab";
 import { describe, expect, it } from "vitest";
-import { clockChanges, type Reading } from "../src/try-clock.ts";
-import { formatQuartz, readElsewhere } from "../src/try-elsewhere.ts";
+import { clockChanges, type Reading } from "../../src/playground/clock-changes.ts";
+import { formatQuartz, readElsewhere } from "../../src/playground/dialects.ts";
 
 const now = Date.parse("2026-12-17T18:00Z");
 const belgrade: Reading = { timeZone: "Europe/Belgrade" };

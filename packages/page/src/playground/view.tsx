@@ -6,14 +6,14 @@ import {
   safeParseCron,
 } from "@mesh/cron";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import "./try-view.css";
-import { useNow } from "./connection.ts";
-import { MINUTE, viewerZone } from "./times.ts";
-import { ElsewhereTable, NextTimes, WhenClocksChange } from "./try-answer.tsx";
-import { clockChanges, type Reading } from "./try-clock.ts";
-import { type Correction, correctionsOf } from "./try-corrections.ts";
-import { readElsewhere } from "./try-elsewhere.ts";
-import { CopyLink, Fault, LineField, ZoneField } from "./try-fields.tsx";
+import "../styles/playground.css";
+import { useNow } from "../api/connection.ts";
+import { MINUTE, viewerZone } from "../times.ts";
+import { clockChanges, type Reading } from "./clock-changes.ts";
+import { type Correction, correctionsOf } from "./corrections.ts";
+import { readElsewhere } from "./dialects.ts";
+import { CopyLink, Fault, LineField, ZoneField } from "./fields.tsx";
+import { ElsewhereTable, NextTimes, WhenClocksChange } from "./results.tsx";
 
 // What does this crontab line mean here, and what did it mean there?
 

@@ -1,9 +1,18 @@
 import { useState } from "preact/hooks";
-import { cancel, runAgain } from "./actions.ts";
-import { useData, useNow } from "./connection.ts";
-import type { About, Attempt, JobPage, JobRow } from "./data.ts";
-import { ActionButton, Ago, Fault, readable, Status, Time, to, workName } from "./kit.tsx";
-import { clock, day, length, moment, seconds } from "./times.ts";
+import { cancel, runAgain } from "../api/actions.ts";
+import { useData, useNow } from "../api/connection.ts";
+import type { About, Attempt, JobPage, JobRow } from "../api/data.ts";
+import {
+  ActionButton,
+  Ago,
+  Fault,
+  readable,
+  Status,
+  Time,
+  to,
+  workName,
+} from "../components/kit.tsx";
+import { clock, day, length, moment, seconds } from "../times.ts";
 
 // What happened, what did it print, why then?
 
