@@ -26,7 +26,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
   concurrency: ["explorer"],
   scheduler: ["docs/recipes", "docs/readme", "http/document", "worker/leases"],
   fleet: ["health", "laws.prop", "backup", "cost", "released-data"],
-  cli: ["dev", "run", "problems", "second-day"],
+  cli: ["dev/session", "commands/run", "commands/problems", "commands/recovery"],
 };
 
 function selection(name: string): NonNullable<ViteUserConfig["test"]> {

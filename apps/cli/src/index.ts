@@ -1,2 +1,2 @@
 export { runMesh, version } from "./program.ts";
-export type { Surroundings, Terminal } from "./surroundings.ts";
+export type { Surroundings, Terminal } from "./runtime/surroundings.ts";

@@ -1,8 +1,8 @@
 import { systemZones } from "@mesh/zones";
-import { wantsColour } from "./paint.ts";
-import { ask, readerGone, readStdin, stopAsked } from "./process-input.ts";
+import { ask, readerGone, readStdin, stopAsked } from "./input/process.ts";
+import { wantsColour } from "./output/paint.ts";
 import { runMesh } from "./program.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { Surroundings } from "./runtime/surroundings.ts";
 
 /** The reader's zone, asked for before the process puts itself into UTC. */
 const localZone = new Intl.DateTimeFormat().resolvedOptions().timeZone;

@@ -1,9 +1,9 @@
 import { Command, Help, Option } from "commander";
 import packageFile from "../package.json" with { type: "json" };
-import { defaultServer } from "./context.ts";
-import { failureLines, tellFailure } from "./failure.ts";
-import { paintFor } from "./paint.ts";
-import type { Surroundings } from "./surroundings.ts";
+import { failureLines, tellFailure } from "./errors/report.ts";
+import { paintFor } from "./output/paint.ts";
+import { defaultServer } from "./runtime/command-context.ts";
+import type { Surroundings } from "./runtime/surroundings.ts";
 
 export const version = packageFile.version;
 
@@ -36,7 +36,7 @@ const commandFiles: Readonly<Record<string, Readonly<Record<string, () => Promis
       diff: async () => (await import("./commands/diff.ts")).addDiffCommand,
       delete: async () => (await import("./commands/delete.ts")).addDeleteCommand,
       "trigger rerun backfill": async () =>
-        (await import("./commands/extra-runs.ts")).addExtraRunCommands,
+        (await import("./commands/manual-runs.ts")).addExtraRunCommands,
       "suspend resume": async () => (await import("./commands/suspend.ts")).addSuspendCommands,
       cancel: async () => (await import("./commands/cancel.ts")).addCancelCommand,
     },
@@ -50,7 +50,7 @@ const commandFiles: Readonly<Record<string, Readonly<Record<string, () => Promis
       watch: async () => (await import("./commands/watch.ts")).addWatchCommand,
     },
     "Nodes and administration:": {
-      context: async () => (await import("./commands/contexts.ts")).addContextCommand,
+      context: async () => (await import("./commands/context.ts")).addContextCommand,
       "node cordon uncordon drain": async () =>
         (await import("./commands/nodes.ts")).addNodeCommands,
       "assign unassign": async () => (await import("./commands/modules.ts")).addModuleCommands,

@@ -3,8 +3,8 @@ import { mkdirSync, readFileSync, realpathSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { type DevProcess, processesIn, spawnDev } from "../test/dev-process.ts";
-import { mesh, temporaryFolder } from "../test/mesh.ts";
+import { type DevProcess, processesIn, spawnDev } from "../test/support/dev-process.ts";
+import { mesh, temporaryFolder } from "../test/support/mesh.ts";
 
 const temporary = temporaryFolder();
 const root = realpathSync(temporary.path);

@@ -2,8 +2,8 @@ import { spawn, spawnSync } from "node:child_process";
 import { mkdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type DevProcess, spawnDev } from "../test/dev-process.ts";
-import { temporaryFolder } from "../test/mesh.ts";
+import { type DevProcess, spawnDev } from "../test/support/dev-process.ts";
+import { temporaryFolder } from "../test/support/mesh.ts";
 
 const program = join(import.meta.dirname, "../bin/mesh.js");
 const hasTerminal = spawnSync("script", ["--version"]).status === 0;

@@ -4,8 +4,8 @@ import { startServer } from "@mesh/fleet";
 import { startAgent } from "@mesh/host";
 import { createClient } from "@mesh/protocol";
 import { expect, it, onTestFinished } from "vitest";
-import { temporaryFolder } from "./mesh.ts";
-import { fixture, unpackServer } from "./released-data.ts";
+import { temporaryFolder } from "./support/mesh.ts";
+import { fixture, unpackServer } from "./support/released-data.ts";
 
 it.each(["938587e", "e67ec33"] as const)(
   "an agent continues the journal of %s",

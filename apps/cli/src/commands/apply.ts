@@ -2,13 +2,9 @@ import { compareManifests, type JobManifest, type Manifest } from "@mesh/declara
 import type { ApplyAnswer } from "@mesh/protocol";
 import { isApiError } from "@mesh/protocol";
 import type { Command } from "commander";
-import { describeChanges, valueLines } from "../changes.ts";
-import { badInput, CommandError } from "../command-error.ts";
-import type { Context } from "../context.ts";
-import { contextOf } from "../context.ts";
-import { frameLines, refused } from "../failure.ts";
+import { badInput, CommandError } from "../errors/command-error.ts";
+import { frameLines, refused } from "../errors/report.ts";
 import { nameOfJob } from "../follow/job.ts";
-import { examples } from "../help.ts";
 import {
   fileOption,
   filesOf,
@@ -17,9 +13,13 @@ import {
   readGoodManifests,
   recursiveOption,
   unpinnedFrames,
-} from "../manifest-files.ts";
-import { oneByOne, type Step, type StepAnswer } from "../one-by-one.ts";
-import type { Surroundings } from "../surroundings.ts";
+} from "../input/manifest-files.ts";
+import { describeChanges, valueLines } from "../output/changes.ts";
+import { examples } from "../output/help.ts";
+import { oneByOne, type Step, type StepAnswer } from "../runtime/batch.ts";
+import type { Context } from "../runtime/command-context.ts";
+import { contextOf } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface ApplyOptions extends GivenFiles {
   readonly replace: boolean;

@@ -5,10 +5,10 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { ApiError, type ErrorAnswer, LinkError } from "@mesh/protocol";
 import type { Command } from "commander";
-import { cannot } from "../command-error.ts";
-import { contextOf, show } from "../context.ts";
-import { examples } from "../help.ts";
-import type { Surroundings } from "../surroundings.ts";
+import { cannot } from "../errors/command-error.ts";
+import { examples } from "../output/help.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 /** `mesh backup FILE`: the server's whole state, as it is at one moment, while it works. */
 export function addBackupCommand(program: Command, s: Surroundings): void {

@@ -1,9 +1,9 @@
 import { isTerminalJob } from "@mesh/jobs";
 import type { Command } from "commander";
-import { contextOf } from "../context.ts";
-import { examples } from "../help.ts";
-import { oneByOne, type Step } from "../one-by-one.ts";
-import type { Surroundings } from "../surroundings.ts";
+import { examples } from "../output/help.ts";
+import { oneByOne, type Step } from "../runtime/batch.ts";
+import { contextOf } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 /** `mesh cancel`: ends Jobs, and keeps their records. */
 export function addCancelCommand(program: Command, s: Surroundings): void {

@@ -1,9 +1,9 @@
 import type { Argument, Command, Option } from "commander";
-import { contextOf } from "../context.ts";
-import { readContexts } from "../contexts.ts";
-import { examples } from "../help.ts";
-import { parseResource, type Resource } from "../resources.ts";
-import type { Surroundings } from "../surroundings.ts";
+import { readContexts } from "../config/contexts-file.ts";
+import { parseResource, type Resource } from "../input/resources.ts";
+import { examples } from "../output/help.ts";
+import { contextOf } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 const scripts = {
   bash: `_mesh() {

@@ -3,15 +3,15 @@ import { admitCron, describeCron, localTime, occurrences } from "@mesh/cron";
 import { formatDiagnostic } from "@mesh/input";
 import type { Command } from "commander";
 import { Option } from "commander";
-import { badText } from "../command-error.ts";
-import { contextOf, show } from "../context.ts";
-import { examples } from "../help.ts";
-import { parseCount, parseInstant, parseZone } from "../instants.ts";
-import type { Surroundings } from "../surroundings.ts";
-import type { Column } from "../table.ts";
-import { fieldLines, tableLines } from "../table.ts";
-import type { Clockface } from "../times.ts";
-import { foldText, localText, utcText } from "../times.ts";
+import { badText } from "../errors/command-error.ts";
+import { parseCount, parseInstant, parseZone } from "../input/instants.ts";
+import { examples } from "../output/help.ts";
+import type { Column } from "../output/table.ts";
+import { fieldLines, tableLines } from "../output/table.ts";
+import type { Clockface } from "../output/times.ts";
+import { foldText, localText, utcText } from "../output/times.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface NextOptions {
   readonly tz: string;

@@ -1,20 +1,20 @@
 import type { Command } from "commander";
-import { badInput } from "../command-error.ts";
-import type { Context } from "../context.ts";
-import { contextOf } from "../context.ts";
-import { isNotFound } from "../failure.ts";
-import { examples } from "../help.ts";
+import { badInput } from "../errors/command-error.ts";
+import { isNotFound } from "../errors/report.ts";
 import {
   fileOption,
   type GivenFiles,
   manifestName,
   readGoodManifests,
   recursiveOption,
-} from "../manifest-files.ts";
-import { oneByOne, type Step } from "../one-by-one.ts";
-import { parseResource, singular } from "../resources.ts";
-import type { Surroundings } from "../surroundings.ts";
-import { fromNow } from "../times.ts";
+} from "../input/manifest-files.ts";
+import { parseResource, singular } from "../input/resources.ts";
+import { examples } from "../output/help.ts";
+import { fromNow } from "../output/times.ts";
+import { oneByOne, type Step } from "../runtime/batch.ts";
+import type { Context } from "../runtime/command-context.ts";
+import { contextOf } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 const deleted = ["jobs", "cronjobs", "modules"] as const;
 

@@ -1,15 +1,15 @@
 import type { Command } from "commander";
-import { findByName } from "../by-name.ts";
-import type { Context } from "../context.ts";
-import { contextOf, show } from "../context.ts";
+import { findByName } from "../client/find-by-name.ts";
 import { cronJobLines } from "../describe/cron-job.ts";
 import { jobLines } from "../describe/job.ts";
 import { moduleLines } from "../describe/module.ts";
 import { nodeLines } from "../describe/node.ts";
 import { recentEvents } from "../follow/events.ts";
-import { examples } from "../help.ts";
-import { parseResource } from "../resources.ts";
-import type { Surroundings } from "../surroundings.ts";
+import { parseResource } from "../input/resources.ts";
+import { examples } from "../output/help.ts";
+import type { Context } from "../runtime/command-context.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 const described = ["jobs", "cronjobs", "modules", "nodes"] as const;
 

@@ -1,12 +1,8 @@
 import { compareManifests, type Manifest } from "@mesh/declaration";
 import { formatManifestYaml } from "@mesh/declaration/yaml";
 import type { Command } from "commander";
-import { CommandError } from "../command-error.ts";
-import type { Context } from "../context.ts";
-import { contextOf, show } from "../context.ts";
-import { failureOf, isNotFound } from "../failure.ts";
-import { examples } from "../help.ts";
-import { lineDiff, paintDiff } from "../line-diff.ts";
+import { CommandError } from "../errors/command-error.ts";
+import { failureOf, isNotFound } from "../errors/report.ts";
 import {
   fileOption,
   filesOf,
@@ -15,10 +11,14 @@ import {
   manifestName,
   readGoodManifests,
   recursiveOption,
-} from "../manifest-files.ts";
-import type { Paint } from "../paint.ts";
-import { printable } from "../paint.ts";
-import type { Surroundings } from "../surroundings.ts";
+} from "../input/manifest-files.ts";
+import { examples } from "../output/help.ts";
+import { lineDiff, paintDiff } from "../output/line-diff.ts";
+import type { Paint } from "../output/paint.ts";
+import { printable } from "../output/paint.ts";
+import type { Context } from "../runtime/command-context.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 /** `mesh diff`: what an apply would change, as a difference of texts. */
 export function addDiffCommand(program: Command, s: Surroundings): void {

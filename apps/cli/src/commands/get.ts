@@ -1,5 +1,9 @@
 import type { RunView } from "@mesh/protocol";
 import type { Command } from "commander";
+import { badInput } from "../errors/command-error.ts";
+import { newestEvent } from "../follow/events.ts";
+import { parseCount, parsePast } from "../input/instants.ts";
+import { parseResource } from "../input/resources.ts";
 import {
   cronJobColumns,
   eventColumns,
@@ -9,19 +13,15 @@ import {
   type Reading,
   runColumns,
   taskColumns,
-} from "../columns.ts";
-import { badInput } from "../command-error.ts";
-import type { Context } from "../context.ts";
-import { contextOf, show } from "../context.ts";
-import { newestEvent } from "../follow/events.ts";
-import { examples } from "../help.ts";
-import { parseCount, parsePast } from "../instants.ts";
-import { pauseLines } from "../pause.ts";
-import { parseResource } from "../resources.ts";
-import type { Surroundings } from "../surroundings.ts";
-import type { Column } from "../table.ts";
-import { tableLines } from "../table.ts";
-import { localText } from "../times.ts";
+} from "../output/columns.ts";
+import { examples } from "../output/help.ts";
+import { pauseLines } from "../output/pause.ts";
+import type { Column } from "../output/table.ts";
+import { tableLines } from "../output/table.ts";
+import { localText } from "../output/times.ts";
+import type { Context } from "../runtime/command-context.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface GetOptions {
   readonly schedule?: string;

@@ -1,15 +1,15 @@
 import { resolve } from "node:path";
 import type { Wishes } from "@mesh/importers";
 import type { Command } from "commander";
-import { badInput } from "../command-error.ts";
-import { contextOf } from "../context.ts";
 import { exampleImage } from "../dev/example.ts";
-import { nameOfGiven, readGivenText } from "../given-text.ts";
-import { examples } from "../help.ts";
-import type { AnswerOptions } from "../import/answer.ts";
-import { parseZone } from "../instants.ts";
-import { onOption, parseConstraint } from "../options.ts";
-import type { Surroundings } from "../surroundings.ts";
+import { badInput } from "../errors/command-error.ts";
+import type { AnswerOptions } from "../import/report.ts";
+import { parseZone } from "../input/instants.ts";
+import { onOption, parseConstraint } from "../input/options.ts";
+import { nameOfGiven, readGivenText } from "../input/text-files.ts";
+import { examples } from "../output/help.ts";
+import { contextOf } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface ImportOptions extends AnswerOptions {
   readonly image?: string;
@@ -39,7 +39,7 @@ function addCrontab(group: Command, s: Surroundings): void {
     .addHelpText("after", crontabExamples)
     .action(async (file: string, options: ImportOptions, command: Command) => {
       const context = contextOf(command, s);
-      const { answer } = await import("../import/answer.ts");
+      const { answer } = await import("../import/report.ts");
       const { importCrontab } = await import("@mesh/importers");
       const timeZone = parseZone(options.tz ?? s.localZone, s);
       const text = await readGivenText(file, s);
@@ -62,7 +62,7 @@ function addCompose(group: Command, s: Surroundings): void {
     .addHelpText("after", composeExamples)
     .action(async (file: string, options: ImportOptions, command: Command) => {
       const context = contextOf(command, s);
-      const { answer } = await import("../import/answer.ts");
+      const { answer } = await import("../import/report.ts");
       const { importCompose } = await import("@mesh/importers");
       const { readYaml } = await import("../import/read-yaml.ts");
       const text = await readGivenText(file, s);
@@ -88,7 +88,7 @@ function addKubernetes(group: Command, s: Surroundings): void {
     .addHelpText("after", kubernetesExamples)
     .action(async (file: string, options: AnswerOptions, command: Command) => {
       const context = contextOf(command, s);
-      const { answer } = await import("../import/answer.ts");
+      const { answer } = await import("../import/report.ts");
       const { importKubernetes } = await import("@mesh/importers");
       const { readYaml } = await import("../import/read-yaml.ts");
       const text = await readGivenText(file, s);

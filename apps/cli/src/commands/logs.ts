@@ -1,17 +1,17 @@
 import type { JobView } from "@mesh/protocol";
 import type { Command } from "commander";
-import { findByName } from "../by-name.ts";
-import { badInput, cannot } from "../command-error.ts";
-import { type Context, contextOf } from "../context.ts";
+import { findByName } from "../client/find-by-name.ts";
+import { type Ask, patientWith } from "../client/retry.ts";
 import { failedStart, outputLines } from "../describe/job.ts";
+import { badInput, cannot } from "../errors/command-error.ts";
 import { type Following, followAttempt, followAttempts } from "../follow/attempts.ts";
 import { printOutput } from "../follow/output.ts";
-import { type Ask, patientWith } from "../follow/patience.ts";
-import { examples } from "../help.ts";
-import { parseCount, parsePast } from "../instants.ts";
-import { parseResource } from "../resources.ts";
-import type { Surroundings } from "../surroundings.ts";
-import { utcText } from "../times.ts";
+import { parseCount, parsePast } from "../input/instants.ts";
+import { parseResource } from "../input/resources.ts";
+import { examples } from "../output/help.ts";
+import { utcText } from "../output/times.ts";
+import { type Context, contextOf } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface Options {
   readonly attempt?: string;

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { contextOf, show } from "../context.ts";
-import { examples } from "../help.ts";
-import type { Surroundings } from "../surroundings.ts";
+import { examples } from "../output/help.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 /** `mesh assign`, `mesh unassign`: which nodes have a module. */
 export function addModuleCommands(program: Command, s: Surroundings): void {

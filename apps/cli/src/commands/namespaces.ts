@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { contextOf, show } from "../context.ts";
-import { examples } from "../help.ts";
-import type { Surroundings } from "../surroundings.ts";
+import { examples } from "../output/help.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 /** `mesh namespace`: where Jobs and CronJobs have their names. */
 export function addNamespaceCommands(program: Command, s: Surroundings): void {

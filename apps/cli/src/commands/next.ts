@@ -1,15 +1,15 @@
 import { describeCron, occurrencesBetween, parseCron } from "@mesh/cron";
 import type { AboutView, ScheduleView } from "@mesh/protocol";
 import type { Command } from "commander";
-import { allSchedules } from "../all-schedules.ts";
-import { type Context, contextOf, show } from "../context.ts";
-import { examples } from "../help.ts";
-import { parseCount, parseSeconds } from "../instants.ts";
-import { printable } from "../paint.ts";
-import { pauseLines } from "../pause.ts";
-import type { Surroundings } from "../surroundings.ts";
-import { type Column, tableLines } from "../table.ts";
-import { fromNow, lengthText, localText } from "../times.ts";
+import { allSchedules } from "../client/all-schedules.ts";
+import { parseCount, parseSeconds } from "../input/instants.ts";
+import { examples } from "../output/help.ts";
+import { printable } from "../output/paint.ts";
+import { pauseLines } from "../output/pause.ts";
+import { type Column, tableLines } from "../output/table.ts";
+import { fromNow, lengthText, localText } from "../output/times.ts";
+import { type Context, contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface NextOptions {
   readonly within: string;

@@ -1,12 +1,12 @@
 import type { TaskView } from "@mesh/protocol";
 import type { Command } from "commander";
-import { cannot } from "../command-error.ts";
-import { type Context, contextOf, show } from "../context.ts";
-import { examples } from "../help.ts";
-import { parseSeconds } from "../instants.ts";
-import type { Surroundings } from "../surroundings.ts";
-import { namesText } from "../table.ts";
-import { fromNow, lengthText } from "../times.ts";
+import { cannot } from "../errors/command-error.ts";
+import { parseSeconds } from "../input/instants.ts";
+import { examples } from "../output/help.ts";
+import { namesText } from "../output/table.ts";
+import { fromNow, lengthText } from "../output/times.ts";
+import { type Context, contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 /** Commands about machines: how they come, rest and go. */
 export function addNodeCommands(program: Command, s: Surroundings): void {

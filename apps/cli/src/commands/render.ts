@@ -3,13 +3,13 @@ import { formatDiagnostic } from "@mesh/input";
 import { formatKubernetesYaml, type KubernetesOptions, toKubernetes } from "@mesh/kubernetes";
 import type { Command } from "commander";
 import { Option } from "commander";
-import { badInput, badText } from "../command-error.ts";
-import { contextOf, show } from "../context.ts";
-import { frameLines } from "../failure.ts";
-import { examples } from "../help.ts";
-import { faults, manifestName, readGoodManifests } from "../manifest-files.ts";
-import { several } from "../options.ts";
-import type { Surroundings } from "../surroundings.ts";
+import { badInput, badText } from "../errors/command-error.ts";
+import { frameLines } from "../errors/report.ts";
+import { faults, manifestName, readGoodManifests } from "../input/manifest-files.ts";
+import { several } from "../input/options.ts";
+import { examples } from "../output/help.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface RenderOptions {
   readonly accept: readonly string[];

@@ -1,14 +1,14 @@
 import type { JobManifest } from "@mesh/declaration";
 import type { Command } from "commander";
-import { badInput } from "../command-error.ts";
-import { contextOf, show } from "../context.ts";
+import { badInput } from "../errors/command-error.ts";
 import { nameOfJob, orNoExitCode, runToEnd } from "../follow/job.ts";
 import { type SignalChoice, signalOption } from "../follow/signals.ts";
-import { examples } from "../help.ts";
-import { parseCount, parseSeconds } from "../instants.ts";
-import { onOption, parseConstraint, several } from "../options.ts";
-import { plainName } from "../resources.ts";
-import type { Surroundings } from "../surroundings.ts";
+import { parseCount, parseSeconds } from "../input/instants.ts";
+import { onOption, parseConstraint, several } from "../input/options.ts";
+import { plainName } from "../input/resources.ts";
+import { examples } from "../output/help.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface RunOptions {
   readonly file?: string;
@@ -128,7 +128,7 @@ function nameFrom(image: string, id: string): string {
 }
 
 async function jobOfFile(file: string, s: Surroundings): Promise<JobManifest> {
-  const { readGoodManifests } = await import("../manifest-files.ts");
+  const { readGoodManifests } = await import("../input/manifest-files.ts");
   const given = await readGoodManifests([file], s);
   const [job, ...others] = given.map(({ manifest }) => manifest);
   if (job?.kind === "Job" && others.length === 0) return job;

@@ -1,14 +1,14 @@
 import { isUtf8 } from "node:buffer";
 import { basename } from "node:path";
 import type { Command } from "commander";
-import { badInput } from "../command-error.ts";
-import { contextOf, show } from "../context.ts";
-import { encodingOf, readGivenFile } from "../given-text.ts";
-import { examples } from "../help.ts";
-import { several } from "../options.ts";
-import type { Surroundings } from "../surroundings.ts";
-import { tableLines } from "../table.ts";
-import { fromNow } from "../times.ts";
+import { badInput } from "../errors/command-error.ts";
+import { several } from "../input/options.ts";
+import { encodingOf, readGivenFile } from "../input/text-files.ts";
+import { examples } from "../output/help.ts";
+import { tableLines } from "../output/table.ts";
+import { fromNow } from "../output/times.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface SetOptions {
   readonly fromLiteral?: readonly string[];

@@ -2,16 +2,16 @@ import type { ScheduleSpec, SimulatedStep } from "@mesh/concurrency";
 import { createSchedule, explainReason, simulate } from "@mesh/concurrency";
 import { type Manifest, scheduleFromContainer, scheduleFromManifest } from "@mesh/declaration";
 import type { Command } from "commander";
-import { statusColour } from "../columns.ts";
-import { badInput } from "../command-error.ts";
-import { contextOf, show } from "../context.ts";
-import { examples } from "../help.ts";
-import { parseCount, parseInstant, parseSeconds } from "../instants.ts";
-import { type Looking, readGoodManifests, recursiveOption } from "../manifest-files.ts";
-import type { Surroundings } from "../surroundings.ts";
-import type { Column } from "../table.ts";
-import { tableLines } from "../table.ts";
-import { localText, utcText } from "../times.ts";
+import { badInput } from "../errors/command-error.ts";
+import { parseCount, parseInstant, parseSeconds } from "../input/instants.ts";
+import { type Looking, readGoodManifests, recursiveOption } from "../input/manifest-files.ts";
+import { statusColour } from "../output/columns.ts";
+import { examples } from "../output/help.ts";
+import type { Column } from "../output/table.ts";
+import { tableLines } from "../output/table.ts";
+import { localText, utcText } from "../output/times.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface SimulateOptions extends Looking {
   readonly from: string;

@@ -1,14 +1,14 @@
 import type { AttentionView } from "@mesh/protocol";
 import type { Command } from "commander";
-import { CommandError } from "../command-error.ts";
-import { type Context, contextOf, show } from "../context.ts";
-import { examples } from "../help.ts";
-import { printable } from "../paint.ts";
-import { pauseLines } from "../pause.ts";
-import type { Surroundings } from "../surroundings.ts";
-import { fieldLines } from "../table.ts";
-import { fromNow, localText, utcText } from "../times.ts";
-import { DEFAULT_BACKFILL, MAX_BACKFILL } from "./extra-runs.ts";
+import { CommandError } from "../errors/command-error.ts";
+import { examples } from "../output/help.ts";
+import { printable } from "../output/paint.ts";
+import { pauseLines } from "../output/pause.ts";
+import { fieldLines } from "../output/table.ts";
+import { fromNow, localText, utcText } from "../output/times.ts";
+import { type Context, contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
+import { DEFAULT_BACKFILL, MAX_BACKFILL } from "./manual-runs.ts";
 
 /** `mesh status`: what a person has to look at, as the page shows it. */
 export function addStatusCommand(program: Command, s: Surroundings): void {

@@ -1,14 +1,14 @@
 import { type Command, Option } from "commander";
-import { allSchedules } from "../all-schedules.ts";
-import { badInput } from "../command-error.ts";
-import { type Context, contextOf, show } from "../context.ts";
-import { examples } from "../help.ts";
-import { parseFuture } from "../instants.ts";
-import { oneByOne, type Step } from "../one-by-one.ts";
-import { pauseLines } from "../pause.ts";
-import type { Surroundings } from "../surroundings.ts";
-import { namesText } from "../table.ts";
-import { utcText } from "../times.ts";
+import { allSchedules } from "../client/all-schedules.ts";
+import { badInput } from "../errors/command-error.ts";
+import { parseFuture } from "../input/instants.ts";
+import { examples } from "../output/help.ts";
+import { pauseLines } from "../output/pause.ts";
+import { namesText } from "../output/table.ts";
+import { utcText } from "../output/times.ts";
+import { oneByOne, type Step } from "../runtime/batch.ts";
+import { type Context, contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface SuspendOptions {
   readonly all: boolean;

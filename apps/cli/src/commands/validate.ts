@@ -1,8 +1,6 @@
 import type { Command } from "commander";
-import { badText } from "../command-error.ts";
-import { contextOf, show } from "../context.ts";
-import { frameLines } from "../failure.ts";
-import { examples } from "../help.ts";
+import { badText } from "../errors/command-error.ts";
+import { frameLines } from "../errors/report.ts";
 import {
   faults,
   framesOf,
@@ -11,8 +9,10 @@ import {
   readManifestFiles,
   recursiveOption,
   unpinnedFrames,
-} from "../manifest-files.ts";
-import type { Surroundings } from "../surroundings.ts";
+} from "../input/manifest-files.ts";
+import { examples } from "../output/help.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface ValidateOptions extends Looking {
   readonly strict: boolean;

@@ -1,10 +1,10 @@
 import { staleZonesWarning } from "@mesh/zones";
 import type { Command } from "commander";
 import packageFile from "../../package.json" with { type: "json" };
-import { contextOf, show } from "../context.ts";
-import { examples } from "../help.ts";
-import type { Surroundings } from "../surroundings.ts";
-import { fieldLines } from "../table.ts";
+import { examples } from "../output/help.ts";
+import { fieldLines } from "../output/table.ts";
+import { contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 /** The version of everything that decides: the program, Node.js, and the zone data in use. */
 export function addVersionCommand(program: Command, s: Surroundings): void {

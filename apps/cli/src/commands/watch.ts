@@ -1,10 +1,10 @@
 import type { Command } from "commander";
-import { contextOf } from "../context.ts";
+import { patientWith } from "../client/retry.ts";
 import { followEvents, newestEvent } from "../follow/events.ts";
 import { createNarrator } from "../follow/narrator.ts";
-import { patientWith } from "../follow/patience.ts";
-import { examples } from "../help.ts";
-import type { Surroundings } from "../surroundings.ts";
+import { examples } from "../output/help.ts";
+import { contextOf } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 /** `mesh watch`: what happens on the server, line by line as it happens, until Ctrl-C. */
 export function addWatchCommand(program: Command, s: Surroundings): void {

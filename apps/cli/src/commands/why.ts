@@ -1,16 +1,16 @@
 import { scheduleOfRun } from "@mesh/concurrency";
 import type { CronJobView, DecisionView } from "@mesh/protocol";
 import type { Command } from "commander";
-import { type Context, contextOf, show } from "../context.ts";
 import { decisionLines } from "../describe/cron-job.ts";
 import { whyText } from "../describe/job.ts";
-import { isNotFound } from "../failure.ts";
-import { examples } from "../help.ts";
-import { parseCount } from "../instants.ts";
-import { printable, printableLine } from "../paint.ts";
-import { pauseLines } from "../pause.ts";
-import type { Surroundings } from "../surroundings.ts";
-import { utcText } from "../times.ts";
+import { isNotFound } from "../errors/report.ts";
+import { parseCount } from "../input/instants.ts";
+import { examples } from "../output/help.ts";
+import { printable, printableLine } from "../output/paint.ts";
+import { pauseLines } from "../output/pause.ts";
+import { utcText } from "../output/times.ts";
+import { type Context, contextOf, show } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 /** `mesh why`: what was decided, and why. */
 export function addWhyCommand(program: Command, s: Surroundings): void {

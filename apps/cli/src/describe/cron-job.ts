@@ -1,12 +1,12 @@
 import { explainDecision } from "@mesh/concurrency";
 import { describeCron, occurrences, safeParseCron } from "@mesh/cron";
 import type { AboutView, CronJobView, DecisionView, RunView } from "@mesh/protocol";
-import { runColumns } from "../columns.ts";
-import type { Context } from "../context.ts";
-import { printable } from "../paint.ts";
-import { pauseText } from "../pause.ts";
-import { fieldLines, tableLines } from "../table.ts";
-import { bothTexts, localText, utcText } from "../times.ts";
+import { runColumns } from "../output/columns.ts";
+import { printable } from "../output/paint.ts";
+import { pauseText } from "../output/pause.ts";
+import { fieldLines, tableLines } from "../output/table.ts";
+import { bothTexts, localText, utcText } from "../output/times.ts";
+import type { Context } from "../runtime/command-context.ts";
 import { section } from "./section.ts";
 
 /** A CronJob in full: when it fires next, what it last decided and why, what became of its runs. */

@@ -1,7 +1,7 @@
 import type { EventView } from "@mesh/protocol";
-import type { Context } from "../context.ts";
-import { printableLine } from "../paint.ts";
-import { localText } from "../times.ts";
+import { printableLine } from "../output/paint.ts";
+import { localText } from "../output/times.ts";
+import type { Context } from "../runtime/command-context.ts";
 
 /** What happened lately, one line each, in the server's words. */
 export function eventLines(context: Context, events: readonly EventView[]): readonly string[] {

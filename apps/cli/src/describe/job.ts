@@ -1,11 +1,11 @@
 import { explainJobReason, type Task } from "@mesh/jobs";
 import type { EventView, JobView } from "@mesh/protocol";
-import { attemptColumns, attemptsText } from "../columns.ts";
-import type { Context } from "../context.ts";
-import { jobExitText } from "../exit-text.ts";
-import { printable } from "../paint.ts";
-import { fieldLines, tableLines } from "../table.ts";
-import { bothTexts, lengthText, utcText } from "../times.ts";
+import { attemptColumns, attemptsText } from "../output/columns.ts";
+import { jobExitText } from "../output/exit-text.ts";
+import { printable } from "../output/paint.ts";
+import { fieldLines, tableLines } from "../output/table.ts";
+import { bothTexts, lengthText, utcText } from "../output/times.ts";
+import type { Context } from "../runtime/command-context.ts";
 import { eventLines } from "./event.ts";
 import { section } from "./section.ts";
 

@@ -1,10 +1,10 @@
 import { containerKind } from "@mesh/declaration";
 import type { ModuleView, NodeView, RunView } from "@mesh/protocol";
-import { currentText, runColumns } from "../columns.ts";
-import type { Context } from "../context.ts";
-import type { Column } from "../table.ts";
-import { fieldLines, tableLines } from "../table.ts";
-import { bothTexts } from "../times.ts";
+import { currentText, runColumns } from "../output/columns.ts";
+import type { Column } from "../output/table.ts";
+import { fieldLines, tableLines } from "../output/table.ts";
+import { bothTexts } from "../output/times.ts";
+import type { Context } from "../runtime/command-context.ts";
 import { section } from "./section.ts";
 
 type Resource = ModuleView["manifest"]["resources"][number];

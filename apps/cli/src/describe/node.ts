@@ -1,9 +1,9 @@
 import type { EventView, NodeView } from "@mesh/protocol";
-import { cpuText, currentText, memoryText } from "../columns.ts";
-import type { Context } from "../context.ts";
-import type { Column } from "../table.ts";
-import { fieldLines, tableLines } from "../table.ts";
-import { bothTexts, fromNow } from "../times.ts";
+import { cpuText, currentText, memoryText } from "../output/columns.ts";
+import type { Column } from "../output/table.ts";
+import { fieldLines, tableLines } from "../output/table.ts";
+import { bothTexts, fromNow } from "../output/times.ts";
+import type { Context } from "../runtime/command-context.ts";
 import { eventLines } from "./event.ts";
 import { section } from "./section.ts";
 

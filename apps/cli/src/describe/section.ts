@@ -1,4 +1,4 @@
-import type { Paint } from "../paint.ts";
+import type { Paint } from "../output/paint.ts";
 
 /** A titled block of lines, indented by two; nothing at all when there are no lines. */
 export function section(title: string, lines: readonly string[], paint: Paint): readonly string[] {

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import { Option } from "commander";
-import { contextOf } from "../context.ts";
-import { examples } from "../help.ts";
-import { parseCount } from "../instants.ts";
-import type { Surroundings } from "../surroundings.ts";
-import type { EngineChoice } from "./dev-options.ts";
-import { engineChoices } from "./dev-options.ts";
+import { parseCount } from "../input/instants.ts";
+import { examples } from "../output/help.ts";
+import { contextOf } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 import { exampleImage } from "./example.ts";
+import type { EngineChoice } from "./options.ts";
+import { engineChoices } from "./options.ts";
 
 interface TypedOptions {
   readonly port: string;

@@ -1,8 +1,8 @@
 import type { AgentConfig, RunningAgent } from "@mesh/host";
 import { findEngine, startAgent } from "@mesh/host";
-import { cannot } from "../command-error.ts";
-import type { EngineChoice } from "./dev-options.ts";
-import type { Held } from "./held.ts";
+import { cannot } from "../errors/command-error.ts";
+import type { Held } from "./cleanup.ts";
+import type { EngineChoice } from "./options.ts";
 
 type Engine = AgentConfig["engine"];
 type AgentBase = Omit<AgentConfig, "engine">;

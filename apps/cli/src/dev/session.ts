@@ -3,14 +3,17 @@ import { parseManifestYaml } from "@mesh/declaration/yaml";
 import { isStartError, type RunningServer, startServer } from "@mesh/fleet";
 import type { ApplyAnswer, EventView, MeshClient } from "@mesh/protocol";
 import { createClient } from "@mesh/protocol";
-import { badInput, cannot } from "../command-error.ts";
-import type { Context } from "../context.ts";
-import { defaultServer } from "../context.ts";
+import { badInput, cannot } from "../errors/command-error.ts";
 import { followEvents, newestEvent } from "../follow/events.ts";
 import { createNarrator, nextText } from "../follow/narrator.ts";
-import { fieldLines } from "../table.ts";
-import { localText } from "../times.ts";
-import type { DevOptions } from "./dev-options.ts";
+import { fieldLines } from "../output/table.ts";
+import { localText } from "../output/times.ts";
+import type { Context } from "../runtime/command-context.ts";
+import { defaultServer } from "../runtime/command-context.ts";
+import type { Held } from "./cleanup.ts";
+import { holdStarted } from "./cleanup.ts";
+import type { DevFolder } from "./data-dir.ts";
+import { openDevFolder, readNote, recoverMovedState, removeNote, writeNote } from "./data-dir.ts";
 import { startDevAgent } from "./engine.ts";
 import {
   cronJobText,
@@ -20,10 +23,7 @@ import {
   moduleText,
   nextJobName,
 } from "./example.ts";
-import type { DevFolder } from "./folder.ts";
-import { openDevFolder, readNote, recoverMovedState, removeNote, writeNote } from "./folder.ts";
-import type { Held } from "./held.ts";
-import { holdStarted } from "./held.ts";
+import type { DevOptions } from "./options.ts";
 
 const node = "dev";
 const namespace = "default";

@@ -1,10 +1,10 @@
 import { explainJobReason, isTerminalJob, isTerminalTask, type Task } from "@mesh/jobs";
 import type { JobView } from "@mesh/protocol";
-import type { Context } from "../context.ts";
 import { whyText } from "../describe/job.ts";
-import { isNotFound } from "../failure.ts";
-import { printableLine } from "../paint.ts";
-import { lengthText } from "../times.ts";
+import { isNotFound } from "../errors/report.ts";
+import { printableLine } from "../output/paint.ts";
+import { lengthText } from "../output/times.ts";
+import type { Context } from "../runtime/command-context.ts";
 import { type Printing, printOutput } from "./output.ts";
 
 export interface Following extends Printing {

@@ -1,5 +1,5 @@
 import type { EventView, MeshClient } from "@mesh/protocol";
-import type { Ask } from "./patience.ts";
+import type { Ask } from "../client/retry.ts";
 
 const page = 500;
 

@@ -1,12 +1,12 @@
 import { explainJobReason, type JobState } from "@mesh/jobs";
 import { isLinkError, type JobView } from "@mesh/protocol";
-import { CommandError } from "../command-error.ts";
-import type { Context } from "../context.ts";
-import { failureOf } from "../failure.ts";
-import { lengthText } from "../times.ts";
+import { patientWith } from "../client/retry.ts";
+import { CommandError } from "../errors/command-error.ts";
+import { failureOf } from "../errors/report.ts";
+import { lengthText } from "../output/times.ts";
+import type { Context } from "../runtime/command-context.ts";
 import { endText, followAttempts } from "./attempts.ts";
 import { recentEvents } from "./events.ts";
-import { patientWith } from "./patience.ts";
 import { handleSignals, type SignalChoice } from "./signals.ts";
 
 /** The exit code where the work has none of its own: it was cancelled, or never started, … */

@@ -1,9 +1,9 @@
 import type { EventView, MeshClient } from "@mesh/protocol";
 import { outputLines } from "../describe/job.ts";
-import type { Colour, Paint } from "../paint.ts";
-import { printableLine } from "../paint.ts";
-import type { Clockface } from "../times.ts";
-import { clockText, fromNow, localText, utcText } from "../times.ts";
+import type { Colour, Paint } from "../output/paint.ts";
+import { printableLine } from "../output/paint.ts";
+import type { Clockface } from "../output/times.ts";
+import { clockText, fromNow, localText, utcText } from "../output/times.ts";
 
 interface Narrator {
   /** Says that the reader has been told of this Job: its creation needs no line. */

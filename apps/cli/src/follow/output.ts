@@ -1,6 +1,6 @@
 import type { MeshClient } from "@mesh/protocol";
-import { printable } from "../paint.ts";
-import type { Ask } from "./patience.ts";
+import type { Ask } from "../client/retry.ts";
+import { printable } from "../output/paint.ts";
 
 /** How output is read, and where it goes. */
 export interface Printing {

@@ -1,11 +1,11 @@
 import { isTerminalJob, isTerminalTask } from "@mesh/jobs";
 import type { JobView, MeshClient } from "@mesh/protocol";
 import { Option } from "commander";
-import type { Context } from "../context.ts";
-import { isNotFound } from "../failure.ts";
-import { printable } from "../paint.ts";
-import type { Surroundings } from "../surroundings.ts";
-import type { Ask } from "./patience.ts";
+import type { Ask } from "../client/retry.ts";
+import { isNotFound } from "../errors/report.ts";
+import { printable } from "../output/paint.ts";
+import type { Context } from "../runtime/command-context.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
 
 /** What a signal does to the work that is followed. */
 const signalChoices = ["ask", "cancel", "leave"] as const;

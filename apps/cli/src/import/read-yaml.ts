@@ -1,6 +1,6 @@
 import { type Document, parseAllDocuments, visit } from "yaml";
-import { badInput } from "../command-error.ts";
-import { nameOfGiven } from "../given-text.ts";
+import { badInput } from "../errors/command-error.ts";
+import { nameOfGiven } from "../input/text-files.ts";
 
 /**
  * The documents of a YAML text that was written for another program, as plain data. Unlike in a

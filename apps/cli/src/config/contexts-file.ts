@@ -1,0 +1,71 @@
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { nearestName } from "@mesh/input";
+import { badInput, cannot } from "../errors/command-error.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
+
+/** A server with what it takes to talk to it, under a name. */
+export interface NamedServer {
+  readonly server: string;
+  readonly token?: string | undefined;
+  readonly namespace?: string | undefined;
+}
+
+/** What `mesh context` keeps for this user, and which of them is in use. */
+export interface Contexts {
+  readonly current?: string | undefined;
+  readonly contexts: Readonly<Record<string, NamedServer>>;
+}
+
+type Env = Pick<Surroundings, "env">;
+
+/** The file of this user, or nothing where there is no home to keep it in. */
+export function contextsFile({ env }: Env): string | undefined {
+  const { XDG_CONFIG_HOME: config, HOME: home } = env;
+  if (config) return join(config, "mesh/contexts.json");
+  return home ? join(home, ".config/mesh/contexts.json") : undefined;
+}
+
+export function readContexts(s: Env): Contexts {
+  const file = contextsFile(s);
+  let text: string;
+  try {
+    text = file === undefined ? "" : readFileSync(file, "utf8");
+  } catch (error) {
+    if ((error as { code?: string }).code !== "ENOENT") {
+      throw cannot("context.file", `${file} cannot be read: ${(error as Error).message}`);
+    }
+    text = "";
+  }
+  if (text === "") return { contexts: {} };
+  try {
+    const { current, contexts } = JSON.parse(text) as Contexts;
+    for (const { server } of Object.values(contexts)) new URL(server);
+    return { current, contexts };
+  } catch {
+    const help = "fix it, or delete it and set the contexts again: mesh context set --help";
+    throw cannot("context.file", `${file} is not a valid contexts file`, help);
+  }
+}
+
+/** Put in place of the old file once it is whole; it holds tokens, so only its owner may read. */
+export function writeContexts(s: Env, contexts: Contexts): void {
+  const file = contextsFile(s);
+  if (file === undefined) {
+    throw cannot("context.file", "no home directory to store contexts in", "set HOME");
+  }
+  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+  writeFileSync(`${file}.new`, `${JSON.stringify(contexts, undefined, 2)}\n`, { mode: 0o600 });
+  renameSync(`${file}.new`, file);
+}
+
+export function namedContext({ contexts }: Contexts, name: string): NamedServer {
+  const found = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
+  if (found !== undefined) return found;
+  const near = nearestName(name, Object.keys(contexts));
+  throw badInput(
+    "usage.context",
+    `there is no context ${name}`,
+    near === undefined ? `mesh context set ${name} --server URL` : `did you mean ${near}?`,
+  );
+}

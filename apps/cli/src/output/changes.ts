@@ -1,0 +1,203 @@
+import {
+  compareManifests,
+  emptyAppliedState,
+  type Manifest,
+  type ManifestChange,
+  type ModuleManifest,
+  type PlanStep,
+  planApply,
+  recordStep,
+  renderDeclaration,
+} from "@mesh/declaration";
+import type { ApplyAnswer } from "@mesh/protocol";
+import type { StepAnswer } from "../runtime/batch.ts";
+import type { Context } from "../runtime/command-context.ts";
+import { lineDiff, paintDiff } from "./line-diff.ts";
+import { printable } from "./paint.ts";
+import { tableLines } from "./table.ts";
+import { fromNow, localText, utcText } from "./times.ts";
+
+/** What changed, or would change: old and new values, and what follows from them. */
+export function describeChanges(
+  context: Context,
+  manifest: Manifest,
+  answer: ApplyAnswer,
+): StepAnswer {
+  const { before, next, passedOver, nodes, warnings } = answer;
+  const changes = before === undefined ? [] : compareManifests(before, manifest).changes;
+  const data = {
+    ...(before === undefined ? {} : { changes }),
+    ...(next === undefined ? {} : { next }),
+    ...(passedOver === undefined ? {} : { passedOver }),
+    ...(nodes === undefined ? {} : { nodes }),
+    ...(warnings.length === 0 ? {} : { warnings }),
+  };
+  const isChanged = answer.outcome !== "unchanged";
+  // The others are those that the file has shown.
+  const missing = warnings.filter(({ code }) => isChanged && code === "secret.missing");
+  const warned = missing.map(({ message, help }) => printable(`warning: ${message}; ${help}`));
+  const lines =
+    manifest.kind === "Module"
+      ? [
+          ...(isChanged ? moduleLines(context, manifest, before, changes) : []),
+          nodesLine(context, manifest, nodes),
+        ]
+      : [...valueLines(context, changes), ...timeLines(context, manifest, answer)];
+  const all = [...lines, ...warned.map((line) => context.paint(line, "yellow"))];
+  return { data, lines: all.map((line) => `  ${line}`) };
+}
+
+/** Each changed member with its old and new value. */
+export function valueLines(
+  { paint }: Context,
+  changes: readonly ManifestChange[],
+): readonly string[] {
+  const width = Math.max(0, ...changes.map(({ path }) => path.join(".").length));
+  return changes.flatMap((change) => {
+    const name = printable(change.path.join("."));
+    if (isLongText(change.before) || isLongText(change.after)) {
+      return [name, ...textLines(change).map((line) => `  ${paintDiff(line, paint)}`)];
+    }
+    const [before, after] = [valueText(change.before), valueText(change.after)];
+    const line = `${name.padEnd(width)}  ${before} -> ${after}`;
+    if (line.length <= LONG) {
+      return [`${name.padEnd(width)}  ${paint(before, "red")} -> ${paint(after, "green")}`];
+    }
+    return [name, paint(`  - ${before}`, "red"), paint(`  + ${after}`, "green")];
+  });
+}
+
+const LONG = 96;
+const MOST_LINES = 12;
+
+const isLongText = (value: unknown): boolean => typeof value === "string" && /\n./.test(value);
+
+/** The lines of a text that differ: all of them are shown by `mesh diff`. */
+function textLines({ before = "", after = "" }: ManifestChange): readonly string[] {
+  const lines = lineDiff(String(before), String(after)).filter((line) => /^[-+]/.test(line));
+  const more = lines.length - MOST_LINES;
+  const rest = more > 0 ? [`... and ${more} more lines, which mesh diff shows`] : [];
+  return [...lines.slice(0, MOST_LINES), ...rest];
+}
+
+/** A value on one line. */
+function valueText(value: unknown): string {
+  if (value === undefined) return "(none)";
+  if (typeof value !== "string") return printable(JSON.stringify(value));
+  return value === "" || value !== value.trim() ? JSON.stringify(value) : printable(value);
+}
+
+/** When a CronJob is due, as it was and as it is now, and what a change leaves out. */
+function timeLines(
+  { paint, s, lineFor }: Context,
+  manifest: Manifest,
+  { outcome, before, next, passedOver }: ApplyAnswer,
+): readonly string[] {
+  if (manifest.kind !== "CronJob" || next === undefined) return [];
+  const zoneOf = (one: Manifest | undefined): string =>
+    (one?.kind === "CronJob" ? one.timezone : undefined) ?? "UTC";
+  const text = (at: number | undefined, timeZone: string): string =>
+    at === undefined ? "-" : localText(at, { timeZone, zones: s.zones });
+  const [oldZone, zone] = [zoneOf(before), zoneOf(manifest)];
+  const [first] = next.after;
+  if (outcome === "created") {
+    if (first === undefined) return ["suspended: no runs are scheduled"];
+    return [`next ${text(first, zone)} ${zone}, ${fromNow(first, s.now())}`];
+  }
+  const was = next.before ?? [];
+  const rows = Array.from({ length: Math.max(was.length, next.after.length) }, (_, at) => at);
+  const table = tableLines(
+    rows,
+    [
+      { title: `DUE BEFORE (${oldZone})`, text: (at) => text(was[at], oldZone) },
+      { title: `DUE NOW (${zone})`, text: (at) => text(next.after[at], zone) },
+    ],
+    paint,
+  );
+  const resume = lineFor(`resume ${manifest.name}`);
+  return [
+    ...table,
+    ...(first === undefined ? [`suspended: ${resume} starts runs again`] : []),
+    "the change applies only to future occurrences",
+    ...(passedOver === undefined ? [] : [passedOverLine(passedOver)]),
+  ];
+}
+
+function passedOverLine({
+  count,
+  countIsExact,
+  firstAt,
+  lastAt,
+}: NonNullable<ApplyAnswer["passedOver"]>): string {
+  if (count === 1) return `the occurrence at ${utcText(firstAt)} will not run`;
+  const many = `${countIsExact ? "" : "more than "}${count}`;
+  const span = `from ${utcText(firstAt)} to ${utcText(lastAt)}`;
+  return `${many} occurrences ${span} will not run`;
+}
+
+/** What a node does with the module, resource by resource, each with what changes in it. */
+function moduleLines(
+  context: Context,
+  after: ModuleManifest,
+  before: Manifest | undefined,
+  changes: readonly ManifestChange[],
+): readonly string[] {
+  const of = (key: string | undefined): readonly ManifestChange[] =>
+    changes.flatMap((change) => {
+      const [list, own, ...path] = change.path;
+      const isOfResource = list === "resources" && own !== undefined;
+      if (key === undefined) return isOfResource ? [] : [change];
+      return isOfResource && own === key && path.length > 0 ? [{ ...change, path }] : [];
+    });
+  const steps = planModule(before?.kind === "Module" ? before : undefined, after);
+  return [
+    ...steps.flatMap((step) => [
+      stepText(step),
+      ...valueLines(context, of(step.key)).map((line) => `  ${line}`),
+    ]),
+    ...valueLines(context, of(undefined)),
+  ];
+}
+
+/** What a node that holds the module as it was has to do. */
+function planModule(
+  before: ModuleManifest | undefined,
+  after: ModuleManifest,
+): readonly PlanStep[] {
+  const declare = (modules: readonly ModuleManifest[]) =>
+    renderDeclaration(modules, { node: "any", generation: 0 });
+  const nothing = emptyAppliedState();
+  const applied = planApply(declare(before === undefined ? [] : [before]), nothing).steps.reduce(
+    (state, step) => recordStep(state, step, { at: 0 }),
+    nothing,
+  );
+  return planApply(declare([after]), applied).steps.filter(({ action }) => action !== "keep");
+}
+
+function stepText(step: PlanStep): string {
+  const what = step.key.replace(":", " ");
+  const isKnown = "previous" in step && step.previous !== undefined;
+  switch (step.action) {
+    case "create":
+      return `${what} is created`;
+    case "update":
+      return `${what} is updated`;
+    case "install":
+      return `${what} ${isKnown ? "is updated" : "is created"}; it runs when it is due`;
+    case "runOnce":
+      return `${what} runs once${isKnown ? " again" : ""}`;
+    case "remove":
+      return `${what} is removed${step.type === "directory" ? "; the data in it stays" : ""}`;
+    case "keep":
+      return `${what} stays`;
+  }
+}
+
+function nodesLine(
+  { lineFor }: Context,
+  { module }: ModuleManifest,
+  nodes: readonly string[] = [],
+): string {
+  if (nodes.length > 0) return `on ${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")}`;
+  return `not assigned to a node; run: ${lineFor(`assign ${module} --node NODE`)}`;
+}

@@ -1,0 +1,128 @@
+import type { MeshClient } from "@mesh/protocol";
+import { createClient } from "@mesh/protocol";
+import type { Command } from "commander";
+import { type NamedServer, namedContext, readContexts } from "../config/contexts-file.ts";
+import { badInput } from "../errors/command-error.ts";
+import type { Paint } from "../output/paint.ts";
+import { paintFor } from "../output/paint.ts";
+import type { Clockface } from "../output/times.ts";
+import type { Surroundings } from "./surroundings.ts";
+
+export const defaultServer = "http://127.0.0.1:7373";
+
+/** What every command shares: where it runs, and what the options for all commands say. */
+export interface Context {
+  readonly s: Surroundings;
+  readonly json: boolean;
+  readonly namespace: string;
+  /** Whether the namespace was asked for, by option or environment, or is only the default. */
+  readonly namespaceGiven: boolean;
+  readonly serverUrl: string;
+  /** The name under which `mesh context` keeps this server, if it was found there. */
+  readonly contextName: string | undefined;
+  readonly client: MeshClient;
+  /** What shows the server who asks, for requests that the client does not have. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** A command line to type next: for the same server, and for this namespace or another. */
+  readonly lineFor: (words: string, namespace?: string) => string;
+  readonly paint: Paint;
+  /** The clock face of the person who reads. */
+  readonly reader: Clockface;
+}
+
+interface SharedOptions {
+  readonly context?: string;
+  readonly server?: string;
+  readonly token?: string;
+  readonly namespace?: string;
+  readonly output?: string;
+}
+
+/** Reads the options that every command takes; the environment fills in what was not typed. */
+export function contextOf(command: Command, s: Surroundings): Context {
+  const options = command.optsWithGlobals<SharedOptions>();
+  const { name, server, ...kept } = serverOf(options, s);
+  const serverUrl = checkedUrl(server);
+  const inEnvironment = {
+    token: nonEmpty(s.env.MESH_TOKEN),
+    namespace: nonEmpty(s.env.MESH_NAMESPACE),
+  };
+  // A context that was typed comes before the environment, and the one in use after it.
+  const [first, second] =
+    options.context === undefined ? [inEnvironment, kept] : [kept, inEnvironment];
+  const token = checkedToken(options.token ?? first.token ?? second.token);
+  const asked = options.namespace ?? first.namespace ?? second.namespace;
+  const given = checkedNamespace(asked);
+  const namespace = given ?? "default";
+  return {
+    s,
+    json: options.output === "json",
+    namespace,
+    namespaceGiven: given !== undefined,
+    serverUrl,
+    contextName: name,
+    client: createClient({
+      baseUrl: serverUrl,
+      fetch: s.fetch,
+      ...(token === undefined ? {} : { token }),
+    }),
+    headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
+    lineFor(words, of = namespace) {
+      const usual = first.namespace ?? second.namespace ?? "default";
+      const { server: url, context } = options;
+      const where = url === undefined ? context && ` --context ${context}` : ` --server ${url}`;
+      return `mesh ${words}${of === usual ? "" : ` -n ${of}`}${where ?? ""}`;
+    },
+    paint: paintFor(s.terminal),
+    reader: { timeZone: s.localZone, zones: s.zones },
+  };
+}
+
+/**
+ * What was typed comes before the environment, and that before the context in use. A context's
+ * token goes to its own server only.
+ */
+function serverOf(options: SharedOptions, s: Surroundings): NamedServer & { name?: string } {
+  const { server, context } = options;
+  if (server !== undefined) return { server };
+  const inEnvironment = nonEmpty(s.env.MESH_SERVER);
+  if (context === undefined && inEnvironment !== undefined) return { server: inEnvironment };
+  const known = readContexts(s);
+  const name = context ?? nonEmpty(s.env.MESH_CONTEXT) ?? known.current;
+  return name === undefined ? { server: defaultServer } : { name, ...namedContext(known, name) };
+}
+
+/** Prints an answer: the data itself with `-o json`, otherwise the lines written for a person. */
+export function show(context: Context, data: unknown, lines: () => readonly string[]): void {
+  const { out } = context.s.terminal;
+  if (context.json) out(JSON.stringify(data, undefined, 2));
+  else for (const line of lines()) out(line);
+}
+
+function nonEmpty(text: string | undefined): string | undefined {
+  return text === undefined || text === "" ? undefined : text;
+}
+
+export function checkedUrl(text: string): string {
+  if (/^https?:\/\//.test(text) && URL.canParse(text)) return text;
+  throw badInput(
+    "usage.server",
+    `"${text}" is not a valid server URL`,
+    `write it with its scheme, for example --server ${defaultServer}`,
+  );
+}
+
+/** Refused here, and never repeated: the platform's own message would print the token. */
+export function checkedToken(token: string | undefined): string | undefined {
+  if (token === undefined || /^[!-~]+$/.test(token)) return token;
+  const help = "check --token or MESH_TOKEN for spaces and line breaks";
+  throw badInput("usage.token", "the token must be printable ASCII without spaces", help);
+}
+
+function checkedNamespace(namespace: string | undefined): string | undefined {
+  if (namespace === undefined || /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(namespace)) {
+    return namespace;
+  }
+  const help = "use lower-case letters, digits and inner hyphens, at most 63";
+  throw badInput("usage.namespace", `"${namespace}" is not a valid namespace name`, help);
+}

@@ -1,0 +1,47 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import { startTestServer } from "../support/server.ts";
+
+describe("mesh get", () => {
+  it("lists more than 1000 rows, and says when a limit cuts the list", async () => {
+    const { client, mesh, stop } = await startTestServer({ now: () => Date.UTC(2026, 9, 13, 12) });
+    onTestFinished(stop);
+    await client.createCronJob("default", {
+      kind: "CronJob",
+      name: "report",
+      schedule: "* * * * *",
+      jobTemplate: { image: "busybox:1" },
+    });
+    for (const day of ["2026-10-11", "2026-10-12"]) {
+      await client.backfill("default", "report", { from: `${day}T00:00Z`, to: `${day}T08:59Z` });
+    }
+    for (const [words, rows] of [
+      ["jobs", 1080],
+      ["tasks", 1080],
+      ["runs --limit all", 1080],
+      ["runs --limit 1080", 1080],
+      ["runs --limit 1001", 1001],
+      ["runs", 100],
+      ["jobs --limit 3", 3],
+    ] as const) {
+      const { out, err } = await mesh(["get", ...words.split(" "), "-o", "json"]);
+      expect(JSON.parse(out).length, words).toBe(rows);
+      expect(err.includes("--limit all"), words).toBe(rows < 1080);
+    }
+  }, 60_000);
+
+  it("shows a read-only token who made a change", async () => {
+    const [deploy, viewer] = ["deploy-0123456789", "viewer-0123456789"];
+    const { mesh, stop } = await startTestServer({
+      tokens: { deploy },
+      readOnlyTokens: { viewer },
+    });
+    onTestFinished(stop);
+    const refused = await mesh(["namespace", "create", "shop", "--token", viewer]);
+    expect(refused.err).toContain("the token of viewer is read-only");
+    await mesh(["namespace", "create", "shop", "--token", deploy]);
+    const events = async () => (await mesh(["get", "events", "--token", viewer])).out;
+    await expect
+      .poll(events, { timeout: 10_000 })
+      .toContain("Namespace shop is created (by deploy)");
+  });
+});

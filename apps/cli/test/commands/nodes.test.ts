@@ -1,0 +1,87 @@
+import { createClient } from "@mesh/protocol";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { mesh } from "../support/mesh.ts";
+import { registerNode, runNextTask, startTestServer, type TestServer } from "../support/server.ts";
+
+const image = `docker.io/library/busybox@sha256:${"0123456789abcdef".repeat(4)}`;
+
+let server: TestServer;
+beforeAll(async () => {
+  server = await startTestServer({ leaseSeconds: 2 });
+});
+afterAll(() => server.stop());
+
+describe("mesh node", () => {
+  it("prints the line with which a machine joins, and the token in it works", async () => {
+    const { out, exitCode } = await server.mesh(["node", "token", "--expires", "1h"]);
+    expect(exitCode).toBe(0);
+    const [, token = ""] =
+      /^ {2}MESH_SERVER=\S+ MESH_JOIN_TOKEN=(\S+) MESH_NODE=\S+ -s\) mesh-agent$/m.exec(out) ?? [];
+    expect(out).toMatch(/it expires in (1h|59m 59s)/);
+    expect(out).toContain("use the server's network address instead");
+    expect(out).toContain("A root agent runs Jobs as an unprivileged user.");
+    expect(out).toContain("use npx mesh-agent");
+    const own = await server.client.join({ node: "n2", joinToken: token });
+    await registerNode(createClient({ baseUrl: server.url, fetch, token: own.token }), "n2");
+  });
+
+  it("removes a node once its lease has ended, and says before what to do", async () => {
+    const early = await server.mesh(["node", "remove", "n2"]);
+    expect(early).toMatchObject({ exitCode: 1, out: "" });
+    expect(early.err).toMatch(/^error: node n2 is ready\nhelp: .*mesh drain n2/);
+    await expect
+      .poll(() => server.mesh(["node", "remove", "n2"]), { timeout: 10_000 })
+      .toMatchObject({ exitCode: 0, out: "node/n2 removed" });
+    expect((await server.mesh(["node", "revoke", "n2"])).err).toContain("there is no token");
+  });
+});
+
+describe("mesh describe node", () => {
+  it("says as which user Jobs run where there is no container engine", async () => {
+    await server.client.register({
+      ...{ node: "plain", labels: {}, agentVersion: "test", zoneData: "test" },
+      capacity: { cpuMillicores: 1000, memoryBytes: 2 ** 30 },
+      engine: { kind: "raw-exec", version: "1" },
+    });
+    const { out } = await server.mesh(["describe", "node", "plain"]);
+    expect(out).toMatch(/^Jobs run as +the agent's user; an unprivileged user if that is root/m);
+  });
+});
+
+describe("mesh cordon and mesh drain", () => {
+  it("a cordoned node says so in the list, until it is uncordoned", async () => {
+    await registerNode(server.client, "n1");
+    expect((await server.mesh(["cordon", "n1"])).out).toBe(
+      "node/n1 cordoned: it gets no new tasks",
+    );
+    expect((await server.mesh(["get", "nodes"])).out).toMatch(/^n1 +yes, cordoned /m);
+    expect((await server.mesh(["describe", "node", "n1"])).out).toMatch(/^cordoned +yes/m);
+    expect((await server.mesh(["uncordon", "n1"])).out).toBe("node/n1 uncordoned");
+    expect((await server.mesh(["get", "nodes"])).out).toMatch(/^n1 +yes {2}/m);
+  });
+
+  it("drain waits for tasks, and leaves the node cordoned when it gives up", async () => {
+    await registerNode(server.client, "n1");
+    const manifest = `name: long\nimage: ${image}\n`;
+    expect(await server.mesh(["apply", "-f", "-"], manifest)).toMatchObject({ exitCode: 0 });
+    await expect
+      .poll(async () => (await server.client.poll({ node: "n1" })).tasks, { timeout: 5_000 })
+      .toHaveLength(1);
+    const beat = setInterval(() => void registerNode(server.client, "n1"), 500);
+    try {
+      const late = await server.mesh(["drain", "n1", "--timeout", "1s"]);
+      expect(late.out).toBe("node/n1 cordoned; it still has a task: default/long");
+      expect(late.err).toMatch(/^error: after 1s node n1 still has a task: default\/long\nhelp: /);
+      const options = { stopAsked: async () => "SIGINT", now: Date.now };
+      const stopped = await mesh(["drain", "n1", "--server", server.url], options);
+      expect(stopped).toMatchObject({ exitCode: 1 });
+      expect(stopped.err).toContain("it stays cordoned");
+      const draining = server.mesh(["drain", "n1"]);
+      await runNextTask(server.client, { node: "n1", exitCode: 0 });
+      expect((await draining).out).toMatch(/node\/n1 drained$/);
+      expect((await server.client.node("n1")).cordoned).toBe(true);
+    } finally {
+      clearInterval(beat);
+    }
+  });
+});

@@ -1,0 +1,63 @@
+import { describe, expect, it } from "vitest";
+import { parseAllDocuments } from "yaml";
+import { mesh } from "../support/mesh.ts";
+
+const render = (stdin: string, ...argv: string[]) =>
+  mesh(["render", "--to", "kubernetes", "-", ...argv], { stdin });
+const image = `docker.io/library/busybox@sha256:${"0123456789abcdef".repeat(4)}`;
+const report = (schedule: string) =>
+  `name: report\nschedule: "${schedule}"\njobTemplate: {image: "${image}"}\n`;
+
+describe("mesh render --to kubernetes", () => {
+  it("prints only objects, and beside them what differs", async () => {
+    const job = `name: other\nimage: ${image}\n`;
+    const ran = await render(`${report("0 9 * * 1-5")}---\n${job}`, "-n", "reports");
+    expect(ran.exitCode).toBe(0);
+    const objects = parseAllDocuments(ran.out).map((one) => one.toJS());
+    expect(objects).toMatchObject([
+      { kind: "CronJob", metadata: { name: "report", namespace: "reports" } },
+      { kind: "Job", metadata: { name: "other", namespace: "reports" } },
+    ]);
+    expect(ran.err).toContain("warning[kubernetes.history]: Kubernetes keeps only 3 successful");
+    expect(ran.err).toContain("  at cronjob/report/schedule");
+    expect(ran.err).toContain("  at job/other");
+  });
+
+  it("prints nothing if one of them would mean something else there, unless it is accepted", async () => {
+    const both = `${report("0 9 * * *")}---\n${report("0 9 13 * 5").replace("report", "friday")}`;
+    const ran = await render(both);
+    expect(ran).toMatchObject({ exitCode: 2, out: "" });
+    expect(ran.err).toContain("  at cronjob/friday/schedule");
+    expect(ran.err).toContain("help: --accept kubernetes.and-days uses the closest");
+    const accepted = await render(both, "--accept", "kubernetes.and-days");
+    expect(accepted.exitCode).toBe(0);
+    expect(accepted.out.match(/^kind: CronJob$/gm)).toHaveLength(2);
+  });
+
+  it("takes what only the cluster knows of a module", async () => {
+    const module = `module: kometa
+version: 1
+resources:
+  - {type: directory, path: /var/lib/mesh/kometa}
+  - type: container
+    name: sync
+    image: ${image}
+    volumes: [{source: /var/lib/mesh/kometa, target: /data}]
+`;
+    const claim = ["--claim", "/var/lib/mesh/kometa=data"];
+    expect((await render(module)).exitCode).toBe(2);
+    const ran = await render(module, ...claim, "--user", "1000:1001");
+    expect(ran.exitCode).toBe(0);
+    expect(ran.out).toContain("claimName: data");
+    expect(ran.out).toContain("runAsGroup: 1001");
+    expect((await render(module, "--claim", "data")).err).toContain(
+      '"data" is not DIRECTORY=CLAIM',
+    );
+    expect((await render(module, "--user", "joe")).err).toContain('"joe" is not UID:GID');
+  });
+
+  it("asks for the system, and knows only Kubernetes", async () => {
+    expect(await mesh(["render", "-"])).toMatchObject({ exitCode: 2, out: "" });
+    expect((await mesh(["render", "--to", "nomad", "-"])).err).toContain("choices are kubernetes");
+  });
+});

@@ -1,0 +1,206 @@
+import { mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { parseManifestsYaml } from "@mesh/declaration/yaml";
+import fc from "fast-check";
+import { afterAll, describe, expect, it } from "vitest";
+import { mesh, temporaryFolder } from "../support/mesh.ts";
+
+const folder = temporaryFolder();
+afterAll(folder.remove);
+const cases = join(import.meta.dirname, "../cases/crontabs");
+const crontab = (stdin: string, ...argv: string[]) =>
+  mesh(["import", "crontab", "-", ...argv], { stdin, workingDirectory: folder.path });
+const manifestsIn = (out: string) => parseManifestsYaml(out);
+const first = async (line: string, ...argv: string[]) => {
+  const { out } = await crontab(line, ...argv);
+  const { manifests, diagnostics } = manifestsIn(out);
+  expect(diagnostics).toEqual([]);
+  return { out, manifest: manifests[0] };
+};
+
+describe("mesh import crontab", () => {
+  it.each(readdirSync(cases))("%s: all of it comes over, and nothing moves", async (name) => {
+    const ran = await mesh(["import", "crontab", join(cases, name), "--count", "20"]);
+    expect(ran.exitCode).toBe(0);
+    expect(ran.err).toContain("CRON START");
+    expect(ran.err.split("\n").at(-1)).toBe("All start times match.");
+    const { manifests, diagnostics } = manifestsIn(ran.out);
+    // A second manifest for the weekdays has to restrict both day fields.
+    expect(diagnostics.filter(({ code }) => code !== "cron.both-day-fields")).toEqual([]);
+    const lines = readFileSync(join(cases, name), "utf8").match(/^[-@*\d].*$/gm) ?? [];
+    for (const line of lines)
+      expect(ran.out.replace(/ +/g, " ")).toContain(line.replace(/\s+/g, " "));
+    expect(manifests.length).toBeGreaterThanOrEqual(lines.length);
+  });
+
+  it("keeps the clock of the machine, and cron's own rule for its changes", async () => {
+    expect((await first("30 2 * * * /opt/report.py --all")).manifest).toMatchObject({
+      kind: "CronJob",
+      name: "report",
+      schedule: "30 2 * * *",
+      timezone: "Europe/Belgrade",
+      dst: "Once",
+      missed: "None",
+      jobTemplate: { command: ["/bin/sh", "-c", "/opt/report.py --all"] },
+    });
+    const summer = { now: () => Date.parse("2027-03-27T12:00Z"), stdin: "30 2 * * * x" };
+    const ran = await mesh(["import", "crontab", "-", "--count", "1"], summer);
+    const start = "Sun 2027-03-28 03:00:00 +02:00";
+    expect(ran.err).toContain(`${start}  ${start}  x`);
+  });
+
+  it("says in a comment what changes, for people who read it later", async () => {
+    const { out } = await first("MAILTO=joe\n# Who was here?\n@daily last > ~/who");
+    expect(out.split("\n").filter((line) => line.startsWith("#"))).toEqual([
+      "# From line 3:",
+      "# Who was here?",
+      "# @daily last > ~/who",
+      "# - @daily is converted to 0 0 * * *",
+      "# - cron mailed its output to joe; here mesh logs shows it,",
+      "#   and webhooks report failures: docs/fleet/monitoring.md",
+      "# - cron started it in its user's home; here in a new folder: write full paths",
+      "# - a raw-exec node runs it on the host as the agent's user, or as an unprivileged",
+      "#   user if the agent is root. Other engines need an image",
+    ]);
+  });
+
+  it("names the files of its machine that a command uses, not addresses", async () => {
+    const stdin = "0 1 * * * /srv/dump.sh && curl https://example.com/done\n";
+    const { out } = await mesh(["import", "crontab", "-"], { stdin });
+    expect(out).toContain("# - it uses /srv/dump.sh of its machine\n");
+  });
+
+  it("says what does the work of flock -n here", async () => {
+    const lines = ["flock -n /tmp/a sync.sh", "flock -w 5 /tmp/b next.sh", "ls -n"];
+    const stdin = lines.map((line) => `* * * * * ${line}\n`).join("");
+    const { out } = await mesh(["import", "crontab", "-"], { stdin });
+    expect(out.match(/is active: concurrencyPolicy: Skip/g)).toHaveLength(1);
+  });
+
+  it("says which settings are about time, and for whom", async () => {
+    const lines = "CRON_TZ=Asia/Tokyo\nTZ=UTC\nRANDOM_DELAY=5\n0 9 * * * a";
+    const { out, manifest } = await first(lines);
+    expect(manifest).toMatchObject({
+      timezone: "Asia/Tokyo",
+      jobTemplate: { environment: { TZ: "UTC" } },
+    });
+    expect(manifest).not.toHaveProperty("dst");
+    expect(out).toContain("# - CRON_TZ is its time zone, as cronie reads it");
+    expect(out).toContain("# - TZ is only for the command");
+    expect(out).toContain("# - cronie started it with a random delay");
+    expect((await first("0 9 * * * a")).out).not.toMatch(/TZ|delay/);
+  });
+
+  it("gives a command the settings above it and its standard input", async () => {
+    const { manifest } = await first("HOME=/srv\nLANG=C\n0 9 * * * cat%END%5\\% off");
+    expect(manifest).toMatchObject({
+      jobTemplate: {
+        environment: { HOME: "/srv", LANG: "C" },
+        command: ["/bin/sh", "-c", "{\ncd \"$HOME\" || exit\ncat\n} <<'END_'\nEND\n5% off\nEND_\n"],
+      },
+    });
+  });
+
+  it("finds out that lines name a user, or is told", async () => {
+    const lines = "0 9 * * * root run it\n0 9 * * * www do it";
+    expect((await first(lines)).manifest).toMatchObject({ name: "run-it" });
+    expect((await first(lines)).out).toContain("# - cron ran it as root; here it runs as the node");
+    expect((await first(lines, "--no-system")).manifest).toMatchObject({ name: "root-run" });
+    expect((await first("0 9 * * * www do it", "--system")).manifest).toMatchObject({
+      name: "do-it",
+    });
+  });
+
+  it("names what cannot come with its line and a way out, and lets the others come", async () => {
+    const ran = await crontab("@reboot mount-all\n0 9 * * * fine\n0 24 * * * never\n0 9 * * *");
+    expect(ran.exitCode).toBe(3);
+    expect(manifestsIn(ran.out).manifests).toMatchObject([{ name: "fine" }]);
+    expect(ran.err).toContain("--> <stdin>:1:1");
+    expect(ran.err).toContain(
+      "leave this line in the crontab, or start the command from a systemd",
+    );
+    expect(ran.err).toContain("--> <stdin>:3:3");
+    expect(ran.err).toContain("the line has no command");
+    expect(ran.err).toContain("error: 3 errors; all else was imported");
+  });
+
+  it("puts all into an image and on the nodes that are asked for", async () => {
+    const options = ["--image", "debian:13", "--on", "host=web-1", "--on", "disk=fast"];
+    const { out } = await crontab("0 9 * * * /opt/x", ...options);
+    expect(manifestsIn(out).manifests[0]).toMatchObject({
+      jobTemplate: {
+        image: "debian:13",
+        placement: [
+          { key: "host", operator: "equals", value: "web-1" },
+          { key: "disk", operator: "equals", value: "fast" },
+        ],
+      },
+    });
+    expect(out).toContain("# - it runs in debian:13, which must contain its dependencies\n");
+    expect(await crontab("", "--on", "web-1")).toMatchObject({ exitCode: 2 });
+  });
+
+  it("writes a file for each manifest, and never over one that is there", async () => {
+    const lines = "0 9 * * * /opt/a.sh\n0 10 * * * /opt/a.sh";
+    const ran = await crontab(lines, "--into", "jobs");
+    expect(ran).toMatchObject({
+      exitCode: 0,
+      out: "jobs/a.yaml: cronjob/a\njobs/a-2.yaml: cronjob/a-2",
+    });
+    const validated = await mesh(["validate", "--strict", join(folder.path, "jobs/a-2.yaml")]);
+    expect(validated.exitCode).toBe(0);
+    const again = await crontab(`${lines}\n0 9 * * * new`, "--into", "jobs");
+    expect(again.exitCode).toBe(2);
+    expect(again.err).toContain("jobs/a.yaml, jobs/a-2.yaml exists; nothing was written");
+    expect(readdirSync(join(folder.path, "jobs"))).toHaveLength(2);
+  });
+
+  it("leaves nothing half done in a folder that it cannot write all to", async () => {
+    const into = join(folder.path, "half");
+    mkdirSync(into);
+    symlinkSync("gone", join(into, "b.yaml"));
+    const ran = await crontab("0 9 * * * /opt/a.sh\n0 10 * * * /opt/b.sh", "--into", "half");
+    expect(ran).toMatchObject({ exitCode: 1, out: "" });
+    expect(ran.err).toMatch(/^error: nothing was written to half: EEXIST/);
+    expect(readdirSync(into)).toEqual(["b.yaml"]);
+  });
+
+  it("gives everything as data with -o json", async () => {
+    const ran = await crontab("0 9 * * * a\n@reboot b", "-o", "json", "--count", "1");
+    expect(JSON.parse(ran.out)).toMatchObject([
+      {
+        place: "line 1",
+        manifests: [{ name: "a" }],
+        next: [{ there: "2026-10-14T07:00:00Z", here: "2026-10-14T07:00:00Z", name: "a" }],
+      },
+      { place: "line 2", manifests: [], faults: [{ code: "crontab.no-equal" }] },
+    ]);
+    expect(JSON.parse(ran.err).error.code).toBe("import.left-out");
+  });
+
+  it("an empty crontab is no success", async () => {
+    expect(await crontab("# nothing\n")).toMatchObject({ exitCode: 2, out: "" });
+  });
+
+  it("any text: what comes out are valid manifests without control characters", async () => {
+    const pieces = fc.constantFrom(
+      ...["0 9 * * * ", "*/5 * 1 * 1 ", "@daily ", "A=", "PATH=/x", "MAILTO=", "HOME=\u001b", "\n"],
+      ...["\n", "#", "%", "\\%", "'", '"', "\u001b[2J", "\u202e", "\ud800", "\u2028", "\0", "---"],
+      ...[" ", "\t", "/opt/x.sh", "root ", "sudo -u ", "&&", "|", "<<END", ": ", "- ", "é", "\r"],
+    );
+    await fc.assert(
+      fc.asyncProperty(fc.array(pieces, { maxLength: 25 }), async (parts) => {
+        const ran = await crontab(parts.join(""), "--count", "1");
+        expect([0, 2, 3]).toContain(ran.exitCode);
+        // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it is about
+        expect(`${ran.out}${ran.err}`).not.toMatch(/[\0-\x08\x0b-\x1f\x7f-\x9f\u202e\u2028]/);
+        if (ran.out === "") return;
+        const { diagnostics, manifests } = manifestsIn(ran.out);
+        expect(diagnostics.filter(({ severity }) => severity === "error")).toEqual([]);
+        expect(manifests.length).toBe(ran.out.match(/^kind: /gm)?.length);
+        expect(ran.err).toContain("All start times match.");
+      }),
+      { numRuns: 300 },
+    );
+  });
+});
