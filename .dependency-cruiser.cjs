@@ -102,7 +102,7 @@ module.exports = {
       to: {
         path: "^packages/",
         pathNot:
-          "^packages/($2/|fleet/test/(harness|receiver)\\.ts$|[^/]+/(src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine)\\.ts$|package\\.json$|schema/))",
+          "^packages/($2/|fleet/test/support/(harness|receiver)\\.ts$|[^/]+/(src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine)\\.ts$|package\\.json$|schema/))",
       },
     },
     {

@@ -25,7 +25,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
   jobs: ["explorer"],
   concurrency: ["explorer"],
   scheduler: ["docs/recipes", "docs/readme", "http/document", "worker/leases"],
-  fleet: ["health", "laws.prop", "backup", "cost", "released-data"],
+  fleet: ["observability/health", "laws.prop", "db/backup", "db/cost", "upgrade/released-data"],
   cli: ["dev/session", "commands/run", "commands/problems", "commands/recovery"],
 };
 

@@ -9,6 +9,6 @@ export default defineConfig({
   test: {
     ...options.test,
     include: ["system/**/*.test.ts", "test/**/*.test.ts"],
-    exclude: ["test/{auth,backup,cost,errors,start,whole-decisions,whole-input}.test.ts"],
+    exclude: ["test/**/{auth,backup,cost,documented,start,atomic-decisions,whole-input}.test.ts"],
   },
 });

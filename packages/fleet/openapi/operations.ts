@@ -10,7 +10,7 @@ import {
   reportsAnswerSchema,
   reportsRequestSchema,
 } from "@mesh/protocol";
-import { firstPollRequest } from "../src/first-polls.ts";
+import { firstPollRequest } from "../src/dispatch/legacy-poll.ts";
 import {
   applyJobQuery,
   applyQuery,
@@ -28,7 +28,7 @@ import {
   secretQuery,
   tasksQuery,
   triggerBody,
-} from "../src/http/input.ts";
+} from "../src/http/schemas.ts";
 import { type QuerySchema, querySchemas, requestSchema, type Schema } from "./schemas.ts";
 
 /** One thing that can be asked of the server. */

@@ -4,7 +4,7 @@ import {
   listQuery,
   suspendAllBody,
   whyQuery,
-} from "../src/http/input.ts";
+} from "../src/http/schemas.ts";
 import { items, list, type Operations, object } from "./operations.ts";
 import { querySchemas, requestSchema, type Schema } from "./schemas.ts";
 

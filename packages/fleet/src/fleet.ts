@@ -11,21 +11,21 @@ import {
   scheduleDecider,
   startLoop,
 } from "@mesh/scheduler/engine";
-import { ensureNamespace } from "./admission.ts";
-import { createFeed, type Feed, type NewEvent, ofScheduler } from "./feed.ts";
-import { createHealth, type Disk, type Health } from "./health.ts";
-import { inserter } from "./jobs.ts";
-import { createMetrics, type Metrics } from "./metrics.ts";
-import { createLeases, type Leases } from "./node-leases.ts";
-import { createNotifier, type Notifier, type Receiver } from "./notify.ts";
-import { createOffers, type Offers } from "./offers.ts";
-import type { OutputLimits } from "./output.ts";
-import type { Ceilings } from "./placing.ts";
-import { noteProblems } from "./problem-notices.ts";
-import { pruner } from "./retention.ts";
-import { migrate } from "./tables.ts";
-import { waitingTeller } from "./waiting.ts";
-import { createWaits, type Waits } from "./waits.ts";
+import { ensureNamespace } from "./admission/manifests.ts";
+import { migrate } from "./db/migrations.ts";
+import { pruner } from "./db/retention.ts";
+import { createOffers, type Offers } from "./dispatch/offers.ts";
+import type { Ceilings } from "./dispatch/place.ts";
+import { waitingTeller } from "./dispatch/unschedulable.ts";
+import { createFeed, type Feed, type NewEvent, ofScheduler } from "./events/feed.ts";
+import { createWaits, type Waits } from "./events/long-poll.ts";
+import type { OutputLimits } from "./jobs/logs.ts";
+import { inserter } from "./jobs/manage.ts";
+import { createLeases, type Leases } from "./nodes/leases.ts";
+import { createNotifier, type Notifier, type Receiver } from "./notifications/notifier.ts";
+import { noteProblems } from "./notifications/problems.ts";
+import { createHealth, type Disk, type Health } from "./observability/health.ts";
+import { createMetrics, type Metrics } from "./observability/metrics.ts";
 
 /** The namespace that always exists. */
 const DEFAULT_NAMESPACE = "default";

@@ -1,4 +1,4 @@
-export type { ServerConfig } from "./config.ts";
-export { type Restored, restoreState } from "./restore.ts";
-export { isStartError, StartError, type StartErrorCode } from "./start-error.ts";
-export { type RunningServer, startServer } from "./start-server.ts";
+export { type Restored, restoreState } from "./db/restore.ts";
+export { isStartError, StartError, type StartErrorCode } from "./errors/start-error.ts";
+export type { ServerConfig } from "./server/config.ts";
+export { type RunningServer, startServer } from "./server/start.ts";

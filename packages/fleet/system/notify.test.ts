@@ -5,8 +5,8 @@ import { createClient, type MeshClient } from "@mesh/protocol";
 import pg from "pg";
 import { afterEach, describe, expect, it, onTestFinished } from "vitest";
 import { type RunningServer, startServer } from "../src/index.ts";
-import { IMAGE, nodeRequest, temporaryFolder } from "../test/harness.ts";
-import { type Inbox, openInbox } from "../test/receiver.ts";
+import { IMAGE, nodeRequest, temporaryFolder } from "../test/support/harness.ts";
+import { type Inbox, openInbox } from "../test/support/receiver.ts";
 
 const ENTRY = new URL("../dist/index.js", import.meta.url).href;
 const database = process.env.MESH_TEST_POSTGRES_URL;

@@ -1,10 +1,10 @@
 import { postgresStore } from "@mesh/scheduler/postgres";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
-import { noteProblems } from "../src/problem-notices.ts";
-import { migrate } from "../src/tables.ts";
-import { createVirtualClock, IMAGE, MINUTE, NOON, startBench } from "../test/harness.ts";
-import { openInbox } from "../test/receiver.ts";
+import { migrate } from "../src/db/migrations.ts";
+import { noteProblems } from "../src/notifications/problems.ts";
+import { createVirtualClock, IMAGE, MINUTE, NOON, startBench } from "../test/support/harness.ts";
+import { openInbox } from "../test/support/receiver.ts";
 
 const { MESH_TEST_POSTGRES_URL: connectionString } = process.env;
 

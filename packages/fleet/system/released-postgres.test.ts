@@ -2,7 +2,7 @@ import { postgresStore } from "@mesh/scheduler/postgres";
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
 import { fixture, recordingOf } from "../test/fixtures/unpack.ts";
-import { releasedDataContract } from "../test/released-data-contract.ts";
+import { releasedDataContract } from "../test/support/released-data-contract.ts";
 
 const { MESH_TEST_POSTGRES_URL: connectionString } = process.env;
 

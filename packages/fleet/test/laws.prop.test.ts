@@ -3,8 +3,8 @@ import type { CronJobManifest } from "@mesh/declaration";
 import { isTerminalJob, isTerminalTask } from "@mesh/jobs";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { jobIdOf } from "../src/find-job.ts";
-import { jobView } from "../src/jobs.ts";
+import { jobIdOf } from "../src/jobs/lookup.ts";
+import { jobView } from "../src/jobs/manage.ts";
 import {
   type Bench,
   createVirtualClock,
@@ -18,8 +18,8 @@ import {
   startBench,
   temporaryFolder,
   type VirtualClock,
-} from "./harness.ts";
-import { decideAgain } from "./schedules.ts";
+} from "./support/harness.ts";
+import { decideAgain } from "./support/schedules.ts";
 
 /** What happens to a server in the course of a day; `pick` chooses among what is there. */
 type Happening =

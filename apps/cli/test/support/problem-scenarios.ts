@@ -8,8 +8,8 @@ import {
   NOON,
   startBench,
   temporaryFolder,
-} from "../../../../packages/fleet/test/harness.ts";
-import { openInbox } from "../../../../packages/fleet/test/receiver.ts";
+} from "../../../../packages/fleet/test/support/harness.ts";
+import { openInbox } from "../../../../packages/fleet/test/support/receiver.ts";
 import { mesh } from "./mesh.ts";
 
 export { IMAGE, MINUTE, NOON };

@@ -1,17 +1,17 @@
 import Fastify, { type FastifyBaseLogger, type FastifyInstance, LogController } from "fastify";
 import type { Logger } from "pino";
-import { actingAs } from "../actor.ts";
-import { tokenReader } from "../tokens.ts";
-import { agentRoutes } from "./agent-routes.ts";
+import { actingAs } from "../events/actor.ts";
+import { tokenReader } from "../nodes/tokens.ts";
 import { type AuthOptions, actorOf, authenticate, isRead, requireOperator } from "./auth.ts";
-import { answerError, answerErrors, REQUEST_ID, requestIdOf } from "./errors.ts";
-import { moduleRoutes, namespaceRoutes, recordRoutes } from "./fleet-routes.ts";
-import { checkUrl, duplicateKeyRefusal, noBody, parseInput } from "./input.ts";
-import { joinRoute, nodeRoutes } from "./node-routes.ts";
-import { pageApiRoutes, pageRoutes } from "./page-routes.ts";
-import { recoveryRoutes } from "./recovery-routes.ts";
-import type { HttpParts } from "./routes.ts";
-import { cronJobRoutes, jobRoutes } from "./work-routes.ts";
+import type { HttpParts } from "./context.ts";
+import { answerError, answerErrors, REQUEST_ID, requestIdOf } from "./error-handler.ts";
+import { agentRoutes } from "./routes/agent.ts";
+import { pageApiRoutes, pageRoutes } from "./routes/dashboard.ts";
+import { cronJobRoutes, jobRoutes } from "./routes/jobs.ts";
+import { moduleRoutes, namespaceRoutes, recordRoutes } from "./routes/modules.ts";
+import { joinRoute, nodeRoutes } from "./routes/nodes.ts";
+import { recoveryRoutes } from "./routes/recovery.ts";
+import { checkUrl, duplicateKeyRefusal, noBody, parseInput } from "./schemas.ts";
 
 /** The largest manifest or request, but for reports. */
 const BODY_BYTES = 1024 * 1024;

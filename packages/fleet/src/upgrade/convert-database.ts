@@ -1,7 +1,7 @@
 import type { Database } from "@mesh/scheduler/engine";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { DatabaseSync } from "@photostructure/sqlite";
-import { migrate } from "../tables.ts";
+import { migrate } from "../db/migrations.ts";
 import { convertJobs } from "./convert-jobs.ts";
 import { convertSchedules } from "./convert-schedules.ts";
 import { createPrivateFile, removeDatabase, withDatabase } from "./format1-file.ts";

@@ -11,7 +11,7 @@ import {
 } from "@mesh/jobs";
 import type { JobTemplate, RunFacts } from "@mesh/scheduler/engine";
 import type { DatabaseSyncInstance } from "@photostructure/sqlite";
-import { readStored } from "../texts.ts";
+import { readStored } from "../db/json.ts";
 import { UNLIMITED_DAYS } from "./upgraded-database.ts";
 
 interface JobRow {

@@ -1,6 +1,6 @@
 import { baseOf, parseScheduleState } from "@mesh/concurrency";
 import type { DatabaseSyncInstance } from "@photostructure/sqlite";
-import { withDefaults } from "../work.ts";
+import { withDefaults } from "../jobs/spec.ts";
 import { convertSpec } from "./convert-jobs.ts";
 
 interface ScheduleRow {

@@ -1,7 +1,7 @@
 import { closeSync, fsyncSync, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
-import { StartError } from "../start-error.ts";
+import { StartError } from "../errors/start-error.ts";
 
 // Format 1 is the database of release 938587e.
 

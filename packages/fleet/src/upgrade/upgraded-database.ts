@@ -1,7 +1,7 @@
 import type { Database, JobKey } from "@mesh/scheduler/engine";
-import type { ServerConfig } from "../config.ts";
 import type { FleetSettings } from "../fleet.ts";
-import type { OutputLimits } from "../output.ts";
+import type { OutputLimits } from "../jobs/logs.ts";
+import type { ServerConfig } from "../server/config.ts";
 
 // What stays different in a database that was upgraded from release 938587e.
 

@@ -1,0 +1,111 @@
+import {
+  type CronJobManifest,
+  type Diagnostic,
+  type JobManifest,
+  type Manifest,
+  type ModuleManifest,
+  safeParseManifest,
+} from "@mesh/declaration";
+import { isLabel } from "@mesh/input";
+import { invalid, Refusal, refusal } from "../errors/api-error.ts";
+import { nearName } from "../errors/not-found.ts";
+import type { Fleet } from "../fleet.ts";
+
+interface Kinds {
+  readonly Job: JobManifest;
+  readonly CronJob: CronJobManifest;
+  readonly Module: ModuleManifest;
+}
+
+/** A manifest that was checked whole, with what is worth a look. */
+export interface Admitted<K extends Manifest["kind"]> {
+  readonly manifest: Kinds[K];
+  readonly warnings: readonly Diagnostic[];
+}
+
+/** The body of a request as a manifest of this kind; refused with what is wrong, place by place. */
+export function admit<K extends Manifest["kind"]>(kind: K, body: unknown): Admitted<K> {
+  const parsed = safeParseManifest(body);
+  if (!parsed.ok) throw invalid(parsed.diagnostics);
+  const { value, warnings } = parsed;
+  if (value.kind !== kind) {
+    throw invalid([
+      {
+        code: "manifest.kind",
+        severity: "error",
+        message: `found a ${value.kind}, expected a ${kind}`,
+        pointer: "/kind",
+        found: value.kind,
+        allowed: [kind],
+        help: "send it to the route of its kind",
+      },
+    ]);
+  }
+  return { manifest: value as Kinds[K], warnings };
+}
+
+/** A manifest that is put under a name must bear that name. */
+export function checkPathName(pathName: string, name: string, pointer: string): void {
+  if (pathName === name) return;
+  throw invalid([
+    {
+      code: "name.mismatch",
+      severity: "error",
+      message: `the manifest is named ${name}, and the path says ${pathName}`,
+      pointer,
+      found: name,
+      allowed: [pathName],
+      help: "use one name in both places",
+    },
+  ]);
+}
+
+/** A name that an operator makes up: a DNS-1123 label. */
+export function checkLabelName(name: string, what: string): void {
+  if (isLabel(name)) return;
+  const message = `${what} may have lower-case letters, digits and inner hyphens only, at most 63`;
+  throw new Refusal(400, {
+    code: "name.invalid",
+    message,
+    help: "use a DNS label, such as team-a",
+    diagnostics: [{ code: "name.invalid", severity: "error", message, found: name }],
+  });
+}
+
+/** The namespace must exist. One that does stays, so it is looked up once. */
+export async function requireNamespace(fleet: Fleet, namespace: string): Promise<void> {
+  const { database, namespaces } = fleet;
+  if (namespaces.has(namespace)) return;
+  checkLabelName(namespace, "a namespace");
+  const table = database.table("namespaces");
+  const found = await database.run(`select name from ${table} where name = $1`, [namespace]);
+  if (found.length === 0) {
+    const near = await nearName(fleet, "namespace", namespace);
+    const create = `create it first: mesh namespace create ${namespace}`;
+    throw refusal(
+      404,
+      "namespace.unknown",
+      `there is no namespace ${namespace}`,
+      near === undefined ? create : `did you mean ${near}? If not, ${create}`,
+    );
+  }
+  namespaces.add(namespace);
+}
+
+/** Creates the namespace unless it exists. Returns whether it is new. */
+export async function ensureNamespace({ database, store }: Fleet, name: string): Promise<boolean> {
+  checkLabelName(name, "a namespace");
+  const text = `insert into ${database.table("namespaces")} (name, created_at) values ($1, $2)
+    on conflict do nothing returning name`;
+  return (await database.run(text, [name, store.now()])).length > 0;
+}
+
+export async function listNamespaces(
+  { database }: Fleet,
+  limit: number,
+  after = "",
+): Promise<readonly string[]> {
+  const namespaces = database.table("namespaces");
+  const text = `select name from ${namespaces} where name > $1 order by name limit $2`;
+  return (await database.run(text, [after, limit])).map(({ name }) => name as string);
+}

@@ -1,0 +1,64 @@
+import { triggerName } from "@mesh/concurrency";
+import { type ApiParts, randomId, scheduleCalls } from "@mesh/scheduler/engine";
+import type { Fleet } from "../fleet.ts";
+import { findJob } from "../jobs/lookup.ts";
+import { cancelJob } from "../jobs/manage.ts";
+import { nameOf } from "../jobs/spec.ts";
+import {
+  cronJobEvent,
+  deleteCronJob,
+  resumeCronJob,
+  suspendCronJob,
+  triggerCronJob,
+} from "./manage.ts";
+
+const namespaceOf = (options?: { readonly namespace?: string | undefined }): string =>
+  options?.namespace ?? "default";
+
+/** The scheduler's calls for `/v1` and `/api`, each change with its event. */
+export function callsOf(fleet: Fleet): ApiParts["calls"] {
+  const calls = scheduleCalls(async () => fleet.runtime);
+  return {
+    ...calls,
+    async trigger(name, options) {
+      const id = randomId(8);
+      await triggerCronJob(fleet, namespaceOf(options), name, { id });
+      return triggerName(name, id);
+    },
+    async rerun(nameOrId, options) {
+      const namespace = namespaceOf(options);
+      // A run whose Job is no longer kept is still found in the ledger.
+      const id = (await findJob(fleet, namespace, nameOrId))?.id ?? nameOrId;
+      const jobId = await calls.rerun(id, options);
+      const name = nameOf({ id: jobId });
+      fleet.feed.tell({
+        type: "job.rerun",
+        subject: { kind: "job", namespace, name },
+        message: `Job ${namespace}/${name} is created as a rerun of ${nameOrId}`,
+        data: { jobId, rerunOf: nameOrId },
+      });
+      return jobId;
+    },
+    async backfill(name, span) {
+      const jobIds = await calls.backfill(name, span);
+      const count = jobIds.length;
+      if (count === 0) return jobIds;
+      const runs = count === 1 ? jobIds[0] : `${count} runs, ${jobIds[0]} to ${jobIds.at(-1)}`;
+      const key = { namespace: namespaceOf(span), name };
+      fleet.feed.tell(cronJobEvent(key, "cronjob.backfilled", `is backfilled: ${runs}`, { count }));
+      return jobIds;
+    },
+    async suspend(name, options) {
+      await suspendCronJob(fleet, namespaceOf(options), name);
+    },
+    async resume(name, { catchUp, ...options } = {}) {
+      await resumeCronJob(fleet, namespaceOf(options), name, { catchUp });
+      return undefined;
+    },
+    remove: (name, options) => deleteCronJob(fleet, namespaceOf(options), name),
+    async cancel(id, options) {
+      const { state } = await cancelJob(fleet, namespaceOf(options), id);
+      return state.job.status === "cancelled";
+    },
+  };
+}

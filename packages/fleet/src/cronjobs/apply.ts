@@ -1,0 +1,134 @@
+import { isScheduleSpecError, isScheduleStateError, type ScheduleSpec } from "@mesh/concurrency";
+import {
+  isCronSyntaxError,
+  isTimeZoneError,
+  occurrencesBetween,
+  parseCron,
+  type ZoneSource,
+} from "@mesh/cron";
+import { type CronJobManifest, compareManifests, scheduleFromManifest } from "@mesh/declaration";
+import type { ApplyAnswer, CronJobView } from "@mesh/protocol";
+import { applySchedule, type CronJob, type Edited, type JobTemplate } from "@mesh/scheduler/engine";
+import { staleZonesWarning } from "@mesh/zones";
+import { type Admitted, requireNamespace } from "../admission/manifests.ts";
+import { readStored } from "../db/json.ts";
+import { invalid, refusal } from "../errors/api-error.ts";
+import type { Fleet } from "../fleet.ts";
+import { workOf } from "../jobs/spec.ts";
+import { missingSecrets } from "../resources/secrets.ts";
+import { cronJobEvent, readCronJob, templateOf } from "./manage.ts";
+
+/** A new schedule, which must not be there yet. */
+export async function createCronJob(
+  fleet: Fleet,
+  namespace: string,
+  { manifest }: Admitted<"CronJob">,
+): Promise<CronJobView> {
+  await requireNamespace(fleet, namespace);
+  const options = { mustBeNew: true, dryRun: false };
+  const edited = await apply(fleet, namespace, manifest, options);
+  if (edited === undefined) {
+    const text = `CronJob ${namespace}/${manifest.name} already exists`;
+    throw refusal(409, "cronjob.name-in-use", text, "apply it to change it, or use another name");
+  }
+  tell(fleet, namespace, manifest.name, "created");
+  return readCronJob(fleet, namespace, manifest.name);
+}
+
+/** The schedule as the manifest says; a change of its timing is not retroactive. */
+export async function applyCronJob(
+  fleet: Fleet,
+  namespace: string,
+  { manifest, warnings: found }: Admitted<"CronJob">,
+  { dryRun }: { readonly dryRun: boolean },
+): Promise<ApplyAnswer> {
+  await requireNamespace(fleet, namespace);
+  const options = { mustBeNew: false, dryRun };
+  const edited = (await apply(fleet, namespace, manifest, options)) as Edited;
+  const { before: known, after, passedOver } = edited;
+  const { secrets } = manifest.jobTemplate;
+  const missing = await missingSecrets(fleet, namespace, secrets, "/jobTemplate");
+  const warnings = [...found, ...missing, ...zoneWarnings(fleet, after)];
+  const now = fleet.store.now();
+  const { zones } = fleet.runtime;
+  const next = { after: nextOf(after, now, zones) };
+  if (known === undefined) {
+    if (!dryRun) tell(fleet, namespace, manifest.name, "created");
+    return { outcome: "created", warnings, next };
+  }
+  const before = manifestOf(known);
+  // Another spelling is stored as well, but it changes nothing.
+  if (compareManifests(before, manifest).changes.length === 0) {
+    return { outcome: "unchanged", warnings };
+  }
+  if (!dryRun) tell(fleet, namespace, manifest.name, "updated");
+  const wasNext = nextOf(known.spec, now, zones);
+  const isSame = wasNext.join() === next.after.join();
+  return {
+    ...{ outcome: "updated", warnings, before },
+    ...(isSame ? {} : { next: { before: wasNext, ...next } }),
+    ...(passedOver === undefined ? {} : { passedOver }),
+  };
+}
+
+function zoneWarnings(
+  { runtime, store }: Fleet,
+  { timezone = "UTC" }: ScheduleSpec,
+): ApplyAnswer["warnings"] {
+  const stale = runtime.zones && staleZonesWarning(runtime.zones, store.now());
+  if (stale === undefined || timezone === "UTC") return [];
+  return [{ code: "timezone.stale-data", severity: "warning", pointer: "/timezone", ...stale }];
+}
+
+function manifestOf({ spec, template }: NonNullable<Edited["before"]>): CronJobManifest {
+  const jobTemplate = templateOf(spec.name, readStored<JobTemplate>(template, { work: "" }));
+  return { kind: "CronJob", ...spec, jobTemplate };
+}
+
+const SHOWN = 3;
+/** The rarest expression, such as a Monday the 29th of February, occurs within 40 years. */
+const FAR = 40 * 366 * 86_400_000;
+
+/** The next occurrences; none while nothing comes due. */
+function nextOf(
+  { schedule, timezone: timeZone, dst, suspended }: ScheduleSpec,
+  now: number,
+  zones: ZoneSource | undefined,
+): readonly number[] {
+  if (suspended) return [];
+  const window = { after: now, through: now + FAR };
+  return occurrencesBetween(parseCron(schedule), window, { timeZone, dst, zones, limit: SHOWN });
+}
+
+async function apply(
+  { runtime }: Fleet,
+  namespace: string,
+  manifest: CronJobManifest,
+  options: { readonly mustBeNew: boolean; readonly dryRun: boolean },
+): Promise<Edited | undefined> {
+  const { schedule, jobTemplate } = scheduleFromManifest(manifest);
+  try {
+    const cronJob: CronJob = { ...schedule, jobTemplate: workOf(namespace, jobTemplate) };
+    return await applySchedule(runtime, cronJob, namespace, options);
+  } catch (error) {
+    throw refusedBy(error);
+  }
+}
+
+function tell({ feed }: Fleet, namespace: string, name: string, outcome: string): void {
+  feed.tell(cronJobEvent({ namespace, name }, `cronjob.${outcome}`, `is ${outcome}`));
+}
+
+/** What the packages refuse is the caller's fault, or that of a row that a newer release wrote. */
+function refusedBy(error: unknown): unknown {
+  if (isScheduleSpecError(error)) return invalid(error.diagnostics);
+  const isOfRow = isScheduleStateError(error) || error instanceof SyntaxError;
+  if (isOfRow || isCronSyntaxError(error) || isTimeZoneError(error)) {
+    const help = "delete it and create it again";
+    return refusal(409, "cronjob.unreadable", (error as Error).message, help);
+  }
+  if (error instanceof TypeError || error instanceof RangeError) {
+    return refusal(400, "cronjob.invalid", error.message);
+  }
+  return error;
+}

@@ -1,0 +1,254 @@
+import {
+  type ActiveRun,
+  parseEvidence,
+  parseScheduleState,
+  replayDecision,
+  triggerName,
+} from "@mesh/concurrency";
+import { nextOccurrence, parseCron } from "@mesh/cron";
+import { activeRun } from "@mesh/jobs";
+import type { CronJobView, DecisionView } from "@mesh/protocol";
+import {
+  factsOf,
+  type JobRecord,
+  type JobTemplate,
+  keyText,
+  randomId,
+  readJob,
+  removeSchedule,
+  resume,
+  type ScheduleRecord,
+  suspend,
+  trigger,
+} from "@mesh/scheduler/engine";
+import * as v from "valibot";
+import { requireNamespace } from "../admission/manifests.ts";
+import { readStored } from "../db/json.ts";
+import { keyNumber, keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
+import { refusal } from "../errors/api-error.ts";
+import { notFound } from "../errors/not-found.ts";
+import type { Fleet } from "../fleet.ts";
+import { jobIdOf } from "../jobs/lookup.ts";
+import { specOf } from "../jobs/spec.ts";
+
+const CRONJOBS = pager("CronJobs", keyString);
+const DECISIONS = pager("decisions", v.object({ at: keyNumber, line: keyNumber }));
+
+export async function requireSchedule(
+  fleet: Fleet,
+  namespace: string,
+  name: string,
+): Promise<ScheduleRecord> {
+  await requireNamespace(fleet, namespace);
+  const [found] = await fleet.store.listSchedules({ namespace, name, limit: 1 });
+  if (found === undefined) throw await notFound(fleet, "CronJob", name, { namespace });
+  return found;
+}
+
+export async function suspendCronJob(fleet: Fleet, namespace: string, name: string) {
+  const record = await requireSchedule(fleet, namespace, name);
+  await suspend(fleet.runtime, record);
+  const text = "is suspended";
+  fleet.feed.tell(cronJobEvent(record, "cronjob.suspended", text));
+  return readCronJob(fleet, namespace, name);
+}
+
+/** Occurrences up to now are passed over, unless `catchUp` keeps them due. */
+export async function resumeCronJob(
+  fleet: Fleet,
+  namespace: string,
+  name: string,
+  { catchUp = false }: { readonly catchUp?: boolean | undefined },
+) {
+  const record = await requireSchedule(fleet, namespace, name);
+  await resume(fleet.runtime, record, catchUp);
+  const text = catchUp ? "is resumed with catch-up" : "is resumed";
+  fleet.feed.tell(cronJobEvent(record, "cronjob.resumed", text));
+  return readCronJob(fleet, namespace, name);
+}
+
+/** A run at once, whatever the policy; the same id starts no second one. */
+export async function triggerCronJob(
+  fleet: Fleet,
+  namespace: string,
+  name: string,
+  { id = randomId(8) }: { readonly id?: string | undefined },
+) {
+  const record = await requireSchedule(fleet, namespace, name);
+  const runName = triggered(name, id);
+  const { uid: scheduleUid } = record;
+  const origin = `trigger:${id}`;
+  const [before] = await fleet.store.listRuns({ scheduleUid, origin, limit: 1 });
+  const [known] = await fleet.store.loadJobs([{ namespace, id: runName }]);
+  if (known !== undefined && known.scheduleUid !== scheduleUid) {
+    throw refusal(409, "job.name-in-use", `a Job has the name ${runName}`, "use another id");
+  }
+  if (before === undefined) {
+    await trigger(fleet.runtime, record, id);
+    const text = `is triggered: it creates ${runName}`;
+    fleet.feed.tell(cronJobEvent(record, "cronjob.triggered", text, { runName }));
+  }
+  return readCronJob(fleet, namespace, name);
+}
+
+function triggered(name: string, id: string): string {
+  try {
+    return triggerName(name, id);
+  } catch (error) {
+    throw refusal(400, "trigger.id", (error as Error).message);
+  }
+}
+
+/** Its runs are Jobs and go on; what became of its occurrences can be read for a while. */
+export async function deleteCronJob(fleet: Fleet, namespace: string, name: string): Promise<void> {
+  const record = await requireSchedule(fleet, namespace, name);
+  await removeSchedule(fleet.runtime, record);
+  fleet.feed.tell(cronJobEvent(record, "cronjob.deleted", "is deleted"));
+}
+
+export async function readCronJob(
+  fleet: Fleet,
+  namespace: string,
+  name: string,
+): Promise<CronJobView> {
+  const [view] = await viewsOf(fleet, [await requireSchedule(fleet, namespace, name)]);
+  return view as CronJobView;
+}
+
+export async function readCronJobs(
+  fleet: Fleet,
+  namespace: string,
+  query: PageQuery,
+): Promise<Page<CronJobView>> {
+  await requireNamespace(fleet, namespace);
+  const after = { namespace, name: CRONJOBS.after(query) ?? "" };
+  const records = await fleet.store.listSchedules({ namespace, after, limit: query.limit + 1 });
+  const page = CRONJOBS.page(records, query, ({ name }) => name);
+  return { ...page, items: await viewsOf(fleet, page.items) };
+}
+
+async function viewsOf(
+  fleet: Fleet,
+  records: readonly ScheduleRecord[],
+): Promise<readonly CronJobView[]> {
+  const keys = records.flatMap(({ namespace, runs }) =>
+    (JSON.parse(runs) as readonly string[]).map((id) => ({ namespace, id })),
+  );
+  const found = keys.length === 0 ? [] : await fleet.store.loadJobs(keys);
+  const jobs = new Map(found.map((job) => [keyText(job), job]));
+  return records.map((record) => {
+    const { namespace, name, template, runs } = record;
+    const jobTemplate = templateOf(name, readStored<JobTemplate>(template, { work: "" }));
+    const active = (JSON.parse(runs) as readonly string[]).flatMap((id) =>
+      activeOf(jobs.get(keyText({ namespace, id }))),
+    );
+    return { namespace, jobTemplate, active, ...scheduleOf(fleet, record) };
+  });
+}
+
+/** What each run does, as a manifest has it. */
+export function templateOf(name: string, template: JobTemplate): CronJobView["jobTemplate"] {
+  const { image, name: _, ...rest } = specOf(name, template);
+  return { image, ...rest };
+}
+
+function activeOf(job: JobRecord | undefined): readonly ActiveRun[] {
+  if (job === undefined) return [];
+  const { scheduledAt: occurrenceAt } = factsOf(job);
+  try {
+    const run = activeRun(readJob(job), { occurrenceAt });
+    return run === undefined ? [] : [{ ...run, id: jobIdOf(job) }];
+  } catch {
+    return [];
+  }
+}
+
+/** The state with the next occurrence; one that cannot be read is shown with what is wrong. */
+function scheduleOf(
+  { store, runtime }: Fleet,
+  { state, uid, name, problem: known }: ScheduleRecord,
+): Pick<CronJobView, "schedule" | "nextAt" | "problem"> {
+  const nothing = { v: 1, uid, spec: { name, schedule: "" }, generation: 0, createdAt: 0 } as const;
+  const stored = readStored<CronJobView["schedule"]>(state, nothing);
+  try {
+    const schedule = parseScheduleState(stored);
+    const { spec, lastScheduleAt = 0 } = schedule;
+    const { timezone: timeZone, dst } = spec;
+    const after = Math.max(store.now(), lastScheduleAt);
+    const nextAt = spec.suspended
+      ? undefined
+      : nextOccurrence(parseCron(spec.schedule), after, { timeZone, dst, zones: runtime.zones });
+    const problem = known === undefined ? {} : { problem: known };
+    return { schedule, ...(nextAt === undefined ? {} : { nextAt }), ...problem };
+  } catch (error) {
+    return { schedule: stored, problem: (error as Error).message };
+  }
+}
+
+/** The newest decisions with what they were made on. */
+export async function readDecisions(
+  fleet: Fleet,
+  namespace: string,
+  name: string,
+  query: PageQuery,
+): Promise<Page<DecisionView>> {
+  await requireNamespace(fleet, namespace);
+  const { listSchedules } = fleet.store;
+  const [known] = await listSchedules({ namespace, name, limit: 1 });
+  // What a schedule has decided can be read after it was removed, too.
+  const removed =
+    known === undefined
+      ? await listSchedules({ namespace, name, isRemoved: true, limit: 100 })
+      : [];
+  const latest = [...removed].sort(({ deletedAt: a = 0 }, { deletedAt: b = 0 }) => b - a);
+  const { uid } = known ?? latest[0] ?? {};
+  if (uid === undefined) throw await notFound(fleet, "CronJob", name, { namespace });
+  const page = await readEvidence(fleet, uid, query);
+  const items = page.items.flatMap(({ text }) => {
+    try {
+      const decision = replayDecision(parseEvidence(JSON.parse(text)));
+      const { now: at } = decision.evidence;
+      return { id: at, namespace, scheduleUid: uid, scheduleName: name, at, decision };
+    } catch {
+      return [];
+    }
+  });
+  return { ...page, items };
+}
+
+/** Decisions of the same millisecond share a row, one line each. */
+async function readEvidence(
+  { database }: Fleet,
+  scheduleUid: string,
+  query: PageQuery,
+): Promise<Page<{ readonly text: string }>> {
+  const after = DECISIONS.after(query) ?? { at: Number.MAX_SAFE_INTEGER, line: 0 };
+  // The cursor's own row is read again, and may have no lines left.
+  const rows = await database.run(
+    `select at, evidence from ${database.table("decisions")}
+      where schedule_uid = $1 and at <= $2 order by at desc limit $3`,
+    [scheduleUid, after.at, query.limit + 2],
+  );
+  const lines = rows.flatMap(({ at, evidence }) =>
+    (evidence as string)
+      .split("\n")
+      .map((text, line) => ({ at: Number(at), line, text }))
+      .reverse(),
+  );
+  const rest = lines.filter(({ at, line }) => at < after.at || line < after.line);
+  return DECISIONS.page(rest, query, ({ at, line }) => ({ at, line }));
+}
+
+export function cronJobEvent(
+  { namespace, name }: { readonly namespace: string; readonly name: string },
+  type: string,
+  predicate: string,
+  data?: Readonly<Record<string, unknown>>,
+) {
+  return {
+    type,
+    subject: { kind: "cronjob", namespace, name },
+    message: `CronJob ${namespace}/${name} ${predicate}`,
+    ...(data === undefined ? {} : { data }),
+  } as const;
+}

@@ -1,0 +1,151 @@
+import type { ContainerRunView, RunView, ScheduledRunView } from "@mesh/protocol";
+import { type ListedRun, members, recordOf, type Trouble, where } from "@mesh/scheduler/engine";
+import * as v from "valibot";
+import { readStored } from "../db/json.ts";
+import { CONTAINER_RUN } from "../db/migrations.ts";
+import { keyNumber, keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
+import type { Fleet } from "../fleet.ts";
+import { jobIdOf } from "../jobs/lookup.ts";
+import { jobView } from "../jobs/manage.ts";
+import { runFailureReason } from "../problems/failure-reasons.ts";
+
+/** A run's instant, and the rest of its primary key in the table that it is from. */
+const runKey = v.object({
+  at: keyNumber,
+  ledger: v.optional(v.tuple([keyString, keyString])),
+  container: v.optional(v.tuple([keyString, keyString, keyString, keyString])),
+});
+type RunKey = v.InferOutput<typeof runKey>;
+const RUNS = pager("runs", runKey);
+
+/** `view` is absent where the stored record cannot be read. */
+interface KeyedRun<View> {
+  readonly key: RunKey;
+  readonly view: View | undefined;
+}
+
+interface RunQuery extends ContainerFilter, PageQuery {
+  readonly namespace?: string | undefined;
+  readonly schedule?: string | undefined;
+}
+
+/** Runs by their last occurrence, newest first; at one instant, CronJobs precede containers. */
+export async function readRuns(fleet: Fleet, query: RunQuery): Promise<Page<RunView>> {
+  const after = RUNS.after(query) ?? { at: Number.MAX_SAFE_INTEGER };
+  const filter = { ...query, limit: query.limit + 1 };
+  const isOfSchedules = query.module === undefined;
+  const isOfHosts = query.namespace === undefined && query.schedule === undefined;
+  const rows: KeyedRun<RunView>[] = [
+    ...(isOfSchedules ? await ledgerRows(fleet, filter, after) : []),
+    ...(isOfHosts ? await containerRows(fleet, filter, after) : []),
+  ];
+  // The sort is stable, so ties keep the database's order, in which cursors are compared.
+  rows.sort((a, b) => b.key.at - a.key.at);
+  const page = RUNS.page(rows, query, ({ key }) => key);
+  return { ...page, items: page.items.flatMap(({ view }) => view ?? []) };
+}
+
+async function ledgerRows(
+  fleet: Fleet,
+  { namespace, schedule, only, since, limit }: RunQuery,
+  { at, ledger: [scheduleUid, origin] = ["", ""] }: RunKey,
+): Promise<readonly KeyedRun<ScheduledRunView>[]> {
+  const after = { lastAt: at, scheduleUid, origin };
+  const runs = await fleet.store.listRuns({ namespace, schedule, only, since, after, limit });
+  const rows: KeyedRun<ScheduledRunView>[] = [];
+  for (const run of runs) {
+    const { row, job } = run;
+    const mayHaveFailed = job !== undefined || row.finalStatus === "failed";
+    const failureReason = mayHaveFailed ? await runFailureReason(fleet, row, job) : undefined;
+    rows.push({
+      key: { at: row.lastAt, ledger: [row.scheduleUid, row.origin] },
+      view: { ...scheduledRun(run), ...(failureReason && { failureReason }) },
+    });
+  }
+  return rows;
+}
+
+function scheduledRun({ row, namespace, schedule, job }: ListedRun): ScheduledRunView {
+  const { origin, outcome, reason, firstAt, lastAt, count, countIsExact, jobId } = row;
+  const { job: state, tasks = [] } = job === undefined ? {} : jobView(job).state;
+  const node = tasks.at(-1)?.nodeId;
+  const status = state?.status ?? (row.finalStatus as ScheduledRunView["jobStatus"]);
+  const exitCode = state?.lastExitCode ?? row.finalExitCode;
+  return {
+    ...{
+      kind: "cronjob",
+      namespace,
+      schedule,
+      origin,
+      outcome,
+      firstAt,
+      lastAt,
+      count,
+      countIsExact,
+    },
+    reason: { trigger: "triggered", rerun: "rerun" }[origin.split(":")[0] as string] ?? reason,
+    ...(jobId === undefined
+      ? {}
+      : { runName: jobId, jobId: job === undefined ? jobId : jobIdOf(job) }),
+    ...(job === undefined ? {} : { createdAt: job.createdAt }),
+    ...(status === undefined ? {} : { jobStatus: status }),
+    ...(exitCode === undefined ? {} : { lastExitCode: exitCode }),
+    ...(node === undefined ? {} : { node }),
+  };
+}
+
+export interface ContainerFilter {
+  readonly module?: string | undefined;
+  /** Only what went wrong in one of these ways. */
+  readonly only?: readonly Trouble[] | undefined;
+  /** Only occurrences since then. */
+  readonly since?: number | undefined;
+  readonly limit: number;
+}
+
+/** Runs of scheduled containers, as their hosts have told them; the newest first. */
+export async function containerRuns(
+  fleet: Fleet,
+  filter: ContainerFilter,
+): Promise<readonly ContainerRunView[]> {
+  return (await containerRows(fleet, filter)).flatMap(({ view }) => view ?? []);
+}
+
+async function containerRows(
+  { database }: Fleet,
+  { module, only, since, limit }: ContainerFilter,
+  after?: RunKey,
+): Promise<readonly KeyedRun<ContainerRunView>[]> {
+  const wanted = (only ?? []).map((one) => `'${one}'`);
+  const query = where("c.key not like 'step:%'", [
+    // The first is what the index says.
+    ...(only === undefined ? [] : [["c.outcome in ('failed', 'missed')"] as const]),
+    ...(only === undefined ? [] : [[`c.outcome in (${wanted})`] as const]),
+    ["c.module = ?", module],
+    ["c.at >= ?", since],
+    ["c.at <= ?", after?.at],
+    [
+      "(c.at, c.node, c.module, c.container, c.key) < (?, ?, ?, ?, ?)",
+      after?.container && after.at,
+      ...(after?.container ?? []),
+    ],
+  ]);
+  const text = `select ${members(CONTAINER_RUN, "c")} from ${database.table("container_runs")} c
+    ${query.text} order by c.at desc, c.node desc, c.module desc, c.container desc, c.key desc
+    limit $${query.values.length + 1}`;
+  const rows = await database.run(text, [...query.values, limit]);
+  return rows.map((row) => {
+    const { record, ...rest } = recordOf<ContainerRunRow>(CONTAINER_RUN, row);
+    const { node, module: of, container, key, at } = rest;
+    const said = readStored<ContainerRunView["record"] | undefined>(record, undefined);
+    return {
+      key: { at, container: [node, of, container, key] },
+      view: said && { kind: "container", node, module: of, container, at, record: said },
+    };
+  });
+}
+
+type ContainerRunRow = Omit<ContainerRunView, "record"> & {
+  readonly key: string;
+  readonly record: string;
+};

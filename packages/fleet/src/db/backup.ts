@@ -1,0 +1,77 @@
+import { execFile } from "node:child_process";
+import { createReadStream, rmSync } from "node:fs";
+import { open, statfs } from "node:fs/promises";
+import { createRequire } from "node:module";
+import { dirname } from "node:path";
+import type { Readable } from "node:stream";
+import { promisify } from "node:util";
+import { StoreError } from "@mesh/scheduler";
+import { refusal } from "../errors/api-error.ts";
+import type { Fleet } from "../fleet.ts";
+
+/**
+ * Copies a database as it is at one moment. It runs in a process of its own: a large copy takes
+ * long, and the server must not stand still meanwhile.
+ */
+const COPY = `const [driver, from, to] = process.argv.slice(1);
+const { DatabaseSync } = require(driver);
+const database = new DatabaseSync(from);
+database.exec("pragma busy_timeout = 10000");
+database.prepare("vacuum into ?").run(to);
+database.close();`;
+
+const copyOf = (file: string): string => `${file}-copy`;
+
+/** Removes the copy, also one that a killed server has left. Only who has the file may do so. */
+export function removeCopy(file: string): void {
+  for (const end of ["", "-journal"]) rmSync(copyOf(file) + end, { force: true });
+}
+
+const last = new WeakMap<Fleet, Promise<unknown>>();
+
+/** A copy of the whole state, secrets included; nobody who works has to wait for it. */
+export async function backUp(
+  fleet: Fleet,
+): Promise<{ readonly bytes: number; readonly content: Readable }> {
+  const { database } = fleet;
+  if (database.isPostgres) {
+    const message = "this server keeps its state in PostgreSQL";
+    throw refusal(409, "backup.postgres", message, "back it up with pg_dump");
+  }
+  // One after the other: the copy has one name, so that a crash leaves one file behind at most.
+  const copy = Promise.resolve(last.get(fleet))
+    .catch(() => undefined)
+    .then(() => makeCopy(fleet));
+  last.set(fleet, copy);
+  return copy;
+}
+
+/** What a copy leaves free: a full disk would stop the server. */
+const LEFT_BYTES = 16 * 1024 ** 2;
+
+async function makeCopy({ database }: Fleet) {
+  const text = `select file, (page_count - freelist_count) * page_size as bytes
+    from pragma_database_list, pragma_page_count, pragma_freelist_count, pragma_page_size
+    where seq = 0`;
+  const [row] = await database.run(text, []);
+  const { file, bytes } = row as { file: string; bytes: number };
+  const copy = copyOf(file);
+  removeCopy(file);
+  const { bavail, bsize } = await statfs(dirname(file));
+  if (bavail * bsize < bytes + LEFT_BYTES) {
+    const needed = `${Math.ceil((bytes + LEFT_BYTES) / 1024 ** 2)} MiB`;
+    const reason = "not enough disk space in the data folder";
+    throw new StoreError("full", reason, `free ${needed}`);
+  }
+  await (await open(copy, "w", 0o600)).close();
+  try {
+    const driver = createRequire(import.meta.url).resolve("@photostructure/sqlite");
+    await promisify(execFile)(process.execPath, ["-e", COPY, driver, file, copy]);
+    const handle = await open(copy);
+    const { size } = await handle.stat();
+    return { bytes: size, content: createReadStream(copy, { fd: handle }) };
+  } finally {
+    // What is open can still be read.
+    removeCopy(file);
+  }
+}

@@ -1,0 +1,180 @@
+import { StoreError } from "@mesh/scheduler";
+import type { Columns, Database, Run } from "@mesh/scheduler/engine";
+import { noticeTables } from "./notification-triggers.ts";
+import { problemTables } from "./problem-tables.ts";
+
+// The tables of the control plane, in the same database as those of the scheduler.
+
+export const NODE: Columns = [
+  ["name", "name", "text"],
+  ["labels", "labels", "text"],
+  ["cpuMillicores", "cpu_millicores", "bigint"],
+  ["memoryBytes", "memory_bytes", "bigint"],
+  ["engine", "engine", "text"],
+  ["agentVersion", "agent_version", "text"],
+  ["zoneData", "zone_data", "text"],
+  ["seenAt", "seen_at", "bigint"],
+  ["isReady", "is_ready", "boolean"],
+  ["isLost", "is_lost", "boolean"],
+  ["silentMs", "silent_ms", "bigint"],
+  ["leaseMs", "lease_ms", "bigint"],
+  ["toleranceMs", "tolerance_ms", "bigint"],
+  ["protocol", "protocol", "int"],
+  ["isCordoned", "is_cordoned", "boolean"],
+  ["status", "status", "text"],
+  ["generation", "generation", "bigint"],
+  ["declaration", "declaration", "text"],
+];
+
+export const EVENT: Columns = [
+  ["at", "at", "bigint"],
+  ["type", "type", "text"],
+  ["kind", "kind", "text"],
+  ["namespace", "namespace", "text"],
+  ["name", "name", "text"],
+  ["message", "message", "text"],
+  ["data", "data", "text"],
+];
+
+/** What became of an occurrence of a scheduled container, as its host told it. */
+export const CONTAINER_RUN: Columns = [
+  ["node", "node", "text"],
+  ["module", "module", "text"],
+  ["container", "container", "text"],
+  ["key", "key", "text"],
+  ["at", "at", "bigint"],
+  ["isEnded", "is_ended", "boolean"],
+  ["outcome", "outcome", "text"],
+  ["record", "record", "text"],
+];
+
+/** A piece of what a task or a container has printed. */
+export const OUTPUT: Columns = [
+  ["of", "of_run", "text"],
+  ["number", "number", "int"],
+  ["at", "at", "bigint"],
+  ["text", "text", "text"],
+  ["cut", "cut", "bigint"],
+];
+
+/** How much is kept of what a run has printed, and when it last printed something. */
+export const OUTPUT_SIZE: Columns = [
+  ["of", "of_run", "text"],
+  ["at", "at", "bigint"],
+  ["size", "size", "bigint"],
+];
+
+export interface Names {
+  /** A table's complete name. */
+  readonly of: (table: string) => string;
+  /** Makes an index. */
+  readonly index: (name: string, table: string, columns: string) => string;
+  readonly isPostgres: boolean;
+}
+
+/** Each step is released once and never changes; a later one is added. */
+const STEPS: readonly ((names: Names) => readonly string[])[] = [
+  ({ of, index, isPostgres }) => [
+    ...noticeTables({ of, index, isPostgres }),
+    `create table ${of("namespaces")} (name text primary key, created_at bigint not null)`,
+    `create table ${of("secrets")} (
+      namespace text not null, name text not null, key text not null, value text not null,
+      updated_at bigint not null, primary key (namespace, name, key))`,
+    `create table ${of("nodes")} (
+      name text primary key, labels text not null, cpu_millicores bigint not null,
+      memory_bytes bigint not null, engine text not null, agent_version text not null,
+      zone_data text not null, seen_at bigint not null, is_ready boolean not null,
+      is_cordoned boolean not null, status text, generation bigint not null,
+      declaration text not null)`,
+    `create table ${of("modules")} (
+      name text primary key, manifest text not null, updated_at bigint not null)`,
+    `create table ${of("assignments")} (
+      module text not null, node text not null, primary key (module, node))`,
+    index("assignments_node", "assignments", "(node)"),
+    `create table ${of("claims")} (
+      namespace text not null, claim text not null, node text not null,
+      primary key (namespace, claim))`,
+    `create table ${of("container_runs")} (
+      node text not null, module text not null, container text not null, key text not null,
+      at bigint not null, is_ended boolean not null, record text not null,
+      primary key (node, module, container, key))`,
+    index("container_runs_at", "container_runs", "(at)"),
+    index("container_runs_module", "container_runs", "(module, at)"),
+    `create table ${of("events")} (
+      id ${isPostgres ? "bigint generated always as identity" : "integer"} primary key
+        ${isPostgres ? "" : "autoincrement"},
+      at bigint not null, type text not null, kind text not null, namespace text,
+      name text not null, message text not null, data text)`,
+    `create table ${of("output")} (
+      of_run text not null, number int not null, at bigint not null, text text not null,
+      cut bigint, primary key (of_run, number))`,
+    `create table ${of("output_sizes")} (
+      of_run text primary key, at bigint not null, size bigint not null)`,
+    index("output_sizes_at", "output_sizes", "(at, of_run, size)"),
+    `create table ${of("tokens")} (
+      digest text primary key, node text unique, joined_with text, created_at bigint not null,
+      expires_at bigint)`,
+    // Kinds of work that wait for a node, and what was said of each.
+    `create table ${of("waiting")} (work text primary key, why text not null)`,
+    `create table ${of("probes")} (id int primary key, at bigint not null)`,
+    // Tables of the scheduler, asked for in ways that only a control plane has.
+    index("jobs_worker", "jobs", "(worker) where worker is not null and due_at is not null"),
+    index("jobs_created", "jobs", "(namespace, created_at, id)"),
+    index("schedules_removed", "schedules", "(namespace, name) where deleted_at is not null"),
+    // The order of PostgreSQL's own texts may leave out characters such as dots.
+    ...(isPostgres
+      ? [index("jobs_renamed", "jobs", `(namespace, id collate "C") where id like '%.%'`)]
+      : []),
+  ],
+  // What went wrong with scheduled containers can be asked for by itself.
+  ({ of, index }) => [
+    `alter table ${of("container_runs")} add column outcome text`,
+    ...["failed", "missed"].map(
+      (one) => `update ${of("container_runs")} set outcome = '${one}'
+        where record like '%"outcome":"${one}"%'`,
+    ),
+    index("container_runs_trouble", "container_runs", "(at) where outcome in ('failed', 'missed')"),
+  ],
+  // A silent node is first unreachable, and lost only after its disconnect tolerance.
+  ({ of }) => [
+    `alter table ${of("nodes")} add column is_lost boolean not null default false`,
+    `alter table ${of("nodes")} add column silent_ms bigint not null default 0`,
+    `alter table ${of("nodes")} add column lease_ms bigint`,
+    `alter table ${of("nodes")} add column tolerance_ms bigint`,
+    `alter table ${of("nodes")} add column protocol int not null default 1`,
+    `update ${of("nodes")} set is_lost = not is_ready`,
+  ],
+  problemTables,
+];
+
+/** Brings the tables up to date; one process at a time does so. */
+export async function migrate(database: Database): Promise<void> {
+  const { table: of, isPostgres } = database;
+  const index = (name: string, table: string, columns: string): string =>
+    `create index ${isPostgres ? name : of(name)} on ${of(table)} ${columns}`;
+  if (isPostgres && (await isCurrent(database))) return;
+  const applySteps = async (run: Run): Promise<void> => {
+    if (isPostgres) await run("select pg_advisory_xact_lock(hashtext($1))", [of("fleet_steps")]);
+    await run(`create table if not exists ${of("fleet_steps")} (step int primary key)`, []);
+    const [row] = await run(`select max(step) as step from ${of("fleet_steps")}`, []);
+    const known = Number(row?.step ?? 0);
+    if (known > STEPS.length) {
+      const text = "the tables were written by a newer release of the server";
+      throw new StoreError("newer", text, "start that release, or a newer one");
+    }
+    for (let step = known; step < STEPS.length; step += 1) {
+      for (const text of STEPS[step]?.({ of, index, isPostgres }) ?? []) await run(text, []);
+      await run(`insert into ${of("fleet_steps")} values ($1)`, [step + 1]);
+    }
+  };
+  await database.transact(applySteps, { isMigration: true });
+}
+
+/** A migration has no timeouts, so an ordinary start on PostgreSQL does not begin one. */
+async function isCurrent({ run, table }: Database): Promise<boolean> {
+  const steps = table("fleet_steps");
+  const [found] = await run("select to_regclass($1::text) is not null as present", [steps]);
+  if (!found?.present) return false;
+  const [row] = await run(`select max(step) as step from ${steps}`, []);
+  return Number(row?.step) === STEPS.length;
+}

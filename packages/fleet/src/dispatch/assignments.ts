@@ -1,0 +1,120 @@
+import type { JobSpec } from "@mesh/jobs";
+import type { TaskAssignment } from "@mesh/protocol";
+import {
+  factsOf,
+  givenBack,
+  type JobRecord,
+  readJobs,
+  sendEvents,
+  type WorkState,
+} from "@mesh/scheduler/engine";
+import type { Fleet } from "../fleet.ts";
+import { jobIdOf, taskIdOf } from "../jobs/lookup.ts";
+import { originOf } from "../jobs/manage.ts";
+import { demandOf, nameOf, specOfRecord } from "../jobs/spec.ts";
+import type { NodeRecord } from "../nodes/registry.ts";
+import { readSecrets } from "../resources/secrets.ts";
+import { fieldsNeedingCurrentAgent, limitsOf } from "./agent-features.ts";
+
+/** Jobs as their nodes are told of them. One whose secret does not exist fails to start. */
+export async function assignmentsOf(
+  fleet: Fleet,
+  { protocol }: NodeRecord,
+  jobs: readonly JobRecord[],
+): Promise<readonly TaskAssignment[]> {
+  const read = await readJobs(fleet.runtime, jobs, givenBack);
+  const wanted = read.map((one) => ({ ...one, spec: specOfRecord(one.record) }));
+  const secretsOf = await readSecrets(
+    fleet,
+    wanted.flatMap(({ record: { namespace }, spec }) =>
+      (spec.secrets ?? []).map(({ name }) => ({ namespace, name })),
+    ),
+  );
+  const assignments: TaskAssignment[] = [];
+  for (const { record, state, spec } of wanted) {
+    // A task that runs needs nothing more, and its agent would stop it if it were not listed.
+    const hasStarted = state.tasks.at(-1)?.startedAt !== undefined;
+    // Placement avoids older agents, but an agent can be downgraded while it has a task.
+    const unsupported = protocol >= 2 ? [] : fieldsNeedingCurrentAgent(spec);
+    if (unsupported.length > 0 && !hasStarted) {
+      const message = `the node's agent does not support ${unsupported.join(", ")}; upgrade it`;
+      await failStart(fleet, record, state, message);
+      continue;
+    }
+    const found = secretsOf(record.namespace, spec.secrets ?? []);
+    if ("missing" in found && !hasStarted) {
+      await failStart(fleet, record, state, `${found.missing}; set it with ${found.help}`);
+      continue;
+    }
+    const secrets = "missing" in found ? [] : found.values;
+    const assignment = assignmentOf(record, state, { spec, secrets });
+    assignments.push(protocol >= 2 ? withVersion2(assignment, record, spec) : assignment);
+  }
+  return assignments;
+}
+
+async function failStart(
+  { runtime, store }: Fleet,
+  record: JobRecord,
+  state: WorkState,
+  message: string,
+): Promise<void> {
+  const taskId = state.tasks.at(-1)?.id as string;
+  const report = { status: "failed", reason: "neverStarted", message } as const;
+  const event = { type: "taskReported", taskId, at: store.now(), ...report } as const;
+  await sendEvents(runtime, [{ record, state, event }]);
+}
+
+function assignmentOf(
+  record: JobRecord,
+  { job, tasks }: WorkState,
+  given: {
+    readonly spec: JobSpec;
+    readonly secrets: readonly { readonly name: string; readonly value: string }[];
+  },
+): TaskAssignment {
+  const { image, command, environment, volumeClaims } = given.spec;
+  const scheduledAt = originOf(record)?.occurrenceAt;
+  const jobId = jobIdOf(record);
+  const task = tasks.at(-1) as (typeof tasks)[number];
+  const work = {
+    image,
+    ...(command === undefined ? {} : { command: [...command] }),
+    ...(environment === undefined ? {} : { environment: { ...environment } }),
+    ...demandOf(record.work).request,
+    ...(given.secrets.length === 0 ? {} : { secrets: given.secrets.map((one) => ({ ...one })) }),
+    ...(volumeClaims === undefined
+      ? {}
+      : { volumeClaims: volumeClaims.map((one) => ({ ...one })) }),
+  };
+  return {
+    taskId: taskIdOf(record, jobId, task.id),
+    jobId,
+    jobName: nameOf(record),
+    namespace: record.namespace,
+    attempt: job.taskIds.length,
+    ...(scheduledAt === undefined ? {} : { scheduledAt }),
+    desiredStatus: task.desiredStatus,
+    work,
+  };
+}
+
+/** Adds the fields of protocol version 2, which older agents would refuse. */
+function withVersion2(
+  assignment: TaskAssignment,
+  record: JobRecord,
+  spec: JobSpec,
+): TaskAssignment {
+  const { standsFor } = factsOf(record);
+  return {
+    ...assignment,
+    standsFor: standsFor && { firstAt: standsFor.firstAt, count: standsFor.count },
+    disconnectToleranceSeconds: spec.disconnectToleranceSeconds,
+    work: {
+      ...assignment.work,
+      imagePullPolicy: spec.imagePullPolicy,
+      entrypoint: spec.entrypoint?.slice(),
+      limits: limitsOf(spec.resources),
+    },
+  };
+}

@@ -1,0 +1,202 @@
+import { explainJobReason, isTerminalTask, parseJobEvent } from "@mesh/jobs";
+import type {
+  Report,
+  ReportsAnswer,
+  ReportsRequest,
+  RunOnceRecord,
+  RunRecord,
+} from "@mesh/protocol";
+import {
+  insert,
+  type JobRecord,
+  keyText,
+  nameWithin,
+  readJob,
+  type Sending,
+  type Sent,
+  sendEvents,
+} from "@mesh/scheduler/engine";
+import { CONTAINER_RUN } from "../db/migrations.ts";
+import type { Fleet } from "../fleet.ts";
+import { storeOutput } from "../jobs/logs.ts";
+import { jobIdOf, jobsOfTasks, parseTaskId } from "../jobs/lookup.ts";
+import { jobEvent } from "../jobs/manage.ts";
+import { nodeEvent, requireNode } from "../nodes/registry.ts";
+
+type TaskReport = Extract<Report, { kind: "task" }>;
+type ContainerReport = Exclude<Report, TaskReport>;
+
+/**
+ * Takes a batch of reports, and commits it as one. All are acknowledged: one that was here before,
+ * or comes too late, changes nothing, and would not if it came again.
+ */
+export async function acceptReports(
+  fleet: Fleet,
+  { node, reports }: ReportsRequest,
+): Promise<ReportsAnswer> {
+  await requireNode(fleet, node);
+  const tasks = reports.filter((report) => report.kind === "task");
+  const containers = reports.filter((report) => report.kind !== "task");
+  const last = tasks.flatMap(({ taskId: of, at, output: text }) =>
+    text === undefined ? [] : [{ of, number: 0, at, text }],
+  );
+  if (last.length > 0) await storeOutput(fleet, { node, pieces: last });
+  if (tasks.length > 0) await acceptTaskReports(fleet, node, tasks);
+  if (containers.length > 0) await acceptContainerReports(fleet, node, containers);
+  return { acknowledged: reports.map(({ id }) => id) };
+}
+
+/** How often a Job is looked for anew that got another id since it was read. */
+const TRIES = 3;
+
+async function acceptTaskReports(
+  fleet: Fleet,
+  node: string,
+  reports: readonly TaskReport[],
+): Promise<void> {
+  let left = reports;
+  for (let tries = 0; tries < TRIES && left.length > 0; tries += 1) {
+    const wanted = await sendingsOf(fleet, node, left);
+    const sent = await sendEvents(
+      fleet.runtime,
+      wanted.map(({ sending }) => sending),
+    );
+    left = wanted.flatMap(({ report, sending }, i) => {
+      const done = sent[i];
+      keepAtHand(fleet, sending.record, done?.record);
+      if (done === undefined) return [report];
+      tellStop(fleet, node, sending, done);
+      return [];
+    });
+  }
+}
+
+/** What still ran of a Job that was cancelled, or took too long, stops after the Job has ended. */
+function tellStop({ feed }: Fleet, node: string, { record, event }: Sending, sent: Sent): void {
+  const isStop = event.type === "taskReported" && isTerminalTask(event.status);
+  const { status, reason } = sent.state.job;
+  const hadEnded = status === "cancelled" || reason === "deadlineExceeded";
+  if (!isStop || !hadEnded || sent.wasIgnored) return;
+  feed.tell(jobEvent(record, "attempt.stopped", `has stopped on node ${node}`, { node }));
+}
+
+/** The reports as events of their Jobs. */
+async function sendingsOf(fleet: Fleet, node: string, reports: readonly TaskReport[]) {
+  const at = fleet.store.now();
+  const taskIds = reports.map(({ taskId }) => taskId);
+  const jobs = await jobsOfTasks(fleet, node, taskIds);
+  return reports.flatMap((report): readonly { report: TaskReport; sending: Sending }[] => {
+    const { taskId, report: said } = report;
+    const { job, index } = parseTaskId(taskId);
+    const record = jobs.get(keyText(job));
+    if (record === undefined) return [];
+    try {
+      const state = readJob(record);
+      const task = state.tasks[index];
+      // A node speaks for its own tasks only.
+      if (task?.nodeId !== node) return [];
+      if (said.status === "running" && task.startedAt === undefined) {
+        const attempt = index + 1;
+        const text = `runs on node ${node}${attempt === 1 ? "" : `, attempt ${attempt}`}`;
+        fleet.feed.tell(jobEvent(record, "attempt.started", text, { node, attempt }));
+      }
+      const event = parseJobEvent({ type: "taskReported", taskId: task.id, at, ...said });
+      return [{ report, sending: { record, state, event } }];
+    } catch {
+      // It is acknowledged all the same: else it would come for ever, and hold up what follows it.
+      const text = `reports ${said.status} of task ${taskId}, whose Job cannot be read`;
+      fleet.feed.tell(nodeEvent(node, "node.report-unused", text));
+      return [];
+    }
+  });
+}
+
+function keepAtHand({ placed }: Fleet, before: JobRecord, now: JobRecord | undefined): void {
+  const key = keyText({ ...before, id: jobIdOf(before) });
+  if (now?.dueAt === undefined) placed.delete(key);
+  else if (placed.has(key)) placed.set(key, now);
+}
+
+/** Stores what hosts say of their own containers: a run's end replaces its start. */
+async function acceptContainerReports(
+  { database, feed }: Fleet,
+  node: string,
+  reports: readonly ContainerReport[],
+): Promise<void> {
+  const table = database.table("container_runs");
+  const name = nameWithin(table);
+  const text = `${insert(database, table, CONTAINER_RUN)} on conflict (node, module, container, key)
+    do update set is_ended = excluded.is_ended, outcome = excluded.outcome,
+      record = excluded.record, at = excluded.at
+    where not ${name}.is_ended and excluded.is_ended returning key`;
+  for (const report of reports) {
+    const { module, container, record } = report;
+    const { output: _, ...told } = { output: undefined, ...record };
+    const row = {
+      ...{ node, module, container, ...identityOf(report) },
+      isEnded: record.outcome !== "started",
+      outcome: record.outcome,
+      record: JSON.stringify(record),
+    };
+    const changed = await database.run(text, [{ columns: CONTAINER_RUN, items: [row] }]);
+    if (changed.length === 0) continue;
+    const isStep = report.kind === "runOnce";
+    const words = isStep ? stepText(report.record) : runText(report.record);
+    feed.tell({
+      type: `${isStep ? "step" : "container"}.${record.outcome}`,
+      subject: { kind: "container", name: `${module}/${container}` },
+      message: `Container ${container} of module ${module} on node ${node} ${words}`,
+      data: { node, module, container, ...told },
+    });
+  }
+}
+
+/** A run is one row from start to end; a skip or a missed interval is one by its first instant. */
+function identityOf(report: ContainerReport): { readonly key: string; readonly at: number } {
+  const { kind, record } = report;
+  if (kind === "runOnce") return { key: `step:${record.runId}`, at: record.finishedAt };
+  switch (record.outcome) {
+    case "skipped":
+      return { key: `skipped:${record.occurrenceAt}`, at: record.occurrenceAt };
+    case "missed":
+      return { key: `missed:${record.firstAt}`, at: record.firstAt };
+    default:
+      return { key: `run:${record.runId}`, at: record.occurrenceAt };
+  }
+}
+
+const minute = (at: number): string => `${new Date(at).toISOString().slice(0, 16)}Z`;
+
+function runText(record: RunRecord): string {
+  switch (record.outcome) {
+    case "started":
+      return `starts its run of ${minute(record.occurrenceAt)}`;
+    case "succeeded":
+      return `succeeded in its run of ${minute(record.occurrenceAt)}`;
+    case "failed":
+      return `failed in its run of ${minute(record.occurrenceAt)}${failureText(record)}`;
+    case "skipped": {
+      const active = record.activeRunId === undefined ? "" : ` (${record.activeRunId} still runs)`;
+      return `skips ${minute(record.occurrenceAt)}: ${record.reason}${active}`;
+    }
+    case "missed": {
+      const { firstAt, lastAt, count, countIsExact, reason } = record;
+      const many = `${countIsExact ? "" : "more than "}${count} occurrences`;
+      const span = `${many} from ${minute(firstAt)} to ${minute(lastAt)}`;
+      const one = `the occurrence of ${minute(firstAt)}`;
+      return `missed ${count === 1 && countIsExact ? one : span}: ${reason}`;
+    }
+  }
+}
+
+function stepText(record: RunOnceRecord): string {
+  if (record.outcome === "succeeded") return "succeeded as a run-once step";
+  return `failed as a run-once step${failureText(record)}`;
+}
+
+function failureText(record: Pick<RunOnceRecord, "exitCode" | "reason" | "message">): string {
+  const { exitCode, reason, message } = record;
+  const code = exitCode === undefined || reason !== undefined ? "" : ` with code ${exitCode}`;
+  const why = reason === undefined ? "" : ` (${explainJobReason(reason)})`;
+  return `${code}${why}${message === undefined ? "" : `: ${message}`}`;
+}

@@ -1,0 +1,30 @@
+import type { Fleet } from "../fleet.ts";
+import type { AttributedEvent } from "./feed.ts";
+
+/** The actor of the token in the setting `operatorToken`. */
+export const OPERATOR = "operator";
+/** The actor of a request without a token, in dev mode. */
+export const ANONYMOUS = "anonymous";
+
+/**
+ * A view of the fleet whose events name `actor`. It is passed down one request's calls, so the
+ * controllers that a request wakes, which hold the fleet itself, never inherit the name.
+ */
+export function actingAs(fleet: Fleet, actor: string): Fleet {
+  const { feed, runtime } = fleet;
+  const suffix = actor === ANONYMOUS ? "" : ` (by ${actor})`;
+  return {
+    ...fleet,
+    feed: {
+      ...feed,
+      tell: (event) => feed.tell({ ...event, actor, message: event.message + suffix }),
+    },
+    runtime: {
+      ...runtime,
+      emit(event) {
+        const attributed: AttributedEvent = { ...event, actor, message: event.message + suffix };
+        runtime.emit(attributed);
+      },
+    },
+  };
+}

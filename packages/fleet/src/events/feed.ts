@@ -1,0 +1,155 @@
+import type { EventView } from "@mesh/protocol";
+import {
+  type Database,
+  insert,
+  members,
+  type Row,
+  recordOf,
+  type SchedulerEvent,
+} from "@mesh/scheduler/engine";
+import { readStored } from "../db/json.ts";
+import { EVENT } from "../db/migrations.ts";
+import { isFormat1Id } from "../upgrade/upgraded-database.ts";
+
+/** Something to tell; it gets its number when it is stored. */
+export type NewEvent = Omit<EventView, "id" | "at"> & { readonly at?: number | undefined };
+
+/** An event of the scheduler, with the caller whose request caused it. */
+export type AttributedEvent = SchedulerEvent & Pick<EventView, "actor">;
+
+/** Everything that has happened, in order, for whoever asks. */
+export interface Feed {
+  /** Stores an event soon, together with others. */
+  tell(event: NewEvent): void;
+  /** Settles when everything that was told is stored, or has waited for too long. */
+  settled(): Promise<void>;
+  /** Events after a number, oldest first. */
+  read(options: { readonly after: number; readonly limit: number }): Promise<readonly EventView[]>;
+  /** Removes some of the oldest, if there are too many; true while there may be more. */
+  prune(): Promise<boolean>;
+}
+
+/** How many events are kept, and how many wait while the database is away. */
+const KEPT = 100_000;
+const WAITING = 20_000;
+const PRUNED = 5_000;
+const RETRY_MS = 1_000;
+const LATE_MS = 5_000;
+
+export function createFeed(
+  database: Database,
+  now: () => number,
+  onError: (error: unknown) => void,
+): Feed {
+  const { run, transact, isPostgres, table } = database;
+  const events = table("events");
+  const sql = {
+    insert: insert(database, events, EVENT),
+    read: `select id as "id", ${members(EVENT)} from ${events} where id > $1 order by id limit $2`,
+    prune: `delete from ${events} where id in (select id from ${events}
+      where id <= (select max(id) from ${events}) - ${KEPT} order by id limit ${PRUNED})
+      returning id`,
+  };
+  let waiting: (NewEvent & { readonly at: number })[] = [];
+  let storing: Promise<void> | undefined;
+
+  const store = async (): Promise<void> => {
+    // What is told in the same turn goes together.
+    await new Promise((resolve) => setImmediate(resolve));
+    while (waiting.length > 0) {
+      const batch = waiting.splice(0, 1000);
+      try {
+        await transact(async (own) => {
+          // Numbers must become visible in their order, or a reader would pass over some.
+          if (isPostgres) await own("select pg_advisory_xact_lock(hashtext($1))", [events]);
+          await own(sql.insert, [{ columns: EVENT, items: batch.map(asRow) }]);
+        });
+        await database.notify("events");
+      } catch (error) {
+        onError(error);
+        waiting = [...batch, ...waiting].slice(-WAITING);
+        await new Promise((resolve) => setTimeout(resolve, RETRY_MS).unref());
+      }
+    }
+    storing = undefined;
+  };
+  return {
+    tell({ at = now(), ...event }) {
+      waiting.push({ ...event, at });
+      storing ??= store();
+    },
+    async settled() {
+      let late: NodeJS.Timeout | undefined;
+      const limit = new Promise<void>((resolve) => {
+        late = setTimeout(resolve, LATE_MS);
+      });
+      await Promise.race([storing, limit]);
+      clearTimeout(late);
+    },
+    async read({ after, limit }) {
+      return (await run(sql.read, [after, limit])).map(viewOf);
+    },
+    async prune() {
+      return (await run(sql.prune, [])).length === PRUNED;
+    },
+  };
+}
+
+function asRow({ at, type, subject, message, actor, data: details }: NewEvent) {
+  const data = actor === undefined ? details : { ...details, actor };
+  const { kind, namespace, name } = subject;
+  return { at, type, kind, namespace, name, message, data: data && JSON.stringify(data) };
+}
+
+function viewOf(row: Row): EventView {
+  const { data, at, type, message, ...subject } = recordOf<
+    EventView["subject"] & Pick<EventView, "at" | "type" | "message"> & { readonly data?: string }
+  >(EVENT, row);
+  const { actor, ...details } = readStored<EventView["data"]>(data, undefined) ?? {};
+  return {
+    id: row.id as number,
+    at,
+    type,
+    subject,
+    message,
+    ...(typeof actor === "string" ? { actor } : {}),
+    ...(data === undefined ? {} : { data: details }),
+  };
+}
+
+/** An event about the control plane as a whole. */
+export function serverEvent(type: string, message: string): NewEvent {
+  return { type, subject: { kind: "server", name: "mesh" }, message };
+}
+
+/** What the scheduler says, as an event of the feed. */
+export function ofScheduler(event: AttributedEvent): NewEvent {
+  const { type, at, namespace = "default", schedule, jobId, occurrences, message } = event;
+  const { reason, attempt, exitCode, uid, actor } = event;
+  const { firstAt, lastAt, count, countIsExact } = occurrences ?? {};
+  const name = jobId?.replace(/\..*$/, "");
+  const isOfSchedule = schedule !== undefined;
+  const subject = isOfSchedule
+    ? { kind: "cronjob" as const, namespace, name: schedule }
+    : { kind: "job" as const, namespace, name: name ?? "*" };
+  const head = isOfSchedule ? "CronJob" : name === undefined ? "" : "Job";
+  const data = {
+    jobId: uid === undefined ? jobId : isFormat1Id(uid) ? uid : `${jobId}.${uid}`,
+    runName: isOfSchedule ? jobId : undefined,
+    reason,
+    attempt,
+    exitCode,
+    firstAt,
+    lastAt,
+    count,
+    countIsExact,
+  };
+  return {
+    type: isOfSchedule ? type.replace(/^schedule\./, "cronjob.") : type,
+    at,
+    subject,
+    message: head === "" ? message : `${head} ${namespace}/${message}`,
+    data,
+    ...(actor === undefined ? {} : { actor }),
+  };
+}

@@ -1,0 +1,105 @@
+import { randomUUID } from "node:crypto";
+import type { IncomingHttpHeaders } from "node:http";
+import type { ErrorAnswer } from "@mesh/protocol";
+import { isCallError, isStoreError } from "@mesh/scheduler";
+import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import { isRefusal } from "../errors/api-error.ts";
+import { actorOf } from "./auth.ts";
+
+type Words = Readonly<Record<string, { code: string; message: string; help?: string }>>;
+
+/** What the framework refuses by itself, in our words. */
+const framework: Words = {
+  FST_ERR_CTP_INVALID_MEDIA_TYPE: {
+    code: "body.content-type",
+    message: "the body must be JSON",
+    help: "send it with content-type: application/json",
+  },
+  FST_ERR_CTP_BODY_TOO_LARGE: {
+    code: "body.too-large",
+    message: "the body is too large",
+    help: "send less at a time",
+  },
+  FST_ERR_CTP_EMPTY_JSON_BODY: {
+    code: "body.empty",
+    message: "the body is empty",
+    help: "send JSON, or no content-type",
+  },
+  FST_ERR_CTP_INVALID_JSON_BODY: {
+    code: "body.syntax",
+    message: "the body is not valid JSON",
+    help: "correct it; a key named __proto__ is refused, too",
+  },
+  FST_ERR_BAD_URL: {
+    code: "path.syntax",
+    message: "the path is not valid",
+    help: "encode what is not a letter or digit, such as % as %25",
+  },
+};
+
+/** Every refusal has one shape; what is our own fault is logged and tells nothing else. */
+export function answerErrors(app: FastifyInstance, onError: (error: unknown) => void): void {
+  app.setErrorHandler((error: FastifyError, request, reply) => {
+    onError(error);
+    return answerError(error, request, reply);
+  });
+  app.setNotFoundHandler((request, reply) => {
+    const message = `there is no route ${request.method} ${pathOf(request)}`;
+    const help = "see docs/reference/http-api.md for all routes";
+    return refuse(request, reply, 404, { code: "route.unknown", message, help });
+  });
+}
+
+const pathOf = ({ url }: FastifyRequest): string => url.split("?", 1)[0] as string;
+
+/** Answers and logs. What a request contains is not logged: there may be a secret in it. */
+function refuse(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  status: number,
+  error: ErrorAnswer["error"],
+  err?: unknown,
+): FastifyReply {
+  const { method, id, log, caller } = request;
+  const actor = caller ? actorOf(caller) : undefined;
+  const line = { method, path: pathOf(request).slice(0, 200), status, code: error.code, actor };
+  if (status < 500) log.warn(line, "request rejected");
+  else log.error({ ...line, err }, "request failed");
+  const answer: ErrorAnswer = { error };
+  return reply.code(status).header(REQUEST_ID, id).send(answer);
+}
+
+/** The header by which an answer can be found in the log. */
+export const REQUEST_ID = "x-request-id";
+
+/** The caller's own id for a request, if it is one, or a new one. */
+export function requestIdOf({ headers }: { readonly headers: IncomingHttpHeaders }): string {
+  const given = headers[REQUEST_ID];
+  return typeof given === "string" && /^[\w.:/+=-]{1,100}$/.test(given) ? given : randomUUID();
+}
+
+/** Also for what fails before any route is found, such as a path that cannot be read. */
+export function answerError(
+  error: FastifyError,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): FastifyReply {
+  if (isRefusal(error)) return refuse(request, reply, error.status, error.error);
+  if (isCallError(error as unknown)) {
+    const { code, message } = error;
+    return code === "notFound"
+      ? refuse(request, reply, 404, { code: "not-found", message })
+      : refuse(request, reply, 400, { code: "request.invalid", message });
+  }
+  const status = error.statusCode ?? 500;
+  if (status >= 400 && status < 500) {
+    const known = framework[error.code] ?? { code: "request.invalid", message: error.message };
+    return refuse(request, reply, status, known);
+  }
+  if (isStoreError(error)) {
+    const { reason: message, help } = error;
+    return refuse(request, reply, 503, { code: "database.unusable", message, help }, error);
+  }
+  const message = "internal error; see the server log";
+  return refuse(request, reply, 500, { code: "internal", message }, error);
+}

@@ -1,0 +1,255 @@
+import type { OutputPiece, OutputRequest } from "@mesh/protocol";
+import {
+  type Columns,
+  insert,
+  keyText,
+  members,
+  nameWithin,
+  type Row,
+  type Run,
+  recordOf,
+} from "@mesh/scheduler/engine";
+import { OUTPUT, OUTPUT_SIZE } from "../db/migrations.ts";
+import { keyNumber, type Page, type PageQuery, pager } from "../db/paging.ts";
+import { refusal } from "../errors/api-error.ts";
+import type { Fleet } from "../fleet.ts";
+import { format1KeyOf } from "../upgrade/upgraded-database.ts";
+import { jobsOfTasks, parseTaskId, stateOf } from "./lookup.ts";
+
+/** How much of what runs print is kept. */
+export interface OutputLimits {
+  /** Of each run, in characters. Its beginning and its end stay, and the middle goes. */
+  readonly ofRun: number;
+  /** Of all runs. Those go first that have printed nothing for the longest time. */
+  readonly ofAll: number;
+  /** For how many days after a run has last printed something. */
+  readonly days: number;
+}
+
+export const OUTPUT_LIMITS: OutputLimits = { ofRun: 10_000_000, ofAll: 1_000_000_000, days: 7 };
+const limitsOf = ({ settings }: Fleet): OutputLimits => settings.output ?? OUTPUT_LIMITS;
+
+/** What a piece takes besides its text, so that many small ones count as what they are. */
+const PIECE = 200;
+const RUN: Columns = [["of", "of_run", "text"]];
+const CONTAINER = /^[^.]+\.[^.]+\.[^.]+$/;
+
+/**
+ * Stores what the runs of a node print; a piece that is there already stays as it is. What it says
+ * of others' runs is left out: they would lose the pieces that it was faster with.
+ */
+export async function storeOutput(fleet: Fleet, request: OutputRequest): Promise<void> {
+  const { database, store } = fleet;
+  const isOwn = await ownRuns(fleet, request);
+  // No database keeps a NUL in a text.
+  const items = request.pieces
+    .filter(({ of }) => isOwn(of))
+    .map((piece) => ({ ...piece, text: piece.text.replaceAll("\0", "\ufffd") }));
+  if (items.length === 0) return;
+  const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
+  await database.transact(async (run) => {
+    const fresh = await run(
+      `${insert(database, pieces, OUTPUT)} on conflict do nothing returning of_run as "of", number`,
+      [{ columns: OUTPUT, items }],
+    );
+    const isFresh = new Set(fresh.map(({ of, number }) => `${number} ${of}`));
+    const added = new Map<string, number>();
+    for (const { of, number, text } of items) {
+      if (!isFresh.has(`${number} ${of}`)) continue;
+      added.set(of, (added.get(of) ?? 0) + text.length + PIECE);
+    }
+    if (added.size === 0) return;
+    const grown = [...added].map(([of, size]) => ({ of, size, at: store.now() }));
+    const name = nameWithin(sizes);
+    await run(
+      `${insert(database, sizes, OUTPUT_SIZE)} on conflict (of_run)
+        do update set at = excluded.at, size = ${name}.size + excluded.size`,
+      [{ columns: OUTPUT_SIZE, items: grown }],
+    );
+    const large = await run(
+      `select s.of_run as "of" from ${database.rows(RUN)} i join ${sizes} s on s.of_run = i."of"
+        where s.size > ${limitsOf(fleet).ofRun}`,
+      [{ columns: RUN, items: grown }],
+    );
+    for (const { of } of large) await cutMiddle(fleet, run, of as string);
+  });
+  await database.notify("output");
+}
+
+/** Which runs are the node's: its tasks, and those of its modules' containers. */
+async function ownRuns(
+  fleet: Fleet,
+  { node, pieces }: OutputRequest,
+): Promise<(of: string) => boolean> {
+  // A container's run is named after node, module and container, a task after namespace and Job.
+  const isContainers = (of: string): boolean => of.startsWith(`${node}.`) && CONTAINER.test(of);
+  const jobs = await jobsOfTasks(fleet, node, new Set(pieces.map(({ of }) => of)));
+  return (of) => {
+    const { job, index } = parseTaskId(of);
+    const record = jobs.get(keyText(job));
+    if (record === undefined) return isContainers(of);
+    return stateOf(record)?.tasks[index]?.nodeId === node;
+  };
+}
+
+/** Leaves of a run's output its beginning, a quarter of what may be kept, and its last half. */
+async function cutMiddle(fleet: Fleet, run: Run, of: string): Promise<void> {
+  const { database } = fleet;
+  const { ofRun: most } = limitsOf(fleet);
+  const pieces = database.table("output");
+  const rows = (await run(
+    `select number, length(text) as length, cut from ${pieces} where of_run = $1 order by number`,
+    [of],
+  )) as { number: number; length: number; cut: number | null }[];
+  const sizeOf = ({ length }: { length: number }): number => length + PIECE;
+  let size = rows.reduce((sum, row) => sum + sizeOf(row), 0);
+  // After the first cut the beginning ends where numbers are missing.
+  let from = 0;
+  for (let start = 0; from < rows.length; from += 1) {
+    const row = rows[from];
+    if (row === undefined || row.number !== from) break;
+    start += sizeOf(row);
+    if (from > 0 && start > most / 4) break;
+  }
+  let to = from;
+  let cut = 0;
+  for (; to < rows.length - 1 && size > (most * 3) / 4; to += 1) {
+    const row = rows[to];
+    if (row === undefined) break;
+    size -= sizeOf(row);
+    cut += row.length + Number(row.cut ?? 0);
+  }
+  const [first, next] = [rows[from]?.number, rows[to]?.number];
+  await run(`delete from ${pieces} where of_run = $1 and number >= $2 and number < $3`, [
+    ...[of, first, next],
+  ]);
+  const told = `update ${pieces} set cut = $3 where of_run = $1 and number = $2`;
+  const all = Math.min(cut + Number(rows[to]?.cut ?? 0), Number.MAX_SAFE_INTEGER);
+  await run(told, [of, next, all]);
+  await run(`update ${database.table("output_sizes")} set size = $2 where of_run = $1`, [of, size]);
+}
+
+const pieceOf = (row: Row): OutputPiece => {
+  const { number, at, text, cut } = recordOf<OutputPiece>(OUTPUT, row);
+  return { number, at, text, ...(cut === undefined ? {} : { cut }) };
+};
+
+/** What a run has printed, from a piece on; waits so long for the first of them. */
+export async function readOutput(
+  { database, waits }: Fleet,
+  of: string,
+  options: {
+    readonly from: number;
+    readonly limit: number;
+    readonly waitSeconds: number;
+    readonly signal?: AbortSignal | undefined;
+  },
+): Promise<readonly OutputPiece[]> {
+  const text = `select ${members(OUTPUT)} from ${database.table("output")}
+    where of_run = $1 and number >= cast($2 as bigint) order by number limit $3`;
+  const pieces = await waits.until({
+    news: "output",
+    seconds: options.waitSeconds,
+    async read() {
+      const rows = await database.run(text, [of, options.from, options.limit]);
+      return rows.length === 0 ? undefined : rows.map(pieceOf);
+    },
+    signal: options.signal,
+  });
+  if (pieces === undefined) await requireOwner(database, of);
+  return pieces ?? [];
+}
+
+/**
+ * A run's id starts with its namespace or its node. The run itself is not looked up: clients follow
+ * output before a node has reported the run, and after its Job is removed.
+ */
+async function requireOwner(database: Fleet["database"], run: string): Promise<void> {
+  const owners = await database.run(
+    `select name from ${database.table("namespaces")} where name = $1
+      union all select name from ${database.table("nodes")} where name = $1
+      union all select node from ${database.table("container_runs")} where node = $1 limit 1`,
+    [/^([^.]+)\./.exec(run)?.[1] ?? ""],
+  );
+  if (owners.length > 0 || (await format1KeyOf(database, parseTaskId(run).job.id))) return;
+  const help = "use the id of a task, or the runId of a scheduled container's run";
+  throw refusal(404, "not-found", `there is no run ${run}`, help);
+}
+
+const PIECES = pager("output pieces", keyNumber);
+
+export async function readOutputPage(
+  fleet: Fleet,
+  run: string,
+  query: PageQuery & Parameters<typeof readOutput>[2],
+): Promise<Page<OutputPiece>> {
+  const from = Math.max(query.from, (PIECES.after(query) ?? -1) + 1);
+  const pieces = await readOutput(fleet, run, { ...query, from, limit: query.limit + 1 });
+  return PIECES.page(pieces, query, ({ number }) => number);
+}
+
+const TAIL = 4096;
+
+/** The last characters that each of these runs has printed. */
+export async function outputTails(
+  { database }: Fleet,
+  runs: readonly string[],
+): Promise<ReadonlyMap<string, string>> {
+  const output = database.table("output");
+  const text = `select ${members(OUTPUT, "o")} from ${database.rows(RUN)} i
+    join ${output} o on o.of_run = i."of"
+    where o.number > (select max(m.number) from ${output} m where m.of_run = i."of") - 20
+    order by o.number`;
+  const items = runs.map((of) => ({ of }));
+  const rows = items.length === 0 ? [] : await database.run(text, [{ columns: RUN, items }]);
+  const tails = new Map<string, string>();
+  for (const row of rows) {
+    const { of } = recordOf<{ readonly of: string }>(OUTPUT, row);
+    tails.set(of, `${tails.get(of) ?? ""}${pieceOf(row).text}`.slice(-TAIL));
+  }
+  return tails;
+}
+
+/** As much of a line as fits where several troubles are listed. */
+const LINE = 200;
+
+/** The last line with something on it that a run has printed, without colours and the like. */
+export async function lastLine(fleet: Fleet, run: string): Promise<string | undefined> {
+  const tail = (await outputTails(fleet, [run])).get(run) ?? "";
+  const lines = tail.split(/[\r\n]+/).map((line) => line.replace(CONTROL, "").trim());
+  const line = lines.findLast((one) => one !== "");
+  return line === undefined || line.length <= LINE ? line : `${line.slice(0, LINE).trimEnd()}…`;
+}
+
+// biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it is about
+const CONTROL = /\u001b\[[\d;?]*[a-zA-Z]|[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g;
+
+const DAY = 86_400_000;
+/** How many runs lose their output in one transaction. */
+const RUNS = 500;
+
+/** Removes the output of the oldest runs while there is too much. Answers whether more is to go. */
+export async function pruneOutput(fleet: Fleet): Promise<boolean> {
+  const { database, store } = fleet;
+  const { days, ofAll } = limitsOf(fleet);
+  const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
+  const [total] = await database.run(`select coalesce(sum(size), 0) as size from ${sizes}`, []);
+  const oldest = await database.run(
+    `select of_run as "of", at, size from ${sizes} order by at limit ${RUNS}`,
+    [],
+  );
+  let left = Number(total?.size);
+  const items = oldest.filter(({ at, size }) => {
+    const isOld = left > ofAll || Number(at) < store.now() - days * DAY;
+    if (isOld) left -= Number(size);
+    return isOld;
+  });
+  if (items.length === 0) return false;
+  const gone = `where of_run in (select i."of" from ${database.rows(RUN)} i)`;
+  await database.transact(async (run) => {
+    for (const table of [pieces, sizes]) {
+      await run(`delete from ${table} ${gone}`, [{ columns: RUN, items }]);
+    }
+  });
+  return items.length === RUNS;
+}

@@ -1,0 +1,145 @@
+import {
+  factsOf,
+  type JobKey,
+  type JobRecord,
+  keyText,
+  readJob,
+  type WorkState,
+} from "@mesh/scheduler/engine";
+import type { Fleet } from "../fleet.ts";
+import { format1KeyOf, isFormat1Id } from "../upgrade/upgraded-database.ts";
+import { nameOf } from "./spec.ts";
+
+/**
+ * The id that users and nodes know. A Job is stored under its name until another one takes that, so
+ * that no two active ones can have it; what tells them apart comes after the name. A Job from
+ * release 938587e keeps its UUID.
+ */
+export function jobIdOf(record: JobRecord): string {
+  const { uid } = factsOf(record);
+  return uid !== undefined && isFormat1Id(uid) ? uid : retiredIdOf(record);
+}
+
+/** The id under which a Job is stored once another has its name. A run never gives up its name. */
+export function retiredIdOf(record: JobRecord): string {
+  const { uid } = factsOf(record);
+  const keepsId = uid === undefined || record.scheduleUid !== undefined || record.id.includes(".");
+  return keepsId ? record.id : `${record.id}.${uid}`;
+}
+
+/** The task ids of release 938587e name no namespace. */
+const ANY_NAMESPACE = "";
+
+/** The id of a task, by which its node reports it. */
+export function taskIdOf(record: JobRecord, jobId: string, taskId: string): string {
+  const id = jobId + taskId.slice(taskId.lastIndexOf("-"));
+  return jobId === factsOf(record).uid ? id : `${record.namespace}.${id}`;
+}
+
+/** The Job that a task belongs to, and its place among the Job's tasks. */
+export function parseTaskId(taskId: string): { readonly job: JobKey; readonly index: number } {
+  const [, namespace = ANY_NAMESPACE, id = "", attempt = "1"] =
+    /^(?:([^.]*)\.)?(.*)-(\d+)$/.exec(taskId) ?? [];
+  return { job: { namespace, id }, index: Number(attempt) - 1 };
+}
+
+/** The Jobs with these ids, as users and nodes know them. */
+export async function loadJobs(
+  fleet: Fleet,
+  ids: readonly JobKey[],
+): Promise<ReadonlyMap<string, JobRecord>> {
+  const wanted = new Map(ids.map((key) => [keyText(key), key]));
+  const found = new Map<string, JobRecord>();
+  const look = async (keys: readonly JobKey[]): Promise<void> => {
+    for (const record of keys.length === 0 ? [] : await fleet.store.loadJobs(keys)) {
+      const { namespace } = record;
+      const key = keyText({ namespace, id: retiredIdOf(record) });
+      if (wanted.has(key)) found.set(key, record);
+    }
+  };
+  const names = [...wanted.values()].map(({ namespace, id }) => ({
+    namespace,
+    id: nameOf({ id }),
+  }));
+  await look([...new Map(names.map((key) => [keyText(key), key])).values()]);
+  await look([...wanted].flatMap(([text, key]) => (found.has(text) ? [] : [key])));
+  for (const [text, key] of wanted) {
+    const record = found.get(text) ?? (await format1Job(fleet, key));
+    if (record !== undefined) found.set(text, record);
+  }
+  return found;
+}
+
+/** The Job that had this UUID in release 938587e. */
+async function format1Job(
+  { database, store }: Fleet,
+  { namespace, id }: JobKey,
+): Promise<JobRecord | undefined> {
+  const key = isFormat1Id(id) ? await format1KeyOf(database, id) : undefined;
+  if (key === undefined || ![key.namespace, ANY_NAMESPACE].includes(namespace)) return undefined;
+  const records = await store.loadJobs([key, { ...key, id: `${key.id}.${id}` }]);
+  return records.find((record) => jobIdOf(record) === id);
+}
+
+/**
+ * The Jobs of tasks that a node speaks of. What this server has at hand of a Job need not be read,
+ * if it says that the node has the task: else another server may have changed the Job since.
+ */
+export async function jobsOfTasks(
+  fleet: Fleet,
+  node: string,
+  taskIds: Iterable<string>,
+): Promise<ReadonlyMap<string, JobRecord>> {
+  const atHand = new Map<string, JobRecord>();
+  const others: JobKey[] = [];
+  for (const { job, index } of Array.from(taskIds, parseTaskId)) {
+    const record = fleet.placed.get(keyText(job));
+    const isSure = record && stateOf(record)?.tasks[index]?.nodeId === node;
+    if (isSure) atHand.set(keyText(job), record);
+    else others.push(job);
+  }
+  return new Map([...atHand, ...(await loadJobs(fleet, others))]);
+}
+
+/** The Job with this id, or the newest one with this name that is not deleted. */
+export async function findJob(
+  fleet: Fleet,
+  namespace: string,
+  nameOrId: string,
+): Promise<JobRecord | undefined> {
+  if (nameOrId.includes(".")) {
+    const key = { namespace, id: nameOrId };
+    return (await loadJobs(fleet, [key])).get(keyText(key));
+  }
+  const [record] = await fleet.store.loadJobs([{ namespace, id: nameOrId }]);
+  if (record !== undefined && jobIdOf(record) === nameOrId) return record;
+  const isGone = record === undefined || stateOf(record)?.job.deletedAt !== undefined;
+  if (!isGone) return record;
+  const earlier = await earlierJob(fleet, namespace, nameOrId);
+  return earlier ?? format1Job(fleet, { namespace, id: nameOrId });
+}
+
+/** The newest Job that once had the name, and gave it to another. */
+async function earlierJob(
+  { database, store }: Fleet,
+  namespace: string,
+  name: string,
+): Promise<JobRecord | undefined> {
+  const id = database.isPostgres ? `id like '%.%' and id collate "C"` : "id";
+  const text = `select id from ${database.table("jobs")} where namespace = $1
+    and ${id} > $2 and ${id.replace(/^.* and /, "")} < $3`;
+  const rows = await database.run(text, [namespace, `${name}.`, `${name}/`]);
+  if (rows.length === 0) return undefined;
+  const found = await store.loadJobs(rows.map((row) => ({ namespace, id: row.id as string })));
+  const kept = found.filter((job) => stateOf(job)?.job.deletedAt === undefined);
+  return [...kept].sort((a, b) => b.createdAt - a.createdAt)[0];
+}
+
+/** The state of a Job; nothing where it cannot be read. */
+export function stateOf(record: JobRecord): WorkState | undefined {
+  try {
+    return readJob(record);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,131 @@
+import type { HeartbeatRequest, Lease, NodeStatus, RegisterRequest } from "@mesh/protocol";
+import { insert } from "@mesh/scheduler/engine";
+import { readStored } from "../db/json.ts";
+import { NODE } from "../db/migrations.ts";
+import { refusal } from "../errors/api-error.ts";
+import { notFound } from "../errors/not-found.ts";
+import type { Fleet, FleetSettings } from "../fleet.ts";
+import { declarationFor } from "../resources/modules.ts";
+import { serverVersion } from "../server/version.ts";
+import { findNode, type NodeRecord, nodeEvent, requireNode, updateNode } from "./registry.ts";
+import { revoking } from "./tokens.ts";
+
+// How a node comes, stays, is lost and goes.
+
+/** The node makes itself known, or comes back; repeating it changes nothing. */
+export async function registerNode(fleet: Fleet, request: RegisterRequest): Promise<Lease> {
+  const { database, store, feed, leases } = fleet;
+  const { node: name, labels, capacity, engine, agentVersion, zoneData, protocol = 1 } = request;
+  const seenAt = store.now();
+  const described = {
+    labels: JSON.stringify(labels),
+    engine: JSON.stringify(engine),
+    ...capacity,
+    agentVersion,
+    zoneData,
+    protocol,
+    ...renewal(fleet.settings, seenAt),
+  };
+  const known = await findNode(fleet, name);
+  if (known === undefined) {
+    const declaration = JSON.stringify(await declarationFor(fleet, name, 1));
+    const node = { ...described, name, isCordoned: false, generation: 1, declaration };
+    const text = `${insert(database, database.table("nodes"), NODE)} on conflict do nothing`;
+    await database.run(text, [{ columns: NODE, items: [node] }]);
+  } else await updateNode(fleet, name, described);
+  leases.seen(name, seenAt);
+  if (!known?.isReady) {
+    const how = known === undefined ? "joins" : "is back";
+    feed.tell(nodeEvent(name, "node.joined", `${how}, with ${engine.kind} ${engine.version}`));
+  }
+  return leaseFor(fleet.settings, protocol);
+}
+
+/** Renews the lease, and takes the node's word on how it stands with its declaration. */
+export async function acceptHeartbeat(
+  fleet: Fleet,
+  { node: name, status }: HeartbeatRequest,
+): Promise<Lease> {
+  const known = await requireNode(fleet, name);
+  const seenAt = fleet.store.now();
+  await updateNode(fleet, name, {
+    ...renewal(fleet.settings, seenAt),
+    status: JSON.stringify(status),
+  });
+  fleet.leases.seen(name, seenAt);
+  if (!known.isReady) {
+    await fleet.database.notify("changes");
+    fleet.feed.tell(nodeEvent(name, "node.joined", "is back"));
+  }
+  for (const event of statusEvents(name, known.status, status)) fleet.feed.tell(event);
+  return leaseFor(fleet.settings, known.protocol);
+}
+
+/** The fields of a node that a heartbeat sets. */
+function renewal(settings: FleetSettings, seenAt: number): Partial<NodeRecord> {
+  const { leaseSeconds, disconnectToleranceSeconds = leaseSeconds } = settings;
+  const toleranceMs = Math.ceil(disconnectToleranceSeconds * 1000);
+  const leaseMs = Math.ceil(leaseSeconds * 1000);
+  return { seenAt, isReady: true, isLost: false, silentMs: 0, leaseMs, toleranceMs };
+}
+
+function leaseFor(settings: FleetSettings, protocol: number): Lease {
+  const { leaseSeconds, disconnectToleranceSeconds } = settings;
+  if (protocol < 2) return { leaseSeconds, serverVersion };
+  return { leaseSeconds, disconnectToleranceSeconds, serverVersion };
+}
+
+/** What changed in the node's own words: it became current, or says why it is not. */
+function statusEvents(node: string, before: string | undefined, status: NodeStatus) {
+  const old = readStored<NodeStatus | undefined>(before, undefined);
+  const { generation, applied, current, problems } = status;
+  const isNews = applied && current && !(old?.current && old.generation === generation);
+  const known = new Set(old?.problems.map((problem) => JSON.stringify(problem)));
+  return [
+    ...(isNews
+      ? [
+          nodeEvent(node, "node.current", `is current with generation ${generation}`, {
+            generation,
+          }),
+        ]
+      : []),
+    ...problems
+      .filter((problem) => !known.has(JSON.stringify(problem)))
+      .map(({ module, key, code, message }) => {
+        const where = key === undefined ? module : `${module}, ${key}`;
+        return nodeEvent(node, "node.problem", `has a problem with ${where}: ${message}`, { code });
+      }),
+  ];
+}
+
+/** Removes a node that is not ready, with everything that belongs to it. */
+export async function removeNode(fleet: Fleet, name: string): Promise<void> {
+  const { database, feed } = fleet;
+  const [nodes, tokens] = [database.table("nodes"), database.table("tokens")];
+  await database.transact(async (run) => {
+    const removed = await run(
+      `delete from ${nodes} where name = $1 and not is_ready returning name`,
+      [name],
+    );
+    const isThere = await run(`select name from ${nodes} where name = $1`, [name]);
+    if (isThere.length > 0) {
+      const help = `move its work to other nodes with mesh drain ${name}, then stop its agent`;
+      throw refusal(409, "node.ready", `node ${name} is ready`, help);
+    }
+    const tasks = await run(
+      `select id from ${database.table("jobs")} where worker = $1 and due_at is not null limit 1`,
+      [name],
+    );
+    if (tasks.length > 0) {
+      const help = "try again when the disconnect tolerance of its tasks has passed";
+      throw refusal(409, "node.has-tasks", `node ${name} may still run ${tasks[0]?.id}`, help);
+    }
+    const revoked = await run(revoking(tokens), [name]);
+    if (removed.length + revoked.length === 0) throw await notFound(fleet, "node", name, { run });
+    for (const table of ["assignments", "claims"]) {
+      await run(`delete from ${database.table(table)} where node = $1`, [name]);
+    }
+  });
+  await database.notify("changes");
+  feed.tell(nodeEvent(name, "node.removed", "is removed"));
+}

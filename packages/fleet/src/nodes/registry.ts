@@ -1,0 +1,151 @@
+import type { HostDeclaration } from "@mesh/declaration";
+import type { NodeStatus, NodeView } from "@mesh/protocol";
+import { changes, members, recordOf } from "@mesh/scheduler/engine";
+import { readStored } from "../db/json.ts";
+import { NODE } from "../db/migrations.ts";
+import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
+import { notFound } from "../errors/not-found.ts";
+import type { Fleet } from "../fleet.ts";
+import { demandOf } from "../jobs/spec.ts";
+
+/** A node as it is stored; labels, engine, status and declaration are JSON. */
+export interface NodeRecord {
+  readonly name: string;
+  readonly labels: string;
+  readonly cpuMillicores: number;
+  readonly memoryBytes: number;
+  readonly engine: string;
+  readonly agentVersion: string;
+  readonly zoneData: string;
+  /** The last heartbeat. */
+  readonly seenAt: number;
+  /** False once its lease has ended. */
+  readonly isReady: boolean;
+  /** True once its disconnect tolerance has passed, too. */
+  readonly isLost: boolean;
+  /** For how long it has been silent while a server could have heard it. */
+  readonly silentMs: number;
+  /** The lease and the disconnect tolerance that its last heartbeat was granted. */
+  readonly leaseMs?: number | undefined;
+  readonly toleranceMs?: number | undefined;
+  /** The version of the messages that its agent understands. */
+  readonly protocol: number;
+  /** It gets no new tasks. */
+  readonly isCordoned: boolean;
+  readonly status?: string | undefined;
+  /** The number of the newest declaration for it. */
+  readonly generation: number;
+  readonly declaration: string;
+}
+
+const nodeOf = (row: Parameters<typeof recordOf>[1]): NodeRecord => recordOf<NodeRecord>(NODE, row);
+
+export async function findNode({ database }: Fleet, name: string): Promise<NodeRecord | undefined> {
+  const text = `select ${members(NODE)} from ${database.table("nodes")} where name = $1`;
+  const [row] = await database.run(text, [name]);
+  return row && nodeOf(row);
+}
+
+export async function requireNode(fleet: Fleet, name: string): Promise<NodeRecord> {
+  const node = await findNode(fleet, name);
+  if (node === undefined) throw await notFound(fleet, "node", name);
+  return node;
+}
+
+export async function listNodes(
+  { database }: Fleet,
+  limit: number,
+  after = "",
+): Promise<readonly NodeRecord[]> {
+  const nodes = database.table("nodes");
+  const text = `select ${members(NODE)} from ${nodes} where name > $1 order by name limit $2`;
+  return (await database.run(text, [after, limit])).map(nodeOf);
+}
+
+const NODES = pager("nodes", keyString);
+
+export async function readNodePage(fleet: Fleet, query: PageQuery): Promise<Page<NodeView>> {
+  const records = await listNodes(fleet, query.limit + 1, NODES.after(query));
+  const page = NODES.page(records, query, ({ name }) => name);
+  return { ...page, items: await readNodes(fleet, page.items) };
+}
+
+/** Changes some members of a node. */
+export async function updateNode(
+  { database }: Fleet,
+  name: string,
+  changed: Partial<NodeRecord>,
+): Promise<void> {
+  const columns = NODE.filter(([member]) => member !== "name" && member in changed);
+  const own = [NODE[0] as (typeof NODE)[number], ...columns];
+  const text = `update ${database.table("nodes")} as n set ${changes(columns, "i")}
+    from ${database.rows(own)} i where n.name = i."name"`;
+  await database.run(text, [{ columns: own, items: [{ name, ...changed }] }]);
+}
+
+export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
+  const { database, store, settings } = fleet;
+  const names = nodes.map(({ name }) => name);
+  const used = await usedByNode(fleet, names);
+  const modules = await database.run(
+    `select module, node from ${database.table("assignments")} order by module`,
+    [],
+  );
+  return nodes.map((node): NodeView => {
+    const { name, labels, cpuMillicores, memoryBytes, engine, seenAt } = node;
+    const said = readStored<NodeStatus | undefined>(node.status, undefined);
+    return {
+      node: name,
+      labels: readStored(labels, {}),
+      capacity: { cpuMillicores, memoryBytes },
+      used: used.get(name) ?? { cpuMillicores: 0, memoryBytes: 0 },
+      engine: readStored(engine, { kind: "simulated", version: "unknown" } as const),
+      ...{ agentVersion: node.agentVersion, zoneData: node.zoneData, ready: node.isReady },
+      ...(node.isCordoned ? { cordoned: true } : {}),
+      leaseExpiresAt: Math.min(seenAt, store.now()) + settings.leaseSeconds * 1000,
+      modules: modules.flatMap((row) => (row.node === name ? [row.module as string] : [])),
+      generation: node.generation,
+      ...(said === undefined ? {} : { status: said }),
+    };
+  });
+}
+
+/** What the tasks of each node take from it. */
+export async function usedByNode({ store }: Fleet, names: readonly string[]) {
+  const used = new Map<string, { cpuMillicores: number; memoryBytes: number }>();
+  for (const { worker, work, count } of await store.placedWorks(names)) {
+    const { request } = demandOf(work);
+    const sum = used.get(worker) ?? { cpuMillicores: 0, memoryBytes: 0 };
+    sum.cpuMillicores += count * request.cpuMillicores;
+    sum.memoryBytes += count * request.memoryBytes;
+    used.set(worker, sum);
+  }
+  return used;
+}
+
+/** A node that is cordoned gets no new tasks; what it has goes on. */
+export async function cordonNode(fleet: Fleet, name: string, isCordoned: boolean): Promise<void> {
+  const known = await requireNode(fleet, name);
+  if (known.isCordoned === isCordoned) return;
+  await updateNode(fleet, name, { isCordoned });
+  await fleet.database.notify("changes");
+  const text = isCordoned ? "is cordoned: it gets no new tasks" : "is uncordoned";
+  fleet.feed.tell(nodeEvent(name, isCordoned ? "node.cordoned" : "node.uncordoned", text));
+}
+
+export function nodeEvent(
+  node: string,
+  type: string,
+  predicate: string,
+  data?: Readonly<Record<string, unknown>>,
+) {
+  return {
+    type,
+    subject: { kind: "node", name: node },
+    message: `Node ${node} ${predicate}`,
+    ...(data === undefined ? {} : { data }),
+  } as const;
+}
+
+export const declarationOf = ({ declaration }: NodeRecord): HostDeclaration =>
+  JSON.parse(declaration) as HostDeclaration;

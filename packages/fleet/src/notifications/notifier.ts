@@ -1,0 +1,170 @@
+import { setMaxListeners } from "node:events";
+import { type Columns, insert, type Loop, nameWithin, type Row } from "@mesh/scheduler/engine";
+import type { Fleet } from "../fleet.ts";
+import { noteOverdue } from "../problems/overdue.ts";
+import { scanForNotices, type Wants, wants } from "./kinds.ts";
+import { readHappenings, type Told } from "./outbox.ts";
+import { deliver, INTERVAL_MS } from "./webhooks/delivery.ts";
+import { type Endpoint, endpointsOf, type Receiver } from "./webhooks/receivers.ts";
+
+export { type Receiver, type ReceiverConfig, receiver } from "./webhooks/receivers.ts";
+
+const RECEIVER: Columns = [
+  ["name", "name", "text"],
+  ["wants", "wants", "text"],
+  ["seenAt", "seen_at", "bigint"],
+];
+const MESSAGE: Columns = [
+  ["receiver", "receiver", "text"],
+  ["scheduleUid", "schedule_uid", "text"],
+  ["nextAt", "next_at", "bigint"],
+  ["tries", "tries", "int"],
+  ["count", "count", "int"],
+  ["notice", "notice", "text"],
+];
+
+/** Tells receivers of what goes wrong, until they have taken it. */
+export interface Notifier {
+  /** Makes the receivers known to the database, which writes down what happens only for them. */
+  open(): Promise<void>;
+  /** Something has happened that may concern receivers. */
+  look(): void;
+  /** Does all that is due, once. Answers when to go on. */
+  pass(): Promise<number | undefined>;
+  /** To be called before schedules are decided. */
+  noteOverdue(): Promise<void>;
+  start(startLoop: (name: string, pass: () => Promise<number | undefined>) => Loop): void;
+  stop(): void;
+}
+
+const MINUTE = 60_000;
+/** How long a receiver may take to answer. */
+const TIMEOUT_MS = 10_000;
+
+export function createNotifier(
+  fleet: Fleet,
+  receivers: readonly Receiver[],
+  timeoutMs = TIMEOUT_MS,
+): Notifier {
+  const { store } = fleet;
+  const stopping = new AbortController();
+  const endpoints = endpointsOf(receivers);
+  setMaxListeners(endpoints.length, stopping.signal);
+  const posts = endpoints.map((endpoint) => ({
+    name: `notifying ${endpoint.label}`,
+    pass: () => deliver(fleet, endpoint, { stopping: stopping.signal, timeoutMs }),
+  }));
+  let loops: readonly Loop[] = [];
+  const look = (): void => {
+    for (const loop of loops) loop.look();
+  };
+  let announcedAt = 0;
+  const open = async (): Promise<void> => {
+    announcedAt = store.now();
+    await announce(fleet, endpoints);
+  };
+  let tidiedAt = 0;
+  const take = async (): Promise<number> => {
+    if (store.now() > announcedAt + SEEN_MS) await open();
+    // Many runs may fail in a second, and each of them is a reason to look here.
+    if (Math.abs(store.now() - tidiedAt) >= TIDY_MS) {
+      tidiedAt = store.now();
+      await scanForNotices(fleet);
+    }
+    const { isMore, isNews } = await takeNotices(fleet);
+    if (isNews) look();
+    return store.now() + (isMore ? 0 : MINUTE);
+  };
+  const isHeard = receivers.length > 0;
+  return {
+    open,
+    look,
+    async pass() {
+      if (!isHeard) return undefined;
+      const nexts = [await take()];
+      for (const { pass } of posts) nexts.push((await pass()) ?? Infinity);
+      return Math.min(...nexts);
+    },
+    noteOverdue: async () => (isHeard ? noteOverdue(fleet) : undefined),
+    start(startLoop) {
+      if (!isHeard) return;
+      loops = [startLoop("notices", take), ...posts.map(({ name, pass }) => startLoop(name, pass))];
+    },
+    stop: () => stopping.abort(),
+  };
+}
+
+const TIDY_MS = 5_000;
+const SEEN_MS = 10 * MINUTE;
+const FORGOTTEN_MS = 24 * 60 * MINUTE;
+
+/** Once no server names any receiver, nothing is written down for them any more. */
+export async function forgetReceivers({ database, store }: Fleet): Promise<void> {
+  const { table } = database;
+  const before = store.now() - FORGOTTEN_MS;
+  const text = `delete from ${table("receivers")} where seen_at < $1 returning name`;
+  if ((await database.run(text, [before])).length === 0) return;
+  const known = `select name from ${table("receivers")}`;
+  await database.run(`delete from ${table("messages")} where receiver not in (${known})`, []);
+  for (const one of ["happenings", "alerts"]) {
+    await database.run(`delete from ${table(one)} where not exists (${known})`, []);
+  }
+}
+
+async function announce({ database, store }: Fleet, endpoints: readonly Endpoint[]): Promise<void> {
+  const items = endpoints.map(({ name, wants }) => ({
+    name,
+    wants: JSON.stringify(wants),
+    seenAt: store.now(),
+  }));
+  if (items.length === 0) return;
+  const text = `${insert(database, database.table("receivers"), RECEIVER)}
+    on conflict (name) do update set seen_at = excluded.seen_at`;
+  await database.run(text, [{ columns: RECEIVER, items }]);
+}
+
+/** Makes messages of what has happened; a second server that does the same finds it gone. */
+async function takeNotices(fleet: Fleet) {
+  const { database, store } = fleet;
+  const { ids, isMore, notices } = await readHappenings(fleet);
+  if (ids.items.length === 0) return { isMore, isNews: false };
+  const found = await database.run(
+    `select name, wants from ${database.table("receivers")} order by name`,
+    [],
+  );
+  const table = database.table("messages");
+  const name = nameWithin(table);
+  await database.transact(async (run) => {
+    const gone = `delete from ${database.table("happenings")} where id in
+      (select cast(i."id" as bigint) from ${database.rows(ids.columns)} i) returning id`;
+    const own = new Set((await run(gone, [ids])).map(({ id }) => String(id)));
+    const mine = notices.filter(({ row }) => own.has(row));
+    const items = found.flatMap((row) => messagesFor(row, mine, store.now()));
+    if (items.length === 0) return;
+    // A new notice does not wait out the backoff of the one it replaces.
+    const latest = `excluded.next_at + ${INTERVAL_MS}`;
+    const text = `${insert(database, table, MESSAGE)} on conflict (receiver, schedule_uid)
+      do update set count = ${name}.count + excluded.count, notice = excluded.notice,
+        next_at = case when ${name}.next_at > ${latest} then ${latest} else ${name}.next_at end`;
+    await run(text, [{ columns: MESSAGE, items }]);
+  });
+  return { isMore, isNews: notices.length > 0 };
+}
+
+/** One message for each schedule, about the newest notice; the others are counted. */
+function messagesFor(row: Row, notices: readonly Told[], nextAt: number) {
+  const wanted = JSON.parse(row.wants as string) as Wants;
+  const messages = new Map<string, { count: number; notice: string }>();
+  for (const { scheduleUid, notice } of notices) {
+    if (!wants(wanted, notice)) continue;
+    const count = (messages.get(scheduleUid)?.count ?? 0) + 1;
+    messages.set(scheduleUid, { count, notice: JSON.stringify(notice) });
+  }
+  return [...messages].map(([scheduleUid, message]) => ({
+    receiver: row.name,
+    scheduleUid,
+    nextAt,
+    tries: 0,
+    ...message,
+  }));
+}

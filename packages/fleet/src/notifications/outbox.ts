@@ -1,0 +1,254 @@
+import { createHash } from "node:crypto";
+import { explainReason, type OutcomeReason, parseScheduleState } from "@mesh/concurrency";
+import { explainFailure, explainJobReason, type JobState } from "@mesh/jobs";
+import { type Columns, keyText, members, recordOf } from "@mesh/scheduler/engine";
+import { readStored } from "../db/json.ts";
+import type { Fleet } from "../fleet.ts";
+import { outputTails } from "../jobs/logs.ts";
+import { jobView, originOf } from "../jobs/manage.ts";
+import { blockedKey, NOTIFIED_SKIPS as SKIPS } from "../problems/blocked.ts";
+import { runFailureReason } from "../problems/failure-reasons.ts";
+import { jobValues, redact } from "./redact.ts";
+
+/** What receivers can be told of. */
+export const KINDS = [
+  "failed",
+  "recovered",
+  "missed",
+  "overdue",
+  "job-failed",
+  "waiting",
+  "node-unreachable",
+  "node-lost",
+  "module-failed",
+  "container-failed",
+  "container-blocked",
+] as const;
+
+/** Something that a person should hear of, as a receiver gets it. */
+export interface Notice {
+  /** The same however often it is sent. */
+  readonly id: string;
+  readonly type: (typeof KINDS)[number];
+  readonly message: string;
+  /** Empty for nodes and modules. */
+  readonly namespace: string;
+  /** Empty where no CronJob is concerned. */
+  readonly schedule: string;
+  readonly node?: string | undefined;
+  readonly module?: string | undefined;
+  readonly container?: string | undefined;
+  readonly occurrence?: string | undefined;
+  readonly reason?: string | undefined;
+  readonly run?: string | undefined;
+  /** The last lines that the run has printed, without its environment values and secrets. */
+  readonly output?: string | undefined;
+}
+
+/** A row of what happened; a trigger of the database writes most of them. */
+interface Happening {
+  readonly id: number;
+  /** What it is about: a schedule, the other Jobs of a namespace, or the key of a problem. */
+  readonly scheduleUid: string;
+  readonly kind: "failed" | "succeeded" | "skip" | "expire" | "overdue" | "job-failed" | "problem";
+  /** The notice of a problem, as JSON. */
+  readonly notice?: string | undefined;
+  readonly jobId?: string | undefined;
+  readonly firstAt?: number | undefined;
+  readonly lastAt?: number | undefined;
+  readonly count?: number | undefined;
+  readonly reason?: string | undefined;
+  readonly namespace: string;
+  readonly schedule: string;
+  readonly state: string;
+}
+
+export const HAPPENING: Columns = [
+  ["id", "id", "bigint"],
+  ["scheduleUid", "schedule_uid", "text"],
+  ["kind", "kind", "text"],
+  ["jobId", "job_id", "text"],
+  ["firstAt", "first_at", "bigint"],
+  ["lastAt", "last_at", "bigint"],
+  ["count", "count", "int"],
+  ["reason", "reason", "text"],
+];
+const ID: Columns = [["id", "id", "text"]];
+const SUBJECT: Columns = [
+  ["notice", "notice", "text"],
+  ["namespace", "namespace", "text"],
+  ["schedule", "name", "text"],
+  ["state", "state", "text"],
+];
+
+const PAGE = 200;
+
+/** What has happened since the last call, and how to take it off the list. */
+export async function readHappenings(fleet: Fleet) {
+  const { database } = fleet;
+  const happenings = database.table("happenings");
+  const text = `select ${members(HAPPENING, "h")}, h.notice, s.name as schedule, s.state,
+      coalesce(s.namespace, h.namespace) as namespace
+    from ${happenings} h left join ${database.table("schedules")} s on s.uid = h.schedule_uid
+    order by h.id limit ${PAGE}`;
+  const rows = await database.run(text, []);
+  const all = rows.map((row) => recordOf<Happening>([...HAPPENING, ...SUBJECT], row));
+  // A schedule that was removed altogether concerns nobody any more.
+  const known = all.filter(({ namespace }) => namespace !== undefined);
+  return {
+    isMore: rows.length === PAGE,
+    ids: { columns: ID, items: all.map(({ id }) => ({ id: String(id) })) },
+    notices: [
+      ...(await runNotices(fleet, known)),
+      ...(await otherNotices(fleet, known)),
+      ...all.flatMap(problemNotice),
+    ],
+  };
+}
+
+/** A notice with the row that it was made of. */
+export interface Told {
+  readonly row: string;
+  readonly scheduleUid: string;
+  readonly notice: Notice;
+}
+
+function problemNotice({ id, scheduleUid: key, notice }: Happening): readonly Told[] {
+  if (notice === undefined) return [];
+  // The id is sent in a header, so it cannot hold the key, which may have any character.
+  const digest = createHash("sha256").update(notice).digest("hex").slice(0, 16);
+  const stored = JSON.parse(notice) as Omit<Notice, "id">;
+  return [{ row: String(id), scheduleUid: key, notice: { id: `${digest}-${id}`, ...stored } }];
+}
+
+/** Of runs that have ended. */
+async function runNotices(
+  fleet: Fleet,
+  happenings: readonly Happening[],
+): Promise<readonly Told[]> {
+  const ofRuns = happenings.filter(({ jobId }) => jobId !== undefined);
+  const keys = ofRuns.map(({ namespace, jobId }) => ({ namespace, id: jobId as string }));
+  const found = keys.length === 0 ? [] : await fleet.store.loadJobs(keys);
+  const jobs = new Map(found.map((job) => [keyText(job), job]));
+  const views = new Map(found.map((job) => [keyText(job), jobView(job).state]));
+  const taskIds = [...views.values()].flatMap(({ tasks }) => tasks.at(-1)?.id ?? []);
+  const tails = await outputTails(fleet, taskIds);
+  const notices: Told[] = [];
+  for (const one of ofRuns) {
+    const { kind, namespace, jobId: run = "" } = one;
+    const key = keyText({ namespace, id: run });
+    const job = jobs.get(key);
+    const state = views.get(key);
+    const task = state?.tasks.at(-1);
+    const output = tails.get(task?.id ?? "");
+    const at = job && originOf(job)?.occurrenceAt;
+    const common = { run, ...(at ? { occurrence: new Date(at).toISOString() } : {}) };
+    if (kind === "succeeded") {
+      notices.push(noticeOf(one, "recovered", `has recovered: ${run} succeeded`, common));
+      continue;
+    }
+    const failure = await (state ? failureOf(fleet, state, output) : removedFailure(fleet, one));
+    const because = failure.reason === undefined ? "" : `, because ${failure.reason}`;
+    const fields = { ...common, ...failure };
+    notices.push(
+      kind === "job-failed"
+        ? noticeOf(one, kind, `has failed${because}`, fields)
+        : noticeOf(one, "failed", `has failed: ${run}${because}`, fields),
+    );
+  }
+  return notices;
+}
+
+type Failure = Pick<Notice, "reason" | "output">;
+
+async function failureOf(fleet: Fleet, state: JobState, output?: string): Promise<Failure> {
+  const { job, tasks } = state;
+  const { values, isComplete } = await jobValues(fleet, state);
+  const { failureReason, exitCode, message = "" } = tasks.at(-1) ?? {};
+  const cause = explainFailure({
+    reason: failureReason,
+    exitCode,
+    message: redact(message, values),
+  });
+  // After the Job's own deadline, the exit code only shows how the container was stopped.
+  const parts = [
+    job.reason && explainJobReason(job.reason),
+    job.reason !== "deadlineExceeded" && cause,
+  ];
+  return {
+    reason: parts.filter(Boolean).join(": ") || undefined,
+    output: output !== undefined && isComplete ? lastLines(redact(output, values)) : undefined,
+  };
+}
+
+async function removedFailure(fleet: Fleet, run: Happening): Promise<Failure> {
+  const reason = await runFailureReason(fleet, run);
+  return { reason: reason && explainJobReason(reason) };
+}
+
+const LINES = 20;
+const lastLines = (output: string): string => output.trimEnd().split("\n").slice(-LINES).join("\n");
+
+/** Of occurrences that did not run, or not in time. */
+async function otherNotices(
+  fleet: Fleet,
+  happenings: readonly Happening[],
+): Promise<readonly Told[]> {
+  const notices: Told[] = [];
+  for (const one of happenings) {
+    const { kind, lastAt = 0, reason, count = 1 } = one;
+    const at = new Date(lastAt).toISOString();
+    if (kind === "overdue") {
+      const why = reason ?? "no server has evaluated it";
+      const said = `is overdue since ${at}: ${why}`;
+      notices.push(noticeOf(one, "overdue", said, { occurrence: at, reason: why }));
+    }
+    if (kind !== "expire" && kind !== "skip") continue;
+    if (kind === "skip" && !(await isThirdSkip(fleet, one))) continue;
+    if (kind === "skip" && (await wasNotifiedAsBlocked(fleet, one))) continue;
+    const why = explainReason(reason as OutcomeReason, specOf(one));
+    const what = count === 1 ? `its occurrence of ${at}` : `${count} occurrences up to ${at}`;
+    const said =
+      kind === "expire"
+        ? `did not run ${what}, because ${why}`
+        : `was skipped three times in a row, the last time at ${at}, because ${why}`;
+    notices.push(noticeOf(one, "missed", said, { occurrence: at, reason: why }));
+  }
+  return notices;
+}
+
+function noticeOf(
+  { id, scheduleUid, namespace, schedule = "", jobId }: Happening,
+  type: Notice["type"],
+  predicate: string,
+  more: Partial<Notice>,
+): Told {
+  const subject = schedule ? `CronJob ${namespace}/${schedule}` : `Job ${namespace}/${jobId}`;
+  const message = `${subject} ${predicate}`;
+  const notice = { id: `${scheduleUid}-${id}`, type, message, namespace, schedule, ...more };
+  return { row: String(id), scheduleUid, notice };
+}
+
+function specOf({ state }: Happening) {
+  try {
+    return parseScheduleState(readStored(state, undefined)).spec;
+  } catch {
+    return undefined;
+  }
+}
+
+async function wasNotifiedAsBlocked({ database }: Fleet, one: Happening): Promise<boolean> {
+  const text = `select key from ${database.table("open_problems")} where key = $1`;
+  return (await database.run(text, [blockedKey(one.scheduleUid)])).length > 0;
+}
+
+/** Whether a schedule's skipped occurrences, without a run in between, have just become three. */
+async function isThirdSkip({ store }: Fleet, one: Happening): Promise<boolean> {
+  const { scheduleUid, lastAt: until, count = 1 } = one;
+  const rows = await store.listRuns({ scheduleUid, origin: "schedule", until, limit: SKIPS + 1 });
+  const earlier = rows.filter(({ row }) => row.lastAt < (until ?? 0));
+  const end = earlier.findIndex(({ row }) => row.outcome !== "skip");
+  const inRow = end === -1 ? earlier : earlier.slice(0, end);
+  const before = inRow.reduce((sum, { row }) => sum + row.count, 0);
+  return before < SKIPS && before + count >= SKIPS;
+}

@@ -1,0 +1,60 @@
+import { type Columns, insert } from "@mesh/scheduler/engine";
+import type { Fleet } from "../fleet.ts";
+import { findProblems } from "../problems/list.ts";
+import type { Problem } from "../problems/problem.ts";
+import type { Notice } from "./outbox.ts";
+
+/** A problem is over once no server has seen it for so long: scans of two servers may cross. */
+const CLOSE_AFTER_MS = 30_000;
+
+const OPEN_PROBLEM: Columns = [
+  ["key", "key", "text"],
+  ["seenAt", "seen_at", "bigint"],
+];
+const HAPPENING: Columns = [
+  ["key", "schedule_uid", "text"],
+  ["kind", "kind", "text"],
+  ["notice", "notice", "text"],
+];
+
+/**
+ * Queues a notification for each problem that has had none. Only the server that inserts a
+ * problem's key does so, in the same transaction. Returns whether any was queued.
+ */
+export async function noteProblems(fleet: Fleet): Promise<boolean> {
+  const { database, store } = fleet;
+  const table = database.table("open_problems");
+  const seenAt = store.now();
+  const problems = new Map<string, Problem>();
+  for (const problem of await findProblems(fleet)) {
+    if (problems.get(problem.key)?.notice === undefined) problems.set(problem.key, problem);
+  }
+  const rowsOf = (keys: readonly string[]) => ({
+    columns: OPEN_PROBLEM,
+    items: keys.map((key) => ({ key, seenAt })),
+  });
+  const keys = [...problems.keys()].sort();
+  const refresh = `update ${table} as p set seen_at = i."seenAt"
+    from ${database.rows(OPEN_PROBLEM)} i where p.key = i."key"`;
+  if (keys.length > 0) await database.run(refresh, [rowsOf(keys)]);
+  await database.run(`delete from ${table} where seen_at < $1`, [seenAt - CLOSE_AFTER_MS]);
+  const due = keys.filter((key) => problems.get(key)?.notice !== undefined);
+  if (due.length === 0) return false;
+  return database.transact(async (run) => {
+    const open = `${insert(database, table, OPEN_PROBLEM)} on conflict do nothing returning key`;
+    const items = (await run(open, [rowsOf(due)])).map(({ key }) => ({
+      key,
+      kind: "problem",
+      notice: JSON.stringify(noticeOf(problems.get(key as string) as Problem)),
+    }));
+    if (items.length === 0) return false;
+    const queue = insert(database, database.table("happenings"), HAPPENING);
+    await run(queue, [{ columns: HAPPENING, items }]);
+    return true;
+  });
+}
+
+function noticeOf({ attention, notice }: Problem): Partial<Notice> {
+  const { namespace, schedule = "", jobId: run, node, module, container, message } = attention;
+  return { namespace, schedule, run, node, module, container, reason: message, ...notice };
+}

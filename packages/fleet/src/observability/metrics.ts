@@ -1,0 +1,235 @@
+import { isStoreError } from "@mesh/scheduler";
+import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
+import { listNamespaces } from "../admission/manifests.ts";
+import { countDue } from "../dispatch/unschedulable.ts";
+import type { NewEvent } from "../events/feed.ts";
+import type { Fleet } from "../fleet.ts";
+import { demandOf } from "../jobs/spec.ts";
+import { listProblems } from "../problems/list.ts";
+
+/** Figures about the server and its work, in the text format of Prometheus. */
+export interface Metrics {
+  /** Counts what has happened. */
+  hear(event: NewEvent): void;
+  passed(controller: string, seconds: number, error?: unknown): void;
+  answered(request: { method: string; route: string; status: number }): void;
+  /** Counts an error if it is one of the database. */
+  failed(error: unknown): void;
+  read(
+    fleet: Fleet,
+    about: { readonly version: string; readonly zoneData: string },
+  ): Promise<string>;
+}
+
+export const METRICS_TYPE = Registry.PROMETHEUS_CONTENT_TYPE;
+
+/** What became of runs, by the events that say so. */
+const OUTCOMES = ["succeeded", "failed", "cancelled", "skipped", "superseded", "expired"];
+const OUTCOME = new RegExp(`^(?:job|run)\\.(${OUTCOMES.join("|")})$`);
+
+export function createMetrics(): Metrics {
+  const registry = new Registry();
+  const counters = createCounters(registry);
+  const gauges = createGauges(registry);
+  const failed = (error: unknown): void => {
+    if (isStoreError(error)) counters.databaseErrors.inc();
+  };
+  const scrape: Metrics["read"] = async (fleet, { version, zoneData }) => {
+    for (const gauge of Object.values(gauges)) gauge.reset();
+    gauges.info.set({ version, zone_data: zoneData }, 1);
+    const { problems, lastWriteAt = 0 } = await fleet.health.read();
+    gauges.problems.set(problems.length);
+    // A database that takes no writes could let this wait for too long.
+    if (fleet.store.now() - lastWriteAt < FRESH_MS) {
+      const namespaces = await readWork(fleet, gauges).catch(failed);
+      // The first of its kind counts as an increase only if there was a zero before.
+      for (const namespace of namespaces ?? []) {
+        for (const outcome of OUTCOMES) counters.runs.inc({ namespace, outcome }, 0);
+      }
+    }
+    return `${await registry.metrics()}\n${await processRegistry().metrics()}`;
+  };
+  let scraping: Promise<string> | undefined;
+  return {
+    hear({ type, at, subject, data }) {
+      const { namespace = "" } = subject;
+      const [, outcome] = OUTCOME.exec(type) ?? [];
+      const { count, firstAt } = (data ?? {}) as { count?: number; firstAt?: number };
+      if (outcome !== undefined) counters.runs.inc({ namespace, outcome }, count ?? 1);
+      if (type === "run.created" && at !== undefined && firstAt !== undefined) {
+        counters.late.observe(Math.max(0, at - firstAt) / 1000);
+      }
+    },
+    passed(controller, seconds, error) {
+      counters.passes.observe({ controller }, seconds);
+      if (error === undefined) return;
+      counters.failures.inc({ controller });
+      failed(error);
+    },
+    answered: ({ status, ...labels }) => counters.requests.inc({ ...labels, status: `${status}` }),
+    failed,
+    read(fleet, about) {
+      // Overlapping scrapes would reset and add to the same gauges.
+      scraping ??= scrape(fleet, about).finally(() => {
+        scraping = undefined;
+      });
+      return scraping;
+    },
+  };
+}
+
+const FRESH_MS = 10_000;
+
+/** Figures of the process itself: there is one, however many servers it has. */
+let ofProcess: Registry | undefined;
+function processRegistry(): Registry {
+  if (ofProcess !== undefined) return ofProcess;
+  ofProcess = new Registry();
+  collectDefaultMetrics({ register: ofProcess });
+  return ofProcess;
+}
+
+function createCounters(registry: Registry) {
+  const registers = [registry];
+  return {
+    runs: new Counter({
+      name: "mesh_runs_total",
+      help: "Finished Jobs and occurrences that did not run, by outcome",
+      labelNames: ["namespace", "outcome"],
+      registers,
+    }),
+    late: new Histogram({
+      name: "mesh_schedule_late_seconds",
+      help: "Delay between an occurrence and the creation of its run",
+      buckets: [0.1, 0.5, 1, 2, 5, 10, 30, 60, 300, 3600],
+      registers,
+    }),
+    passes: new Histogram({
+      name: "mesh_controller_pass_seconds",
+      help: "Duration of controller passes",
+      labelNames: ["controller"],
+      buckets: [0.001, 0.01, 0.1, 1, 10],
+      registers,
+    }),
+    failures: new Counter({
+      name: "mesh_controller_failures_total",
+      help: "Failed controller passes",
+      labelNames: ["controller"],
+      registers,
+    }),
+    requests: new Counter({
+      name: "mesh_http_requests_total",
+      help: "HTTP requests served",
+      labelNames: ["method", "route", "status"],
+      registers,
+    }),
+    databaseErrors: new Counter({
+      name: "mesh_database_errors_total",
+      help: "Database errors",
+      registers,
+    }),
+  };
+}
+
+function createGauges(registry: Registry) {
+  const gauge = (name: string, help: string, ...labelNames: string[]) =>
+    new Gauge({ name: `mesh_${name}`, help, labelNames, registers: [registry] });
+  return {
+    info: gauge("info", "Server and time zone data versions", "version", "zone_data"),
+    problems: gauge("health_problems", "Problems reported by GET /v1/health; 0 if healthy"),
+    attention: gauge("problems", "Problems listed by mesh status", "kind", "namespace", "name"),
+    lastSuccess: gauge(
+      "schedule_last_success_timestamp_seconds",
+      "When a run of the CronJob last succeeded; 0 if none has",
+      "namespace",
+      "schedule",
+    ),
+    jobs: gauge("jobs", "Unfinished Jobs, capped at 10000 per kind", "namespace", "status"),
+    oldest: gauge("jobs_waiting_seconds", "Wait time of the oldest waiting Job", "namespace"),
+    overdue: gauge("schedules_overdue_seconds", "Delay of the most overdue schedule"),
+    nodes: gauge("nodes", "Nodes: ready, lost (or unreachable), or cordoned and ready", "state"),
+    capacity: gauge(
+      "capacity",
+      "Capacity of ready nodes: cpu in cores, memory in bytes",
+      "resource",
+    ),
+    used: gauge("used", "Resources allocated to Jobs: cpu in cores, memory in bytes", "resource"),
+    unsent: gauge("notifications_waiting", "Notifications awaiting delivery"),
+  };
+}
+
+type Gauges = ReturnType<typeof createGauges>;
+
+/** Sets the figures that only the database knows. Answers which namespaces there are. */
+async function readWork(fleet: Fleet, gauges: Gauges): Promise<readonly string[]> {
+  const { database, store } = fleet;
+  const { run, table } = database;
+  const now = store.now();
+  const nodes = await run(
+    `select name, is_ready as ready, is_cordoned as cordoned, cpu_millicores as cpu,
+      memory_bytes as memory from ${table("nodes")}`,
+    [],
+  );
+  for (const state of ["ready", "lost", "cordoned"]) gauges.nodes.set({ state }, 0);
+  for (const { ready, cordoned, cpu, memory } of nodes) {
+    gauges.nodes.inc({ state: ready ? (cordoned ? "cordoned" : "ready") : "lost" });
+    if (!ready) continue;
+    gauges.capacity.inc({ resource: "cpu" }, (cpu as number) / 1000);
+    gauges.capacity.inc({ resource: "memory" }, memory as number);
+  }
+  for (const { work, count } of await store.placedWorks(nodes.map(({ name }) => name as string))) {
+    const { namespace, request } = demandOf(work);
+    gauges.jobs.inc({ namespace, status: "running" }, count);
+    gauges.used.inc({ resource: "cpu" }, (count * request.cpuMillicores) / 1000);
+    gauges.used.inc({ resource: "memory" }, count * request.memoryBytes);
+  }
+  await readWaiting(fleet, gauges);
+  await readProblems(fleet, gauges);
+  await readLastSuccesses(fleet, gauges);
+  const [first] = await run(
+    `select min(wake_at) as at from ${table("schedules")} where wake_at is not null`,
+    [],
+  );
+  gauges.overdue.set(Math.max(0, now - ((first?.at as number | null) ?? now)) / 1000);
+  const unsent = `select count(*) as count from ${table("messages")} where count > 0`;
+  gauges.unsent.set(Number((await run(unsent, []))[0]?.count));
+  return listNamespaces(fleet, 1000);
+}
+
+async function readProblems(fleet: Fleet, gauges: Gauges): Promise<void> {
+  for (const problem of await listProblems(fleet)) {
+    const { kind, condition, namespace, schedule, node, module, container } = problem;
+    // Job names are unbounded, so Jobs without a schedule share the empty name.
+    const name = schedule ?? [node, module, container].filter(Boolean).join("/");
+    gauges.attention.inc({ kind: condition ?? kind, namespace, name });
+  }
+}
+
+async function readLastSuccesses({ database }: Fleet, gauges: Gauges): Promise<void> {
+  const text = `select s.namespace, s.name, l.at from ${database.table("schedules")} s
+    left join ${database.table("last_successes")} l on l.schedule_uid = s.uid
+    where s.deleted_at is null`;
+  for (const { namespace, name, at } of await database.run(text, [])) {
+    const labels = { namespace: namespace as string, schedule: name as string };
+    gauges.lastSuccess.set(labels, Number(at ?? 0) / 1000);
+  }
+}
+
+const MOST_KINDS = 1000;
+
+/** Each kind of work is counted in the index, and only so far. */
+async function readWaiting(fleet: Fleet, gauges: Gauges): Promise<void> {
+  const now = fleet.store.now();
+  const due = (await fleet.store.waitingWorks()).filter(({ since }) => since <= now);
+  const oldest = new Map<string, number>();
+  for (const { work, since } of due) {
+    const { namespace } = demandOf(work);
+    oldest.set(namespace, Math.min(since, oldest.get(namespace) ?? now));
+  }
+  for (const [namespace, since] of oldest) gauges.oldest.set({ namespace }, (now - since) / 1000);
+  const works = due.slice(0, MOST_KINDS).map(({ work }) => work);
+  for (const { work, count } of await countDue(fleet, works, { until: now, most: 10_000 })) {
+    const { namespace } = demandOf(work);
+    gauges.jobs.inc({ namespace, status: "waiting" }, count);
+  }
+}

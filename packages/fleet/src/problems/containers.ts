@@ -1,0 +1,125 @@
+import { explainFailure } from "@mesh/jobs";
+import type { ContainerStrip, Mark } from "@mesh/page";
+import type { RunRecord } from "@mesh/protocol";
+import { containerRuns } from "../cronjobs/runs.ts";
+import { readStored } from "../db/json.ts";
+import type { Fleet } from "../fleet.ts";
+import type { NodeRecord } from "../nodes/registry.ts";
+import { containersOf, moduleValues, redact } from "../notifications/redact.ts";
+import { FAILURE_WINDOW_MS, GRACE_MS, type Problem, since } from "./problem.ts";
+
+const RUNS = 2_000;
+
+/** The last runs of scheduled containers, as marks on a strip of time for each of them. */
+export async function containerStrips(fleet: Fleet): Promise<readonly ContainerStrip[]> {
+  const strips = new Map<string, ContainerStrip & { readonly marks: Mark[] }>();
+  for (const { node, module, container, record } of await containerRuns(fleet, { limit: RUNS })) {
+    const key = `${node}/${module}/${container}`;
+    const strip = strips.get(key) ?? { node, module, container, marks: [] };
+    strips.set(key, strip);
+    strip.marks.unshift(markOf(record));
+  }
+  return [...strips].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, strip]) => strip);
+}
+
+function markOf(record: RunRecord): Mark {
+  if (record.outcome === "missed") {
+    const { firstAt, lastAt, count, reason } = record;
+    return { kind: "expire", firstAt, lastAt, count, why: reason };
+  }
+  const { occurrenceAt: at } = record;
+  const one = { firstAt: at, lastAt: at, count: 1 };
+  switch (record.outcome) {
+    case "started":
+      return { ...one, kind: "running", startedAt: record.startedAt };
+    case "skipped":
+      return { ...one, kind: "skip", why: record.reason };
+    case "succeeded":
+    case "failed": {
+      const { outcome: kind, startedAt, finishedAt: endedAt } = record;
+      const why = kind === "failed" ? explainFailure(record) : undefined;
+      return { ...one, kind, startedAt, endedAt, why };
+    }
+  }
+}
+
+/** Occurrences in a row of one container that failed, or that an active run made it skip. */
+interface Streak {
+  readonly node: string;
+  readonly module: string;
+  readonly container: string;
+  readonly firstAt: number;
+  readonly lastAt: number;
+  readonly count: number;
+  /** The last failure, as JSON. */
+  readonly record?: string;
+}
+
+const SAME_CONTAINER = "r.node = c.node and r.module = c.module and r.container = c.container";
+
+/** Scheduled containers that have failed since their last success, or are blocked by a run. */
+export async function containerProblems(
+  { database, store }: Fleet,
+  nodes: readonly NodeRecord[],
+): Promise<readonly Problem[]> {
+  const runs = database.table("container_runs");
+  const failing = `select node, module, container,
+      min(at) as "firstAt", max(at) as "lastAt", count(*) as count,
+      (select r.record from ${runs} r where ${SAME_CONTAINER} and r.outcome = 'failed'
+        order by r.at desc limit 1) as record
+    from ${runs} c
+    where outcome = 'failed' and key like 'run:%' and at >= $1
+      and not exists (select 1 from ${runs} r
+        where ${SAME_CONTAINER} and r.outcome = 'succeeded' and r.at > c.at)
+    group by node, module, container`;
+  const blocked = `select c.node, c.module, c.container,
+      min(r.at) as "firstAt", max(r.at) as "lastAt", count(*) as count
+    from ${runs} c cross join ${runs} r
+    where ${SAME_CONTAINER} and r.outcome = 'skipped' and r.at > c.at
+      and not c.is_ended and not exists (select 1 from ${runs} r
+      where ${SAME_CONTAINER} and r.outcome in ('started', 'succeeded', 'failed') and r.at > c.at)
+    group by c.node, c.module, c.container having min(r.at) <= $1`;
+  const streaks = [
+    ...(await database.run(failing, [store.now() - FAILURE_WINDOW_MS])),
+    ...(await database.run(blocked, [store.now() - GRACE_MS])),
+  ] as unknown as readonly Streak[];
+  return streaks.flatMap((streak) => {
+    const node = nodes.find(({ name }) => name === streak.node);
+    if (node === undefined) return [];
+    const isScheduled = containersOf(node, streak.module).some(
+      (one) => one.name === streak.container && "schedule" in one,
+    );
+    return isScheduled ? [problemOf(streak, node)] : [];
+  });
+}
+
+function problemOf(streak: Streak, host: NodeRecord): Problem {
+  const { node, module, container, record, firstAt, lastAt, count } = streak;
+  const isBlocked = record === undefined;
+  const failure = readStored<Parameters<typeof explainFailure>[0]>(record, {});
+  const detail = redact(failure.message ?? "", moduleValues(host, module));
+  const message = isBlocked
+    ? "its occurrences are skipped while an earlier run is still active"
+    : explainFailure({ ...failure, message: detail });
+  const work = `${container} of ${module} on ${node}`;
+  const type = isBlocked ? "container-blocked" : "container-failed";
+  const occurrence = new Date(lastAt).toISOString();
+  const headline = `Container ${work} ${isBlocked ? "is blocked" : "has failed"}`;
+  return {
+    key: `${type}:${node}/${module}/${container}`,
+    attention: {
+      kind: "container",
+      condition: isBlocked ? "blocked" : undefined,
+      namespace: "",
+      work,
+      node,
+      module,
+      container,
+      ...since(firstAt),
+      lastAt: occurrence,
+      count,
+      message,
+    },
+    notice: { type, occurrence, message: `${headline}: ${message}` },
+  };
+}

@@ -1,0 +1,100 @@
+import type { Attention } from "@mesh/page";
+import type { NodeStatus } from "@mesh/protocol";
+import { type ApiParts, type Naming, pageRoutes } from "@mesh/scheduler/engine";
+import { readStored } from "../db/json.ts";
+import { waitingProblems } from "../dispatch/unschedulable.ts";
+import type { Fleet } from "../fleet.ts";
+import { lastLine } from "../jobs/logs.ts";
+import { jobIdOf, taskIdOf } from "../jobs/lookup.ts";
+import { specOfRecord } from "../jobs/spec.ts";
+import { listNodes, type NodeRecord } from "../nodes/registry.ts";
+import { moduleValues, redact } from "../notifications/redact.ts";
+import { blockedSchedules } from "./blocked.ts";
+import { containerProblems } from "./containers.ts";
+import { ledgerFailures } from "./ledger-failures.ts";
+import { overdueSchedules } from "./overdue.ts";
+import { type Problem, since } from "./problem.ts";
+
+export { containerStrips } from "./containers.ts";
+
+const MAX_NODES = 10_000;
+
+/** Everything that needs attention, exactly as `mesh status` and the dashboard receive it. */
+export async function listProblems(fleet: Fleet): Promise<readonly Attention[]> {
+  // The scheduler's route adds failed and missed runs, and uses no other parts.
+  const parts = {
+    ready: async () => fleet.runtime,
+    naming: namingOf(fleet),
+    attention: () => attentionOf(fleet),
+  } as ApiParts;
+  const route = pageRoutes.find(({ path }) => path.test("attention"));
+  return (await route?.answer(parts, "", {}, "read")) as readonly Attention[];
+}
+
+/** How the scheduler's views name a fleet's Jobs and find their output. */
+export const namingOf = (fleet: Fleet): Naming => ({
+  workOf: (record) => specOfRecord(record).image,
+  attemptId: (record, taskId) => taskIdOf(record, jobIdOf(record), taskId),
+  lastLine: (run) => lastLine(fleet, run),
+});
+
+/** The part of the list that the scheduler does not supply: the value of `ApiParts.attention`. */
+export async function attentionOf(fleet: Fleet): Promise<readonly Attention[]> {
+  const problems = [...(await findProblems(fleet)), ...(await ledgerFailures(fleet))];
+  return problems.map(({ attention }) => attention);
+}
+
+/** The conditions that hold now, each with its notification. */
+export async function findProblems(fleet: Fleet): Promise<readonly Problem[]> {
+  const nodes = await listNodes(fleet, MAX_NODES);
+  return [
+    ...(await waitingProblems(fleet)),
+    ...nodes.flatMap((node) => (node.isReady ? [] : [silentNode(node)])),
+    ...(await blockedSchedules(fleet)),
+    ...(await overdueSchedules(fleet)),
+    ...nodes.flatMap(moduleProblems),
+    ...(await containerProblems(fleet, nodes)),
+  ];
+}
+
+function silentNode({ name: node, isLost, seenAt }: NodeRecord): Problem {
+  const condition = isLost ? "lost" : "unreachable";
+  const message = isLost
+    ? "no heartbeat within the disconnect tolerance"
+    : "no heartbeat: it gets no new tasks, and its current tasks keep running";
+  return {
+    // A heartbeat in between makes it another outage.
+    key: `${condition}:${node}:${seenAt}`,
+    attention: {
+      kind: "node",
+      condition,
+      namespace: "",
+      work: node,
+      node,
+      message,
+      ...since(seenAt),
+    },
+    notice: { type: `node-${condition}`, message: `Node ${node} is ${condition}: ${message}` },
+  };
+}
+
+function moduleProblems(record: NodeRecord): readonly Problem[] {
+  const { name: node, status, seenAt } = record;
+  const { problems = [] } = readStored<Partial<NodeStatus>>(status, {});
+  return problems.map(({ module, message: reported }) => {
+    const message = `Module ${module}: ${redact(reported, moduleValues(record, module))}`;
+    return {
+      key: `module:${node}/${module}`,
+      attention: {
+        kind: "node",
+        namespace: "",
+        work: node,
+        node,
+        module,
+        message,
+        ...since(seenAt),
+      },
+      notice: { type: "module-failed", message: `Node ${node} has a problem. ${message}` },
+    };
+  });
+}

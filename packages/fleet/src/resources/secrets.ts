@@ -1,0 +1,179 @@
+import type { Diagnostic } from "@mesh/declaration";
+import type { JobSpec } from "@mesh/jobs";
+import type { SecretView } from "@mesh/protocol";
+import type { Columns } from "@mesh/scheduler/engine";
+import * as v from "valibot";
+import { requireNamespace } from "../admission/manifests.ts";
+import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
+import { refusal } from "../errors/api-error.ts";
+import { notFound } from "../errors/not-found.ts";
+import type { NewEvent } from "../events/feed.ts";
+import type { Fleet } from "../fleet.ts";
+
+type References = NonNullable<JobSpec["secrets"]>;
+
+/** A value of a secret, named as the file under which the process finds it. */
+interface SecretValue {
+  readonly name: string;
+  readonly value: string;
+}
+
+/** What a Job lacks, and the command that sets it. */
+interface MissingSecret {
+  readonly missing: string;
+  readonly help: string;
+}
+
+/** The key that a reference without one means. */
+const DEFAULT_KEY = "value";
+const SECRET: Columns = [
+  ["namespace", "namespace", "text"],
+  ["name", "name", "text"],
+];
+
+/** Reads secrets. The answer gives the values of a Job's references, or says which is missing. */
+export async function readSecrets(
+  { database }: Fleet,
+  secrets: readonly { readonly namespace: string; readonly name: string }[],
+): Promise<
+  (
+    namespace: string,
+    references: References,
+  ) => { readonly values: readonly SecretValue[] } | MissingSecret
+> {
+  const items = [...new Map(secrets.map((one) => [`${one.namespace}/${one.name}`, one])).values()];
+  const text = `select s.namespace, s.name, s.key, s.value from ${database.rows(SECRET)} i
+    join ${database.table("secrets")} s on s.namespace = i."namespace" and s.name = i."name"`;
+  const rows = items.length === 0 ? [] : await database.run(text, [{ columns: SECRET, items }]);
+  const known = new Map(
+    rows.map(({ namespace, name, key, value }) => [`${namespace}/${name}/${key}`, value as string]),
+  );
+  return (namespace, references) => {
+    const values: SecretValue[] = [];
+    const missing = new Map<string, string[]>();
+    for (const { name, key = DEFAULT_KEY, file = name } of references) {
+      const value = known.get(`${namespace}/${name}/${key}`);
+      if (value !== undefined) values.push({ name: file, value });
+      else missing.set(name, [...(missing.get(name) ?? []), key]);
+    }
+    return missing.size === 0 ? { values } : describeMissing(namespace, [...missing]);
+  };
+}
+
+function describeMissing(
+  namespace: string,
+  secrets: readonly (readonly [string, readonly string[]])[],
+): MissingSecret {
+  const texts = secrets.map(([name, keys]) => `secret ${name} with key ${keys.join(", ")}`);
+  const isOne = secrets.length === 1;
+  const commands = secrets.map(([name, keys]) => `mesh secret set ${name} ${keys.join(" ")}`);
+  return {
+    missing: `${texts.join(" and ")} ${isOne ? "does" : "do"} not exist in namespace ${namespace}`,
+    help: commands.map((command) => `${command} -n ${namespace}`).join(" and "),
+  };
+}
+
+/** A warning for each secret that a Job would not find: it is taken, and cannot start. */
+export async function missingSecrets(
+  fleet: Fleet,
+  namespace: string,
+  references: References = [],
+  place = "",
+): Promise<readonly Diagnostic[]> {
+  if (references.length === 0) return [];
+  const names = references.map(({ name }) => ({ namespace, name }));
+  const secretsOf = await readSecrets(fleet, names);
+  return references.flatMap((reference, index) => {
+    const found = secretsOf(namespace, [reference]);
+    if (!("missing" in found)) return [];
+    const diagnostic: Diagnostic = {
+      code: "secret.missing",
+      severity: "warning",
+      message: found.missing,
+      pointer: `${place}/secrets/${index}`,
+      help: `before the Job starts: ${found.help}`,
+    };
+    return [diagnostic];
+  });
+}
+
+/** Sets keys of a secret, all at once. Those that are not given go, unless the others are kept. */
+export async function writeSecret(
+  fleet: Fleet,
+  namespace: string,
+  given: {
+    readonly name: string;
+    readonly values: Readonly<Record<string, string>>;
+    readonly keepOthers: boolean;
+  },
+): Promise<void> {
+  await requireNamespace(fleet, namespace);
+  const { database, store } = fleet;
+  const { name, values, keepOthers } = given;
+  const secrets = database.table("secrets");
+  await database.transact(async (run) => {
+    if (!keepOthers) {
+      await run(`delete from ${secrets} where namespace = $1 and name = $2`, [namespace, name]);
+    }
+    for (const [key, value] of Object.entries(values)) {
+      await run(
+        `insert into ${secrets} (namespace, name, key, value, updated_at)
+          values ($1, $2, $3, $4, $5)
+          on conflict (namespace, name, key)
+          do update set value = excluded.value, updated_at = excluded.updated_at`,
+        [namespace, name, key, value, store.now()],
+      );
+    }
+  });
+  const keys = Object.keys(values).sort().join(", ");
+  fleet.feed.tell(secretEvent({ namespace, name }, "secret.set", `is set, with keys: ${keys}`));
+}
+
+/** Deletes a secret, or only one key of it. */
+export async function deleteSecret(
+  fleet: Fleet,
+  namespace: string,
+  { name, key }: { readonly name: string; readonly key?: string | undefined },
+): Promise<void> {
+  await requireNamespace(fleet, namespace);
+  const deleted = await fleet.database.run(
+    `delete from ${fleet.database.table("secrets")} where namespace = $1 and name = $2
+      ${key === undefined ? "" : "and key = $3"} returning name`,
+    [namespace, name, ...(key === undefined ? [] : [key])],
+  );
+  if (deleted.length > 0) {
+    const predicate = key === undefined ? "is deleted" : `no longer has the key ${key}`;
+    fleet.feed.tell(secretEvent({ namespace, name }, "secret.deleted", predicate));
+    return;
+  }
+  if (key === undefined) throw await notFound(fleet, "secret", name, { namespace });
+  const message = `there is no secret ${namespace}/${name} with key ${key}`;
+  throw refusal(404, "not-found", message, "mesh secret list names all keys");
+}
+
+function secretEvent(
+  { namespace, name }: { readonly namespace: string; readonly name: string },
+  type: string,
+  predicate: string,
+): NewEvent {
+  const message = `Secret ${namespace}/${name} ${predicate}`;
+  return { type, subject: { kind: "secret", namespace, name }, message };
+}
+
+const SECRETS = pager("secrets", v.tuple([keyString, keyString]));
+
+/** Names and keys only: a value leaves the server for the nodes that run work with it. */
+export async function listSecrets(
+  fleet: Fleet,
+  namespace: string,
+  query: PageQuery,
+): Promise<Page<SecretView>> {
+  await requireNamespace(fleet, namespace);
+  const rows = await fleet.database.run(
+    `select name, key, updated_at as "updatedAt" from ${fleet.database.table("secrets")}
+      where namespace = $1 and (name, key) > ($2, $3) order by name, key limit $4`,
+    [namespace, ...(SECRETS.after(query) ?? ["", ""]), query.limit + 1],
+  );
+  const secrets = rows as unknown as readonly SecretView[];
+  return SECRETS.page(secrets, query, ({ name, key }) => [name, key]);
+}

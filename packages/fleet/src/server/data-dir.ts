@@ -1,0 +1,47 @@
+import { closeSync, existsSync, mkdirSync, openSync, writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { StartError } from "../errors/start-error.ts";
+
+/** The file that keeps the state. */
+export const databaseFileOf = (dataDir: string): string => join(dataDir, "mesh.db");
+
+/** The name under which a database is kept when another replaces it. */
+export const earlierCopyOf = (file: string, now: number): string =>
+  `${file}-before-${new Date(now).toISOString().replaceAll(/[-:]|\.\d+/g, "")}`;
+
+/** Says that the folder had a database, so that a lost one is noticed. */
+const NOTE = "README.txt";
+const NOTE_TEXT = `This folder belongs to a Mesh server.
+mesh.db has all of its state, secrets included.
+Back it up with: mesh backup FILE
+To reset the server, remove the whole folder.
+`;
+
+/** Makes the folder where it is missing, and looks whether what is in it is as it was left. */
+export function openDataFolder(dataDir: string): string {
+  const file = databaseFileOf(dataDir);
+  const note = join(dataDir, NOTE);
+  if (existsSync(note) && !existsSync(file)) {
+    throw new StartError(
+      "data-dir.damaged",
+      `${file} is missing from a data folder that had one`,
+      "restore it from a backup; to start empty, remove the whole folder",
+    );
+  }
+  try {
+    mkdirSync(dirname(resolve(dataDir)), { recursive: true });
+    // Making it with its parents would never end where no folder can be made, as in /proc.
+    if (!existsSync(dataDir)) mkdirSync(dataDir, { mode: 0o700 });
+    // Secrets lie in it: others may not read it even where they may enter the folder.
+    for (const one of [file, `${file}-lock`]) closeSync(openSync(one, "a", 0o600));
+    writeFileSync(note, NOTE_TEXT);
+  } catch (error) {
+    throw new StartError(
+      "data-dir.not-writable",
+      `cannot write to the data folder ${dataDir}: ${(error as Error).message}`,
+      "choose a folder that is writable by this user",
+      error,
+    );
+  }
+  return file;
+}

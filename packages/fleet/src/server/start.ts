@@ -1,0 +1,195 @@
+import { readFileSync } from "node:fs";
+import { createSecureContext } from "node:tls";
+import { isStoreError } from "@mesh/scheduler";
+import type { Database, Store } from "@mesh/scheduler/engine";
+import { postgresStore } from "@mesh/scheduler/postgres";
+import { sqliteStore } from "@mesh/scheduler/sqlite";
+import { staleZonesWarning, systemZones } from "@mesh/zones";
+import type { FastifyInstance } from "fastify";
+import { removeCopy } from "../db/backup.ts";
+import { StartError } from "../errors/start-error.ts";
+import { openFleet } from "../fleet.ts";
+import { buildApp, stopServing } from "../http/app.ts";
+import { type Disk, openDisk } from "../observability/health.ts";
+import { createLog, eventLogger, gatherLines, retryLogger } from "../observability/log.ts";
+import { upgradeDataFolder } from "../upgrade/upgrade-folder.ts";
+import { isUpgraded, upgradedRetention } from "../upgrade/upgraded-database.ts";
+import { checkConfig, type ServerConfig } from "./config.ts";
+import { databaseFileOf, openDataFolder } from "./data-dir.ts";
+
+export interface RunningServer {
+  readonly url: string;
+  readonly port: number;
+  /** The zone data that occurrences are read from. */
+  readonly zoneData: string;
+  /** What the operator should know about an upgrade of the data folder; also logged. */
+  readonly upgradeMessages?: readonly string[];
+  /** Answers what is asked already, then ends; state is on disk at every moment. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Starts a server: state, schedules, placement and HTTP API. Any number of servers can share one
+ * PostgreSQL. Throws a `StartError` for what a person can mend: settings, folder, database, port.
+ */
+export async function startServer(config: ServerConfig): Promise<RunningServer> {
+  const settings = checkConfig(config);
+  const { host, port, dev: devMode, tls, dataDir, now = Date.now } = settings;
+  const lines = gatherLines(process.stdout);
+  const log = createLog(settings.log, lines);
+  const zones = systemZones();
+  const stale = staleZonesWarning(zones, now());
+  if (stale !== undefined) log.warn({ help: stale.help }, stale.message);
+  const undo: (() => unknown)[] = [lines.settled];
+  const stop = async (): Promise<void> => {
+    for (const step of undo.splice(0).reverse()) await step();
+  };
+  try {
+    const upgradeMessages = dataDir === undefined ? [] : await upgradeDataFolder(dataDir, now());
+    for (const message of upgradeMessages) log.warn(message);
+    const { store, close, disk } = await openStore(settings);
+    undo.push(close);
+    const keepsHistory = dataDir !== undefined && (await wasUpgraded(store, settings));
+    const retention = keepsHistory ? upgradedRetention(config, settings.output) : {};
+    if (keepsHistory) log.info(retention, "upgraded data is kept until keepDays limits it");
+    const fleet = await openFleet({
+      store,
+      settings: { ...settings, ...retention },
+      zones,
+      disk,
+      hear: eventLogger(log),
+      onError: retryLogger(log, "events cannot be stored"),
+    }).catch((error: unknown) => {
+      throw cannotOpen(error, settings);
+    });
+    undo.push(fleet.stop);
+    if (settings.dataDir !== undefined) removeCopy(databaseFileOf(settings.dataDir));
+    const parts = { fleet, devMode, zoneData: zones.version };
+    const auth = { ...settings, devMode };
+    const app = buildApp(parts, auth, log, tls && readTls(tls));
+    const bound = await listen(app, host, port);
+    undo.push(() => stopServing(app));
+    undo.push(() => fleet.waits.close());
+    fleet.start();
+    const scheme = tls === undefined ? "http" : "https";
+    const url = `${scheme}://${host.includes(":") ? `[${host}]` : host}:${bound}`;
+    log.info(
+      { url, dataDir: settings.dataDir, zoneData: zones.version, dev: devMode },
+      "listening",
+    );
+    return { url, port: bound, zoneData: zones.version, upgradeMessages, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}
+
+async function wasUpgraded(store: Store, places: Places): Promise<boolean> {
+  try {
+    await store.open();
+    return await isUpgraded(store.database as Database).finally(store.close);
+  } catch (error) {
+    throw cannotOpen(error, places);
+  }
+}
+
+/** Where the state is kept. */
+type Places = Pick<ServerConfig, "dataDir" | "databaseUrl">;
+
+/** Not the one that services have for schedules of their own: they may share the database. */
+const SCHEMA = "mesh_server";
+/** As which PostgreSQL knows the connections of servers. */
+export const SERVER_NAME = "mesh-server";
+
+export async function openStore(
+  { dataDir, databaseUrl, now }: Pick<ServerConfig, keyof Places | "now">,
+  name = SERVER_NAME,
+): Promise<{
+  readonly store: Store;
+  readonly close: () => unknown;
+  readonly disk?: Disk;
+}> {
+  if (dataDir !== undefined) {
+    const file = openDataFolder(dataDir);
+    const disk = openDisk(file);
+    return { store: sqliteStore(file, { now }), close: disk.close, disk };
+  }
+  const { default: pg } = await import("pg");
+  const pool = new pg.Pool({
+    connectionString: databaseUrl,
+    application_name: name,
+    // Otherwise a connection that never answers keeps its slot in the pool for good.
+    connectionTimeoutMillis: 5_000,
+    keepAlive: true,
+  });
+  return { store: postgresStore(pool, { schema: SCHEMA }), close: () => pool.end() };
+}
+
+/** Why the state cannot be opened, as a person can mend it. */
+export function cannotOpen(error: unknown, { dataDir, databaseUrl }: Places): unknown {
+  if (!isStoreError(error)) {
+    if (databaseUrl === undefined) return error;
+    const { message } = error as Error;
+    return new StartError("database.unusable", message, "check MESH_DATABASE_URL", error);
+  }
+  const { code, reason, help } = error;
+  if (code === "newer") {
+    const said = `${dataDir ?? "the database"} was written by a newer release of the server`;
+    return new StartError("data-dir.newer", said, "start that release, or a newer one", error);
+  }
+  if (databaseUrl !== undefined) return new StartError("database.unusable", reason, help, error);
+  if (code === "inUse") {
+    const said = `another server uses the data folder ${dataDir}`;
+    const other = "stop that server, or give this one a data folder of its own";
+    return new StartError("data-dir.locked", said, other, error);
+  }
+  const said = `${dataDir}: ${reason}`;
+  if (code === "full") return new StartError("data-dir.full", said, help, error);
+  if (code === "notWritable") return new StartError("data-dir.not-writable", said, help, error);
+  return new StartError("data-dir.damaged", said, help, error);
+}
+
+function readTls(files: { readonly certificate: string; readonly key: string }) {
+  const read = (file: string): Buffer => {
+    try {
+      return readFileSync(file);
+    } catch (error) {
+      const text = `cannot read ${file}: ${(error as Error).message}`;
+      throw new StartError("config.invalid", text, "check the path and its permissions", error);
+    }
+  };
+  const tls = { cert: read(files.certificate), key: read(files.key) };
+  try {
+    createSecureContext(tls);
+  } catch (error) {
+    const { message } = error as Error;
+    const text = `${files.certificate} and ${files.key} cannot be used: ${message}`;
+    const help = "give a certificate with its chain, and the key that belongs to it, both as PEM";
+    throw new StartError("config.invalid", text, help, error);
+  }
+  return tls;
+}
+
+async function listen(app: FastifyInstance, host: string, port: number): Promise<number> {
+  try {
+    await app.listen({ host, port });
+  } catch (error) {
+    throw listenError(error, host, port);
+  }
+  const address = app.server.address();
+  return typeof address === "object" && address !== null ? address.port : port;
+}
+
+function listenError(error: unknown, host: string, port: number): unknown {
+  const { code, message } = error as { code?: string; message: string };
+  if (code === "EADDRINUSE") {
+    const help = "stop the process using it, or choose another port";
+    return new StartError("listen.in-use", `port ${port} of ${host} is in use`, help, error);
+  }
+  if (code === "EACCES" || code === "EADDRNOTAVAIL" || code === "ENOTFOUND") {
+    const help = "choose an address of this machine, and a port above 1023";
+    const text = `cannot listen on ${host}, port ${port}: ${message}`;
+    return new StartError("listen.refused", text, help, error);
+  }
+  return error;
+}

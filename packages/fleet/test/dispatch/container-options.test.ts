@@ -1,0 +1,107 @@
+import { describe, expect, it } from "vitest";
+import { whyWaiting } from "../../src/dispatch/unschedulable.ts";
+import {
+  hostOf,
+  IMAGE,
+  MINUTE,
+  NOON,
+  nodeRequest,
+  onlyTask,
+  SECOND,
+  startBench,
+} from "../support/harness.ts";
+
+async function withAgent(protocol: number) {
+  const bench = await startBench({ settings: { disconnectToleranceSeconds: 300 } });
+  const capacity = { cpuMillicores: 1_000_000, memoryBytes: 2 ** 40 };
+  const register = (protocol: number) =>
+    bench.mesh.register({ ...nodeRequest("a"), capacity, protocol });
+  await register(protocol);
+  return {
+    ...bench,
+    register,
+    host: hostOf(bench),
+    create: (spec: object) =>
+      bench.mesh.createJob("default", { kind: "Job", name: "j", image: IMAGE, ...spec }),
+    state: async () => (await bench.mesh.job("default", "j")).state,
+  };
+}
+
+describe("an older agent", () => {
+  it.each([
+    [{ entrypoint: [] }, { entrypoint: [] }],
+    [{ imagePullPolicy: "Never" }, { imagePullPolicy: "Never" }],
+    [
+      { resources: { limits: { cpu: "none" } } },
+      { cpuMillicores: 100, limits: { cpuMillicores: "none", memoryBytes: 2 ** 27 } },
+    ],
+    [
+      { resources: { limits: { memory: "1Gi" } } },
+      { memoryBytes: 2 ** 27, limits: { cpuMillicores: 100, memoryBytes: 2 ** 30 } },
+    ],
+  ])("gets a Job with %j only after its upgrade", async (spec, work) => {
+    const { create, host, register, fleet } = await withAgent(1);
+    await create(spec);
+    expect(await host.tasks()).toEqual([]);
+    const works = (await fleet.store.waitingWorks()).map(({ work }) => work);
+    const [wait] = (await whyWaiting(fleet, works)).values();
+    expect(wait?.why).toContain("has mesh:agent=outdated");
+    await register(2);
+    expect(await host.tasks()).toMatchObject([{ work }]);
+  });
+
+  it("gets a Job whose options say what it does anyway, without new fields", async () => {
+    const { create, host } = await withAgent(1);
+    await create({ imagePullPolicy: "IfNotPresent", resources: { limits: { cpu: "0.1" } } });
+    const [task] = await host.tasks();
+    expect(task?.work).toEqual({ image: IMAGE, cpuMillicores: 100, memoryBytes: 2 ** 27 });
+  });
+
+  it("does not start a task that was placed before a downgrade", async () => {
+    const { create, host, register, state } = await withAgent(2);
+    await create({ entrypoint: ["sh"] });
+    await onlyTask(host);
+    await register(1);
+    expect(await host.tasks()).toEqual([]);
+    expect((await state()).tasks[0]?.message).toContain("does not support entrypoint");
+  });
+});
+
+it.each([60, 900])("a Job with a tolerance of %i s is lost after that (S4)", async (seconds) => {
+  const { create, host, advance, state } = await withAgent(2);
+  await create({ disconnectToleranceSeconds: seconds });
+  expect(await host.tasks()).toMatchObject([{ disconnectToleranceSeconds: seconds }]);
+  await host.report(await onlyTask(host), { status: "running" });
+  await advance(seconds * SECOND - 1);
+  expect((await state()).job.status).toBe("running");
+  await advance(1);
+  expect((await state()).tasks).toMatchObject([{ failureReason: "nodeLost" }]);
+});
+
+it.each([
+  [2, { firstAt: NOON + MINUTE, count: 4 }],
+  [1, undefined],
+])("an agent of version %i is told of missed occurrences: %j", async (protocol, expected) => {
+  const { mesh, clock, host } = await withAgent(protocol);
+  await mesh.applyCronJob("default", {
+    kind: "CronJob",
+    name: "report",
+    schedule: "* * * * *",
+    missed: "Latest",
+    jobTemplate: { image: IMAGE },
+  });
+  clock.pass(5 * MINUTE);
+  await host.beat();
+  expect((await host.tasks()).map(({ standsFor }) => standsFor)).toEqual([expected]);
+});
+
+it("places more distinct Jobs than SQLite allows terms in a statement", async () => {
+  const { create, host, advance } = await withAgent(2);
+  for (let i = 1; i <= 620; i += 1) {
+    const volumeClaims = i % 10 === 0 ? [{ claim: `c${i}`, target: "/data" }] : [];
+    await create({ name: `j${i}`, resources: { cpu: `${i}m` }, volumeClaims });
+  }
+  await advance(10 * SECOND);
+  await host.tasks();
+  expect(await host.tasks()).toHaveLength(620);
+}, 120_000);

@@ -1,0 +1,141 @@
+import { describe, expect, it } from "vitest";
+import { pruner } from "../../src/db/retention.ts";
+import {
+  type Bench,
+  DAY,
+  hostOf,
+  IMAGE,
+  MINUTE,
+  onlyTask,
+  refusalOf,
+  startBench,
+  withHost,
+} from "../support/harness.ts";
+
+const limits = { ofRun: 10_000, ofAll: 100_000, days: 7 };
+
+/** A node that sends what its runs print. */
+async function printing(options: Parameters<typeof startBench>[0] = { output: limits }) {
+  const bench = await startBench(options);
+  await hostOf(bench).join();
+  const print = (name: string, number: number, text: string, cut?: number) => {
+    const piece = { of: runOf(name), number, at: bench.clock.now(), text, ...(cut ? { cut } : {}) };
+    return bench.mesh.sendOutput({ node: "a", pieces: [piece] });
+  };
+  return { bench, print };
+}
+
+/** The id of a run of a module's container on the node. */
+const runOf = (name: string): string => `a.m.${name}`;
+
+const textsOf = async ({ mesh }: Bench, name: string, from = 0) =>
+  (await mesh.output(runOf(name), { from })).map(({ text }) => text);
+
+describe("what runs print", () => {
+  it("is read from any piece on, and a piece that comes again changes nothing", async () => {
+    const { bench, print } = await printing();
+    await print("one", 0, "first\n");
+    await print("one", 1, "second\n", 5);
+    await print("one", 0, "another first\n");
+    expect(await textsOf(bench, "one")).toEqual(["first\n", "second\n"]);
+    expect(await bench.mesh.output(runOf("one"), { from: 1 })).toEqual([
+      { number: 1, at: bench.clock.now(), text: "second\n", cut: 5 },
+    ]);
+    expect(await textsOf(bench, "other")).toEqual([]);
+  });
+
+  it("is waited for", async () => {
+    const { bench, print } = await printing();
+    const waiting = bench.mesh.output(runOf("one"), { waitSeconds: 20 });
+    await print("one", 0, "at last");
+    expect((await waiting).map(({ text }) => text)).toEqual(["at last"]);
+  });
+
+  it("of a run that prints too much, the beginning and the end stay, and what went is counted", async () => {
+    const { bench, print } = await printing();
+    let printed = 0;
+    for (let i = 0; i < 100; i += 1) {
+      const text = `${i} ${"x".repeat(i % 7 === 0 ? 3_000 : 100)}\n`;
+      printed += text.length;
+      await print("one", i, text);
+    }
+    const pieces = await bench.mesh.output(runOf("one"));
+    const kept = pieces.reduce((sum, { text }) => sum + text.length, 0);
+    const cut = pieces.reduce((sum, piece) => sum + (piece.cut ?? 0), 0);
+    expect(kept + cut).toBe(printed);
+    expect(kept).toBeLessThanOrEqual(limits.ofRun);
+    expect(kept).toBeGreaterThan(limits.ofRun / 4);
+    expect(pieces.filter((piece) => piece.cut !== undefined)).toHaveLength(1);
+    expect([pieces[0]?.number, pieces.at(-1)?.number]).toEqual([0, 99]);
+  });
+
+  it("goes after a week, and earlier where there is too much: the oldest run first", async () => {
+    const { bench, print } = await printing();
+    for (let i = 0; i < 15; i += 1) {
+      await print(`run-${i}`, 0, "x".repeat(9_000));
+      await bench.advance(MINUTE);
+    }
+    const prune = pruner(bench.fleet);
+    await prune();
+    const left = [];
+    for (let i = 0; i < 15; i += 1) left.push((await textsOf(bench, `run-${i}`)).length);
+    expect(left.join("")).toBe("000001111111111");
+    await bench.advance(8 * DAY);
+    await prune();
+    expect(await textsOf(bench, "run-14")).toEqual([]);
+  });
+
+  it("is taken from the node that has the run, and from no other (S5)", async () => {
+    const bench = await withHost();
+    const { mesh, host } = bench;
+    const other = hostOf(bench, "b");
+    await other.join();
+    await mesh.createJob("default", { kind: "Job", name: "x", image: IMAGE });
+    await bench.settle();
+    const taskId = await onlyTask(host);
+    const runs = [taskId, "a.m.c-202610131200"];
+    const send = (node: string) => {
+      const pieces = runs.map((of) => ({ of, number: 0, at: 0, text: `of ${node}` }));
+      return mesh.sendOutput({ node, pieces });
+    };
+    await send("b");
+    await other.report(taskId, { status: "running" }, "of b");
+    await send("a");
+    for (const run of runs) {
+      expect((await mesh.output(run)).map(({ text }) => text)).toEqual(["of a"]);
+    }
+  });
+
+  it("has numbers that both databases can hold", async () => {
+    const { bench, print } = await printing();
+    await print("one", 2 ** 31 - 1, "last", Number.MAX_SAFE_INTEGER);
+    expect(await textsOf(bench, "one")).toEqual(["last"]);
+    expect((await refusalOf(print("one", 2 ** 31, "after"))).status).toBe(400);
+  });
+});
+
+it("the end of an attempt can be waited for", async () => {
+  const { mesh, host, settle } = await withHost();
+  await mesh.createJob("default", { kind: "Job", name: "report", image: IMAGE, backoffLimit: 1 });
+  await settle();
+  const asked = { endOf: 1, waitSeconds: 20 };
+  let answered = false;
+  const waiting = mesh.job("default", "report", asked).finally(() => (answered = true));
+  const taskId = await onlyTask(host);
+  await host.report(taskId, { status: "running" });
+  expect(answered).toBe(false);
+  await host.report(taskId, { status: "stopped", exitCode: 3 });
+  expect((await waiting).state.tasks.map(({ exitCode }) => exitCode)).toEqual([3, undefined]);
+  // Also of one that was cancelled, and stops later.
+  await settle();
+  const second = await onlyTask(host);
+  await host.report(second, { status: "running" });
+  await mesh.cancelJob("default", "report");
+  const stopping = mesh.job("default", "report", { endOf: 2, waitSeconds: 20 });
+  await host.report(second, { status: "stopped", exitCode: 143 });
+  await host.report(second, { status: "stopped", exitCode: 143 });
+  expect((await stopping).state.tasks[1]?.actualStatus).toBe("stopped");
+  const events = await mesh.events({ after: 0 });
+  const last = events.filter(({ type }) => type === "attempt.stopped");
+  expect(last.map(({ message }) => message)).toEqual(["Job default/report has stopped on node a"]);
+});

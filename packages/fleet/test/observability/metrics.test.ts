@@ -1,0 +1,105 @@
+import { readFileSync } from "node:fs";
+import { describe, expect, it } from "vitest";
+import packageFile from "../../package.json" with { type: "json" };
+import {
+  advanceWith,
+  type Bench,
+  hostOf,
+  IMAGE,
+  MINUTE,
+  refusalOf,
+  SECOND,
+  withHost,
+} from "../support/harness.ts";
+import { minutely } from "../support/schedules.ts";
+
+async function scrape({ app }: Bench): Promise<string> {
+  const answer = await app.inject({ url: "/metrics", headers: { host: "127.0.0.1" } });
+  expect(answer.statusCode).toBe(200);
+  expect(answer.headers["content-type"]).toBe("text/plain; version=0.0.4; charset=utf-8");
+  return answer.body;
+}
+
+/** A server on which something has happened. */
+async function busy(): Promise<Bench> {
+  const bench = await withHost();
+  const { mesh, host } = bench;
+  await mesh.createCronJob("default", minutely);
+  for (const exitCode of [1, 0]) {
+    await advanceWith(bench, host, MINUTE);
+    for (const { taskId } of await host.tasks())
+      await host.report(taskId, { status: "stopped", exitCode });
+  }
+  const job = { kind: "Job", image: IMAGE } as const;
+  const resources = { cpu: "500m", memory: "1Gi" };
+  await mesh.createJob("default", { ...job, name: "small", resources });
+  await host.tasks();
+  await mesh.createJob("default", { ...job, name: "large", resources: { cpu: "64" } });
+  await hostOf(bench, "b").join();
+  await advanceWith(bench, host, 40 * SECOND);
+  await refusalOf(mesh.job("default", "nope"));
+  return bench;
+}
+
+describe("figures for Prometheus (S9)", () => {
+  it("tell what runs did, what waits, and what nodes have", async () => {
+    const text = await scrape(await busy());
+    for (const line of [
+      'mesh_runs_total{namespace="default",outcome="succeeded"} 1',
+      'mesh_runs_total{namespace="default",outcome="failed"} 1',
+      'mesh_runs_total{namespace="default",outcome="expired"} 0',
+      'mesh_schedule_late_seconds_bucket{le="0.1"} 2',
+      'mesh_jobs{namespace="default",status="running"} 1',
+      'mesh_jobs{namespace="default",status="waiting"} 1',
+      'mesh_jobs_waiting_seconds{namespace="default"} 40',
+      'mesh_nodes{state="ready"} 1',
+      'mesh_nodes{state="lost"} 1',
+      'mesh_capacity{resource="cpu"} 4',
+      'mesh_used{resource="cpu"} 0.5',
+      'mesh_used{resource="memory"} 1073741824',
+      'mesh_http_requests_total{method="GET",route="/v1/namespaces/:ns/jobs/:name",status="404"} 1',
+      "mesh_schedules_overdue_seconds 0",
+      "mesh_health_problems 0",
+      `mesh_info{version="${packageFile.version}",zone_data="${process.versions.tz}"} 1`,
+    ]) {
+      expect(text.split("\n")).toContain(line);
+    }
+  });
+
+  it("what has gone is gone from the next answer", async () => {
+    const bench = await busy();
+    await scrape(bench);
+    await bench.mesh.deleteJob("default", "large");
+    expect(await scrape(bench)).not.toContain('status="waiting"');
+  });
+
+  it("a database that cannot be used leaves the figures that need none", async () => {
+    const bench = await busy();
+    await bench.fleet.database.run(`drop table ${bench.fleet.database.table("probes")}`, []);
+    bench.clock.pass(MINUTE);
+    const text = await scrape(bench);
+    expect(text).toContain("mesh_health_problems 1");
+    expect(text).toContain("process_resident_memory_bytes");
+  });
+
+  it.each(["prometheus-rules.yaml", "grafana-dashboard.json"])(
+    "docs/operate/%s asks only for figures and labels that there are",
+    async (name) => {
+      const page = readFileSync(
+        new URL(`../../../../docs/operate/${name}`, import.meta.url),
+        "utf8",
+      );
+      const text = await scrape(await busy());
+      const asked = new Set(page.match(/\b(mesh|process|nodejs)_\w+/g));
+      expect(asked.size).toBeGreaterThan(4);
+      const known = new Set(Array.from(text.matchAll(/^# TYPE (\w+)/gm), ([, one]) => one));
+      const base = (one: string) => one.replace(/_(bucket|sum|count)$/, "");
+      expect([...asked].filter((one) => !known.has(one) && !known.has(base(one)))).toEqual([]);
+      for (const [, figure, label] of page.matchAll(/\b(mesh_\w+)\{(\w+="\w+")\}/g)) {
+        // Its series exist only while there is such a problem.
+        if (figure === "mesh_problems") continue;
+        expect(text).toMatch(new RegExp(`^${figure}\\{[^}]*${label}`, "m"));
+      }
+    },
+  );
+});

@@ -1,0 +1,60 @@
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  type Server,
+  type ServerResponse,
+} from "node:http";
+import { afterEach } from "vitest";
+import type { Notice } from "../../src/notifications/outbox.ts";
+
+/** What a receiver of notifications got. */
+export interface Received extends Notice {
+  readonly text: string;
+  readonly more: number;
+  readonly headers: IncomingHttpHeaders;
+}
+
+/** Somebody who is told of what goes wrong: a server on loopback that answers as `answer` says. */
+export interface Inbox {
+  readonly url: string;
+  readonly got: Received[];
+  /** The status of the next answers; 0 gives none at all. */
+  answer: number;
+  /** The request bodies as they were sent. */
+  readonly bodies: string[];
+  /** Writes the response instead of `answer`. */
+  respond?: ((response: ServerResponse, received: Received) => void) | undefined;
+}
+
+const servers: Server[] = [];
+
+afterEach(() => {
+  for (const server of servers.splice(0)) {
+    server.closeAllConnections();
+    server.close();
+  }
+});
+
+export async function openInbox(): Promise<Inbox> {
+  const got: Received[] = [];
+  const server = createServer(async (request, response) => {
+    const chunks: Buffer[] = [];
+    for await (const chunk of request) chunks.push(chunk as Buffer);
+    const body = Buffer.concat(chunks).toString();
+    const received = { ...JSON.parse(body), headers: request.headers };
+    inbox.bodies.push(body);
+    got.push(received);
+    if (inbox.respond) inbox.respond(response, received);
+    else if (inbox.answer !== 0) response.writeHead(inbox.answer).end("ok");
+  });
+  servers.push(server);
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as { port: number };
+  const inbox: Inbox = {
+    url: `http://127.0.0.1:${port}/hook?key=secret`,
+    got,
+    bodies: [],
+    answer: 200,
+  };
+  return inbox;
+}
