@@ -1,0 +1,28 @@
+import pg from "pg";
+import { bullmq } from "./bullmq.ts";
+import { graphileWorker } from "./graphile-worker.ts";
+import { isPostgres, type Library, type Queue, type Setup, type Target } from "./library.ts";
+import { mesh } from "./mesh.ts";
+import { pgBoss } from "./pg-boss.ts";
+
+const LIBRARIES = new Map<string, Library>([
+  ["mesh", mesh],
+  ["bullmq", bullmq],
+  ["pg-boss", pgBoss],
+  ["graphile-worker", graphileWorker],
+]);
+
+export const LIBRARY_NAMES: readonly string[] = [...LIBRARIES.keys()];
+
+export function libraryNamed(name: string): Library {
+  const library = LIBRARIES.get(name);
+  if (!library) throw new Error(`unknown library "${name}"; use ${LIBRARY_NAMES.join(", ")}`);
+  return library;
+}
+
+export async function openQueue(target: Target, handlers: Setup["handlers"]): Promise<Queue> {
+  const observer = new pg.Pool({ connectionString: target.location, max: 1, idleTimeoutMillis: 0 });
+  // Connect now: a slow first query would see completions stored after the clock was read.
+  if (isPostgres(target.location)) await observer.query("select");
+  return libraryNamed(target.library).open({ ...target, handlers, observer });
+}

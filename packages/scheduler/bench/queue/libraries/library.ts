@@ -1,0 +1,57 @@
+import type pg from "pg";
+
+export interface Job {
+  readonly work: string;
+  readonly input: { readonly index: number; readonly text: string };
+}
+
+export type Handler = (input: Job["input"]) => Promise<void>;
+
+/** Where a measured process finds its library and its data. */
+export interface Target {
+  readonly library: string;
+  /** A PostgreSQL URL, a Redis URL whose fragment names the queue, or a SQLite file. */
+  readonly location: string;
+  readonly meshFolder: string;
+  readonly peersFolder: string;
+  readonly settings: Readonly<Record<string, number>>;
+}
+
+export interface Setup extends Target {
+  readonly handlers: Readonly<Record<string, Handler>>;
+  /** A PostgreSQL connection outside the library's pool. */
+  readonly observer: pg.Pool;
+}
+
+/** The operations that the workloads need, in every library's fastest form. */
+export interface Queue {
+  enqueue(job: Job): Promise<unknown>;
+  enqueueMany(jobs: readonly Job[]): Promise<unknown>;
+  start(concurrency: number): Promise<unknown>;
+  /** Whether all `count` completions were stored when the call began. */
+  isDrained(count: number): Promise<boolean>;
+}
+
+export interface Library {
+  readonly title: string;
+  readonly storage: "postgres" | "redis";
+  /** Tunable values, which `--set` overrides. */
+  readonly settings: Target["settings"];
+  /** The configuration in words, for the results page. */
+  describe(settings: Target["settings"]): string;
+  open(setup: Setup): Promise<Queue>;
+}
+
+export async function isEmpty(observer: pg.Pool, query: string): Promise<boolean> {
+  return (await observer.query(`${query} limit 1`)).rowCount === 0;
+}
+
+/** Ends the measured process: a run with errors has no valid rate. */
+export function abort(error: unknown): never {
+  console.error(error);
+  process.exit(1);
+}
+
+export function isPostgres(location: string): boolean {
+  return /^postgres(ql)?:/.test(location);
+}

@@ -1,0 +1,69 @@
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { JobContext, Scheduler, SchedulerOptions, Store } from "@mesh/scheduler";
+import pg from "pg";
+import { isEmpty, isPostgres, type Job, type Library, type Target } from "./library.ts";
+
+/** Older builds have no `enqueueMany`. */
+type AnyBuild = Pick<Scheduler, "enqueue" | "start"> & {
+  enqueueMany?(jobs: readonly Job[]): Promise<unknown>;
+};
+
+export const mesh: Library = {
+  title: "Mesh",
+  storage: "postgres",
+  settings: { poolSize: 10 },
+  describe: ({ poolSize }) =>
+    `default options, an \`onEvent\` listener and ${poolSize} connections; keeps finished Jobs`,
+  async open(setup) {
+    let succeeded = 0;
+    const work = Object.entries(setup.handlers).map(([name, handler]) => [
+      name,
+      ({ input }: JobContext<Job["input"]>) => handler(input),
+    ]);
+    const scheduler = await openScheduler(setup, {
+      work: Object.fromEntries(work),
+      onEvent(event) {
+        if (event.type === "job.succeeded") succeeded += 1;
+        else console.error(`${event.type}: ${event.message}`);
+      },
+    });
+    const enqueue = (job: Job): Promise<unknown> => scheduler.enqueue(job);
+    return {
+      enqueue,
+      enqueueMany: (jobs) => scheduler.enqueueMany?.(jobs) ?? Promise.all(jobs.map(enqueue)),
+      start: (concurrency) => scheduler.start({ concurrency }),
+      async isDrained(count) {
+        // The query may scan every finished Job, so it only confirms what the events report.
+        if (succeeded < count) return false;
+        if (!isPostgres(setup.location)) return true;
+        return isEmpty(setup.observer, "select from mesh.jobs where status <> 'succeeded'");
+      },
+    };
+  },
+};
+
+/** Returns a scheduler of the selected build, with its store migrated. */
+export async function openScheduler(
+  target: Target,
+  options: Omit<SchedulerOptions, "store">,
+): Promise<AnyBuild> {
+  const entry: typeof import("@mesh/scheduler") = await import(entryUrl(target, "index"));
+  const scheduler = entry.createScheduler({ ...options, store: await openStore(target) });
+  await scheduler.schedules();
+  return scheduler;
+}
+
+async function openStore(target: Target): Promise<Store> {
+  if (!isPostgres(target.location)) {
+    const { sqliteStore } = await import(entryUrl(target, "sqlite"));
+    return sqliteStore(target.location);
+  }
+  const { postgresStore } = await import(entryUrl(target, "postgres"));
+  const pool = new pg.Pool({ connectionString: target.location, max: target.settings.poolSize });
+  return postgresStore(pool);
+}
+
+function entryUrl({ meshFolder }: Target, entry: string): string {
+  return pathToFileURL(join(meshFolder, `packages/scheduler/dist/${entry}.js`)).href;
+}

@@ -1,0 +1,95 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { fileURLToPath } from "node:url";
+import { isPostgres } from "./libraries/library.ts";
+import type { Options } from "./options.ts";
+import { query } from "./storage.ts";
+import type { Sample } from "./tasks/stopwatch.ts";
+import { type Assignment, TASK_PROGRAM, type Task, type Work } from "./tasks/task.ts";
+
+const TIMEOUT_MS = 600_000;
+
+export interface Bench extends Options {
+  /** The executable of every measured process. */
+  readonly node: string;
+  readonly signal: AbortSignal;
+}
+
+/** A part of the results page that is measured and published on its own. */
+export interface Section {
+  readonly name: string;
+  readonly title: string;
+  readonly workloads: readonly string[];
+  /** Measures the workloads that `bench` selects and returns lines of Markdown. */
+  run(bench: Bench): Promise<readonly string[]>;
+}
+
+export interface Case {
+  readonly name: string;
+  measure(): Promise<Sample>;
+}
+
+export interface Subject {
+  /** The workload, which names the profile. */
+  readonly name: string;
+  readonly location: string;
+  readonly library?: string | undefined;
+}
+
+/** Returns the samples of the case with this name. */
+export type Results = (name: string) => readonly Sample[];
+
+/** Measures every case once per round, reversing the order each round to cancel out drift. */
+export async function interleave(cases: readonly Case[], rounds: number): Promise<Results> {
+  const samples = new Map<string, Sample[]>(cases.map(({ name }) => [name, []]));
+  for (let round = 1; round <= rounds; round += 1) {
+    for (const { name, measure } of round % 2 === 1 ? cases : cases.toReversed()) {
+      process.stderr.write(`${round}/${rounds} ${name} `);
+      const sample = await measure();
+      console.error(JSON.stringify(sample));
+      samples.get(name)?.push(sample);
+    }
+  }
+  return (name) => samples.get(name) ?? [];
+}
+
+/** Measures a worker. Without a producer, another process first enqueues the backlog. */
+export async function measureWork(bench: Bench, subject: Subject, work: Work): Promise<Sample> {
+  if (work.producer) return runTask(bench, subject, { ...work, kind: "work" });
+  const bulk = await runTask(bench, subject, { ...work, kind: "bulk" });
+  if (isPostgres(subject.location)) await query(subject.location, "analyze");
+  const sample = await runTask(bench, subject, { ...work, kind: "work" });
+  return { ...sample, bulkPerSecond: figure(bulk, "perSecond") };
+}
+
+export function runTask(bench: Bench, subject: Subject, task: Task): Promise<Sample> {
+  const { meshFolder, peersFolder, profileFolder } = bench;
+  const { name, location, library = "mesh" } = subject;
+  const isProfiled = library === "mesh" && profileFolder !== undefined;
+  const assignment: Assignment = {
+    target: { library, location, meshFolder, peersFolder, settings: bench.settings[library] ?? {} },
+    task,
+    profileFile: isProfiled ? join(profileFolder, `${name}.${task.kind}.cpuprofile`) : undefined,
+  };
+  return runProgram(bench, [fileURLToPath(TASK_PROGRAM), JSON.stringify(assignment)]);
+}
+
+/** Runs a program in a fresh process and returns the JSON on its last line of output. */
+export async function runProgram(bench: Bench, args: readonly string[]): Promise<Sample> {
+  const child = spawn(bench.node, args, {
+    stdio: ["ignore", "pipe", "inherit"],
+    timeout: TIMEOUT_MS,
+    signal: bench.signal,
+  });
+  const [output, [code, signal]] = await Promise.all([text(child.stdout), once(child, "close")]);
+  if (code !== 0) throw new Error(`the measured process failed: ${signal ?? `exit code ${code}`}`);
+  return JSON.parse(output.trim().split("\n").at(-1) ?? "");
+}
+
+export function figure(sample: Sample, field: string): number {
+  const value = sample[field];
+  if (typeof value !== "number") throw new Error(`no ${field} in ${JSON.stringify(sample)}`);
+  return value;
+}

@@ -1,0 +1,71 @@
+// The scheduler's benchmark. A section (sections/) interleaves its cases; a case runs tasks
+// (tasks/) in fresh processes, against one library (libraries/). To add a figure, add a row to a
+// section, or a section to the list below.
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { availableParallelism, cpus } from "node:os";
+import { join } from "node:path";
+import type { Bench, Section } from "./measure.ts";
+import { parseOptions, ROOT, USAGE } from "./options.ts";
+import { findNode } from "./peers.ts";
+import { replaceSection } from "./report.ts";
+import { operations } from "./sections/operations.ts";
+import { scale } from "./sections/scale.ts";
+import { sqlite } from "./sections/sqlite.ts";
+import { throughput } from "./sections/throughput.ts";
+import { transactions } from "./sections/transactions.ts";
+import { checkPostgres } from "./storage.ts";
+
+const SECTIONS: readonly Section[] = [throughput, transactions, scale, sqlite, operations];
+const PAGE = join(ROOT, "docs/reference/benchmarks/scheduler.md");
+
+async function main(args: string[], signal: AbortSignal): Promise<void> {
+  if (args.includes("--help")) {
+    const lines = SECTIONS.map(({ name, workloads }) => `  ${name}: ${workloads.join(", ")}`);
+    console.log([USAGE, "", "Sections and their workloads:", ...lines].join("\n"));
+    return;
+  }
+  const catalog = Object.fromEntries(SECTIONS.map(({ name, workloads }) => [name, workloads]));
+  const options = parseOptions(args, process.env, catalog);
+  const selected = (options.libraries.includes("mesh") ? SECTIONS : [throughput]).filter(
+    ({ workloads }) => workloads.some((name) => options.workloads.includes(name)),
+  );
+  if (selected.length === 0) throw new Error("only Mesh runs these; add mesh to --libraries");
+  const bench: Bench = { ...options, signal, node: findNode(options.peersFolder) };
+  const environment = describeEnvironment(bench, await checkPostgres(bench));
+  if (bench.profileFolder) mkdirSync(bench.profileFolder, { recursive: true });
+
+  const titles = SECTIONS.map(({ title }) => title);
+  for (const { name, title, run } of selected) {
+    const flags = `--sections ${name} --jobs ${bench.jobs} --runs ${bench.runs}`;
+    const command = `Command: \`npm run bench -w @mesh/scheduler -- ${flags}\`.`;
+    const body = [`## ${title}`, "", ...(await run(bench))].join("\n");
+    console.log(`\n${body}\n\n${environment}\n`);
+    if (!bench.writesPage) continue;
+    const section = `${body}\n\n${command}\n${environment}`;
+    writeFileSync(PAGE, replaceSection(readFileSync(PAGE, "utf8"), section, titles));
+    console.error(`updated "${title}" in ${PAGE}`);
+  }
+}
+
+function describeEnvironment({ node, meshFolder }: Bench, postgres: string): string {
+  const git = spawnSync("git", ["rev-parse", "--short", "HEAD"], { cwd: meshFolder });
+  const facts = [
+    `${cpus()[0]?.model.trim()}, ${availableParallelism()} cores`,
+    `Node.js ${execFileSync(node, ["-p", "process.versions.node"]).toString().trim()}`,
+    postgres,
+    `commit ${git.status === 0 ? git.stdout.toString().trim() : "unknown"}`,
+    new Date().toISOString().slice(0, 10),
+  ];
+  return `Machine: ${facts.join("; ")}.`;
+}
+
+// An interrupt fails the current run, which then removes its storage.
+const interrupt = new AbortController();
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => interrupt.abort());
+try {
+  await main(process.argv.slice(2), interrupt.signal);
+} catch (error) {
+  console.error(`error: ${error instanceof Error ? error.message : error}`);
+  process.exitCode = 1;
+}

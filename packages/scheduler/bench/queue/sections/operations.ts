@@ -1,0 +1,97 @@
+// Figures from the stand-alone programs in the measured checkout's bench folder.
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { type Bench, figure, interleave, runProgram, type Section } from "../measure.ts";
+import { summary, table } from "../report.ts";
+import { query, withStorage } from "../storage.ts";
+import type { Sample } from "../tasks/stopwatch.ts";
+
+const STORES = ["sqlite", "postgres"] as const;
+type StoreKind = (typeof STORES)[number];
+
+interface Workload {
+  readonly name: string;
+  readonly stores?: readonly StoreKind[];
+  /** Set where one long run already aggregates many observations. */
+  readonly runs?: number;
+  /** The title of each published field of the sample. */
+  readonly rows: Readonly<Record<string, string>>;
+  measure(bench: Bench, store: StoreKind, location: string): Promise<Sample>;
+}
+
+const WORKLOADS: readonly Workload[] = [
+  {
+    name: "pickup",
+    stores: ["postgres"],
+    runs: 1,
+    rows: {
+      p50: "enqueue to start in another process at 200 Jobs per second: p50, ms",
+      p99: "the same: p99, ms",
+    },
+    measure: (bench, _store, location) => runScript(bench, "latency.mjs", location),
+  },
+  {
+    name: "due",
+    rows: { seconds: "10 000 schedules due in the same minute: seconds to create all runs" },
+    measure: (bench, store, location) =>
+      runScript(bench, "schedules.mjs", "due", store, location, "10000"),
+  },
+  {
+    name: "idle",
+    runs: 1,
+    rows: { percentOfACore: "100 000 schedules, none due: CPU use, % of one core" },
+    measure: (bench, store, location) =>
+      runScript(bench, "schedules.mjs", "idle", store, location, "100000"),
+  },
+  {
+    name: "catch-up",
+    rows: {
+      seconds: "28 800 missed runs after a one-day outage: seconds to finish",
+      longestStretchMs: "the same: longest event loop stall, ms",
+      bytesPerRun: "the same: bytes stored per run",
+    },
+    async measure(bench, store, location) {
+      const sample = await runScript(bench, "backlog.mjs", store, location);
+      const runs = figure(sample, "runs");
+      if (runs < figure(sample, "expected")) throw new Error(`only ${runs} missed runs finished`);
+      return { ...sample, bytesPerRun: Math.round((await storedBytes(store, location)) / runs) };
+    },
+  },
+];
+
+export const operations: Section = {
+  name: "operations",
+  title: "Latency, schedules and catch-up",
+  workloads: WORKLOADS.map(({ name }) => name),
+  async run(bench) {
+    const figures: string[][] = [];
+    for (const { name, stores = STORES, runs = bench.runs, rows, measure } of WORKLOADS) {
+      if (!bench.workloads.includes(name)) continue;
+      const cases = stores.map((store) => ({
+        name: `${name} ${store}`,
+        measure: () => withStorage(bench, store, (location) => measure(bench, store, location)),
+      }));
+      const results = await interleave(cases, runs);
+      for (const [field, title] of Object.entries(rows)) {
+        const cells = STORES.map((store) => summary(results(`${name} ${store}`), field));
+        figures.push([title, ...cells]);
+      }
+    }
+    return [
+      table(["benchmark", "SQLite", "PostgreSQL"], figures),
+      "",
+      "Latency comes from one run of 2 000 Jobs, and idle CPU use from one run of 30 s.",
+      "Stored bytes include the Job, the ledger, indexes and space that is not yet reclaimed.",
+    ];
+  },
+};
+
+function runScript(bench: Bench, script: string, ...args: string[]): Promise<Sample> {
+  return runProgram(bench, [join(bench.meshFolder, "packages/scheduler/bench", script), ...args]);
+}
+
+async function storedBytes(store: StoreKind, location: string): Promise<number> {
+  if (store === "sqlite") return statSync(location).size;
+  const sum = "select sum(pg_total_relation_size(relid)) from pg_stat_user_tables";
+  return Number(await query(location, sum));
+}

@@ -1,0 +1,39 @@
+import { type Case, interleave, runTask, type Section } from "../measure.ts";
+import { formatNumber, ratio, summary, table } from "../report.ts";
+import { withStorage } from "../storage.ts";
+import { CALLERS } from "../tasks/load.ts";
+
+const ROWS = [
+  { name: "insert", title: "a bare `INSERT`" },
+  { name: "enqueue", title: "`enqueue(job, { transaction })`" },
+] as const;
+
+export const transactions: Section = {
+  name: "transactions",
+  title: "Enqueue in the caller's transaction",
+  workloads: ["transactions"],
+  async run(bench) {
+    // One commit per Job is several times slower than the batched workloads.
+    const commits = Math.ceil(bench.jobs / 4);
+    const cases: Case[] = ROWS.map(({ name }) => ({
+      name,
+      measure: () =>
+        withStorage(bench, "postgres", (location) =>
+          runTask(bench, { name, location }, { kind: "transactions", statement: name, commits }),
+        ),
+    }));
+    const results = await interleave(cases, bench.runs);
+    const figures = ROWS.map(({ name, title }) => [
+      title,
+      summary(results(name)),
+      ratio(results(name), [results("insert")]),
+    ]);
+    return [
+      table(["Job written by", "commits per second", "ratio"], figures),
+      "",
+      `${CALLERS} callers with a connection each share ${formatNumber(commits)} transactions.`,
+      "Each transaction writes one application row and one Job; no worker runs.",
+      "The bare insert writes the same input to a table with a primary key and one other index.",
+    ];
+  },
+};

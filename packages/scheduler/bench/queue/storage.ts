@@ -1,0 +1,102 @@
+// Every run gets empty storage with a random name, and removes only that.
+import { randomBytes } from "node:crypto";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import pg from "pg";
+import type { Options } from "./options.ts";
+import { peerLoader } from "./peers.ts";
+
+export type StorageKind = "postgres" | "redis" | "sqlite";
+
+interface Storage {
+  readonly location: string;
+  remove(): Promise<unknown>;
+}
+
+interface Redis {
+  info(section: string): Promise<string>;
+  config(command: "get", name: string): Promise<[name: string, value: string]>;
+  scanStream(options: { match: string; count: number }): AsyncIterable<string[]>;
+  del(keys: string[]): Promise<number>;
+  disconnect(): void;
+}
+
+export async function withStorage<T>(
+  options: Options,
+  kind: StorageKind,
+  use: (location: string) => Promise<T>,
+): Promise<T> {
+  const { location, remove } = await createStorage(options, kind);
+  return use(location).finally(remove);
+}
+
+/** Runs a statement on a new connection and returns the first value of its result, as a string. */
+export async function query(connectionString: string, text: string): Promise<string> {
+  const client = new pg.Client({ connectionString });
+  await client.connect();
+  const { rows } = await client.query({ text, rowMode: "array" }).finally(() => client.end());
+  return String(rows[0]?.[0] ?? "");
+}
+
+/** Returns the server's version and settings; throws unless a new database syncs every commit. */
+export function checkPostgres(options: Options): Promise<string> {
+  return withStorage(options, "postgres", async (url) => {
+    for (const name of ["fsync", "synchronous_commit"]) {
+      const value = await query(url, `show ${name}`);
+      if (value === "on") continue;
+      throw new Error(`PostgreSQL has ${name} = ${value}; turn it on or omit --database-url`);
+    }
+    const [version] = (await query(url, "show server_version")).split(" ");
+    return `PostgreSQL ${version} with \`fsync\` and \`synchronous_commit\` on`;
+  });
+}
+
+export function describeRedis(options: Options): Promise<string> {
+  return withRedis(options, async (redis) => {
+    const version = /redis_version:(\S+)/.exec(await redis.info("server"))?.[1];
+    const [, appendonly] = await redis.config("get", "appendonly");
+    const [, appendfsync] = await redis.config("get", "appendfsync");
+    const [, save] = await redis.config("get", "save");
+    const log = appendonly === "yes" ? `appendfsync ${appendfsync}` : "appendonly no";
+    const syncs = log === "appendfsync always" ? "syncs" : "does not sync";
+    return `Redis ${version} runs with \`${log}\` and \`save "${save}"\`: it ${syncs} each write.`;
+  });
+}
+
+async function createStorage(options: Options, kind: StorageKind): Promise<Storage> {
+  const name = `mesh_bench_${randomBytes(4).toString("hex")}`;
+  switch (kind) {
+    case "postgres": {
+      const url = new URL(options.databaseUrl);
+      url.pathname = name;
+      await query(options.databaseUrl, `create database ${name}`);
+      // Dropping a database forces a checkpoint, so the next run inherits no pending writes.
+      const drop = `drop database ${name} with (force)`;
+      return { location: url.href, remove: () => query(options.databaseUrl, drop) };
+    }
+    case "redis":
+      return { location: `${options.redisUrl}#${name}`, remove: () => removeQueue(options, name) };
+    case "sqlite": {
+      const folder = await mkdtemp(join(tmpdir(), name));
+      return { location: join(folder, "jobs.db"), remove: () => rm(folder, { recursive: true }) };
+    }
+  }
+}
+
+function removeQueue(options: Options, name: string): Promise<void> {
+  return withRedis(options, async (redis) => {
+    for await (const keys of redis.scanStream({ match: `bull:${name}:*`, count: 10_000 })) {
+      if (keys.length > 0) await redis.del(keys);
+    }
+  });
+}
+
+function withRedis<T>(options: Options, use: (redis: Redis) => Promise<T>): Promise<T> {
+  if (!options.redisUrl) {
+    throw new Error("BullMQ needs Redis; use npm run bench, or leave it out of --libraries");
+  }
+  const client = peerLoader(options.peersFolder)("ioredis");
+  const redis: Redis = new client.Redis(options.redisUrl, { retryStrategy: () => null });
+  return use(redis).finally(() => redis.disconnect());
+}

@@ -1,0 +1,43 @@
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { openQueue } from "../libraries/catalog.ts";
+import { abort, type Queue } from "../libraries/library.ts";
+import { BULK_SIZE, CALLERS, forEachIndex, handlersFor, jobAt, type Load } from "./load.ts";
+import { type Sample, startStopwatch } from "./stopwatch.ts";
+import { type Assignment, TASK_PROGRAM } from "./task.ts";
+
+export async function enqueueInBulk(assignment: Assignment<Load>): Promise<Sample> {
+  const { target, task, profileFile } = assignment;
+  const queue = await openQueue(target, handlersFor(task));
+  const stop = await startStopwatch(profileFile);
+  for (let first = 0; first < task.jobs; first += BULK_SIZE) {
+    const length = Math.min(BULK_SIZE, task.jobs - first);
+    await queue.enqueueMany(Array.from({ length }, (_, i) => jobAt(first + i, task)));
+  }
+  return stop(task.jobs);
+}
+
+export function enqueueOneByOne(queue: Queue, load: Load): Promise<void> {
+  return forEachIndex(load.jobs, CALLERS, (index) => queue.enqueue(jobAt(index, load)));
+}
+
+/** Starts a producer process and returns, once it is connected, the function that signals it. */
+export async function forkProducer({ target, task }: Assignment<Load>): Promise<() => void> {
+  const assignment: Assignment = { target, task: { ...task, kind: "produce" } };
+  const child = fork(TASK_PROGRAM, [JSON.stringify(assignment)], {
+    stdio: ["ignore", "ignore", "inherit", "ipc"],
+  });
+  child.on("exit", (code, signal) => abort(`the producer exited early: ${signal ?? code}`));
+  await once(child, "message");
+  return () => child.send("start");
+}
+
+/** The producer's side of `forkProducer`. It lives as long as its parent. */
+export async function produceOnSignal({ target, task }: Assignment<Load>): Promise<Sample> {
+  const disconnected = once(process, "disconnect");
+  const queue = await openQueue(target, handlersFor(task));
+  process.once("message", () => enqueueOneByOne(queue, task).catch(abort));
+  process.send?.("ready");
+  await disconnected;
+  return {};
+}

@@ -1,0 +1,22 @@
+import { enqueueInBulk, produceOnSignal } from "./enqueue.ts";
+import type { Sample } from "./stopwatch.ts";
+import type { Assignment } from "./task.ts";
+import { commitTransactions } from "./transactions.ts";
+import { work } from "./work.ts";
+
+function perform({ task, ...rest }: Assignment): Promise<Sample> {
+  switch (task.kind) {
+    case "bulk":
+      return enqueueInBulk({ ...rest, task });
+    case "produce":
+      return produceOnSignal({ ...rest, task });
+    case "work":
+      return work({ ...rest, task });
+    case "transactions":
+      return commitTransactions({ ...rest, task });
+  }
+}
+
+const sample = await perform(JSON.parse(process.argv[2] ?? ""));
+// A peer that was cut off is still working, so exit without a graceful shutdown.
+process.stdout.write(`${JSON.stringify(sample)}\n`, () => process.exit(0));

@@ -1,0 +1,30 @@
+import type { Target } from "../libraries/library.ts";
+import type { Load } from "./load.ts";
+
+export interface Work extends Load {
+  readonly concurrency: number;
+  /** Who enqueues during the run. Without a producer the Jobs are already stored. */
+  readonly producer?: "same process" | "other process" | undefined;
+  readonly holdsSnapshot?: boolean | undefined;
+  readonly cutoffSeconds?: number | undefined;
+}
+
+export interface Transactions {
+  readonly statement: "enqueue" | "insert";
+  readonly commits: number;
+}
+
+/** What one fresh process does. */
+export type Task =
+  | ({ readonly kind: "bulk" | "produce" } & Load)
+  | ({ readonly kind: "work" } & Work)
+  | ({ readonly kind: "transactions" } & Transactions);
+
+export interface Assignment<T = Task> {
+  readonly target: Target;
+  readonly task: T;
+  readonly profileFile?: string | undefined;
+}
+
+/** The program that takes an assignment as JSON and prints its sample as JSON. */
+export const TASK_PROGRAM: URL = new URL("main.ts", import.meta.url);
