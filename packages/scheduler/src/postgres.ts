@@ -3,7 +3,8 @@ import { typeError } from "./errors.ts";
 import { pooledCalls } from "./stores/postgres/calls.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
-import { grantStatements, migrationStatement } from "./stores/postgres/migrations.ts";
+import { grantStatements, migrationStatement } from "./stores/postgres/migration-sql.ts";
+import { schedulerMigrations } from "./stores/postgres/migrations.ts";
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
 import { sqlStore } from "./stores/sql/store.ts";
@@ -59,7 +60,7 @@ export async function migrate(
 /** One idempotent SQL statement that creates or upgrades the schema, for psql or another tool. */
 export function migrationSql(options: { readonly schema?: string | undefined } = {}): string {
   checkNames("migrationSql", options, ["schema"]);
-  return `${migrationStatement(checkSchema(options.schema))};\n`;
+  return `${migrationStatement(schedulerMigrations(checkSchema(options.schema)))};\n`;
 }
 
 /** The SQL that lets `role` run a scheduler on a migrated schema that it does not own. */
@@ -70,5 +71,6 @@ export function grantsSql(options: {
 }): string {
   const role = checkRole(options?.role);
   checkNames("grantsSql", options, ["schema", "role"]);
-  return `${grantStatements(checkSchema(options.schema), role).join(";\n")};\n`;
+  const migrations = schedulerMigrations(checkSchema(options.schema));
+  return `${grantStatements(migrations, role).join(";\n")};\n`;
 }

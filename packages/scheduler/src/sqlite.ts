@@ -17,7 +17,7 @@ import type { SqliteDatabase } from "./stores/sqlite/statement.ts";
 import type { Store } from "./stores/store.ts";
 
 export type { SqliteDriver } from "./stores/sqlite/driver.ts";
-export { migrationSql } from "./stores/sqlite/migrations.ts";
+export { migrationSql } from "./stores/sqlite/migrate.ts";
 export type { SqliteDatabase } from "./stores/sqlite/statement.ts";
 
 /** The options of `sqliteStore`. */

@@ -1,11 +1,12 @@
 import { performance } from "node:perf_hooks";
 import { isStoreError, migrationError, StoreError } from "../errors.ts";
+import { migrate, needsMigration } from "../sql/migrate.ts";
 import type { Run } from "../sql/store.ts";
 import type { StoreWarning } from "../store.ts";
 import type { Calls } from "./calls.ts";
 import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
-import { currentStepSql, LATEST_STEP, migrationStatement } from "./migrations.ts";
-import { quote } from "./names.ts";
+import { postgresTarget } from "./migration-sql.ts";
+import { schedulerMigrations } from "./migrations.ts";
 import type { Timeouts } from "./pool.ts";
 import type { Session } from "./session.ts";
 import { sleep, UNLIMITED_MS } from "./waiting.ts";
@@ -98,28 +99,16 @@ export async function migrateWithin(run: Run, schema: string): Promise<void> {
   }
 }
 
-async function isDue(run: Run, schema: string): Promise<boolean> {
-  const steps = `${quote(schema)}.steps`;
-  const [found] = await run("select to_regclass($1::text) is not null as there", [steps]);
-  if (found?.there !== true) return true;
-  const [row] = await run(`select ${currentStepSql(schema)} as step`, []);
-  const step = Number(row?.step);
-  if (step > LATEST_STEP) {
-    const reason = `the schema ${schema} was written by a newer release of @mesh/scheduler`;
-    throw new StoreError("newer", reason, "install that release, or a newer one, in every process");
-  }
-  return step < LATEST_STEP;
-}
+const targetOf = (schema: string) => postgresTarget(schedulerMigrations(schema));
+const isDue = (run: Run, schema: string) => needsMigration(targetOf(schema), run);
 
 async function applySteps(run: Run, schema: string): Promise<void> {
-  await run(migrationStatement(schema), []).catch((error: Error) => {
+  await migrate(targetOf(schema), run).catch((error: Error) => {
     if (sqlStateOf(error) !== PERMISSION_DENIED) throw error;
     const reason = `the schema ${schema} needs a migration that this role may not run`;
     const help = "run migrate(pool) or migrationSql() as the owner, and then grantsSql({ role })";
     throw new StoreError("failed", `${reason}: ${error.message}`, help, error);
   });
-  // Refuses the schema if a newer release migrated it while we waited.
-  await isDue(run, schema);
 }
 
 /** Whatever the server refuses while a store opens has the code `failed`. */

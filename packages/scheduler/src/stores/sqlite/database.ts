@@ -15,7 +15,7 @@ import { explained } from "./errors.ts";
 import { type FileUser, type OpenFile, openFile, openFiles } from "./file.ts";
 import { realPath } from "./inodes.ts";
 import { IN_MEMORY, usedByThisProcess } from "./lock.ts";
-import { makeTables } from "./migrations.ts";
+import { makeTables } from "./migrate.ts";
 import { ONE_ROW, prepare, type SqliteDatabase } from "./statement.ts";
 import { checkConnection, connectionOf } from "./transaction.ts";
 

@@ -6,7 +6,7 @@ import { type Commits, groupCommits, realTimers, untilFree } from "./commits.ts"
 import { type Connection, connect, logStillInUse } from "./connection.ts";
 import type { SqliteDriver } from "./driver.ts";
 import { IN_MEMORY, takeLock } from "./lock.ts";
-import { migrateSqlite } from "./migrations.ts";
+import { migrateSqlite } from "./migrate.ts";
 
 /** A store that has a file open. */
 export interface FileUser {

@@ -104,17 +104,16 @@ it("a lock and a store without a scheduler never share a file", async () => {
 });
 
 it.each([
-  ["as they are", "select 1"],
-  ["with mesh_steps empty", "delete from mesh_steps"],
-  ["without mesh_steps", "drop table mesh_steps"],
-  [
-    "at an older, unrecorded step",
-    `delete from mesh_steps; drop index mesh_ledger_trouble;
-      alter table mesh_pauses drop column began_at`,
-  ],
-])("the tables of migrationSql() open %s", async (_, change) => {
+  ["as they are", migrationSql()],
+  ["with mesh_steps empty", `${migrationSql()} delete from mesh_steps`],
+  ["without mesh_steps", `${migrationSql()} drop table mesh_steps`],
+  ...[1, 2, 3].map((step) => [
+    `at the unrecorded step ${step}`,
+    `${migrationSql().split(`insert into mesh_steps values (${step})`)[0]} delete from mesh_steps`,
+  ]),
+])("the tables of migrationSql() open %s", async (_, sql) => {
   const [file, usual] = [newFile(), newFile()];
-  connectionTo(file).exec(migrationSql() + change);
+  connectionTo(file).exec(sql);
   for (const one of [file, usual]) await schedulerOn(sqliteStore(one)).enqueue("a");
   const schemaOf = (one: string) =>
     connectionTo(one)

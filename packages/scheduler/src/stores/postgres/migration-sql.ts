@@ -1,0 +1,132 @@
+import type { Migration, MigrationTarget } from "../sql/migrate.ts";
+import { quote } from "./names.ts";
+
+/** All names are without the schema. Statements may use any dollar quote but `$migration$`. */
+export type PostgresMigration = Migration & {
+  /** Existing tables that it alters. They are locked before any expensive work. */
+  readonly locks?: readonly string[];
+  /** What it creates that a restricted role needs privileges on. */
+  readonly tables?: readonly string[];
+  readonly views?: readonly string[];
+  readonly sequences?: readonly string[];
+  /** An index that it creates, whose existence proves that it was applied. */
+  readonly marker?: string;
+} & (
+    | { readonly isCompatible?: false }
+    // The previous release keeps working after a compatible migration. It would refuse to start on
+    // a step that it does not know, so the marker is the only record of such a migration.
+    | { readonly isCompatible: true; readonly marker: string }
+  );
+
+/** The migrations of one set of tables. The names must be safe inside a string literal. */
+export interface PostgresMigrations {
+  readonly schema: string;
+  /** The table that records applied steps. */
+  readonly stepsTable: string;
+  /** Names the advisory lock that serializes migrations. All releases must use the same. */
+  readonly lockKey: string;
+  readonly migrations: readonly PostgresMigration[];
+  readonly newer: MigrationTarget["newer"];
+}
+
+/** While a migration waits for a table, every other statement on that table queues behind it. */
+const LOCK_MS = 200;
+
+export function postgresTarget(set: PostgresMigrations): MigrationTarget {
+  return {
+    latestStep: set.migrations.length,
+    newer: set.newer,
+    *readStep() {
+      const [steps] = yield `select ${exists(set, set.stepsTable)} as present`;
+      if (!steps?.present) return 0;
+      const [row] = yield `select ${recordedStep(set)} as step`;
+      let step = Number(row?.step);
+      for (const migration of set.migrations.slice(step)) {
+        if (!migration.isCompatible) break;
+        const [marker] = yield `select ${exists(set, migration.marker)} as present`;
+        if (!marker?.present) break;
+        step += 1;
+      }
+      return step;
+    },
+    // The statement reads the step again once it holds the lock.
+    upgradeFrom: () => [migrationStatement(set)],
+  };
+}
+
+/** One atomic statement that applies the missing steps and leaves all settings as they were. */
+export function migrationStatement(set: PostgresMigrations): string {
+  const schema = quote(set.schema);
+  return `do $migration$
+declare
+  applied_step int;
+  previous_lock_timeout text := current_setting('lock_timeout');
+begin
+  perform pg_advisory_xact_lock(hashtext('${set.lockKey}'));
+  perform set_config('lock_timeout', '${LOCK_MS}', true);
+  -- Reading the catalog also refreshes its cache after the wait for another migration.
+  perform from pg_namespace where nspname = '${set.schema}';
+  if not found and to_regnamespace('${schema}') is null then
+    create schema ${schema};
+  end if;
+  create table if not exists ${schema}.${set.stepsTable} (step int primary key);
+  applied_step := ${recordedStep(set)};
+${set.migrations.map((migration, i) => applyIfPending(set, migration, i + 1)).join("\n")}
+  perform set_config('lock_timeout', previous_lock_timeout, true);
+end
+$migration$`;
+}
+
+/** Objects are named one by one, because the schema may also hold those of the application. */
+export function grantStatements(set: PostgresMigrations, role: string): readonly string[] {
+  const schema = quote(set.schema);
+  const declared = (kind: "tables" | "views" | "sequences") =>
+    set.migrations.flatMap((migration) => migration[kind] ?? []);
+  const grant = (privileges: string, names: readonly string[]) => {
+    const objects = names.map((name) => `${schema}.${name}`).join(", ");
+    return names.length === 0 ? [] : [`grant ${privileges} ${objects} to ${quote(role)}`];
+  };
+  return [
+    `grant usage on schema ${schema} to ${quote(role)}`,
+    ...grant("select on", [set.stepsTable, ...declared("views")]),
+    ...grant("select, insert, update, delete on", declared("tables")),
+    ...grant("usage on sequence", declared("sequences")),
+  ];
+}
+
+function applyIfPending(
+  set: PostgresMigrations,
+  migration: PostgresMigration,
+  step: number,
+): string {
+  const schema = quote(set.schema);
+  const locks = (migration.locks ?? []).map((table) => `lock table ${schema}.${table}`);
+  const statements = [...locks, ...migration.statements];
+  const conditions = [`applied_step < ${step}`];
+  if (migration.isCompatible) {
+    conditions.push(`not (${exists(set, migration.marker)})`);
+  } else {
+    statements.push(`insert into ${schema}.${set.stepsTable}
+      select generate_series(1, ${step}) on conflict do nothing`);
+  }
+  return `  if ${conditions.join(" and ")} then
+    ${statements.join(";\n    ")};
+  end if;`;
+}
+
+/**
+ * An expression for the last recorded step. Markers count too, because the steps table is empty
+ * after a truncation or a schema-only restore, and in a snapshot taken before the migration.
+ */
+function recordedStep(set: PostgresMigrations): string {
+  const recorded = `(select max(step) from ${quote(set.schema)}.${set.stepsTable})`;
+  const marked = set.migrations.flatMap(({ marker, isCompatible }, i) =>
+    marker === undefined || isCompatible
+      ? []
+      : `case when ${exists(set, marker)} then ${i + 1} end`,
+  );
+  return `greatest(0, ${[recorded, ...marked].join(",\n    ")})`;
+}
+
+const exists = ({ schema }: PostgresMigrations, name: string): string =>
+  `to_regclass('${quote(schema)}.${name}') is not null`;

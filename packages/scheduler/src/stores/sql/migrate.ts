@@ -1,0 +1,64 @@
+// The migration runner. It performs no I/O itself: it yields statements to a driver, because a
+// caller's SQLite transaction must be migrated synchronously and PostgreSQL cannot be.
+
+import { StoreError } from "../errors.ts";
+import type { Row } from "./builder.ts";
+
+/** One schema change. Its number, or step, is its position in a list, starting at 1. */
+export interface Migration {
+  /** One SQL statement each, without a final semicolon. */
+  readonly statements: readonly string[];
+}
+
+/** Yields SQL statements, and is resumed with the rows of each. */
+export type Script<T> = Generator<string, T, readonly Row[]>;
+
+/** A set of tables and their migrations, in one kind of database. */
+export interface MigrationTarget {
+  readonly latestStep: number;
+  /** The error for tables that are beyond `latestStep`. */
+  readonly newer: { readonly reason: string; readonly help: string };
+  /** Returns the step up to which all migrations are applied; 0 in an empty database. */
+  readStep(): Script<number>;
+  /** The statements that apply and record all migrations after `step`. */
+  upgradeFrom(step: number): readonly string[];
+}
+
+type Send = (text: string, values: readonly unknown[]) => Promise<readonly Row[]>;
+
+/** Whether any migration is pending. Rejects with `newer` for the tables of a later release. */
+export async function needsMigration(target: MigrationTarget, send: Send): Promise<boolean> {
+  return (await drive(checkedStep(target), send)) < target.latestStep;
+}
+
+/** Applies the pending migrations in the transaction that `send` belongs to. */
+export function migrate(target: MigrationTarget, send: Send): Promise<void> {
+  return drive(upgrade(target), send);
+}
+
+/** Like `migrate`, on a synchronous connection. */
+export function migrateSync(target: MigrationTarget, send: (text: string) => readonly Row[]): void {
+  const script = upgrade(target);
+  let next = script.next();
+  while (!next.done) next = script.next(send(next.value));
+}
+
+function* upgrade(target: MigrationTarget): Script<void> {
+  const step = yield* checkedStep(target);
+  if (step === target.latestStep) return;
+  for (const statement of target.upgradeFrom(step)) yield statement;
+  // A newer release may have migrated the tables while we waited for a lock.
+  yield* checkedStep(target);
+}
+
+function* checkedStep({ readStep, latestStep, newer }: MigrationTarget): Script<number> {
+  const step = yield* readStep();
+  if (step > latestStep) throw new StoreError("newer", newer.reason, newer.help);
+  return step;
+}
+
+async function drive<T>(script: Script<T>, send: Send): Promise<T> {
+  let next = script.next();
+  while (!next.done) next = script.next(await send(next.value, []));
+  return next.value;
+}

@@ -1,0 +1,87 @@
+import { migrationError, StoreError } from "../errors.ts";
+import { type MigrationTarget, migrateSync, type Script } from "../sql/migrate.ts";
+import { createStepsTable, sqliteTarget } from "./migration-sql.ts";
+import { MIGRATIONS } from "./migrations.ts";
+import { query, type SqliteDatabase } from "./statement.ts";
+
+const STEPS_TABLE = "mesh_steps";
+const CREATE_OR_DROP = /^(create|drop) (?:table|view|index|unique index) (?:if exists )?(\w+)/;
+
+/**
+ * Returns the SQL that creates the scheduler's tables in a database that has none of them, for your
+ * own migration tool. It neither begins nor commits a transaction.
+ */
+export function migrationSql(): string {
+  const statements = [createStepsTable(STEPS_TABLE), ...targetOf("the database").upgradeFrom(0)];
+  return `${statements.join(";\n")};\n`;
+}
+
+/** Brings the tables up to date, all steps in one transaction. */
+export function migrateSqlite(database: SqliteDatabase, file: string): void {
+  database.exec("begin immediate");
+  try {
+    makeTables(database, file);
+    database.exec("commit");
+  } catch (error) {
+    try {
+      database.exec("rollback");
+    } catch {
+      // A full disk has already rolled it back.
+    }
+    throw migrationError(`the tables in ${file}`, error);
+  }
+}
+
+/** Brings the tables up to date in the open transaction. */
+export function makeTables(database: SqliteDatabase, file: string): void {
+  migrateSync(targetOf(file), (text) => {
+    if (text.startsWith("select")) return query(database, text);
+    database.exec(text);
+    return [];
+  });
+}
+
+function targetOf(file: string): MigrationTarget {
+  return sqliteTarget({
+    stepsTable: STEPS_TABLE,
+    migrations: MIGRATIONS,
+    newer: {
+      reason: `${file} was written by a newer release of @mesh/scheduler`,
+      help: "install that release, or a newer one",
+    },
+    inferStep: () => inferStep(file),
+  });
+}
+
+/**
+ * Returns the last step whose tables, views and indexes exist. A schema-only dump, or a test helper
+ * that empties every table, leaves the schema without its version.
+ */
+function* inferStep(file: string): Script<number> {
+  const existing = new Set((yield "select name from sqlite_master").map((row) => row.name));
+  for (let step = MIGRATIONS.length; step > 0; step -= 1) {
+    const [before, expected] = [objectsAt(step - 1), objectsAt(step)];
+    const found = expected.find((name) => existing.has(name) && !before.includes(name));
+    if (found === undefined) continue;
+    const missing = expected.filter((name) => !existing.has(name));
+    if (missing.length === 0) return step;
+    throw new StoreError(
+      "failed",
+      `the tables in ${file} are incomplete: mesh_steps is empty, but ${found} already exists`,
+      `create ${missing.join(", ")} as in migrationSql(), or drop the scheduler's tables ` +
+        "if you do not need their rows: nothing was changed",
+    );
+  }
+  return 0;
+}
+
+/** The names of the tables, views and indexes that exist after `step`. */
+function objectsAt(step: number): readonly string[] {
+  const names = new Set<string>();
+  for (const statement of MIGRATIONS.slice(0, step).flatMap(({ statements }) => statements)) {
+    const [, verb, name = ""] = CREATE_OR_DROP.exec(statement.trimStart()) ?? [];
+    if (verb === "create") names.add(name);
+    if (verb === "drop") names.delete(name);
+  }
+  return [...names];
+}
