@@ -3,7 +3,6 @@
  * else needs only `createScheduler`.
  */
 
-export { scheduleCalls } from "./client.ts";
 export type { SchedulerEvent } from "./events.ts";
 export { liveStreams, pageFile } from "./http/handler.ts";
 export {
@@ -13,7 +12,7 @@ export {
   type Route as PageRoute,
 } from "./http/routes.ts";
 export { type EnqueuedJob, recordOfJob } from "./jobs/enqueue.ts";
-export { passTime, type Runtime, readJobs } from "./jobs/maintenance.ts";
+export { passTime, readJobs } from "./jobs/maintenance.ts";
 export {
   factsOf,
   newRecord,
@@ -25,9 +24,11 @@ export {
 export { type Sending, type Sent, sendEvents } from "./jobs/transitions.ts";
 export type { Naming } from "./queries/jobs.ts";
 export { gather } from "./runtime/batcher.ts";
+export type { Runtime } from "./runtime/context.ts";
 export { randomId } from "./runtime/ids.ts";
 export { type Loop, startLoop } from "./runtime/loop.ts";
 export { runtimeOf } from "./scheduler.ts";
+export { scheduleCalls } from "./schedules/client.ts";
 export { type JobTemplate, stateOf } from "./schedules/decide.ts";
 export {
   type Applied,
@@ -44,6 +45,9 @@ export {
 export { trigger } from "./schedules/manual-runs.ts";
 export { scheduleDecider } from "./schedules/tick.ts";
 export type { JobFilter, ListedRun, Trouble } from "./stores/filters.ts";
+export type { News } from "./stores/notifications.ts";
+export type { JobKey, JobRecord, ScheduleRecord } from "./stores/records.ts";
+export { keyText } from "./stores/records.ts";
 export {
   type Columns,
   changes,
@@ -53,15 +57,8 @@ export {
   type Row,
   recordOf,
 } from "./stores/sql/builder.ts";
+export type { Database, Run } from "./stores/sql/database.ts";
 export { where } from "./stores/sql/lists.ts";
-export type { Database, Run } from "./stores/sql/store.ts";
-export {
-  type JobKey,
-  type JobRecord,
-  keyText,
-  type News,
-  type ScheduleRecord,
-  type Store,
-} from "./stores/store.ts";
+export type { Store } from "./stores/store.ts";
 export { checkSize } from "./validation/input.ts";
 export { givenBack } from "./worker/report.ts";

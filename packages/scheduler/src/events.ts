@@ -8,7 +8,7 @@ import {
   type Transition,
 } from "@mesh/jobs";
 import type { WorkSpec, WorkState } from "./jobs/record.ts";
-import type { ScheduleKey, ScheduleRecord } from "./stores/store.ts";
+import type { ScheduleKey, ScheduleRecord } from "./stores/records.ts";
 
 /** A structured event with a human-readable message. */
 export interface SchedulerEvent {

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { typeError } from "./errors.ts";
+import type { StoreWarning } from "./stores/notifications.ts";
 import { pooledCalls } from "./stores/postgres/calls.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
@@ -8,7 +9,7 @@ import { schedulerMigrations } from "./stores/postgres/migrations.ts";
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
 import { sqlStore } from "./stores/sql/store.ts";
-import type { Store, StoreWarning } from "./stores/store.ts";
+import type { Store } from "./stores/store.ts";
 import { checkNames } from "./validation/input.ts";
 
 /**

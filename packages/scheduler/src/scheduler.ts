@@ -1,26 +1,23 @@
 import type { ZoneSource } from "@mesh/cron";
-import {
-  type Handlers,
-  type JobCalls,
-  jobCalls,
-  type ScheduleCalls,
-  scheduleCalls,
-} from "./client.ts";
 import type { SchedulerEvent } from "./events.ts";
 import { pageHandler } from "./http/handler.ts";
 import type { Authorize } from "./http/routes.ts";
-import { passTime, type Runtime, unknownWork } from "./jobs/maintenance.ts";
+import { type Handlers, type JobCalls, jobCalls } from "./jobs/client.ts";
+import { passTime, unknownWork } from "./jobs/maintenance.ts";
 import { PLAIN } from "./queries/jobs.ts";
+import type { Runtime } from "./runtime/context.ts";
 import { timedId } from "./runtime/ids.ts";
 import { startLoop } from "./runtime/loop.ts";
 import { inNeutralContext } from "./runtime/neutral-context.ts";
 import { withTelemetry } from "./runtime/telemetry.ts";
 import { waitAtMost } from "./runtime/timers.ts";
+import type { ScheduleCalls } from "./schedules/client.ts";
+import { scheduleCalls } from "./schedules/client.ts";
 import { scheduleDecider } from "./schedules/tick.ts";
 import type { Store } from "./stores/store.ts";
 import { checkOptions, checkStart } from "./validation/input.ts";
 import { drainMsOf, type StopOptions } from "./validation/stop-options.ts";
-import type { Handler, JobHandlers } from "./worker/execute.ts";
+import type { Handler, JobHandlers } from "./worker/handler.ts";
 import { startWorker, type Worker } from "./worker/worker.ts";
 
 export interface SchedulerOptions<W extends JobHandlers = Handlers> {

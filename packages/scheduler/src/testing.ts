@@ -1,13 +1,15 @@
 import type { Instant } from "@mesh/input";
-import { type JobCalls, jobCalls, type ScheduleCalls, scheduleCalls } from "./client.ts";
 import { rangeError } from "./errors.ts";
 import type { SchedulerEvent } from "./events.ts";
-import type { Runtime } from "./jobs/maintenance.ts";
+import { type JobCalls, jobCalls } from "./jobs/client.ts";
+import type { Runtime } from "./runtime/context.ts";
 import { runtimeOf, type SchedulerOptions } from "./scheduler.ts";
+import type { ScheduleCalls } from "./schedules/client.ts";
+import { scheduleCalls } from "./schedules/client.ts";
 import { memoryStore } from "./stores/memory/store.ts";
 import { checkNames, checkOptions } from "./validation/input.ts";
 import { clockStartOf, instantOf, type When } from "./validation/instants.ts";
-import type { Handler, JobHandlers } from "./worker/execute.ts";
+import type { Handler, JobHandlers } from "./worker/handler.ts";
 import { passOnce } from "./worker/run-once.ts";
 
 export { memoryStore } from "./stores/memory/store.ts";

@@ -4,7 +4,7 @@ import type pg from "pg";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { postgresStore } from "../src/postgres.ts";
 import { listenerOf } from "../src/stores/postgres/listener.ts";
-import type { Database } from "../src/stores/sql/store.ts";
+import type { Database } from "../src/stores/sql/database.ts";
 import type { Store } from "../src/stores/store.ts";
 import { settled } from "../test/contracts/jobs.ts";
 import { freshDatabase } from "./fresh-database.ts";

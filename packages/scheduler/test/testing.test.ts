@@ -70,7 +70,8 @@ describe("a scheduler with a clock of its own", () => {
 
   it("nothing is kept for ever (S2a)", async () => {
     const test = createTestScheduler({
-      ...{ now: "2026-10-01T00:00Z", work: { report: () => undefined } },
+      now: "2026-10-01T00:00Z",
+      work: { report: () => undefined },
       keepDays: { jobs: 1, ledger: 3, evidence: 2 },
     });
     await test.apply({ ...nightly, schedule: "0 * * * *" });
@@ -163,7 +164,9 @@ describe("a scheduler with a clock of its own", () => {
     });
     const backoff = { kind: "Constant", delaySeconds: 3600 } as const;
     await test.apply({
-      ...{ name: "latest", schedule: "*/5 * * * *", concurrencyPolicy: "Supersede" },
+      name: "latest",
+      schedule: "*/5 * * * *",
+      concurrencyPolicy: "Supersede",
       jobTemplate: { work: "report", backoffLimit: 1, backoff },
     });
     await test.runUntil("2026-10-13T00:11Z");
@@ -180,8 +183,11 @@ describe("a scheduler with a clock of its own", () => {
       },
     });
     await test.apply({
-      ...{ name: "kept", schedule: "* * * * *", jobTemplate: { work: "report" } },
-      ...{ successfulJobsHistoryLimit: 2, failedJobsHistoryLimit: 1 },
+      name: "kept",
+      schedule: "* * * * *",
+      jobTemplate: { work: "report" },
+      successfulJobsHistoryLimit: 2,
+      failedJobsHistoryLimit: 1,
     });
     await test.runUntil("2026-10-13T00:10Z");
     const runs = await test.runs({ schedule: "kept" });

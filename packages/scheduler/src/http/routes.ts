@@ -1,11 +1,12 @@
 import { explainReason, type OutcomeReason } from "@mesh/concurrency";
 import { type Instant, quote } from "@mesh/input";
 import type { About, Attention } from "@mesh/page";
-import type { BackfillQuery, JobCalls, ScheduleCalls } from "../client.ts";
 import { rangeError, typeError } from "../errors.ts";
-import type { Runtime } from "../jobs/maintenance.ts";
+import type { JobCalls } from "../jobs/client.ts";
 import { attentionOf, forgetShared, stripsOf } from "../queries/attention.ts";
 import { isoText, jobPage, jobRows, type Naming } from "../queries/jobs.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { BackfillQuery, ScheduleCalls } from "../schedules/client.ts";
 import type { Trouble } from "../stores/filters.ts";
 import { checkOnly, namespaceOf } from "../validation/input.ts";
 import { instantOf, optionalInstantOf } from "../validation/instants.ts";

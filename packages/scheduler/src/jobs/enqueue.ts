@@ -1,10 +1,12 @@
 import type { Instant } from "@mesh/input";
 import { createJob, type JobPolicy } from "@mesh/jobs";
 import { gather } from "../runtime/batcher.ts";
-import { type JobKey, type JobRecord, keyText, type Store } from "../stores/store.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { JobKey, JobRecord } from "../stores/records.ts";
+import { keyText } from "../stores/records.ts";
+import type { Store } from "../stores/store.ts";
 import { checkJob, checkSize } from "../validation/input.ts";
 import { instantOf, type When } from "../validation/instants.ts";
-import type { Runtime } from "./maintenance.ts";
 import { newRecord, type WorkSpec, type WorkState } from "./record.ts";
 import { checkIdIsFree } from "./reserved-ids.ts";
 

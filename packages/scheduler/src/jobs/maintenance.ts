@@ -1,29 +1,10 @@
-import type { ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
-import type { SchedulerEvent } from "../events.ts";
-import type { Telemetry } from "../runtime/telemetry.ts";
-import type { JobRecord, JobWrite, KeptRecords, Store } from "../stores/store.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { JobRecord, JobWrite } from "../stores/records.ts";
 import { readJob } from "./record.ts";
 import { sweepRetention } from "./retention.ts";
 import { type Sending, sendEvents } from "./transitions.ts";
-import { advanceJob, expiryOf, isOver, type Retention, removal } from "./writes.ts";
-
-/** What all parts of a scheduler share. */
-export interface Runtime {
-  readonly store: Store;
-  /** Where time zones are looked up; the data of the JavaScript engine if absent. */
-  readonly zones?: ZoneSource | undefined;
-  readonly retention: Retention;
-  readonly keep: KeptRecords;
-  readonly emit: (event: SchedulerEvent) => void;
-  /** Called with everything that happens here. */
-  readonly watchers: Set<() => void>;
-  readonly newId: () => string;
-  /** The passes that failed when they last ran: together they are one outage of the store. */
-  readonly failing: Set<unknown>;
-  /** Present where OpenTelemetry is installed. */
-  readonly telemetry?: Telemetry | undefined;
-}
+import { advanceJob, expiryOf, isOver, removal } from "./writes.ts";
 
 const PROBLEM_MS = 60_000;
 

@@ -10,7 +10,7 @@ import {
   type Transition,
   transitionJob,
 } from "@mesh/jobs";
-import type { JobRecord } from "../stores/store.ts";
+import type { JobRecord } from "../stores/records.ts";
 
 /** A Job's spec: how it is tried, what is to be done, and with what. */
 export interface WorkSpec extends JobPolicy {

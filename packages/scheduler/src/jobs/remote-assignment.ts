@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import type { JobRecord } from "../stores/store.ts";
+import type { JobRecord } from "../stores/records.ts";
 
 // Jobs that are done elsewhere, by workers that no process of this library is.
 

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
-import type { JobRecord, JobWrite } from "../stores/store.ts";
-import type { Runtime } from "./maintenance.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { JobRecord, JobWrite } from "../stores/records.ts";
 import { readJob } from "./record.ts";
 import { expiryOf } from "./writes.ts";
 

@@ -1,9 +1,11 @@
 import type { Instant } from "@mesh/input";
 import type { JobEvent } from "@mesh/jobs";
 import { jobEvents, withError } from "../events.ts";
+import type { Runtime } from "../runtime/context.ts";
 import { releaseDuringPause } from "../schedules/held-runs.ts";
-import { type JobRecord, type JobWrite, keyText, type Store } from "../stores/store.ts";
-import type { Runtime } from "./maintenance.ts";
+import type { JobRecord, JobWrite } from "../stores/records.ts";
+import { keyText } from "../stores/records.ts";
+import type { Store } from "../stores/store.ts";
 import { factsOf, historyOf, readJob, type WorkState } from "./record.ts";
 import { type Advance, advanceByAll, type Retention, removal } from "./writes.ts";
 

@@ -8,7 +8,7 @@ import {
   type Transition,
   transitionJob,
 } from "@mesh/jobs";
-import type { JobRecord, JobWrite } from "../stores/store.ts";
+import type { JobRecord, JobWrite } from "../stores/records.ts";
 import { factsOf, readJob, type WorkSpec, type WorkState } from "./record.ts";
 import { PLACED, TO_STOP } from "./remote-assignment.ts";
 

@@ -2,11 +2,13 @@ import { explainReason, type OutcomeReason } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/page";
-import type { Runtime } from "../jobs/maintenance.ts";
 import { factsOf } from "../jobs/record.ts";
+import type { Runtime } from "../runtime/context.ts";
 import { repeatNames } from "../schedules/manual-runs.ts";
 import type { ListedRun, RunCount, RunFilter, Steps } from "../stores/filters.ts";
-import { type JobKey, type JobRecord, keyText, type Store } from "../stores/store.ts";
+import type { JobKey, JobRecord } from "../stores/records.ts";
+import { keyText } from "../stores/records.ts";
+import type { Store } from "../stores/store.ts";
 import { isoText, type Naming, summaryOf } from "./jobs.ts";
 
 // What the page shows that no single call of a scheduler answers.
@@ -138,11 +140,19 @@ async function failureOf(
   const printed = silent && (await naming.lastLine?.(naming.attemptId(last.job, silent)));
   const said = [message, printed].filter(Boolean).join(": ");
   return {
-    ...{ kind: "failed", namespace: last.job.namespace, work: naming.workOf(last.job) },
+    kind: "failed",
+    namespace: last.job.namespace,
+    work: naming.workOf(last.job),
     ...(schedule === undefined ? {} : { schedule }),
-    ...{ firstAt: isoText(first.at), lastAt: isoText(last.at) },
-    ...{ count: failed.length, countIsExact: true, jobId: last.job.id },
-    ...{ jobIds: failed.slice(-NAMED).map(({ job }) => job.id), attempts, exitCode, message: said },
+    firstAt: isoText(first.at),
+    lastAt: isoText(last.at),
+    count: failed.length,
+    countIsExact: true,
+    jobId: last.job.id,
+    jobIds: failed.slice(-NAMED).map(({ job }) => job.id),
+    attempts,
+    exitCode,
+    message: said,
   };
 }
 
@@ -209,8 +219,13 @@ async function missedOf(
   const left = count - [...done].filter(isIn).length;
   if (left <= 0) return undefined;
   return {
-    ...{ kind: "missed", namespace: newest.namespace, schedule: newest.schedule, work: "" },
-    ...{ firstAt: isoText(oldest.row.firstAt), lastAt: isoText(lastAt), count: left },
+    kind: "missed",
+    namespace: newest.namespace,
+    schedule: newest.schedule,
+    work: "",
+    firstAt: isoText(oldest.row.firstAt),
+    lastAt: isoText(lastAt),
+    count: left,
     countIsExact: runs.every(({ row }) => row.countIsExact),
     message: explainReason(newest.row.reason as OutcomeReason),
   };
@@ -258,7 +273,12 @@ async function findStrips(
     const { startedAt, endedAt } = known.get(keyText({ namespace, id: jobId ?? "" })) ?? mark;
     const times = count > 1 || startedAt === undefined ? {} : { startedAt, endedAt };
     return {
-      ...{ kind, firstAt, lastAt, count, ...why, ...times },
+      kind,
+      firstAt,
+      lastAt,
+      count,
+      ...why,
+      ...times,
       ...(jobId === undefined || count > 1 ? {} : { jobId }),
     };
   };

@@ -2,10 +2,11 @@ import { scheduleOfRun } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
 import type { At, Attempt, JobPage, JobRow } from "@mesh/page";
-import type { Runtime } from "../jobs/maintenance.ts";
 import { factsOf, readJob, type WorkState } from "../jobs/record.ts";
+import type { Runtime } from "../runtime/context.ts";
 import type { JobFilter } from "../stores/filters.ts";
-import { type JobKey, type JobRecord, keyText } from "../stores/store.ts";
+import type { JobKey, JobRecord } from "../stores/records.ts";
+import { keyText } from "../stores/records.ts";
 import { whyFacts } from "./why.ts";
 
 // Jobs as the page shows them.
@@ -94,14 +95,18 @@ function jobRow(record: JobRecord, naming: Naming): JobRow {
   const { scheduledAt, startAt } = factsOf(record);
   const { attempts = 0, message, startedAt, endedAt } = summaryOf(record);
   return {
-    ...{ namespace, id, work: naming.workOf(record), status: record.status as JobStatus },
-    ...{ attempts, createdAt: isoText(createdAt), schedule: scheduleNameOf(record) },
-    ...{
-      startedAt: isoIfKnown(startedAt),
-      endedAt: isoIfKnown(endedAt),
-      startAt: isoIfKnown(startAt),
-    },
-    ...{ occurrenceAt: isoIfKnown(scheduledAt), message: message || undefined },
+    namespace,
+    id,
+    work: naming.workOf(record),
+    status: record.status as JobStatus,
+    attempts,
+    createdAt: isoText(createdAt),
+    schedule: scheduleNameOf(record),
+    startedAt: isoIfKnown(startedAt),
+    endedAt: isoIfKnown(endedAt),
+    startAt: isoIfKnown(startAt),
+    occurrenceAt: isoIfKnown(scheduledAt),
+    message: message || undefined,
   };
 }
 
@@ -118,7 +123,9 @@ export async function jobPage(
   const { input, backoffLimit } = state.job.spec;
   return {
     ...row,
-    ...{ input, backoffLimit, exitCode: state.job.lastExitCode },
+    input,
+    backoffLimit,
+    exitCode: state.job.lastExitCode,
     list: state.tasks.map((task) => attemptOf(task, naming.attemptId(record, task.id))),
     why: [...(await whyItBegan(runtime, record, row)), ...whyItEnded(state)],
   };
@@ -127,8 +134,14 @@ export async function jobPage(
 function attemptOf(task: WorkState["tasks"][number], id: string): Attempt {
   const { actualStatus: status, createdAt, startedAt, finishedAt, exitCode, nodeId } = task;
   return {
-    ...{ id, status, createdAt: isoText(createdAt), exitCode, message: task.message, node: nodeId },
-    ...{ startedAt: isoIfKnown(startedAt), endedAt: isoIfKnown(finishedAt) },
+    id,
+    status,
+    createdAt: isoText(createdAt),
+    exitCode,
+    message: task.message,
+    node: nodeId,
+    startedAt: isoIfKnown(startedAt),
+    endedAt: isoIfKnown(finishedAt),
     failure: task.failureReason && explainJobReason(task.failureReason),
   };
 }

@@ -13,12 +13,12 @@ import {
 import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf } from "@mesh/jobs";
 import { begunOf } from "../events.ts";
-import type { Runtime } from "../jobs/maintenance.ts";
 import { readJob, type WorkState } from "../jobs/record.ts";
+import type { Runtime } from "../runtime/context.ts";
 import { decideFacts, type JobTemplate, stateOf } from "../schedules/decide.ts";
 import { pauseText, unknownSchedule } from "../schedules/manage.ts";
 import type { ListedRun } from "../stores/filters.ts";
-import type { JobRecord, ScheduleKey, ScheduleRecord } from "../stores/store.ts";
+import type { JobRecord, ScheduleKey, ScheduleRecord } from "../stores/records.ts";
 import { beginningOf, explainRun, explainWaitOf, MINUTE, utc } from "./why-run.ts";
 
 /** A schedule, as listed by `schedules`. */

@@ -2,8 +2,8 @@
 import { setImmediate } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
 import { withError } from "../events.ts";
-import type { Runtime } from "../jobs/maintenance.ts";
 import { isStoreError } from "../stores/errors.ts";
+import type { Runtime } from "./context.ts";
 import { inNeutralContext } from "./neutral-context.ts";
 
 /** A repeated pass, never run twice at a time. */

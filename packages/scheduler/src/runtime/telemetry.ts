@@ -1,21 +1,12 @@
 import type { Attributes, Link, MeterProvider } from "@opentelemetry/api";
 import type { SchedulerEvent } from "../events.ts";
-import type { Runtime } from "../jobs/maintenance.ts";
 import { factsOf } from "../jobs/record.ts";
-import type { JobRecord } from "../stores/store.ts";
-import type { Around, WorkContext } from "../worker/execute.ts";
+import type { JobRecord } from "../stores/records.ts";
+import type { WorkContext } from "../worker/handler.ts";
 import { messageOf, summaryOf } from "../worker/thrown.ts";
+import type { Runtime, Telemetry } from "./context.ts";
 
 type Api = typeof import("@opentelemetry/api");
-
-/** Traces and figures through OpenTelemetry. They cost next to nothing while no SDK is set up. */
-export interface Telemetry {
-  /** The active span of whoever calls, as a `traceparent`. */
-  trace(): string | undefined;
-  /** Makes one span of each attempt. */
-  readonly around: Around;
-  count(event: SchedulerEvent): void;
-}
 
 /** The same runtime, observed where the package `@opentelemetry/api` is installed. */
 export async function withTelemetry(

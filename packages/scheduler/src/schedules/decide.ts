@@ -12,7 +12,6 @@ import {
 import type { Instant } from "@mesh/input";
 import { activeRun, createJob } from "@mesh/jobs";
 import { jobEvents, type SchedulerEvent } from "../events.ts";
-import type { Runtime } from "../jobs/maintenance.ts";
 import {
   factsOf,
   historyOf,
@@ -22,17 +21,17 @@ import {
   type WorkState,
 } from "../jobs/record.ts";
 import { advanceJob } from "../jobs/writes.ts";
+import type { Runtime } from "../runtime/context.ts";
 import { isRecovering } from "../runtime/loop.ts";
-import {
-  isFree,
-  type JobRecord,
-  type JobWrite,
-  KEPT_RUNS,
-  type LedgerRecord,
-  type ScheduleChange,
-  type ScheduleFacts,
-  type ScheduleRecord,
-} from "../stores/store.ts";
+import type {
+  JobRecord,
+  JobWrite,
+  LedgerRecord,
+  ScheduleChange,
+  ScheduleFacts,
+  ScheduleRecord,
+} from "../stores/records.ts";
+import { isFree, KEPT_RUNS } from "../stores/records.ts";
 import { endOf, LOST } from "../worker/execute.ts";
 import {
   decideBesideRequestedRun,

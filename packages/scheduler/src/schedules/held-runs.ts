@@ -10,7 +10,8 @@ import type { Instant } from "@mesh/input";
 import { transitionJob } from "@mesh/jobs";
 import { factsOf, readJob } from "../jobs/record.ts";
 import { historyText } from "../jobs/writes.ts";
-import type { JobRecord, JobWrite, ScheduleFacts, Store } from "../stores/store.ts";
+import type { JobRecord, JobWrite, ScheduleFacts } from "../stores/records.ts";
+import type { Store } from "../stores/store.ts";
 
 // A backfill or rerun that may not overlap is stored at once, but without a due time, so no worker
 // claims it. Each decision of its schedule releases as many as the policy allows.

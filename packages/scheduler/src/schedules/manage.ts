@@ -15,8 +15,8 @@ import type { Diagnostic, Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { rangeError } from "../errors.ts";
 import { passedOverEvent } from "../events.ts";
-import type { Runtime } from "../jobs/maintenance.ts";
 import type { WorkSpec } from "../jobs/record.ts";
+import type { Runtime } from "../runtime/context.ts";
 import type {
   LedgerRecord,
   Pause,
@@ -24,7 +24,7 @@ import type {
   ScheduleFacts,
   ScheduleKey,
   ScheduleRecord,
-} from "../stores/store.ts";
+} from "../stores/records.ts";
 import { checkCronJob, checkSize } from "../validation/input.ts";
 import { instantOf, type When } from "../validation/instants.ts";
 import { type JobTemplate, stateOf } from "./decide.ts";

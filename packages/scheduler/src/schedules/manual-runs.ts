@@ -4,8 +4,8 @@ import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { rangeError } from "../errors.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
-import type { Runtime } from "../jobs/maintenance.ts";
 import { factsOf, historyOf, newRecord, type WorkSpec } from "../jobs/record.ts";
+import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
 import type { RunFilter } from "../stores/filters.ts";
 import type {
@@ -16,7 +16,7 @@ import type {
   ScheduleFacts,
   ScheduleKey,
   ScheduleRecord,
-} from "../stores/store.ts";
+} from "../stores/records.ts";
 import { type JobTemplate, stateOf } from "./decide.ts";
 import { holdRuns } from "./held-runs.ts";
 import { editSchedule, unknownSchedule } from "./manage.ts";
@@ -196,8 +196,16 @@ function extraRuns(
     }),
     ledger: extra.map(
       ({ jobId, origin, at }): LedgerRecord => ({
-        ...{ scheduleUid: uid, origin, firstAt: at, lastAt: at, count: 1, countIsExact: true },
-        ...{ outcome: "create", reason: "due", decidedAt: now, jobId },
+        scheduleUid: uid,
+        origin,
+        firstAt: at,
+        lastAt: at,
+        count: 1,
+        countIsExact: true,
+        outcome: "create",
+        reason: "due",
+        decidedAt: now,
+        jobId,
       }),
     ),
   };

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { decisionEvents, type SchedulerEvent } from "../events.ts";
-import type { Runtime } from "../jobs/maintenance.ts";
-import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../stores/store.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../stores/records.ts";
 import { decideFacts, LOOK_AGAIN_MS } from "./decide.ts";
 import { isHeldRun, releaseUndecided } from "./held-runs.ts";
 

@@ -1,5 +1,6 @@
 import { type Check, flag, isLabel, isPlainMap, mapOf, oneOf, quote } from "@mesh/input";
 import { typeError } from "../errors.ts";
+import type { JobKey, ScheduleKey } from "../stores/records.ts";
 import { being, check, namespaceOf, whatever } from "./input.ts";
 
 /** PostgreSQL cannot store or compare a NUL character. */
@@ -94,4 +95,26 @@ export function checkResumeAll(given: unknown): void {
   const hasOptions = isPlainMap(given) && Object.values(given).some((one) => one !== undefined);
   if (!hasOptions && !(typeof given === "string" && isLabel(given))) return;
   throw typeError("invalidArgument", "resumeAll takes no arguments: use resume for one schedule");
+}
+
+/**
+ * The namespace of a call, `default` if omitted. Lists cover all namespaces unless a namespace
+ * or a schedule is given.
+ */
+export interface InNamespace {
+  readonly namespace?: string | undefined;
+}
+
+/** The schedule that a call is about, once its arguments are checked. */
+export function scheduleKey(call: Call, name: string, options?: InNamespace): ScheduleKey {
+  checkTarget(call, name, "the name of a schedule");
+  checkTargetOptions(call, name, options);
+  return { namespace: namespaceOf(options), name };
+}
+
+/** The Job that a call is about, once its arguments are checked. */
+export function jobKey(call: Call, id: string, options?: InNamespace): JobKey {
+  checkTarget(call, id, "the id of a Job");
+  checkTargetOptions(call, id, options);
+  return { namespace: namespaceOf(options), id };
 }

@@ -4,8 +4,9 @@ import { isSameJob, sendEvents } from "../jobs/transitions.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/timers.ts";
 import { stateOf } from "../schedules/decide.ts";
-import type { JobRecord } from "../stores/store.ts";
-import { type AttemptEnding, attemptWork, endOf, type Handler, LOST } from "./execute.ts";
+import type { JobRecord } from "../stores/records.ts";
+import { type AttemptEnding, attemptWork, endOf, LOST } from "./execute.ts";
+import type { Handler } from "./handler.ts";
 import { giveBack, report, reportLate } from "./report.ts";
 import type { ClaimedJob, Running, WorkerState } from "./state.ts";
 

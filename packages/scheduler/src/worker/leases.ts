@@ -3,7 +3,7 @@ import { currentTask, isTerminalTask } from "@mesh/jobs";
 import { readJobs } from "../jobs/maintenance.ts";
 import { readJob } from "../jobs/record.ts";
 import { sendEvents } from "../jobs/transitions.ts";
-import { keyText } from "../stores/store.ts";
+import { keyText } from "../stores/records.ts";
 import { abort, isSameAttempt } from "./active-jobs.ts";
 import { endOf, LOST } from "./execute.ts";
 import { givenBack } from "./report.ts";

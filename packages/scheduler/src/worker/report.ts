@@ -3,7 +3,7 @@ import { readJob } from "../jobs/record.ts";
 import { isSameJob } from "../jobs/transitions.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { isStoreError } from "../stores/errors.ts";
-import type { JobRecord } from "../stores/store.ts";
+import type { JobRecord } from "../stores/records.ts";
 import { type AttemptEnding, endOf } from "./execute.ts";
 import type { Running, WorkerState } from "./state.ts";
 

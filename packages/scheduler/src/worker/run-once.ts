@@ -1,9 +1,11 @@
 import type { Instant } from "@mesh/input";
-import { passTime, type Runtime } from "../jobs/maintenance.ts";
+import { passTime } from "../jobs/maintenance.ts";
 import { readJob } from "../jobs/record.ts";
 import { sendEvents } from "../jobs/transitions.ts";
+import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
-import { attemptWork, endOf, type Handler } from "./execute.ts";
+import { attemptWork, endOf } from "./execute.ts";
+import type { Handler } from "./handler.ts";
 
 /**
  * Does all that is due now, once and without a timer: for tests, whose time is their own. Answers

@@ -1,8 +1,9 @@
-import type { Runtime } from "../jobs/maintenance.ts";
 import type { WorkState } from "../jobs/record.ts";
 import type { Sending, Sent } from "../jobs/transitions.ts";
-import type { JobRecord } from "../stores/store.ts";
-import type { AttemptEnding, Handler } from "./execute.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { JobRecord } from "../stores/records.ts";
+import type { AttemptEnding } from "./execute.ts";
+import type { Handler } from "./handler.ts";
 
 export interface WorkerOptions {
   readonly handlers: ReadonlyMap<string, Handler>;

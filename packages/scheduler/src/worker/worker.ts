@@ -1,10 +1,12 @@
-import { type Runtime, readJobs } from "../jobs/maintenance.ts";
+import { readJobs } from "../jobs/maintenance.ts";
 import { readJob } from "../jobs/record.ts";
 import { sendEvents } from "../jobs/transitions.ts";
 import { gather } from "../runtime/batcher.ts";
+import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { waitAtMost } from "../runtime/timers.ts";
-import { type JobKey, type JobRecord, keyText } from "../stores/store.ts";
+import type { JobKey, JobRecord } from "../stores/records.ts";
+import { keyText } from "../stores/records.ts";
 import { abortAll, allStored, begin } from "./active-jobs.ts";
 import { deferSuspects } from "./crash-isolation.ts";
 import { abortExpired, currentLeaseMs, reclaimer, renewLeases } from "./leases.ts";

@@ -4,7 +4,7 @@ import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import { readJob } from "../../src/jobs/record.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
 import { runtimeOf } from "../../src/scheduler.ts";
-import type { JobRecord } from "../../src/stores/store.ts";
+import type { JobRecord } from "../../src/stores/records.ts";
 import type { StoreUnderTest } from "./jobs.ts";
 
 /** What every store has to keep of Jobs that are done elsewhere. */

@@ -6,8 +6,8 @@ import { runtimeOf } from "../../src/scheduler.ts";
 import { applySchedule, resume, suspend } from "../../src/schedules/manage.ts";
 import { backfill, doAgain, repeatJob, withoutRun } from "../../src/schedules/manual-runs.ts";
 import type { Trouble } from "../../src/stores/filters.ts";
-import type { JobRecord } from "../../src/stores/store.ts";
-import type { Handler } from "../../src/worker/execute.ts";
+import type { JobRecord } from "../../src/stores/records.ts";
+import type { Handler } from "../../src/worker/handler.ts";
 import { passOnce } from "../../src/worker/run-once.ts";
 import type { StoreUnderTest } from "./jobs.ts";
 
@@ -148,8 +148,11 @@ export function overviewContract(name: string, make: () => Promise<StoreUnderTes
       expect(await attention()).toEqual([]);
       const job = await jobPage(runtime, PLAIN, { namespace: "missing", id: names[0] as string });
       expect(job).toMatchObject({
-        ...{ schedule: "each", status: "succeeded", occurrenceAt: "2026-10-13T12:02:00.000Z" },
-        ...{ attempts: 1, list: [{ exitCode: 0 }] },
+        schedule: "each",
+        status: "succeeded",
+        occurrenceAt: "2026-10-13T12:02:00.000Z",
+        attempts: 1,
+        list: [{ exitCode: 0 }],
       });
     });
 

@@ -8,7 +8,8 @@ import {
 import { readJob } from "../../src/jobs/record.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
 import { runtimeOf } from "../../src/scheduler.ts";
-import type { JobRecord, Store } from "../../src/stores/store.ts";
+import type { JobRecord } from "../../src/stores/records.ts";
+import type { Store } from "../../src/stores/store.ts";
 import { endOf } from "../../src/worker/execute.ts";
 
 /** One kind of store, as the tests below need it. */

@@ -1,12 +1,14 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { jobCalls, scheduleCalls } from "../../src/client.ts";
 import type { JobContext, SchedulerOptions } from "../../src/index.ts";
+import { jobCalls } from "../../src/jobs/client.ts";
 import { passTime } from "../../src/jobs/maintenance.ts";
 import { readJob } from "../../src/jobs/record.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
 import { runtimeOf } from "../../src/scheduler.ts";
+import { scheduleCalls } from "../../src/schedules/client.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
-import type { JobRecord, Store } from "../../src/stores/store.ts";
+import type { JobRecord } from "../../src/stores/records.ts";
+import type { Store } from "../../src/stores/store.ts";
 import { endOf } from "../../src/worker/execute.ts";
 import { passOnce } from "../../src/worker/run-once.ts";
 

@@ -12,7 +12,8 @@ import { passOnce } from "../../src/worker/run-once.ts";
 
 const START = Date.parse("2026-10-13T00:00:30Z");
 const minutely = (i: number) => ({
-  ...{ name: `minutely-${i}`, schedule: "* * * * *" },
+  name: `minutely-${i}`,
+  schedule: "* * * * *",
   jobTemplate: { work: "report", backoffLimit: 3 },
 });
 

@@ -1,7 +1,10 @@
 import type { Instant } from "@mesh/input";
 import { placementOf, successorOf, TO_STOP } from "../../jobs/remote-assignment.ts";
-import { isFree, type JobRecord, keyText, type News, type Store } from "../store.ts";
-import type { Tables } from "./store.ts";
+import type { News } from "../notifications.ts";
+import type { JobRecord } from "../records.ts";
+import { isFree, keyText } from "../records.ts";
+import type { Store } from "../store.ts";
+import type { Tables } from "./tables.ts";
 
 /** The records whose instant has come, the earliest first. */
 export function dueBy<T>(

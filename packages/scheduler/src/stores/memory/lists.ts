@@ -1,12 +1,8 @@
 import type { RunCount, RunFilter, Steps, Trouble } from "../filters.ts";
-import {
-  keyText,
-  type LedgerRecord,
-  type ScheduleKey,
-  type ScheduleRecord,
-  type Store,
-} from "../store.ts";
-import type { Tables } from "./store.ts";
+import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../records.ts";
+import { keyText } from "../records.ts";
+import type { Store } from "../store.ts";
+import type { Tables } from "./tables.ts";
 
 const IS: Readonly<Record<Trouble, (row: LedgerRecord) => boolean>> = {
   failed: ({ finalStatus }) => finalStatus === "failed",
@@ -98,12 +94,17 @@ function countRuns(
     const group = JSON.stringify([scheduleUid, outcome, reason, status, step]);
     const { count = 0, firstAt = row.firstAt, lastAt = 0 } = counts.get(group) ?? {};
     counts.set(group, {
-      ...{ scheduleUid, namespace, outcome, reason, count: count + row.count },
+      scheduleUid,
+      namespace,
+      outcome,
+      reason,
+      count: count + row.count,
       firstAt: Math.min(firstAt, row.firstAt),
       lastAt: Math.max(lastAt, row.lastAt),
       ...(status === undefined ? {} : { status }),
       ...(row.jobId === undefined ? {} : { jobId: row.jobId }),
-      ...{ startedAt: job?.claimedAt, endedAt: job?.endedAt },
+      startedAt: job?.claimedAt,
+      endedAt: job?.endedAt,
     });
   }
   return [...counts.values()].sort((a, b) => a.lastAt - b.lastAt);

@@ -1,32 +1,23 @@
 import type { Instant } from "@mesh/input";
 import { isHeldRun } from "../../schedules/held-runs.ts";
 import { withNames } from "../name-conflicts.ts";
-import {
-  isFree,
-  type JobRecord,
-  type JobWrite,
-  KEPT_RUNS,
-  type KeptRecords,
-  keyText,
-  type LedgerRecord,
-  type News,
-  newsOf,
-  type Pause,
-  type ScheduleChange,
-  type ScheduleFacts,
-  type ScheduleRecord,
-  type Store,
-} from "../store.ts";
+import type { News } from "../notifications.ts";
+import { newsOf } from "../notifications.ts";
+import type {
+  JobRecord,
+  JobWrite,
+  KeptRecords,
+  LedgerRecord,
+  Pause,
+  ScheduleChange,
+  ScheduleFacts,
+  ScheduleRecord,
+} from "../records.ts";
+import { isFree, KEPT_RUNS, keyText } from "../records.ts";
+import type { Store } from "../store.ts";
 import { dueBy, dueInTurn, placeCalls } from "./assignments.ts";
 import { listCalls } from "./lists.ts";
-
-export interface Tables {
-  readonly jobs: Map<string, JobRecord>;
-  readonly schedules: Map<string, ScheduleRecord>;
-  readonly ledger: Map<string, LedgerRecord>;
-  /** Evidence by schedule, each with its instant. */
-  readonly evidence: Map<string, readonly { readonly at: Instant; readonly text: string }[]>;
-}
+import type { Tables } from "./tables.ts";
 
 /** An in-memory store for tests. It ignores a caller's transaction. */
 export function memoryStore(now: () => Instant): Store {

@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import { isStoreError, LostRaceError } from "../errors.ts";
-import type { Run } from "../sql/store.ts";
+import type { Run } from "../sql/database.ts";
 import {
   LOCK_TIMEOUT,
   lockError,

@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
-import type { Run } from "../sql/store.ts";
+import type { Run } from "../sql/database.ts";
 import type { Calls } from "./calls.ts";
 
 const READ_MS = 10_000;

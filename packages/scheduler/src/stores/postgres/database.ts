@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
+import type { StoreWarning } from "../notifications.ts";
 import { fewRows } from "../sql/builder.ts";
-import type { Database, Run, Statement } from "../sql/store.ts";
-import type { StoreWarning } from "../store.ts";
+import type { Database, Run, Statement } from "../sql/database.ts";
 import { type Calls, IMPATIENT, lockRetryMs, pooledCalls } from "./calls.ts";
 import { databaseClock } from "./clock.ts";
 import { LOCK_TIMEOUT, lockError, noResponse, sqlStateOf } from "./errors.ts";

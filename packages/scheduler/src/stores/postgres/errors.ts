@@ -1,5 +1,5 @@
 import { isStoreError, StoreError, type StoreErrorCode, unreachable } from "../errors.ts";
-import type { Run } from "../sql/store.ts";
+import type { Run } from "../sql/database.ts";
 
 export const LOCK_TIMEOUT = "55P03";
 export const READ_ONLY = "25006";

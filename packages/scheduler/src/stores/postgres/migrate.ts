@@ -1,8 +1,8 @@
 import { performance } from "node:perf_hooks";
 import { isStoreError, migrationError, StoreError } from "../errors.ts";
+import type { StoreWarning } from "../notifications.ts";
+import type { Run } from "../sql/database.ts";
 import { migrate, needsMigration } from "../sql/migrate.ts";
-import type { Run } from "../sql/store.ts";
-import type { StoreWarning } from "../store.ts";
 import type { Calls } from "./calls.ts";
 import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
 import { postgresTarget } from "./migration-sql.ts";

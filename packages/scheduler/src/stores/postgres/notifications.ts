@@ -1,6 +1,6 @@
 import { rangeError } from "../../errors.ts";
-import type { Run, Statement } from "../sql/store.ts";
-import type { News, StoreWarning } from "../store.ts";
+import type { News, StoreWarning } from "../notifications.ts";
+import type { Run, Statement } from "../sql/database.ts";
 import { listenerOf } from "./listener.ts";
 import { ignore, type PostgresPool, sizeOf } from "./pool.ts";
 import { setTimer } from "./waiting.ts";

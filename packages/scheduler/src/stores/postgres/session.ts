@@ -1,5 +1,5 @@
 import { StoreError } from "../errors.ts";
-import type { Run } from "../sql/store.ts";
+import type { Run } from "../sql/database.ts";
 import { noResponse, READ_ONLY, sqlStateOf } from "./errors.ts";
 import { type Pipeline, type Result, sendPipeline } from "./pipeline.ts";
 import type { PostgresClient, Timeouts } from "./pool.ts";

@@ -5,11 +5,13 @@ import {
   successorOf,
   TO_STOP,
 } from "../../jobs/remote-assignment.ts";
-import { type JobRecord, keyText, type Store } from "../store.ts";
+import type { JobRecord } from "../records.ts";
+import { keyText } from "../records.ts";
+import type { Store } from "../store.ts";
 import { type Columns, fewRows, insert, JOB, members, type Row, recordOf } from "./builder.ts";
+import type { Database } from "./database.ts";
 import { type JobStatements, jobStatements, pickedText, writeJobs } from "./jobs.ts";
 import { where } from "./lists.ts";
-import type { Database } from "./store.ts";
 
 const WORKER: Columns = [["worker", "worker", "text"]];
 

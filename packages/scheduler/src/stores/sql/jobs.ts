@@ -1,13 +1,7 @@
-import {
-  isFree,
-  type JobKey,
-  type JobRecord,
-  type JobWrite,
-  keyText,
-  newsOf,
-  type Store,
-  type WaitingWork,
-} from "../store.ts";
+import { newsOf } from "../notifications.ts";
+import type { JobKey, JobRecord, JobWrite, WaitingWork } from "../records.ts";
+import { isFree, keyText } from "../records.ts";
+import type { Store } from "../store.ts";
 import {
   type Columns,
   changes,
@@ -28,7 +22,7 @@ import {
   SCHEDULE_KEY,
   sameKey,
 } from "./builder.ts";
-import type { Database, Run } from "./store.ts";
+import type { Database, Run } from "./database.ts";
 
 /** Versions restart when an id is reused, so a guarded write also compares the creation time. */
 const JOB_IDENTITY: Columns = [...JOB_KEY, ["createdAt", "created_at", "bigint"]];

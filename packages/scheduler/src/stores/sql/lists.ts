@@ -1,5 +1,6 @@
 import type { ListedRun, RunCount, Trouble } from "../filters.ts";
-import type { JobRecord, LedgerRecord, ScheduleRecord, Store } from "../store.ts";
+import type { JobRecord, LedgerRecord, ScheduleRecord } from "../records.ts";
+import type { Store } from "../store.ts";
 import {
   type Columns,
   JOB,
@@ -10,8 +11,8 @@ import {
   SCHEDULE,
   SCHEDULE_KEY,
 } from "./builder.ts";
-import type { ScheduleStatements } from "./schedules.ts";
-import type { Run } from "./store.ts";
+import type { Run } from "./database.ts";
+import type { ScheduleStatements } from "./schedule-statements.ts";
 
 export const schedulesOf = (rows: readonly Row[]) =>
   rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));

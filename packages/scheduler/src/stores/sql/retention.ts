@@ -1,6 +1,7 @@
-import type { JobRecord, Store } from "../store.ts";
+import type { JobRecord } from "../records.ts";
+import type { Store } from "../store.ts";
 import { JOB, members, recordOf } from "./builder.ts";
-import type { Database } from "./store.ts";
+import type { Database } from "./database.ts";
 
 /** The store calls that apply retention settings to existing rows. */
 export function retentionCalls(database: Database): Pick<Store, "longKeptJobs" | "pruneHistory"> {

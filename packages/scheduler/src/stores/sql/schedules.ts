@@ -1,21 +1,20 @@
 import type { Instant } from "@mesh/input";
 import { LostRaceError } from "../errors.ts";
 import { withNames } from "../name-conflicts.ts";
+import type { News } from "../notifications.ts";
+import { newsOf } from "../notifications.ts";
 import { checkOpen } from "../postgres/transaction.ts";
-import {
-  type EditResult,
-  type JobKey,
-  KEPT_RUNS,
-  type KeptRecords,
-  keyText,
-  type LedgerRecord,
-  type News,
-  newsOf,
-  type ScheduleChange,
-  type ScheduleFacts,
-  type ScheduleKey,
-  type Store,
-} from "../store.ts";
+import type {
+  EditResult,
+  JobKey,
+  KeptRecords,
+  LedgerRecord,
+  ScheduleChange,
+  ScheduleFacts,
+  ScheduleKey,
+} from "../records.ts";
+import { KEPT_RUNS, keyText } from "../records.ts";
+import type { Store } from "../store.ts";
 import {
   type Columns,
   EVIDENCE,
@@ -28,10 +27,10 @@ import {
   SCHEDULE,
   SCHEDULE_KEY,
 } from "./builder.ts";
+import type { Database, Run, Statement } from "./database.ts";
 import { loadJobs, writeJobs } from "./jobs.ts";
 import { listCalls, schedulesOf } from "./lists.ts";
 import { AFTER, KEPT, type ScheduleStatements, scheduleStatements } from "./schedule-statements.ts";
-import type { Database, Run, Statement } from "./store.ts";
 
 export type { ScheduleStatements };
 

@@ -1,49 +1,12 @@
 import type { Instant } from "@mesh/input";
-import type { News, Pause, Store } from "../store.ts";
+import type { Pause } from "../records.ts";
+import type { Store } from "../store.ts";
 import { placeCalls } from "./assignments.ts";
-import { type Dialect, members, names, PAUSE, type Row, recordOf } from "./builder.ts";
+import { members, names, PAUSE, recordOf } from "./builder.ts";
+import type { Database } from "./database.ts";
 import { jobCalls } from "./jobs.ts";
 import { retentionCalls } from "./retention.ts";
 import { scheduleCalls } from "./schedules.ts";
-
-/** Sends one statement; within a transaction, or by itself. */
-export type Run = (text: string, values: readonly unknown[]) => Promise<readonly Row[]>;
-
-export type Statement = readonly [text: string, values: readonly unknown[]];
-
-/** A connection to one of the two databases. */
-export interface Database extends Dialect {
-  open(): Promise<void>;
-  openWithin(transaction: unknown): Promise<void>;
-  close(): Promise<void>;
-  now(): Instant;
-  readonly writers: number;
-  /** One statement, committed by itself. */
-  readonly run: Run;
-  /** The same, on a connection that nobody else can use up. */
-  readonly urgent: Run;
-  /**
-   * Commits all that `work` sends, or nothing. `work` may be called again after a lost race.
-   * A migration has no statement timeout, and is retried until it gets its locks.
-   */
-  transact<T>(
-    work: (run: Run) => Promise<T>,
-    options?: { readonly isMigration: boolean },
-  ): Promise<T>;
-  /** Sends, in a transaction, statements that need nothing of each other, and then the news. */
-  sendAll(run: Run, statements: readonly Statement[], news: readonly News[]): Promise<void>;
-  /** Sends in a transaction of the caller's. */
-  within(transaction: unknown): Run;
-  onNews(listener: (news: News) => void): () => void;
-  readonly onWarning?: Store["onWarning"];
-  /** Tells how many rows were inserted. */
-  grew(rows: number): void;
-  /**
-   * Tells every process, once what was written with `run` is committed. It rejects only within a
-   * transaction, which a failed statement has ended.
-   */
-  notify(news: News, run?: Run): Promise<void>;
-}
 
 /** The store over a database that speaks SQL. Several schedulers of one process can share it. */
 export function sqlStore(given: Database): Store {

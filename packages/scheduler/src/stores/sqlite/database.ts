@@ -1,8 +1,8 @@
 import type { Instant } from "@mesh/input";
 import { LostRaceError, StoreError } from "../errors.ts";
+import type { News, StoreWarning } from "../notifications.ts";
 import type { Dialect } from "../sql/builder.ts";
-import type { Database, Run } from "../sql/store.ts";
-import type { News, StoreWarning } from "../store.ts";
+import type { Database, Run } from "../sql/database.ts";
 import { realTimers } from "./commits.ts";
 import {
   checkedDriver,

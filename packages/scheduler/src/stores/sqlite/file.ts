@@ -1,7 +1,7 @@
 import { TO_STOP } from "../../jobs/remote-assignment.ts";
 import { StoreError } from "../errors.ts";
-import type { Run } from "../sql/store.ts";
-import type { News, StoreWarning } from "../store.ts";
+import type { News, StoreWarning } from "../notifications.ts";
+import type { Run } from "../sql/database.ts";
 import { type Commits, groupCommits, realTimers, untilFree } from "./commits.ts";
 import { type Connection, connect, logStillInUse } from "./connection.ts";
 import type { SqliteDriver } from "./driver.ts";

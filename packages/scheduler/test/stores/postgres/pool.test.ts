@@ -8,7 +8,7 @@ import {
   type PostgresClient,
   type PostgresPool,
 } from "../../../src/stores/postgres/pool.ts";
-import type { JobRecord } from "../../../src/stores/store.ts";
+import type { JobRecord } from "../../../src/stores/records.ts";
 
 const HOUR = 3_600_000;
 

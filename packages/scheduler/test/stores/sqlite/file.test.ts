@@ -119,7 +119,9 @@ it("a run that failed before the ledger knew of failures is found after an upgra
   const work = { a: () => Promise.reject(new Error("no")) };
   const start = async () => {
     const scheduler = createScheduler({
-      ...{ store: sqliteStore(file), work, onEvent: () => undefined },
+      store: sqliteStore(file),
+      work,
+      onEvent: () => undefined,
     });
     onTestFinished(() => scheduler.stop());
     await scheduler.start();

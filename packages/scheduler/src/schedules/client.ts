@@ -1,68 +1,26 @@
 import type { Interval } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { rangeError, typeError } from "./errors.ts";
-import { type EnqueuedJob, enqueuer, type JobView, recordOfJob, viewsOf } from "./jobs/enqueue.ts";
-import type { Runtime } from "./jobs/maintenance.ts";
-import { readJob } from "./jobs/record.ts";
-import { checkNoOwner, possibleOwner } from "./jobs/reserved-ids.ts";
-import { sendEvents } from "./jobs/transitions.ts";
+import { typeError } from "../errors.ts";
+import type { RunView, ScheduleView } from "../queries/why.ts";
+import { explainWhy, runView, scheduleView } from "../queries/why.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { randomId } from "../runtime/ids.ts";
+import type { RunFilter, Trouble } from "../stores/filters.ts";
+import type { ScheduleKey } from "../stores/records.ts";
+import type { InNamespace } from "../validation/call-options.ts";
 import {
-  explainWhy,
-  type JobDetails,
-  jobDetails,
-  type RunView,
-  type ScheduleView,
-} from "./queries/why.ts";
-import { randomId } from "./runtime/ids.ts";
-import { listCalls } from "./schedules/lists.ts";
-import {
-  type Applied,
-  applySchedule,
-  type CronJob,
-  type Edited,
-  removeSchedule,
-  resume,
-  resumeAll,
-  type SuspendAll,
-  suspend,
-  suspendAll,
-} from "./schedules/manage.ts";
-import { backfill, doAgain, trigger, withoutRun } from "./schedules/manual-runs.ts";
-import type { Trouble } from "./stores/filters.ts";
-import { type JobKey, keyText, type ScheduleKey } from "./stores/store.ts";
-import {
-  type Call,
   checkCallOptions,
   checkResumeAll,
-  checkTarget,
   checkTargetOptions,
-} from "./validation/call-options.ts";
-import { checkOnly, namespaceOf } from "./validation/input.ts";
-import { checkOrder, instantOf, optionalInstantOf, type When } from "./validation/instants.ts";
-import type { Handler, JobHandlers } from "./worker/execute.ts";
-import type { Worker } from "./worker/worker.ts";
-
-// biome-ignore lint/suspicious/noExplicitAny: what a handler takes is its own to say
-export type Handlers = Readonly<Record<string, Handler<any>>>;
-
-/** What a handler takes as its input. */
-type InputOf<H> = H extends (context: infer C) => unknown
-  ? C extends { readonly input: infer I }
-    ? I
-    : unknown
-  : never;
-
-/** `input` must be there where the handler reads one. */
-type InputMember<I> = undefined extends I ? { readonly input?: I } : { readonly input: I };
-
-/**
- * The namespace of a call, `default` if omitted. Lists cover all namespaces unless a namespace
- * or a schedule is given.
- */
-export interface InNamespace {
-  readonly namespace?: string | undefined;
-}
-
+  jobKey,
+  scheduleKey,
+} from "../validation/call-options.ts";
+import { checkLimit, checkOnly, namespaceOf } from "../validation/input.ts";
+import type { When } from "../validation/instants.ts";
+import { checkOrder, instantOf, optionalInstantOf } from "../validation/instants.ts";
+import type { Applied, CronJob, Edited, SuspendAll } from "./manage.ts";
+import { applySchedule, removeSchedule, resume, resumeAll, suspend, suspendAll } from "./manage.ts";
+import { backfill, doAgain, trigger, withoutRun } from "./manual-runs.ts";
 /** Filters for `runs`. */
 export interface RunsQuery extends InNamespace {
   readonly schedule?: string | undefined;
@@ -139,36 +97,6 @@ export interface ScheduleCalls {
   remove(schedule: string, options?: InNamespace): Promise<void>;
 }
 
-/** The scheduler's methods for Jobs. */
-export interface JobCalls<W extends JobHandlers> {
-  /**
-   * Enqueues a Job. With a `transaction`, the Job exists only if that transaction commits. If a
-   * Job with the same `id` is still retained, returns that Job and changes nothing.
-   */
-  enqueue<K extends keyof W & string>(
-    job: Omit<EnqueuedJob, "input"> & { readonly work: K } & InputMember<InputOf<W[K]>>,
-    options?: InNamespace & { readonly transaction?: unknown },
-  ): Promise<JobView>;
-  /** Returns a Job's status, or `undefined` if it does not exist or is no longer retained. */
-  job(jobId: string, options?: InNamespace): Promise<JobDetails | undefined>;
-  /** Cancels a Job. Returns false if it had already finished. */
-  cancel(jobId: string, options?: InNamespace): Promise<boolean>;
-}
-
-/** The schedule that a call is about, once its arguments are checked. */
-function scheduleKey(call: Call, name: string, options?: InNamespace): ScheduleKey {
-  checkTarget(call, name, "the name of a schedule");
-  checkTargetOptions(call, name, options);
-  return { namespace: namespaceOf(options), name };
-}
-
-/** The Job that a call is about, once its arguments are checked. */
-function jobKey(call: Call, id: string, options?: InNamespace): JobKey {
-  checkTarget(call, id, "the id of a Job");
-  checkTargetOptions(call, id, options);
-  return { namespace: namespaceOf(options), id };
-}
-
 const appliedOf = ({ before: _, after: __, ...applied }: Edited): Applied => applied;
 
 /** `ready` opens the store at the first call; `works` are those that this process does itself. */
@@ -234,51 +162,6 @@ export function scheduleCalls(
   };
 }
 
-/** `worker` runs Jobs in this process, once it has started. */
-export function jobCalls<W extends JobHandlers>(
-  ready: (transaction?: unknown) => Promise<Runtime>,
-  worker: () => Worker | undefined,
-): JobCalls<W> {
-  let insert: ReturnType<typeof enqueuer> | undefined;
-  return {
-    async enqueue(job, given) {
-      checkCallOptions("enqueue", given);
-      const { transaction, ...options } = given ?? {};
-      const runtime = await ready(transaction);
-      // A caller's id can be reused once its Job is removed; a generated one cannot.
-      const uid = job?.id === undefined ? undefined : runtime.newId();
-      const record = recordOfJob(runtime, job, namespaceOf(options), uid);
-      if (possibleOwner(record.id)) await checkNoOwner(runtime.store, record, transaction);
-      if (transaction === undefined) {
-        insert ??= enqueuer(runtime, (records) =>
-          (worker()?.insert ?? runtime.store.insertJobs)(records),
-        );
-        return insert(record);
-      }
-      const added = await runtime.store.insertJobs([record], transaction);
-      const isNew = new Set(added.map(keyText));
-      const [view] = await viewsOf(runtime.store, [record], isNew, transaction);
-      return view as JobView;
-    },
-    async job(id, options) {
-      const key = jobKey("job", id, options);
-      const [record] = await (await ready()).store.loadJobs([key]);
-      return record && jobDetails(record);
-    },
-    async cancel(id, options) {
-      const { namespace } = jobKey("cancel", id, options);
-      const runtime = await ready();
-      const [record] = await runtime.store.loadJobs([{ namespace, id }]);
-      if (record === undefined)
-        throw rangeError("notFound", `there is no Job ${id} in ${namespace}`);
-      const event = { type: "cancelRequested", at: runtime.store.now() } as const;
-      const [sent] = await sendEvents(runtime, [{ record, state: readJob(record), event }]);
-      worker()?.check();
-      return sent !== undefined && !sent.wasIgnored;
-    },
-  };
-}
-
 function spanOf(query: BackfillQuery | undefined, now: Instant) {
   if (query === undefined) throw typeError("invalidArgument", "pass the span as { from, to }");
   const { from, to, only } = query;
@@ -286,4 +169,58 @@ function spanOf(query: BackfillQuery | undefined, now: Instant) {
   const span = { from: instantOf(from, "from", now), to: instantOf(to, "to", now) };
   checkOrder(span, "from", "to");
   return { ...span, only };
+}
+
+/** The calls that list schedules and their runs. */
+function listCalls(ready: () => Promise<Runtime>): Pick<ScheduleCalls, "schedules" | "runs"> {
+  return {
+    async schedules(options = {}) {
+      checkCallOptions("schedules", options);
+      const { namespace, after, limit = 100 } = options;
+      checkLimit(limit);
+      const { store } = await ready();
+      const from = after === undefined ? undefined : keyAfter(after, namespace);
+      return (await store.listSchedules({ namespace, after: from, limit })).map(scheduleView);
+    },
+    async runs(options = {}) {
+      checkCallOptions("runs", options);
+      const { schedule, since, until, limit = 100, ...filter } = options;
+      checkLimit(limit);
+      checkOnly(filter.only);
+      const { store } = await ready();
+      const span = {
+        since: optionalInstantOf(since, "since", store.now()),
+        until: optionalInstantOf(until, "until", store.now()),
+      };
+      checkOrder(span, "since", "until");
+      const query: RunFilter = { ...filter, ...span, limit };
+      if (schedule === undefined) {
+        // A namespace that never had a schedule has no runs, and no index that would say so.
+        const { namespace } = filter;
+        const one = { namespace, limit: 1 };
+        const isEmpty =
+          namespace !== undefined &&
+          (await store.listSchedules(one)).length === 0 &&
+          (await store.listSchedules({ ...one, isRemoved: true })).length === 0;
+        return isEmpty ? [] : (await store.listRuns(query)).map(runView);
+      }
+      const key = { namespace: namespaceOf(filter), name: schedule };
+      const [found] = await store.listSchedules({ ...key, limit: 1 });
+      if (found === undefined) return [];
+      return (await store.listRuns({ ...query, scheduleUid: found.uid })).map(runView);
+    },
+  };
+}
+
+function keyAfter(after: string, namespace?: string): ScheduleKey {
+  const [first = "", name] = after.split("/", 2);
+  if (namespace !== undefined && name !== undefined && first !== namespace) {
+    throw typeError(
+      "invalidArgument",
+      `after must name a schedule in ${namespace}, found ${after}`,
+    );
+  }
+  if (namespace !== undefined) return { namespace, name: name ?? first };
+  if (name !== undefined) return { namespace: first, name };
+  throw typeError("invalidArgument", "after must be namespace/name where no namespace is given");
 }

@@ -1,0 +1,32 @@
+import type { ZoneSource } from "@mesh/cron";
+import type { SchedulerEvent } from "../events.ts";
+import type { Retention } from "../jobs/writes.ts";
+import type { KeptRecords } from "../stores/records.ts";
+import type { Store } from "../stores/store.ts";
+import type { Around } from "../worker/handler.ts";
+
+/** What all parts of a scheduler share. */
+export interface Runtime {
+  readonly store: Store;
+  /** Where time zones are looked up; the data of the JavaScript engine if absent. */
+  readonly zones?: ZoneSource | undefined;
+  readonly retention: Retention;
+  readonly keep: KeptRecords;
+  readonly emit: (event: SchedulerEvent) => void;
+  /** Called with everything that happens here. */
+  readonly watchers: Set<() => void>;
+  readonly newId: () => string;
+  /** The passes that failed when they last ran: together they are one outage of the store. */
+  readonly failing: Set<unknown>;
+  /** Present where OpenTelemetry is installed. */
+  readonly telemetry?: Telemetry | undefined;
+}
+
+/** Traces and metrics through OpenTelemetry. They cost next to nothing while no SDK is set up. */
+export interface Telemetry {
+  /** The active span of whoever calls, as a `traceparent`. */
+  trace(): string | undefined;
+  /** Makes one span of each attempt. */
+  readonly around: Around;
+  count(event: SchedulerEvent): void;
+}

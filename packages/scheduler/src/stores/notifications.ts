@@ -1,0 +1,26 @@
+import { PLACED } from "../jobs/remote-assignment.ts";
+import type { JobRecord, JobWrite } from "./records.ts";
+import { isFree } from "./records.ts";
+
+/** What may concern those who wait: due Jobs, due schedules, or a change of a claimed Job. */
+export type News = "jobs" | "schedules" | "changes" | "events" | "output";
+
+/** Whom changes concern: there is a Job to claim, or one that somebody has may have to stop. */
+export function newsOf(writes: readonly JobWrite[]): readonly News[] {
+  const next = writes.flatMap((write) => write.next ?? []);
+  return [
+    ...(next.some(isFree) ? ["jobs" as const] : []),
+    ...(next.some(isHeld) ? ["changes" as const] : []),
+  ];
+}
+
+/** Whether somebody works on the Job who should look at it. */
+const isHeld = ({ worker, dueAt }: JobRecord): boolean =>
+  worker !== undefined && dueAt !== undefined && dueAt !== PLACED;
+
+/** A condition that slows or delays the store without making a call fail. */
+export interface StoreWarning {
+  /** Stable, unlike the message. */
+  readonly code: string;
+  readonly message: string;
+}

@@ -1,0 +1,153 @@
+import type { Instant } from "@mesh/input";
+
+/** The key of a Job: an id belongs to one Job within its namespace. */
+export interface JobKey {
+  readonly namespace: string;
+  readonly id: string;
+}
+
+export const keyText = ({ namespace, id }: JobKey): string => `${namespace}/${id}`;
+
+/** What a schedule is found by. */
+export interface ScheduleKey {
+  readonly namespace: string;
+  readonly name: string;
+}
+
+/**
+ * A Job as a store keeps it. Only `jobs/record.ts` reads it as a state. Most Jobs are one plain
+ * attempt, and the columns say all about it; everything else is in `history`.
+ */
+export interface JobRecord extends JobKey {
+  /** Every write raises it, and takes place only where nobody else wrote since the read. */
+  readonly version: number;
+  readonly work: string;
+  readonly status: string;
+  /** The spec as JSON. */
+  readonly spec: string;
+  readonly createdAt: Instant;
+  /** While it waits: when it may be claimed. While it is claimed: when the lease ends. */
+  readonly dueAt?: Instant | undefined;
+  /** When time alone changes it: at a deadline, or when it is no longer kept. */
+  readonly wakeAt?: Instant | undefined;
+  /** Who claimed the current attempt, and when. */
+  readonly worker?: string | undefined;
+  readonly claimedAt?: Instant | undefined;
+  readonly endedAt?: Instant | undefined;
+  /** The state without its spec, as JSON, where the members above do not say all. */
+  readonly history?: string | undefined;
+  /** The schedule that created it, and the facts of this run as JSON. */
+  readonly scheduleUid?: string | undefined;
+  readonly run?: string | undefined;
+}
+
+/** Whether somebody can claim the Job, now or later. */
+export const isFree = ({ worker, dueAt }: JobRecord): boolean =>
+  worker === undefined && dueAt !== undefined;
+
+/** A change of a Job that was read before. Without `next` its record is removed. */
+export interface JobWrite {
+  readonly before: JobRecord;
+  readonly next?: JobRecord | undefined;
+  /** The run is over: its schedule may wait for that. */
+  readonly endsRun?: boolean | undefined;
+  /** What the ledger keeps of a run that failed, or whose record is removed. */
+  readonly final?: FinalResult | undefined;
+}
+
+export interface FinalResult {
+  readonly scheduleUid: string;
+  readonly origin: string;
+  readonly lastAt: Instant;
+  readonly finalStatus: string;
+  readonly finalExitCode?: number | undefined;
+}
+
+/** A schedule as a store keeps it. */
+export interface ScheduleRecord {
+  readonly uid: string;
+  readonly namespace: string;
+  readonly name: string;
+  /** The state of `@mesh/concurrency` and the template of its Jobs, as JSON. */
+  readonly state: string;
+  readonly template: string;
+  /** Everything up to this instant is decided. It is ahead of now only if a clock was. */
+  readonly baseAt: Instant;
+  /** When to decide next; absent while it waits for the end of a run, or for an edit. */
+  readonly wakeAt?: Instant | undefined;
+  readonly waitsForRun: boolean;
+  /** The ids of the runs that were not over at the last decision, as a JSON list. */
+  readonly runs: string;
+  /** Why it cannot be decided. */
+  readonly problem?: string | undefined;
+  readonly deletedAt?: Instant | undefined;
+}
+
+/**
+ * A schedule that allows any number of runs at a time keeps the ids of the last ones. An edit may
+ * set another policy, and gets all of them.
+ */
+export const KEPT_RUNS = 100;
+
+/** A row of the ledger: what became of one occurrence, or of several in a row. */
+export interface LedgerRecord {
+  readonly scheduleUid: string;
+  /** `schedule`, `trigger:<id>`, `rerun:<id>` or `backfill:<id>`. */
+  readonly origin: string;
+  readonly firstAt: Instant;
+  readonly lastAt: Instant;
+  readonly count: number;
+  readonly countIsExact: boolean;
+  readonly outcome: "create" | "skip" | "supersede" | "expire";
+  readonly reason: string;
+  readonly decidedAt: Instant;
+  readonly jobId?: string | undefined;
+  readonly finalStatus?: string | undefined;
+  readonly finalExitCode?: number | undefined;
+}
+
+/** What a decision or an edit of a schedule needs to know. */
+export interface ScheduleFacts {
+  readonly record: ScheduleRecord;
+  /** The records of its `runs`, as far as they are still there. */
+  readonly runs: readonly JobRecord[];
+  /** The ledger's rows after the base, or after now: some are there only if a clock was ahead. */
+  readonly ahead: readonly LedgerRecord[];
+  /** Ids that its runs would have, and other Jobs have: known only where that is so. */
+  readonly namesInUse?: readonly string[] | undefined;
+}
+
+/** Everything that a decision or an edit changes; all of it is stored, or nothing. */
+export interface ScheduleChange {
+  readonly record: ScheduleRecord;
+  readonly ledger?: readonly LedgerRecord[] | undefined;
+  readonly evidence?: { readonly at: Instant; readonly text: string } | undefined;
+  readonly jobs?: readonly JobRecord[] | undefined;
+  readonly writes?: readonly JobWrite[] | undefined;
+  /** The schedule goes, with its ledger and evidence. */
+  readonly isRemoved?: boolean | undefined;
+}
+
+/** A kind of work, and since when (or until when) its first Job waits. */
+export interface WaitingWork {
+  readonly work: string;
+  readonly since: Instant;
+}
+
+/** Nothing that comes due is decided until then. */
+export interface Pause {
+  readonly since: Instant;
+  readonly until: Instant;
+  readonly because?: string | undefined;
+}
+
+/** How long a schedule's records are kept, in milliseconds. */
+export interface KeptRecords {
+  readonly ledgerMs: number;
+  readonly evidenceMs: number;
+}
+
+export interface EditResult<T> {
+  readonly answer: T;
+  readonly change?: ScheduleChange | undefined;
+}
