@@ -31,7 +31,7 @@ export const USAGE = `Usage: npm run bench -w @mesh/scheduler -- [flags]
   --jobs N              Jobs per run (${FLAGS.jobs.default})
   --history N           finished Jobs in the history workload (${FLAGS.history.default})
   --runs N              runs per figure (${FLAGS.runs.default})
-  --cutoff SECONDS      when a slow peer is stopped (${FLAGS.cutoff.default})
+  --cutoff SECONDS      time for a peer to run a quarter of the Jobs (${FLAGS.cutoff.default})
   --set LIB.NAME=N    * override a setting, such as pg-boss.batchSize=500; repeatable
   --database-url URL    create the temporary databases on this PostgreSQL server
   --mesh FOLDER       * measure another built checkout

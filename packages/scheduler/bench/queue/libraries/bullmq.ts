@@ -6,8 +6,8 @@ export const bullmq: Library = {
   storage: "redis",
   settings: { workers: 1, removeOnComplete: 0 },
   describe: ({ workers, removeOnComplete }) =>
-    `${VERSIONS.bullmq} on Redis; one queue, the concurrency divided among ${workers} ` +
-    `\`Worker\` objects; ${removeOnComplete ? "deletes" : "keeps"} finished Jobs`,
+    `${VERSIONS.bullmq} on Redis; one queue, ${workers} \`Worker\`; ` +
+    `${removeOnComplete ? "deletes" : "keeps"} finished Jobs`,
   async open({ location, peersFolder, handlers, settings }) {
     const { Queue, Worker } = peerLoader(peersFolder)("bullmq");
     const [url, queueName] = location.split("#");

@@ -4,7 +4,7 @@ import { abort, isEmpty, type Library } from "./library.ts";
 export const graphileWorker: Library = {
   title: "graphile-worker",
   storage: "postgres",
-  settings: { localQueueSize: 500, batchDelayMs: 0, refetchDelayMs: 0, poolSize: 10 },
+  settings: { localQueueSize: 2000, batchDelayMs: 0, refetchDelayMs: 50, poolSize: 10 },
   describe: ({ localQueueSize, batchDelayMs, refetchDelayMs, poolSize }) =>
     `${VERSIONS["graphile-worker"]}; \`localQueue.size: ${localQueueSize}\`, ` +
     `\`completeJobBatchDelay: ${batchDelayMs}\`, a refetch delay of ${refetchDelayMs} ms, ` +

@@ -7,7 +7,7 @@ const QUEUE = "bench";
 export const pgBoss: Library = {
   title: "pg-boss",
   storage: "postgres",
-  settings: { batchSize: 1000, localConcurrency: 2, poolSize: 10 },
+  settings: { batchSize: 4000, localConcurrency: 2, poolSize: 10 },
   describe: ({ batchSize, localConcurrency, poolSize }) =>
     `${VERSIONS["pg-boss"]}; one queue, \`batchSize: ${batchSize}\`, ` +
     `\`localConcurrency: ${localConcurrency}\`, \`burstWhenBatchFull\`, polling every 0.5 s, ` +

@@ -99,6 +99,7 @@ function method({ jobs, cutoffSeconds }: Bench): string[] {
     "The old snapshot is an open PostgreSQL transaction, so it does not affect BullMQ.",
     "The clock stops when every completion is stored.",
     "A run fails unless each Job ran exactly once.",
-    `† marks a peer stopped after ${cutoffSeconds} s and rated on the handlers that had returned.`,
+    `† marks a peer that had run less than a quarter of the Jobs after ${cutoffSeconds} s.`,
+    "It is stopped and rated on the handlers that had returned, warm-up included.",
   ];
 }

@@ -24,6 +24,8 @@ export async function work(assignment: Assignment<Work>): Promise<Sample> {
   begin();
   const cutoff = task.cutoffSeconds === undefined ? [] : [sleep(task.cutoffSeconds * 1000)];
   await Promise.race([tally.finished, ...cutoff]);
+  // A partial run overweights warm-up, so a peer that is fast enough to finish soon does finish.
+  if (tally.count() >= task.jobs / 4) await tally.finished;
   const count = tally.count();
   const isCutOff = count < task.jobs;
   const sample = await stop(count, isCutOff ? performance.now() : await drainedAt(queue, count));

@@ -1,0 +1,41 @@
+import { describe, expect, it } from "vitest";
+import { ratio, replaceSection, summary } from "../../bench/queue/report.ts";
+import { createTally, jobAt } from "../../bench/queue/tasks/load.ts";
+
+const rates = (...values: number[]) => values.map((perSecond) => ({ perSecond }));
+
+async function tallyOf(...indexes: number[]) {
+  const tally = createTally(3);
+  for (const index of indexes) await tally.handler(jobAt(index).input);
+  return tally;
+}
+
+describe("a benchmark run", () => {
+  it("fails when a Job ran twice, even if the total is right or it was cut off", async () => {
+    const tally = await tallyOf(0, 1, 1);
+    expect(() => tally.verify(false)).toThrow("Job 1 of 3 ran 2 times");
+    expect(() => tally.verify(true)).toThrow("Job 1 of 3 ran 2 times");
+  });
+
+  it("may miss a Job only if it was cut off", async () => {
+    const tally = await tallyOf(0, 2);
+    expect(() => tally.verify(false)).toThrow("Job 1 of 3 ran 0 times");
+    expect(() => tally.verify(true)).not.toThrow();
+  });
+});
+
+describe("the benchmark report", () => {
+  it("shows the median, the range and a cutoff", () => {
+    expect(summary(rates(900, 10_000, 2000))).toBe("2 000 (900–10 000)");
+    expect(summary([...rates(100), { perSecond: 300, cutOffAt: 9 }])).toBe("200 (100–300) †");
+  });
+
+  it("compares with the peer that has the highest median", () => {
+    expect(ratio(rates(100), [rates(10, 20, 900), rates(400)])).toBe("0.25");
+  });
+
+  it("replaces one section and keeps the others", () => {
+    const page = replaceSection("# T\n\n## A\n\nold\n\n## B\n\nb\n", "## A\n\nnew", ["A", "B"]);
+    expect(page.slice(page.indexOf("## "))).toBe("## A\n\nnew\n\n## B\n\nb\n");
+  });
+});
