@@ -1,142 +1,162 @@
-import type { ListedRun, RunCount, Trouble } from "../filters.ts";
+import type { ListedRun, RunCount, RunFilter, ScheduleFilter, Trouble } from "../filters.ts";
 import type { JobRecord, LedgerRecord, ScheduleRecord } from "../records.ts";
 import type { Store } from "../store.ts";
 import {
-  type Columns,
+  type Dialect,
   JOB,
   LEDGER,
-  members,
   type Row,
   recordOf,
   SCHEDULE,
   SCHEDULE_KEY,
 } from "./builder.ts";
-import type { Run } from "./database.ts";
-import type { ScheduleStatements } from "./schedule-statements.ts";
+import type { Database, Statement } from "./database.ts";
+import { LEDGER_FIELDS, SCHEDULE_FIELDS } from "./schedule-statements.ts";
 
-export const schedulesOf = (rows: readonly Row[]) =>
-  rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
-
-/** What can be asked of schedules and their runs. */
-export function listCalls(run: Run, sql: ScheduleStatements) {
+/** The read-only store calls for schedules and their runs. */
+export function listCalls(database: Database) {
+  const { run } = database;
+  const sql = listStatements(database);
   return {
-    async listSchedules({ uid, namespace, name, after, isRemoved, hasProblem, limit }) {
-      const known = `s.deleted_at is ${isRemoved ? "not " : ""}null`;
-      const query = where(hasProblem ? `${known} and s.problem is not null` : known, [
-        ["s.uid = ?", uid],
-        ["s.namespace = ?", namespace],
-        ["s.name = ?", name],
-        ["(s.namespace, s.name) > (?, ?)", after?.namespace, after?.name],
-      ]);
-      const text = `select ${members(SCHEDULE, "s")} from ${sql.schedules} s
-        ${query.text} order by s.namespace, s.name limit $${query.values.length + 1}`;
-      return schedulesOf(await run(text, [...query.values, limit]));
+    async listSchedules(filter) {
+      const rows = await run(...listSchedules(database, filter));
+      return rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
     },
-    async listRuns({ only, after, limit, ...filter }) {
-      const { scheduleUid, schedule, origin, namespace, outcome, since, until } = filter;
-      // Few are not runs, and have an index of their own.
-      const others = outcome === undefined || outcome === "create" ? "true" : PASSED;
-      const query = where(only === undefined ? others : troubleText(only), [
-        ["l.schedule_uid = ?", scheduleUid],
-        ["s.namespace = ?", namespace],
-        ["s.name = ?", schedule],
-        ["l.origin = ?", origin],
-        ["l.outcome = ?", outcome],
-        ["l.last_at >= ?", since],
-        ["l.first_at <= ?", until],
-        // Implied by the next condition, but this one can use an index.
-        ["l.last_at <= ?", after?.lastAt],
-        [
-          "(l.last_at, l.schedule_uid, l.origin) < (?, ?, ?)",
-          after?.lastAt,
-          after?.scheduleUid,
-          after?.origin,
-        ],
-      ]);
-      const ties = after === undefined ? "" : ", l.schedule_uid desc, l.origin desc";
-      const text = `select ${members(LEDGER, "l")}, s.namespace as "of", s.name as "schedule",
-          ${JOB.map(([member, column]) => `j.${column} as "job_${member}"`).join(", ")}
-        from ${sql.ledger} l join ${sql.schedules} s on s.uid = l.schedule_uid
-        left join ${sql.jobs} j on j.namespace = s.namespace and j.id = l.job_id
-        ${query.text} order by l.last_at desc${ties} limit $${query.values.length + 1}`;
-      return (await run(text, [...query.values, limit])).map(listedRun);
+    async listRuns(filter) {
+      return (await run(...listRuns(database, filter))).map(listedRunOf);
     },
     async countRuns(scheduleUids, { from, to, stepMs }) {
       if (scheduleUids.length === 0) return [];
       const items = scheduleUids.map((uid) => ({ uid }));
       const rows = await run(sql.countRuns, [{ columns: SCHEDULE_KEY, items }, from, to, stepMs]);
-      return rows.map((row) => recordOf<RunCount>(COUNT, row));
+      return rows.map(runCountOf);
     },
     async listEvidence(uid, { from, through, newest = 1000 }) {
       const rows = await run(sql.listEvidence, [uid, from, through, newest]);
-      return [...rows].reverse().flatMap(({ text }) => (text as string).split("\n"));
+      return [...rows].reverse().flatMap(({ evidence }) => (evidence as string).split("\n"));
     },
   } satisfies Partial<Store>;
 }
 
-function listedRun(row: Row): ListedRun {
+function listStatements({ table, rows }: Dialect) {
+  return {
+    /** Counts runs from $2 until before $3, in buckets of $4 milliseconds. */
+    countRuns: `select l.schedule_uid as "scheduleUid", s.namespace, l.outcome, l.reason,
+        coalesce(j.status, l.final_status) as status,
+        cast((l.last_at - $2) / $4 as bigint) as bucket,
+        min(l.first_at) as "firstAt",
+        max(l.last_at) as "lastAt",
+        cast(sum(l.count) as int) as "count",
+        max(l.job_id) as "jobId",
+        max(j.claimed_at) as "startedAt",
+        max(j.ended_at) as "endedAt"
+      from ${rows(SCHEDULE_KEY)} i
+      join ${table("schedules")} s on s.uid = i."uid"
+      join ${table("ledger")} l on l.schedule_uid = s.uid and l.last_at >= $2 and l.last_at < $3
+      left join ${table("jobs")} j on j.namespace = s.namespace and j.id = l.job_id
+      group by 1, 2, 3, 4, 5, 6
+      order by "lastAt"`,
+
+    listEvidence: `select evidence
+      from ${table("decisions")}
+      where schedule_uid = $1 and at >= $2 and at <= $3
+      order by at desc
+      limit $4`,
+  };
+}
+
+// The next two statements omit the filters that are not given. With `$1 is null or …` instead, a
+// prepared statement could not use the filter's index.
+
+function listSchedules({ table }: Dialect, filter: ScheduleFilter): Statement {
+  const state = filter.isRemoved ? "s.deleted_at is not null" : "s.deleted_at is null";
+  const conditions = where(filter.hasProblem ? `${state} and s.problem is not null` : state, [
+    ["s.uid = ?", filter.uid],
+    ["s.namespace = ?", filter.namespace],
+    ["s.name = ?", filter.name],
+    ["(s.namespace, s.name) > (?, ?)", filter.after?.namespace, filter.after?.name],
+  ]);
+  const values = [...conditions.values, filter.limit];
+  const text = `select ${SCHEDULE_FIELDS}
+    from ${table("schedules")} s
+    ${conditions.text}
+    order by s.namespace, s.name
+    limit $${values.length}`;
+  return [text, values];
+}
+
+function listRuns({ table }: Dialect, filter: RunFilter): Statement {
+  const { after } = filter;
+  const conditions = where(partialIndexCondition(filter), [
+    ["l.schedule_uid = ?", filter.scheduleUid],
+    ["s.namespace = ?", filter.namespace],
+    ["s.name = ?", filter.schedule],
+    ["l.origin = ?", filter.origin],
+    ["l.outcome = ?", filter.outcome],
+    ["l.last_at >= ?", filter.since],
+    ["l.first_at <= ?", filter.until],
+    // Implied by the next condition, but this one can use an index.
+    ["l.last_at <= ?", after?.lastAt],
+    [
+      "(l.last_at, l.schedule_uid, l.origin) < (?, ?, ?)",
+      after?.lastAt,
+      after?.scheduleUid,
+      after?.origin,
+    ],
+  ]);
+  const values = [...conditions.values, filter.limit];
+  const tieBreak = after === undefined ? "" : ", l.schedule_uid desc, l.origin desc";
+  const text = `select ${LEDGER_FIELDS}, s.namespace, s.name as schedule,
+      ${JOB.map(([field, column]) => `j.${column} as "job_${field}"`).join(", ")}
+    from ${table("ledger")} l
+    join ${table("schedules")} s on s.uid = l.schedule_uid
+    left join ${table("jobs")} j on j.namespace = s.namespace and j.id = l.job_id
+    ${conditions.text}
+    order by l.last_at desc${tieBreak}
+    limit $${values.length}`;
+  return [text, values];
+}
+
+const TROUBLE: Readonly<Record<Trouble, string>> = {
+  failed: "l.final_status = 'failed'",
+  missed: "(l.outcome <> 'create' and l.reason in ('missed', 'deadline'))",
+};
+
+/** `ledger_trouble` and `ledger_passed` are used only by a query that repeats their predicate. */
+function partialIndexCondition({ only, outcome = "create" }: RunFilter): string {
+  if (only === undefined) return outcome === "create" ? "true" : "l.outcome <> 'create'";
+  const wanted = only.map((kind) => TROUBLE[kind]).join(" or ");
+  return `(${TROUBLE.failed} or ${TROUBLE.missed}) and (${wanted})`;
+}
+
+function listedRunOf(row: Row): ListedRun {
   const job = recordOf<JobRecord>(JOB, row, "job_");
   return {
     row: recordOf<LedgerRecord>(LEDGER, row),
-    namespace: row.of as string,
+    namespace: row.namespace as string,
     schedule: row.schedule as string,
     ...(job.id === undefined ? {} : { job }),
   };
 }
 
-/** As the indexes say it that are only of these. */
-const PASSED = "l.outcome <> 'create'";
-const TROUBLE = {
-  failed: "l.final_status = 'failed'",
-  missed: `(${PASSED} and l.reason in ('missed', 'deadline'))`,
-};
-
-/** The whole condition of the index comes first, or it would not be used. */
-function troubleText(only: readonly Trouble[]): string {
-  const wanted = only.map((one) => TROUBLE[one]);
-  return `(${TROUBLE.failed} or ${TROUBLE.missed}) and (${wanted.join(" or ")})`;
+function runCountOf(row: Row): RunCount {
+  const count: Record<string, unknown> = {};
+  for (const field in row) {
+    if (field !== "bucket" && row[field] !== null) count[field] = row[field];
+  }
+  return count as unknown as RunCount;
 }
 
-/** The members of a count, as the statement names them. */
-const COUNT: Columns = [
-  ["scheduleUid", "", "text"],
-  ["namespace", "", "text"],
-  ["outcome", "", "text"],
-  ["reason", "", "text"],
-  ["status", "", "text"],
-  ["firstAt", "", "bigint"],
-  ["lastAt", "", "bigint"],
-  ["count", "", "int"],
-  ["jobId", "", "text"],
-  ["startedAt", "", "bigint"],
-  ["endedAt", "", "bigint"],
-];
-
-/** $2 is where the steps begin, $3 where they end, $4 how long one is. */
-export const countText = (
-  { ledger, schedules, jobs }: Readonly<Record<"ledger" | "schedules" | "jobs", string>>,
-  uids: string,
-): string => `select l.schedule_uid as "scheduleUid", s.namespace as "namespace",
-    l.outcome as "outcome", l.reason as "reason", coalesce(j.status, l.final_status) as "status",
-    cast((l.last_at - $2) / $4 as bigint) as "step",
-    min(l.first_at) as "firstAt", max(l.last_at) as "lastAt",
-    cast(sum(l.count) as int) as "count", max(l.job_id) as "jobId",
-    max(j.claimed_at) as "startedAt", max(j.ended_at) as "endedAt"
-  from ${uids} i join ${schedules} s on s.uid = i."uid"
-  join ${ledger} l on l.schedule_uid = s.uid and l.last_at >= $2 and l.last_at < $3
-  left join ${jobs} j on j.namespace = s.namespace and j.id = l.job_id
-  group by 1, 2, 3, 4, 5, 6 order by 8`;
-
-/** A condition that always holds, and those whose values are given. */
+/** A `where` clause of `always` and of each condition in `more` whose values are all defined. */
 export function where(
   always: string,
   more: readonly (readonly [text: string, ...values: unknown[]])[],
 ) {
   const given = more.filter(([, ...values]) => values.every((value) => value !== undefined));
-  let place = 0;
-  const texts = given.map(([text]) => text.replaceAll("?", () => `$${++place}`));
+  let position = 0;
+  const conditions = given.map(([text]) => text.replaceAll("?", () => `$${++position}`));
   return {
-    text: `where ${[always, ...texts].join(" and ")}`,
+    text: `where ${[always, ...conditions].join(" and ")}`,
     values: given.flatMap(([, ...values]) => values),
   };
 }

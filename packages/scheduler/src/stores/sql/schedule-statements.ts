@@ -1,113 +1,209 @@
+// The statements that decide and edit schedules. `rows(…) i` is a batch of records passed as $1.
+
 import {
   type Columns,
-  changes,
   type Dialect,
   EVIDENCE,
-  insert,
   JOB_KEY,
   LEDGER,
-  members,
-  names,
-  nameWithin,
-  RUN_KEY,
   SCHEDULE,
   SCHEDULE_DECIDED,
   SCHEDULE_EDITED,
   SCHEDULE_KEY,
-  sameKey,
 } from "./builder.ts";
 import { jobStatements } from "./jobs.ts";
-import { countText } from "./lists.ts";
 
-/** Since when the rows of a schedule are kept. */
-export const KEPT: Columns = [
+/** A schedule, and the times before which its ledger rows and its evidence expire. */
+export const CUTOFFS: Columns = [
   ["uid", "uid", "text"],
   ["ledger", "ledger", "bigint"],
   ["evidence", "evidence", "bigint"],
 ];
 
-/** The ledger's rows of a schedule that a decision has to know. */
-export const AFTER: Columns = [...SCHEDULE_KEY, ["after", "after_at", "bigint"]];
+/** A schedule, and the time after which its ledger rows are wanted. */
+export const LEDGER_CURSOR: Columns = [...SCHEDULE_KEY, ["after", "after_at", "bigint"]];
 
-export function scheduleStatements(dialect: Dialect) {
-  const { table, rows, skipLocked } = dialect;
-  const [schedules, ledger, decisions] = [table("schedules"), table("ledger"), table("decisions")];
-  const uids = `(select i."uid" from ${rows(SCHEDULE_KEY)} i)`;
-  const results = LEDGER.slice(RUN_KEY.length).map(([, name]) => `${name} = excluded.${name}`);
-  const own = nameWithin(decisions);
-  /** Whether the ledger goes beyond the base, or beyond $1, which is now. */
-  const isAhead = `(select max(l.last_at) from ${ledger} l where l.schedule_uid = s.uid) >
-    case when s.base_at < $1 then s.base_at else $1 end as "isAhead"`;
-  const save = (changed: Columns) => `update ${schedules} as s set ${changes(changed, "i")}
-    from ${rows([...SCHEDULE_KEY, ...changed])} i where s.uid = i."uid"`;
-  return {
-    schedules,
-    ledger,
-    jobs: table("jobs"),
-    ofJobs: jobStatements(dialect),
-    due: `select ${members(SCHEDULE, "s")}, ${isAhead}
-      from ${schedules} s where wake_at <= $1
-        and not exists (select 1 from ${table("pauses")} where until_at > $1)
-      order by wake_at limit $2${skipLocked}`,
-    ...editStatements(dialect, isAhead),
-    save: save(SCHEDULE_EDITED),
-    saveDecided: save(SCHEDULE_DECIDED),
-    remove: [
-      `delete from ${ledger} where schedule_uid in ${uids}`,
-      `delete from ${decisions} where schedule_uid in ${uids}`,
-      `delete from ${schedules} where uid in ${uids}`,
-    ],
-    /** While all are held back, there is nothing to look for before the end of that. */
-    nextWake: `select case when w.at < p.at then p.at else w.at end as at
-      from (select min(wake_at) as at from ${schedules} where wake_at is not null) w,
-        (select coalesce(max(until_at), 0) as at from ${table("pauses")}) p`,
-    ahead: `select ${members(LEDGER, "l")} from ${rows(AFTER)} i
-      join ${ledger} l on l.schedule_uid = i."uid" and l.last_at > i."after"
-      where l.origin = 'schedule'`,
-    /** $2 is a second after $1, which is now: clocks of several machines are never quite equal. */
-    wakeAhead: `update ${schedules} set wake_at = $1 where wake_at > $2 and base_at > $2`,
-    freeAhead: `update ${table("jobs")} set due_at = $1
-      where worker is null and due_at > $2 and created_at > $2
-      and (run is null or run not like '%"startAt"%')`,
-    /** A pause that somebody has ended begins and ends at that instant. */
-    endPauseAhead: `update ${table("pauses")} set since = $1, until_at = $1
-      where since = until_at and until_at > $2`,
-    insertLedger: `${insert(dialect, ledger, LEDGER)}
-      on conflict (${names(RUN_KEY)}) do update set ${results.join(", ")}`,
-    unfinished: `select id from ${table("jobs")}
-      where schedule_uid = $1 and due_at is not null order by created_at, id`,
-    taken: `select j.namespace as "namespace", j.id as "id" from ${rows(JOB_KEY)} i
-      join ${table("jobs")} j on ${sameKey("j", "i", JOB_KEY)}`,
-    /** Two decisions of one millisecond share a row, each on a line of its own. */
-    insertEvidence: `${insert(dialect, decisions, EVIDENCE)} on conflict (schedule_uid, at)
-      do update set evidence = ${own}.evidence || '\n' || excluded.evidence`,
-    forget: [
-      `delete from ${ledger} where (schedule_uid, last_at, origin) in (
-        select l.schedule_uid, l.last_at, l.origin from ${rows(KEPT)} i
-        join ${ledger} l on l.schedule_uid = i."uid"
-          and l.last_at < i."ledger" and l.decided_at < i."ledger")`,
-      `delete from ${decisions} where (schedule_uid, at) in (
-        select d.schedule_uid, d.at from ${rows(KEPT)} i
-        join ${decisions} d on d.schedule_uid = i."uid" and d.at < i."evidence")`,
-    ],
-    countRuns: countText({ ledger, schedules, jobs: table("jobs") }, rows(SCHEDULE_KEY)),
-    listEvidence: `select evidence as text from ${decisions}
-      where schedule_uid = $1 and at >= $2 and at <= $3 order by at desc limit $4`,
-  };
-}
+/** The select list of a `ScheduleRecord`, from `schedules s`. */
+export const SCHEDULE_FIELDS = `s.uid, s.namespace, s.name, s.state, s.template, s.runs, s.problem,
+  s.base_at as "baseAt", s.wake_at as "wakeAt", s.waits_for_run as "waitsForRun",
+  s.deleted_at as "deletedAt"`;
+
+/** The select list of a `LedgerRecord`, from `ledger l`. */
+export const LEDGER_FIELDS = `l.schedule_uid as "scheduleUid", l.last_at as "lastAt", l.origin,
+  l.first_at as "firstAt", l.count, l.count_is_exact as "countIsExact", l.outcome, l.reason,
+  l.decided_at as "decidedAt", l.job_id as "jobId", l.final_status as "finalStatus",
+  l.final_exit_code as "finalExitCode"`;
 
 export type ScheduleStatements = ReturnType<typeof scheduleStatements>;
 
-function editStatements(dialect: Dialect, isAhead: string) {
-  const schedules = dialect.table("schedules");
-  const read = `select ${members(SCHEDULE, "s")}, ${isAhead}
-    from ${schedules} s where namespace = $2 and name = $3 and deleted_at is null`;
+export function scheduleStatements(dialect: Dialect) {
   return {
-    read,
-    lock: `${read}${dialect.locked}`,
+    ...readStatements(dialect),
+    ...writeStatements(dialect),
+    ...historyStatements(dialect),
+    ...clockRecoveryStatements(dialect),
+    ofJobs: jobStatements(dialect),
+  };
+}
+
+function readStatements({ table, rows, locked, skipLocked, isPostgres }: Dialect) {
+  const jobs = table("jobs");
+  const schedules = table("schedules");
+  const ledger = table("ledger");
+  const pauses = table("pauses");
+  /** $1 is now. `isAhead` says that the ledger has rows after the checkpoint, or after now. */
+  const getSchedule = `select ${SCHEDULE_FIELDS},
+      (select max(l.last_at) from ${ledger} l where l.schedule_uid = s.uid)
+        > case when s.base_at < $1 then s.base_at else $1 end as "isAhead"
+    from ${schedules} s
+    where namespace = $2 and name = $3 and deleted_at is null`;
+  return {
+    getSchedule,
+
+    lockSchedule: `${getSchedule}${locked}`,
+
     /** Excludes decisions and other edits, but not `for key share`: a caller may hold it long. */
-    lockForCaller: dialect.isPostgres ? `${read} for no key update` : read,
-    /** A unique violation would abort the transaction, which may be the caller's. */
-    insert: `${insert(dialect, schedules, SCHEDULE)} on conflict do nothing returning uid`,
+    lockScheduleForCaller: isPostgres ? `${getSchedule} for no key update` : getSchedule,
+
+    /** $1 is now. */
+    lockDueSchedules: `select ${SCHEDULE_FIELDS},
+        (select max(l.last_at) from ${ledger} l where l.schedule_uid = s.uid)
+          > case when s.base_at < $1 then s.base_at else $1 end as "isAhead"
+      from ${schedules} s
+      where wake_at <= $1 and not exists (select 1 from ${pauses} where until_at > $1)
+      order by wake_at
+      limit $2${skipLocked}`,
+
+    /** No schedule wakes before the end of a pause. */
+    getNextWake: `select case when w.at < p.at then p.at else w.at end as at
+      from (select min(wake_at) as at from ${schedules} where wake_at is not null) w,
+        (select coalesce(max(until_at), 0) as at from ${pauses}) p`,
+
+    listUnfinishedRuns: `select id
+      from ${jobs}
+      where schedule_uid = $1 and due_at is not null
+      order by created_at, id`,
+
+    listExistingJobKeys: `select j.namespace, j.id
+      from ${rows(JOB_KEY)} i
+      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
+  };
+}
+
+function writeStatements({ table, rows }: Dialect) {
+  const schedules = table("schedules");
+  return {
+    /**
+     * A unique violation would abort the transaction, which may be the caller's.
+     * SQLite cannot parse `on conflict` after a select that has no `where`.
+     */
+    insertSchedule: `insert into ${schedules} (uid, namespace, name, state, template, base_at,
+        wake_at, waits_for_run, runs, problem, deleted_at)
+      select i."uid", i."namespace", i."name", i."state", i."template", i."baseAt",
+        i."wakeAt", i."waitsForRun", i."runs", i."problem", i."deletedAt"
+      from ${rows(SCHEDULE)} i where true
+      on conflict do nothing
+      returning uid`,
+
+    updateEditedSchedules: `update ${schedules} as s
+      set state = i."state",
+        base_at = i."baseAt",
+        wake_at = i."wakeAt",
+        waits_for_run = i."waitsForRun",
+        runs = i."runs",
+        problem = i."problem",
+        template = i."template",
+        deleted_at = i."deletedAt"
+      from ${rows([...SCHEDULE_KEY, ...SCHEDULE_EDITED])} i
+      where s.uid = i."uid"`,
+
+    /** A decision never changes the template, which may be large. */
+    updateDecidedSchedules: `update ${schedules} as s
+      set state = i."state",
+        base_at = i."baseAt",
+        wake_at = i."wakeAt",
+        waits_for_run = i."waitsForRun",
+        runs = i."runs",
+        problem = i."problem"
+      from ${rows([...SCHEDULE_KEY, ...SCHEDULE_DECIDED])} i
+      where s.uid = i."uid"`,
+
+    deleteSchedules: `delete from ${schedules}
+      where uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)`,
+  };
+}
+
+/** The ledger of runs, and the evidence of decisions. */
+function historyStatements({ table, rows }: Dialect) {
+  const ledger = table("ledger");
+  const decisions = table("decisions");
+  return {
+    listLedgerAfter: `select ${LEDGER_FIELDS}
+      from ${rows(LEDGER_CURSOR)} i
+      join ${ledger} l on l.schedule_uid = i."uid" and l.last_at > i."after"
+      where l.origin = 'schedule'`,
+
+    upsertLedger: `insert into ${ledger} (
+        schedule_uid, last_at, origin, first_at, count, count_is_exact,
+        outcome, reason, decided_at, job_id, final_status, final_exit_code)
+      select i."scheduleUid", i."lastAt", i."origin", i."firstAt", i."count", i."countIsExact",
+        i."outcome", i."reason", i."decidedAt", i."jobId", i."finalStatus", i."finalExitCode"
+      from ${rows(LEDGER)} i where true
+      on conflict (schedule_uid, last_at, origin) do update
+      set first_at = excluded.first_at,
+        count = excluded.count,
+        count_is_exact = excluded.count_is_exact,
+        outcome = excluded.outcome,
+        reason = excluded.reason,
+        decided_at = excluded.decided_at,
+        job_id = excluded.job_id,
+        final_status = excluded.final_status,
+        final_exit_code = excluded.final_exit_code`,
+
+    /** Decisions of the same millisecond share a row, one per line. */
+    appendEvidence: `insert into ${decisions} as d (schedule_uid, at, evidence)
+      select i."scheduleUid", i."at", i."text"
+      from ${rows(EVIDENCE)} i where true
+      on conflict (schedule_uid, at) do update
+      set evidence = d.evidence || '\n' || excluded.evidence`,
+
+    deleteExpiredLedger: `delete from ${ledger}
+      where (schedule_uid, last_at, origin) in (
+        select l.schedule_uid, l.last_at, l.origin
+        from ${rows(CUTOFFS)} i
+        join ${ledger} l on l.schedule_uid = i."uid"
+          and l.last_at < i."ledger" and l.decided_at < i."ledger")`,
+
+    deleteExpiredEvidence: `delete from ${decisions}
+      where (schedule_uid, at) in (
+        select d.schedule_uid, d.at
+        from ${rows(CUTOFFS)} i
+        join ${decisions} d on d.schedule_uid = i."uid" and d.at < i."evidence")`,
+
+    deleteLedger: `delete from ${ledger}
+      where schedule_uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)`,
+
+    deleteEvidence: `delete from ${decisions}
+      where schedule_uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)`,
+  };
+}
+
+/** Resets times written by a clock that was ahead. $1 is now, $2 is now plus the allowed skew. */
+function clockRecoveryStatements({ table }: Dialect) {
+  return {
+    rewindSchedules: `update ${table("schedules")}
+      set wake_at = $1
+      where wake_at > $2 and base_at > $2`,
+
+    /** A start time that the caller chose stays. */
+    rewindJobs: `update ${table("jobs")}
+      set due_at = $1
+      where worker is null and due_at > $2 and created_at > $2
+        and (run is null or run not like '%"startAt"%')`,
+
+    /** `since = until_at` marks a pause that was ended early. */
+    rewindPause: `update ${table("pauses")}
+      set since = $1, until_at = $1
+      where since = until_at and until_at > $2`,
   };
 }

@@ -12,6 +12,7 @@ import type {
   ScheduleChange,
   ScheduleFacts,
   ScheduleKey,
+  ScheduleRecord,
 } from "../records.ts";
 import { KEPT_RUNS, keyText } from "../records.ts";
 import type { Store } from "../store.ts";
@@ -29,48 +30,61 @@ import {
 } from "./builder.ts";
 import type { Database, Run, Statement } from "./database.ts";
 import { loadJobs, writeJobs } from "./jobs.ts";
-import { listCalls, schedulesOf } from "./lists.ts";
-import { AFTER, KEPT, type ScheduleStatements, scheduleStatements } from "./schedule-statements.ts";
+import {
+  CUTOFFS,
+  LEDGER_CURSOR,
+  type ScheduleStatements,
+  scheduleStatements,
+} from "./schedule-statements.ts";
 
-export type { ScheduleStatements };
+/** The clocks of several machines are never exactly equal. */
+const CLOCK_SKEW_MS = 1_000;
 
-/** The calls of a store that are about schedules and their runs. */
+/** The store calls that decide and edit schedules. */
 export function scheduleCalls(database: Database) {
   const sql = scheduleStatements(database);
   const { run, transact, now } = database;
   return {
     async decideSchedules({ limit, keep }, decide) {
-      const count = await transact(async (own) => {
-        const due = await own(sql.due, [now(), limit]);
+      const count = await transact(async (send) => {
+        const due = await send(sql.lockDueSchedules, [now(), limit]);
         if (due.length === 0) return 0;
-        const facts = await gatherFacts(database, own, sql, due);
+        const facts = await loadFacts(database, send, sql, due);
         const first = decide(facts);
-        const anew = withNames(facts, await takenNames(own, sql, first));
-        const changes = anew === undefined ? first : decide(anew);
-        const old = forget(sql, changes, now(), keep);
-        await commit(database, own, sql, { changes, save: sql.saveDecided, more: old, news: [] });
+        const withConflicts = withNames(facts, await conflictingKeys(send, sql, first));
+        const changes = withConflicts === undefined ? first : decide(withConflicts);
+        const cleanup = deleteExpiredHistory(sql, changes, now(), keep);
+        await writeChanges(database, send, sql, {
+          changes,
+          update: sql.updateDecidedSchedules,
+          cleanup,
+          notifications: [],
+        });
         return due.length;
       });
-      return { count, nextAt: instantOf(await run(sql.nextWake, [])) };
+      return { count, nextAt: instantOf(await run(sql.getNextWake, [])) };
     },
     async editSchedule(key, edit, transaction) {
       if (transaction === undefined) {
-        return transact((own) => editLocked(database, own, sql, { key, edit, query: sql.lock }));
+        return transact((send) =>
+          editLocked(database, send, sql, { key, edit, query: sql.lockSchedule }),
+        );
       }
-      const own = database.within(transaction);
+      const send = database.within(transaction);
       // A lock lasts until the caller commits, so an edit that changes nothing takes none.
-      const preview = edit(await loadFacts(database, own, sql, { key, query: sql.read }));
+      const preview = edit(
+        await loadSchedule(database, send, sql, { key, query: sql.getSchedule }),
+      );
       if (preview.change === undefined) return preview.answer;
-      if (database.isPostgres) await checkOpen(own);
-      return editLocked(database, own, sql, { key, edit, query: sql.lockForCaller });
+      if (database.isPostgres) await checkOpen(send);
+      return editLocked(database, send, sql, { key, edit, query: sql.lockScheduleForCaller });
     },
     async wakeAhead() {
       const at = now();
-      for (const text of [sql.wakeAhead, sql.freeAhead, sql.endPauseAhead])
-        await run(text, [at, at + 1_000]);
+      for (const text of [sql.rewindSchedules, sql.rewindJobs, sql.rewindPause])
+        await run(text, [at, at + CLOCK_SKEW_MS]);
       await database.notify("jobs");
     },
-    ...listCalls(run, sql),
   } satisfies Partial<Store>;
 }
 
@@ -91,22 +105,29 @@ async function editLocked<T>(
   options: Lookup & { readonly edit: (facts: ScheduleFacts | undefined) => EditResult<T> },
 ): Promise<T> {
   for (let attempt = 0; attempt < EDIT_ATTEMPTS; attempt += 1) {
-    const facts = await loadFacts(database, run, sql, options);
+    const facts = await loadSchedule(database, run, sql, options);
     const { answer, change } = options.edit(facts);
     if (change === undefined) return answer;
     if (facts === undefined) {
-      const inserted = await run(sql.insert, [{ columns: SCHEDULE, items: [change.record] }]);
+      const inserted = await run(sql.insertSchedule, [
+        { columns: SCHEDULE, items: [change.record] },
+      ]);
       if (inserted.length === 0) continue;
     }
-    // It may be due earlier now than others think.
-    const news = change.record.wakeAt === undefined ? [] : (["schedules"] as const);
-    await commit(database, run, sql, { changes: [change], save: sql.save, more: [], news });
+    // Other processes may be sleeping past its new wake time.
+    const notifications = change.record.wakeAt === undefined ? [] : (["schedules"] as const);
+    await writeChanges(database, run, sql, {
+      changes: [change],
+      update: sql.updateEditedSchedules,
+      cleanup: [],
+      notifications,
+    });
     return answer;
   }
   throw new LostRaceError();
 }
 
-async function loadFacts(
+async function loadSchedule(
   database: Database,
   run: Run,
   sql: ScheduleStatements,
@@ -114,7 +135,7 @@ async function loadFacts(
 ): Promise<ScheduleFacts | undefined> {
   const [found] = await run(query, [database.now(), key.namespace, key.name]);
   if (found === undefined) return undefined;
-  const [facts] = await gatherFacts(database, run, sql, [await withAllRuns(run, sql, found)]);
+  const [facts] = await loadFacts(database, run, sql, [await withAllRuns(run, sql, found)]);
   return facts;
 }
 
@@ -122,13 +143,13 @@ async function loadFacts(
 async function withAllRuns(run: Run, sql: ScheduleStatements, row: Row): Promise<Row> {
   const listed = new Set(JSON.parse(row.runs as string) as readonly unknown[]);
   if (listed.size < KEPT_RUNS) return row;
-  const unfinished = await run(sql.unfinished, [row.uid]);
+  const unfinished = await run(sql.listUnfinishedRuns, [row.uid]);
   const dropped = unfinished.map(({ id }) => id).filter((id) => !listed.has(id));
   return { ...row, runs: JSON.stringify([...dropped, ...listed]) };
 }
 
-/** Which new runs have the id of a Job that is there. */
-async function takenNames(
+/** The keys of the new runs whose id an existing Job already has. */
+async function conflictingKeys(
   run: Run,
   sql: ScheduleStatements,
   changes: readonly ScheduleChange[],
@@ -137,19 +158,19 @@ async function takenNames(
     jobs.map(({ namespace, id }) => ({ namespace, id })),
   );
   if (items.length === 0) return [];
-  const rows = await run(sql.taken, [{ columns: JOB_KEY, items }]);
+  const rows = await run(sql.listExistingJobKeys, [{ columns: JOB_KEY, items }]);
   return rows as unknown as readonly JobKey[];
 }
 
-/** Everything that decisions need beside the schedules' own rows: two statements for all. */
-async function gatherFacts(
+/** Loads the runs and ledger rows that decisions need, in at most two statements. */
+async function loadFacts(
   database: Database,
   run: Run,
   sql: ScheduleStatements,
   rows: readonly Row[],
 ): Promise<readonly ScheduleFacts[]> {
-  const schedules = schedulesOf(rows);
-  const runs = schedules.map((one) => JSON.parse(one.runs) as readonly string[]);
+  const schedules = rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
+  const runs = schedules.map((schedule) => JSON.parse(schedule.runs) as readonly string[]);
   const keys = schedules.flatMap(({ namespace }, i) =>
     (runs[i] ?? []).map((id) => ({ namespace, id })),
   );
@@ -159,7 +180,8 @@ async function gatherFacts(
   const items = schedules
     .filter((_, i) => rows[i]?.isAhead)
     .map(({ uid, baseAt }) => ({ uid, after: Math.min(baseAt, now) }));
-  const ahead = items.length === 0 ? [] : await run(sql.ahead, [{ columns: AFTER, items }]);
+  const ahead =
+    items.length === 0 ? [] : await run(sql.listLedgerAfter, [{ columns: LEDGER_CURSOR, items }]);
   const decided = ahead.map((row) => recordOf<LedgerRecord>(LEDGER, row));
   return schedules.map((record, i) => ({
     record,
@@ -170,20 +192,20 @@ async function gatherFacts(
   }));
 }
 
-/** Stores everything of the changes, in one go. Only a write of a Job can come too late. */
-async function commit(
+/** Writes the changes. Throws `LostRaceError` if a Job has changed since it was read. */
+async function writeChanges(
   database: Database,
   run: Run,
   sql: ScheduleStatements,
   options: {
     readonly changes: readonly ScheduleChange[];
-    /** What stores the schedules themselves. */
-    readonly save: string;
-    readonly more: readonly Statement[];
-    readonly news: readonly News[];
+    /** The statement that updates the schedules. */
+    readonly update: string;
+    readonly cleanup: readonly Statement[];
+    readonly notifications: readonly News[];
   },
 ): Promise<void> {
-  const { changes, save, more, news } = options;
+  const { changes, update, cleanup, notifications } = options;
   const all = <T>(of: (change: ScheduleChange) => readonly T[] | undefined): readonly T[] =>
     changes.flatMap((change) => of(change) ?? []);
   const jobs = all((change) => change.jobs);
@@ -198,25 +220,27 @@ async function commit(
     const written = await writeJobs(run, sql.ofJobs, writes);
     if (written.length < writes.length) throw new LostRaceError();
   }
-  const rows = (text: string, columns: Columns, items: readonly object[]): readonly Statement[] =>
+  const batch = (text: string, columns: Columns, items: readonly object[]): readonly Statement[] =>
     items.length === 0 ? [] : [[text, [{ columns, items }]]];
   const statements = [
-    ...rows(sql.ofJobs.insert, JOB, jobs),
-    ...rows(sql.insertLedger, LEDGER, ledger),
-    ...rows(sql.insertEvidence, EVIDENCE, evidence),
-    ...rows(save, SCHEDULE, kept),
-    ...sql.remove.flatMap((text) => rows(text, SCHEDULE_KEY, removed)),
-    ...more,
+    ...batch(sql.ofJobs.insert, JOB, jobs),
+    ...batch(sql.upsertLedger, LEDGER, ledger),
+    ...batch(sql.appendEvidence, EVIDENCE, evidence),
+    ...batch(update, SCHEDULE, kept),
+    ...batch(sql.deleteLedger, SCHEDULE_KEY, removed),
+    ...batch(sql.deleteEvidence, SCHEDULE_KEY, removed),
+    ...batch(sql.deleteSchedules, SCHEDULE_KEY, removed),
+    ...cleanup,
   ];
   const hasClaimable = jobs.length > 0 || newsOf(writes).includes("jobs");
-  const begun: readonly News[] = hasClaimable ? ["jobs"] : [];
+  const enqueued: readonly News[] = hasClaimable ? ["jobs"] : [];
   const changed: readonly News[] = writes.length > 0 ? ["changes"] : [];
-  await database.sendAll(run, statements, [...news, ...begun, ...changed]);
+  await database.sendAll(run, statements, [...notifications, ...enqueued, ...changed]);
   database.grew(jobs.length + ledger.length);
 }
 
-/** Rows that are too old go when their schedule is decided: no pass looks at all of them. */
-function forget(
+/** Expired history is deleted with each decision of its schedule, which avoids a table scan. */
+function deleteExpiredHistory(
   sql: ScheduleStatements,
   changes: readonly ScheduleChange[],
   now: Instant,
@@ -224,5 +248,9 @@ function forget(
 ): readonly Statement[] {
   const [ledger, evidence] = [now - ledgerMs, now - evidenceMs];
   const items = changes.map(({ record: { uid } }) => ({ uid, ledger, evidence }));
-  return sql.forget.map((text) => [text, [{ columns: KEPT, items }]]);
+  const values = [{ columns: CUTOFFS, items }];
+  return [
+    [sql.deleteExpiredLedger, values],
+    [sql.deleteExpiredEvidence, values],
+  ];
 }

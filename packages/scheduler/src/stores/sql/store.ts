@@ -1,10 +1,10 @@
 import type { Instant } from "@mesh/input";
-import type { Pause } from "../records.ts";
 import type { Store } from "../store.ts";
 import { placeCalls } from "./assignments.ts";
-import { members, names, PAUSE, recordOf } from "./builder.ts";
 import type { Database } from "./database.ts";
 import { jobCalls } from "./jobs.ts";
+import { listCalls } from "./lists.ts";
+import { pauseCalls } from "./pauses.ts";
 import { retentionCalls } from "./retention.ts";
 import { scheduleCalls } from "./schedules.ts";
 
@@ -50,6 +50,7 @@ export function sqlStore(given: Database): Store {
     ...placeCalls(database),
     ...retentionCalls(database),
     ...schedules,
+    ...listCalls(database),
     ...pauseCalls(database),
     async wakeAhead() {
       isAhead = wentBack() || isAhead;
@@ -58,41 +59,6 @@ export function sqlStore(given: Database): Store {
       isAhead = false;
     },
   };
-}
-
-function pauseCalls(database: Database) {
-  const { now } = database;
-  const pauses = database.table("pauses");
-  return {
-    async setPause(pause) {
-      await database.transact(async (run) => {
-        // When one has ended stays known: what it held back is not late before that.
-        const ended = `update ${pauses} set since = $1, until_at = $1 where until_at > $1`;
-        if (pause === undefined) return run(ended, [now()]);
-        const { since, until, because = null } = pause;
-        // One that takes the place of another goes on with it.
-        const [before] = await run(`select began_at as "at" from ${pauses} where until_at > $1`, [
-          now(),
-        ]);
-        await run(`delete from ${pauses}`, []);
-        const text = `insert into ${pauses} (id, ${names(PAUSE)}, began_at)
-          values (1, $1, $2, $3, $4)`;
-        return run(text, [since, until, because, before?.at ?? since]);
-      });
-      await database.notify("schedules");
-    },
-    async pause() {
-      const text = `select ${members(PAUSE)} from ${pauses} where until_at > $1`;
-      const [row] = await database.run(text, [now()]);
-      return row && recordOf<Pause>(PAUSE, row);
-    },
-    async lastPause() {
-      const began = [["since", "began_at", "bigint"], ...PAUSE.slice(1)] as const;
-      const text = `select ${members(began)} from ${pauses} where began_at is not null`;
-      const [row] = await database.run(text, []);
-      return row && recordOf<Pause>(PAUSE, row);
-    },
-  } satisfies Partial<Store>;
 }
 
 const STEP_MS = 1_000;
