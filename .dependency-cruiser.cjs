@@ -102,8 +102,14 @@ module.exports = {
       to: {
         path: "^packages/",
         pathNot:
-          "^packages/($2/|fleet/test/support/(harness|receiver)\\.ts$|[^/]+/(src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine)\\.ts$|package\\.json$|schema/))",
+          "^packages/($2/|fleet/test/support/(harness|receiver)\\.ts$|[^/]+/(src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine|control-plane)\\.ts$|package\\.json$|schema/))",
       },
+    },
+    {
+      name: "source-does-not-use-the-deprecated-engine",
+      severity: "error",
+      from: { path: "^(packages|apps)/[^/]+/src/" },
+      to: { path: "^packages/scheduler/src/engine\\.ts$" },
     },
     {
       name: "source-does-not-use-tests",

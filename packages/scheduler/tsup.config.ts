@@ -4,6 +4,7 @@ import { packageBuild } from "../../tsup.shared.ts";
 export default defineConfig({
   ...packageBuild([
     "src/index.ts",
+    "src/control-plane.ts",
     "src/engine.ts",
     "src/postgres.ts",
     "src/sqlite.ts",

@@ -11,6 +11,7 @@ const entries = {
   "packages/declaration/src/index.ts": "export const declaration = 1;\n",
   "packages/fleet/src/index.ts": "export const server = 1;\n",
   "packages/fleet/src/jobs.ts": "export const jobs = 1;\n",
+  "packages/scheduler/src/engine.ts": "export const engine = 1;\n",
   "packages/host/src/index.ts": "export const agent = 1;\n",
   "apps/server/src/settings.ts": "export const settings = 1;\n",
 };
@@ -29,6 +30,7 @@ const planted = [
   ["packages/concurrency/src/deep.ts", "../../cron/src/inner.ts", "only-public-entries"],
   ["packages/cron/src/gone.ts", "./nowhere.ts", "every-import-is-found"],
   ["packages/cron/src/circle.ts", "./circle.ts", "no-circles"],
+  ["packages/fleet/src/old.ts", "@mesh/scheduler/engine", "source-does-not-use-the-deprecated"],
   ["packages/host/src/up.ts", "@mesh/fleet", "host-uses-only-"],
   ["packages/scheduler/src/up.ts", "@mesh/fleet", "scheduler-uses-only-"],
   ["apps/cli/src/app.ts", "../../server/src/settings.ts", "apps-do-not-reach-into-each-other"],

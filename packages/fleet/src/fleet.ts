@@ -1,73 +1,24 @@
 import type { ZoneSource } from "@mesh/cron";
-import type { SchedulerOptions } from "@mesh/scheduler";
-import {
-  type Database,
-  type JobRecord,
-  type Loop,
-  passTime,
-  type Runtime,
-  runtimeOf,
-  type Store,
-  scheduleDecider,
-  startLoop,
-} from "@mesh/scheduler/engine";
+import type { Store } from "@mesh/scheduler";
+import { type Controller, createControlPlane } from "@mesh/scheduler/control-plane";
 import { ensureNamespace } from "./admission/manifests.ts";
+import type { Fleet } from "./context.ts";
 import { migrate } from "./db/migrations.ts";
 import { pruner } from "./db/retention.ts";
-import { createOffers, type Offers } from "./dispatch/offers.ts";
-import type { Ceilings } from "./dispatch/place.ts";
+import type { Table } from "./db/tables.ts";
+import { createOffers } from "./dispatch/offers.ts";
 import { waitingTeller } from "./dispatch/unschedulable.ts";
 import { createFeed, type Feed, type NewEvent, ofScheduler } from "./events/feed.ts";
-import { createWaits, type Waits } from "./events/long-poll.ts";
-import type { OutputLimits } from "./jobs/logs.ts";
-import { inserter } from "./jobs/manage.ts";
-import { createLeases, type Leases } from "./nodes/leases.ts";
-import { createNotifier, type Notifier, type Receiver } from "./notifications/notifier.ts";
+import { createWaits } from "./events/long-poll.ts";
+import { createLeases } from "./nodes/leases.ts";
+import { createNotifier, type Notifier } from "./notifications/notifier.ts";
 import { noteProblems } from "./notifications/problems.ts";
-import { createHealth, type Disk, type Health } from "./observability/health.ts";
-import { createMetrics, type Metrics } from "./observability/metrics.ts";
+import { createHealth, type Disk } from "./observability/health.ts";
+import { createMetrics } from "./observability/metrics.ts";
+import type { FleetSettings } from "./settings.ts";
 
 /** The namespace that always exists. */
 const DEFAULT_NAMESPACE = "default";
-
-export interface FleetSettings {
-  /** How long a node may be silent before it gets no new tasks. */
-  readonly leaseSeconds: number;
-  /** How long it may be silent before its tasks are lost; the lease if absent. */
-  readonly disconnectToleranceSeconds?: number | undefined;
-  readonly keepDays?: SchedulerOptions["keepDays"];
-  readonly ceilings: Ceilings;
-  readonly notify?: readonly Receiver[] | undefined;
-  readonly output?: OutputLimits | undefined;
-}
-
-/** A scheduler whose Jobs are done by nodes. All parts of the control plane share this. */
-export interface Fleet {
-  readonly store: Store;
-  readonly database: Database;
-  readonly runtime: Runtime;
-  readonly settings: FleetSettings;
-  readonly feed: Feed;
-  readonly waits: Waits;
-  readonly leases: Leases;
-  readonly offers: Offers;
-  readonly health: Health;
-  readonly metrics: Metrics;
-  /** Namespaces that are known to exist; none ever goes. */
-  readonly namespaces: Set<string>;
-  /** Jobs that this server has just given to nodes, by key: their reports come soon. */
-  readonly placed: Map<string, JobRecord>;
-  /** Stores a new Job; false where its id is taken. */
-  readonly insert: (job: JobRecord) => Promise<boolean>;
-  /**
-   * Does everything that is due, once: for tests, whose time is their own. Answers when something
-   * is due next.
-   */
-  pass(): Promise<number | undefined>;
-  /** Does what is due from here on. */
-  start(): void;
-  stop(): Promise<void>;
-}
 
 export interface FleetOptions {
   readonly store: Store;
@@ -86,32 +37,43 @@ export interface FleetOptions {
 export async function openFleet(options: FleetOptions): Promise<Fleet> {
   const { store, settings, zones, elapsed = () => performance.now(), disk } = options;
   const { onError = () => undefined } = options;
-  const { database } = store;
-  if (database === undefined) throw new TypeError("a fleet needs a store with a database");
-  await store.open();
+  const scheduler = createControlPlane<Table>({
+    store,
+    zones,
+    keepDays: settings.keepDays,
+    onEvent: (event) => feed.tell(ofScheduler(event)),
+  });
+  const { connection: database } = scheduler;
+  await scheduler.open();
   await migrate(database);
   const metrics = createMetrics();
-  const feed = overheard(createFeed(database, store.now, onError), (event) => {
+  const feed: Feed = overheard(createFeed(database, scheduler.now, onError), (event) => {
     options.hear?.(event);
     metrics.hear(event);
-    if (/\.(failed|expired|skipped)$/.test(event.type)) notifier.look();
+    if (/\.(failed|expired|skipped)$/.test(event.type)) notifier.wake();
   });
-  const onEvent = (event: Parameters<typeof ofScheduler>[0]) => feed.tell(ofScheduler(event));
-  const runtime = runtimeOf({ store, zones, onEvent, keepDays: settings.keepDays });
-  const waits = createWaits(store);
-  let loops: ReadonlyMap<string, Loop> = new Map();
-  const look = (controller: string): void => {
-    for (const [name, loop] of loops) if (name.startsWith(controller)) loop.look();
+  const waits = createWaits(scheduler);
+  let loops: ReadonlyMap<string, Controller> = new Map();
+  const wake = (controller: string): void => {
+    for (const [name, loop] of loops) if (name.startsWith(controller)) loop.wake();
   };
-  const health = createHealth({ database, now: store.now, elapsed, disk, onPass: metrics.passed });
-  const parts = {
-    ...{ store, database, runtime, settings, feed, waits, health, metrics },
-    namespaces: new Set<string>(),
-    placed: new Map<string, JobRecord>(),
-  };
+  const health = createHealth({
+    database,
+    now: scheduler.now,
+    elapsed,
+    disk,
+    onPass: metrics.passed,
+  });
   const fleet: Fleet = {
-    ...parts,
-    insert: inserter(parts),
+    scheduler,
+    database,
+    settings,
+    feed,
+    waits,
+    health,
+    metrics,
+    namespaces: new Set(),
+    placed: new Map(),
     get leases() {
       return leases;
     },
@@ -121,8 +83,8 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
     async pass() {
       const judged = await leases.judge();
       await notifier.noteOverdue();
-      const decided = leases.awaitsReportsUntil() ?? (await scheduleDecider(runtime)());
-      const nexts = [judged, decided, await passTime(runtime)];
+      const decided = leases.awaitsReportsUntil() ?? (await scheduler.schedules.ticker()());
+      const nexts = [judged, decided, await scheduler.jobs.maintain()];
       nexts.push(await offers.pass(), await tellWaiting());
       await scanProblems(fleet, notifier);
       nexts.push(await notifier.pass());
@@ -130,24 +92,24 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
       return next.length === 0 ? undefined : Math.min(...next);
     },
     start() {
-      loops = startLoops(fleet, notifier);
+      loops = startControllers(fleet, notifier);
     },
     async stop() {
-      endNews();
+      unsubscribe();
       waits.close();
       notifier.stop();
       await Promise.all(Array.from(loops.values(), (loop) => loop.stop()));
       await feed.settled();
-      await store.close();
+      await scheduler.close();
     },
   };
   const notifier = createNotifier(fleet, settings.notify ?? []);
-  const leases = createLeases(fleet, elapsed, () => look("leases"));
+  const leases = createLeases(fleet, elapsed, () => wake("leases"));
   const tellWaiting = waitingTeller(fleet);
-  const offers = createOffers(fleet, () => look("placing"));
-  const endNews = store.onNews((news) => {
-    if (news === "jobs") look("placing");
-    if (news === "schedules") look("schedules");
+  const offers = createOffers(fleet, () => wake("placing"));
+  const unsubscribe = scheduler.subscribe((topic) => {
+    if (topic === "jobs") wake("placing");
+    if (topic === "schedules") wake("schedules");
   });
   await ensureNamespace(fleet, DEFAULT_NAMESPACE);
   await notifier.open();
@@ -169,23 +131,23 @@ const PROBLEM_SCAN_MS = 5_000;
 
 /** Notifies receivers of new problems. Returns when to scan again. */
 async function scanProblems(fleet: Fleet, notifier: Notifier): Promise<number> {
-  if (fleet.settings.notify?.length && (await noteProblems(fleet))) notifier.look();
-  return fleet.store.now() + PROBLEM_SCAN_MS;
+  if (fleet.settings.notify?.length && (await noteProblems(fleet))) notifier.wake();
+  return fleet.scheduler.now() + PROBLEM_SCAN_MS;
 }
 
 /** The controllers, by name. */
-function startLoops(fleet: Fleet, notifier: Notifier): ReadonlyMap<string, Loop> {
-  const { runtime, store, leases, offers, health } = fleet;
-  const loops = new Map<string, Loop>();
-  const start = (name: string, pass: () => Promise<number | undefined>): Loop => {
-    const loop = startLoop(runtime, health.watch(name, pass));
+function startControllers(fleet: Fleet, notifier: Notifier): ReadonlyMap<string, Controller> {
+  const { scheduler, leases, offers, health } = fleet;
+  const loops = new Map<string, Controller>();
+  const start = (name: string, pass: () => Promise<number | undefined>): Controller => {
+    const loop = scheduler.startController(health.watch(name, pass));
     loops.set(name, loop);
     return loop;
   };
   const judgeLeases = () => leases.judge({ isPeriodic: true });
   start("placing", offers.pass);
-  for (let i = 0; i < store.writers; i += 1) {
-    const decide = scheduleDecider(runtime);
+  for (let i = 0; i < scheduler.writers; i += 1) {
+    const decide = scheduler.schedules.ticker();
     start(i === 0 ? "schedules" : `schedules-${i + 1}`, async () => {
       // First, so that the run of a dead node neither skips nor holds what is due.
       await judgeLeases();
@@ -194,7 +156,7 @@ function startLoops(fleet: Fleet, notifier: Notifier): ReadonlyMap<string, Loop>
     });
   }
   start("leases", judgeLeases);
-  start("deadlines", () => passTime(runtime));
+  start("deadlines", () => scheduler.jobs.maintain());
   start("waiting", waitingTeller(fleet));
   start("retention", pruner(fleet));
   if (fleet.settings.notify?.length) start("problems", () => scanProblems(fleet, notifier));

@@ -1,3 +1,4 @@
+import { createControlPlane } from "@mesh/scheduler/control-plane";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
@@ -34,6 +35,6 @@ it.skipIf(!connectionString)("a migration may outlast the pool's timeouts", asyn
   await store.open();
   await pool.query(`create table ${schema}.fleet_steps (
     step int primary key check (step > 1 or pg_sleep(3.5)::text = ''))`);
-  await migrate(store.database as NonNullable<typeof store.database>);
+  await migrate(createControlPlane({ store }).connection);
   expect((await pool.query(`select * from ${schema}.open_problems`)).rows).toEqual([]);
 });

@@ -4,7 +4,7 @@ import { isTerminalJob, isTerminalTask } from "@mesh/jobs";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { jobIdOf } from "../src/jobs/lookup.ts";
-import { jobView } from "../src/jobs/manage.ts";
+import { jobView } from "../src/jobs/views.ts";
 import {
   type Bench,
   createVirtualClock,
@@ -139,7 +139,7 @@ interface Row {
 
 /** What holds at every moment, whatever has happened (S2, D9, D11, J10). */
 async function checkLaws({ bench, policy }: World): Promise<void> {
-  const { store, database } = bench.fleet;
+  const { store, database } = bench;
   const jobs = (await store.listJobs({ namespace: "default", limit: 1_000 })).map((record) => ({
     record,
     view: jobView(record),

@@ -1,6 +1,8 @@
 /**
- * What a scheduler is made of, for a control plane whose Jobs are done on other machines. Everybody
- * else needs only `createScheduler`.
+ * The scheduler's internals, kept for compatibility. This entry gains no exports.
+ *
+ * @deprecated Use `createControlPlane` from `@mesh/scheduler/control-plane`.
+ * @packageDocumentation
  */
 
 export type { SchedulerEvent } from "./events.ts";

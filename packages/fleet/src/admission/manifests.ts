@@ -7,9 +7,9 @@ import {
   safeParseManifest,
 } from "@mesh/declaration";
 import { isLabel } from "@mesh/input";
+import type { Fleet } from "../context.ts";
 import { invalid, Refusal, refusal } from "../errors/api-error.ts";
 import { nearName } from "../errors/not-found.ts";
-import type { Fleet } from "../fleet.ts";
 
 interface Kinds {
   readonly Job: JobManifest;
@@ -93,11 +93,14 @@ export async function requireNamespace(fleet: Fleet, namespace: string): Promise
 }
 
 /** Creates the namespace unless it exists. Returns whether it is new. */
-export async function ensureNamespace({ database, store }: Fleet, name: string): Promise<boolean> {
+export async function ensureNamespace(
+  { database, scheduler }: Fleet,
+  name: string,
+): Promise<boolean> {
   checkLabelName(name, "a namespace");
   const text = `insert into ${database.table("namespaces")} (name, created_at) values ($1, $2)
     on conflict do nothing returning name`;
-  return (await database.run(text, [name, store.now()])).length > 0;
+  return (await database.run(text, [name, scheduler.now()])).length > 0;
 }
 
 export async function listNamespaces(

@@ -1,6 +1,6 @@
 import { triggerName } from "@mesh/concurrency";
-import { type ApiParts, randomId, scheduleCalls } from "@mesh/scheduler/engine";
-import type { Fleet } from "../fleet.ts";
+import { type DashboardOptions, randomId } from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
 import { findJob } from "../jobs/lookup.ts";
 import { cancelJob } from "../jobs/manage.ts";
 import { nameOf } from "../jobs/spec.ts";
@@ -16,8 +16,8 @@ const namespaceOf = (options?: { readonly namespace?: string | undefined }): str
   options?.namespace ?? "default";
 
 /** The scheduler's calls for `/v1` and `/api`, each change with its event. */
-export function callsOf(fleet: Fleet): ApiParts["calls"] {
-  const calls = scheduleCalls(async () => fleet.runtime);
+export function callsOf(fleet: Fleet): DashboardOptions["calls"] {
+  const calls = fleet.scheduler.dashboard.calls();
   return {
     ...calls,
     async trigger(name, options) {

@@ -8,12 +8,13 @@ import {
 } from "@mesh/cron";
 import { type CronJobManifest, compareManifests, scheduleFromManifest } from "@mesh/declaration";
 import type { ApplyAnswer, CronJobView } from "@mesh/protocol";
-import { applySchedule, type CronJob, type Edited, type JobTemplate } from "@mesh/scheduler/engine";
+import type { CronJob, JobTemplate } from "@mesh/scheduler";
+import type { Edited } from "@mesh/scheduler/control-plane";
 import { staleZonesWarning } from "@mesh/zones";
 import { type Admitted, requireNamespace } from "../admission/manifests.ts";
+import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
 import { invalid, refusal } from "../errors/api-error.ts";
-import type { Fleet } from "../fleet.ts";
 import { workOf } from "../jobs/spec.ts";
 import { missingSecrets } from "../resources/secrets.ts";
 import { cronJobEvent, readCronJob, templateOf } from "./manage.ts";
@@ -49,8 +50,8 @@ export async function applyCronJob(
   const { secrets } = manifest.jobTemplate;
   const missing = await missingSecrets(fleet, namespace, secrets, "/jobTemplate");
   const warnings = [...found, ...missing, ...zoneWarnings(fleet, after)];
-  const now = fleet.store.now();
-  const { zones } = fleet.runtime;
+  const now = fleet.scheduler.now();
+  const { zones } = fleet.scheduler;
   const next = { after: nextOf(after, now, zones) };
   if (known === undefined) {
     if (!dryRun) tell(fleet, namespace, manifest.name, "created");
@@ -72,10 +73,10 @@ export async function applyCronJob(
 }
 
 function zoneWarnings(
-  { runtime, store }: Fleet,
+  { scheduler }: Fleet,
   { timezone = "UTC" }: ScheduleSpec,
 ): ApplyAnswer["warnings"] {
-  const stale = runtime.zones && staleZonesWarning(runtime.zones, store.now());
+  const stale = scheduler.zones && staleZonesWarning(scheduler.zones, scheduler.now());
   if (stale === undefined || timezone === "UTC") return [];
   return [{ code: "timezone.stale-data", severity: "warning", pointer: "/timezone", ...stale }];
 }
@@ -101,7 +102,7 @@ function nextOf(
 }
 
 async function apply(
-  { runtime }: Fleet,
+  { scheduler }: Fleet,
   namespace: string,
   manifest: CronJobManifest,
   options: { readonly mustBeNew: boolean; readonly dryRun: boolean },
@@ -109,7 +110,7 @@ async function apply(
   const { schedule, jobTemplate } = scheduleFromManifest(manifest);
   try {
     const cronJob: CronJob = { ...schedule, jobTemplate: workOf(namespace, jobTemplate) };
-    return await applySchedule(runtime, cronJob, namespace, options);
+    return await scheduler.schedules.apply(cronJob, namespace, options);
   } catch (error) {
     throw refusedBy(error);
   }

@@ -8,26 +8,22 @@ import {
 import { nextOccurrence, parseCron } from "@mesh/cron";
 import { activeRun } from "@mesh/jobs";
 import type { CronJobView, DecisionView } from "@mesh/protocol";
+import type { JobTemplate } from "@mesh/scheduler";
 import {
   factsOf,
-  type JobRecord,
-  type JobTemplate,
   keyText,
   randomId,
   readJob,
-  removeSchedule,
-  resume,
   type ScheduleRecord,
-  suspend,
-  trigger,
-} from "@mesh/scheduler/engine";
+  type StoredJob,
+} from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
 import { requireNamespace } from "../admission/manifests.ts";
+import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
 import { keyNumber, keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { refusal } from "../errors/api-error.ts";
 import { notFound } from "../errors/not-found.ts";
-import type { Fleet } from "../fleet.ts";
 import { jobIdOf } from "../jobs/lookup.ts";
 import { specOf } from "../jobs/spec.ts";
 
@@ -40,14 +36,14 @@ export async function requireSchedule(
   name: string,
 ): Promise<ScheduleRecord> {
   await requireNamespace(fleet, namespace);
-  const [found] = await fleet.store.listSchedules({ namespace, name, limit: 1 });
+  const [found] = await fleet.scheduler.schedules.list({ namespace, name, limit: 1 });
   if (found === undefined) throw await notFound(fleet, "CronJob", name, { namespace });
   return found;
 }
 
 export async function suspendCronJob(fleet: Fleet, namespace: string, name: string) {
   const record = await requireSchedule(fleet, namespace, name);
-  await suspend(fleet.runtime, record);
+  await fleet.scheduler.schedules.suspend(record);
   const text = "is suspended";
   fleet.feed.tell(cronJobEvent(record, "cronjob.suspended", text));
   return readCronJob(fleet, namespace, name);
@@ -61,7 +57,7 @@ export async function resumeCronJob(
   { catchUp = false }: { readonly catchUp?: boolean | undefined },
 ) {
   const record = await requireSchedule(fleet, namespace, name);
-  await resume(fleet.runtime, record, catchUp);
+  await fleet.scheduler.schedules.resume(record, catchUp);
   const text = catchUp ? "is resumed with catch-up" : "is resumed";
   fleet.feed.tell(cronJobEvent(record, "cronjob.resumed", text));
   return readCronJob(fleet, namespace, name);
@@ -78,13 +74,13 @@ export async function triggerCronJob(
   const runName = triggered(name, id);
   const { uid: scheduleUid } = record;
   const origin = `trigger:${id}`;
-  const [before] = await fleet.store.listRuns({ scheduleUid, origin, limit: 1 });
-  const [known] = await fleet.store.loadJobs([{ namespace, id: runName }]);
+  const [before] = await fleet.scheduler.schedules.runs({ scheduleUid, origin, limit: 1 });
+  const [known] = await fleet.scheduler.jobs.load([{ namespace, id: runName }]);
   if (known !== undefined && known.scheduleUid !== scheduleUid) {
     throw refusal(409, "job.name-in-use", `a Job has the name ${runName}`, "use another id");
   }
   if (before === undefined) {
-    await trigger(fleet.runtime, record, id);
+    await fleet.scheduler.schedules.trigger(record, id);
     const text = `is triggered: it creates ${runName}`;
     fleet.feed.tell(cronJobEvent(record, "cronjob.triggered", text, { runName }));
   }
@@ -102,7 +98,7 @@ function triggered(name: string, id: string): string {
 /** Its runs are Jobs and go on; what became of its occurrences can be read for a while. */
 export async function deleteCronJob(fleet: Fleet, namespace: string, name: string): Promise<void> {
   const record = await requireSchedule(fleet, namespace, name);
-  await removeSchedule(fleet.runtime, record);
+  await fleet.scheduler.schedules.remove(record);
   fleet.feed.tell(cronJobEvent(record, "cronjob.deleted", "is deleted"));
 }
 
@@ -122,7 +118,11 @@ export async function readCronJobs(
 ): Promise<Page<CronJobView>> {
   await requireNamespace(fleet, namespace);
   const after = { namespace, name: CRONJOBS.after(query) ?? "" };
-  const records = await fleet.store.listSchedules({ namespace, after, limit: query.limit + 1 });
+  const records = await fleet.scheduler.schedules.list({
+    namespace,
+    after,
+    limit: query.limit + 1,
+  });
   const page = CRONJOBS.page(records, query, ({ name }) => name);
   return { ...page, items: await viewsOf(fleet, page.items) };
 }
@@ -134,7 +134,7 @@ async function viewsOf(
   const keys = records.flatMap(({ namespace, runs }) =>
     (JSON.parse(runs) as readonly string[]).map((id) => ({ namespace, id })),
   );
-  const found = keys.length === 0 ? [] : await fleet.store.loadJobs(keys);
+  const found = await fleet.scheduler.jobs.load(keys);
   const jobs = new Map(found.map((job) => [keyText(job), job]));
   return records.map((record) => {
     const { namespace, name, template, runs } = record;
@@ -152,7 +152,7 @@ export function templateOf(name: string, template: JobTemplate): CronJobView["jo
   return { image, ...rest };
 }
 
-function activeOf(job: JobRecord | undefined): readonly ActiveRun[] {
+function activeOf(job: StoredJob | undefined): readonly ActiveRun[] {
   if (job === undefined) return [];
   const { scheduledAt: occurrenceAt } = factsOf(job);
   try {
@@ -165,7 +165,7 @@ function activeOf(job: JobRecord | undefined): readonly ActiveRun[] {
 
 /** The state with the next occurrence; one that cannot be read is shown with what is wrong. */
 function scheduleOf(
-  { store, runtime }: Fleet,
+  { scheduler }: Fleet,
   { state, uid, name, problem: known }: ScheduleRecord,
 ): Pick<CronJobView, "schedule" | "nextAt" | "problem"> {
   const nothing = { v: 1, uid, spec: { name, schedule: "" }, generation: 0, createdAt: 0 } as const;
@@ -174,10 +174,10 @@ function scheduleOf(
     const schedule = parseScheduleState(stored);
     const { spec, lastScheduleAt = 0 } = schedule;
     const { timezone: timeZone, dst } = spec;
-    const after = Math.max(store.now(), lastScheduleAt);
+    const after = Math.max(scheduler.now(), lastScheduleAt);
     const nextAt = spec.suspended
       ? undefined
-      : nextOccurrence(parseCron(spec.schedule), after, { timeZone, dst, zones: runtime.zones });
+      : nextOccurrence(parseCron(spec.schedule), after, { timeZone, dst, zones: scheduler.zones });
     const problem = known === undefined ? {} : { problem: known };
     return { schedule, ...(nextAt === undefined ? {} : { nextAt }), ...problem };
   } catch (error) {
@@ -193,12 +193,12 @@ export async function readDecisions(
   query: PageQuery,
 ): Promise<Page<DecisionView>> {
   await requireNamespace(fleet, namespace);
-  const { listSchedules } = fleet.store;
-  const [known] = await listSchedules({ namespace, name, limit: 1 });
+  const { schedules } = fleet.scheduler;
+  const [known] = await schedules.list({ namespace, name, limit: 1 });
   // What a schedule has decided can be read after it was removed, too.
   const removed =
     known === undefined
-      ? await listSchedules({ namespace, name, isRemoved: true, limit: 100 })
+      ? await schedules.list({ namespace, name, isRemoved: true, limit: 100 })
       : [];
   const latest = [...removed].sort(({ deletedAt: a = 0 }, { deletedAt: b = 0 }) => b - a);
   const { uid } = known ?? latest[0] ?? {};
@@ -218,22 +218,18 @@ export async function readDecisions(
 
 /** Decisions of the same millisecond share a row, one line each. */
 async function readEvidence(
-  { database }: Fleet,
+  { scheduler }: Fleet,
   scheduleUid: string,
   query: PageQuery,
 ): Promise<Page<{ readonly text: string }>> {
   const after = DECISIONS.after(query) ?? { at: Number.MAX_SAFE_INTEGER, line: 0 };
   // The cursor's own row is read again, and may have no lines left.
-  const rows = await database.run(
-    `select at, evidence from ${database.table("decisions")}
-      where schedule_uid = $1 and at <= $2 order by at desc limit $3`,
-    [scheduleUid, after.at, query.limit + 2],
-  );
-  const lines = rows.flatMap(({ at, evidence }) =>
-    (evidence as string)
-      .split("\n")
-      .map((text, line) => ({ at: Number(at), line, text }))
-      .reverse(),
+  const rows = await scheduler.schedules.evidence(scheduleUid, {
+    through: after.at,
+    limit: query.limit + 2,
+  });
+  const lines = rows.flatMap(({ at, entries }) =>
+    entries.map((text, line) => ({ at, line, text })).reverse(),
   );
   const rest = lines.filter(({ at, line }) => at < after.at || line < after.line);
   return DECISIONS.page(rest, query, ({ at, line }) => ({ at, line }));

@@ -1,12 +1,14 @@
 import type { ContainerRunView, RunView, ScheduledRunView } from "@mesh/protocol";
-import { type ListedRun, members, recordOf, type Trouble, where } from "@mesh/scheduler/engine";
+import type { Trouble } from "@mesh/scheduler";
+import type { StoredRun } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
+import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
-import { CONTAINER_RUN } from "../db/migrations.ts";
 import { keyNumber, keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
-import type { Fleet } from "../fleet.ts";
+import { fromRow, selectList } from "../db/rows.ts";
+import { CONTAINER_RUN } from "../db/tables.ts";
 import { jobIdOf } from "../jobs/lookup.ts";
-import { jobView } from "../jobs/manage.ts";
+import { jobView } from "../jobs/views.ts";
 import { runFailureReason } from "../problems/failure-reasons.ts";
 
 /** A run's instant, and the rest of its primary key in the table that it is from. */
@@ -51,7 +53,14 @@ async function ledgerRows(
   { at, ledger: [scheduleUid, origin] = ["", ""] }: RunKey,
 ): Promise<readonly KeyedRun<ScheduledRunView>[]> {
   const after = { lastAt: at, scheduleUid, origin };
-  const runs = await fleet.store.listRuns({ namespace, schedule, only, since, after, limit });
+  const runs = await fleet.scheduler.schedules.runs({
+    namespace,
+    schedule,
+    only,
+    since,
+    after,
+    limit,
+  });
   const rows: KeyedRun<ScheduledRunView>[] = [];
   for (const run of runs) {
     const { row, job } = run;
@@ -65,7 +74,7 @@ async function ledgerRows(
   return rows;
 }
 
-function scheduledRun({ row, namespace, schedule, job }: ListedRun): ScheduledRunView {
+function scheduledRun({ row, namespace, schedule, job }: StoredRun): ScheduledRunView {
   const { origin, outcome, reason, firstAt, lastAt, count, countIsExact, jobId } = row;
   const { job: state, tasks = [] } = job === undefined ? {} : jobView(job).state;
   const node = tasks.at(-1)?.nodeId;
@@ -116,26 +125,27 @@ async function containerRows(
   { module, only, since, limit }: ContainerFilter,
   after?: RunKey,
 ): Promise<readonly KeyedRun<ContainerRunView>[]> {
-  const wanted = (only ?? []).map((one) => `'${one}'`);
-  const query = where("c.key not like 'step:%'", [
-    // The first is what the index says.
-    ...(only === undefined ? [] : [["c.outcome in ('failed', 'missed')"] as const]),
-    ...(only === undefined ? [] : [[`c.outcome in (${wanted})`] as const]),
-    ["c.module = ?", module],
-    ["c.at >= ?", since],
-    ["c.at <= ?", after?.at],
-    [
-      "(c.at, c.node, c.module, c.container, c.key) < (?, ?, ?, ?, ?)",
-      after?.container && after.at,
-      ...(after?.container ?? []),
-    ],
-  ]);
-  const text = `select ${members(CONTAINER_RUN, "c")} from ${database.table("container_runs")} c
-    ${query.text} order by c.at desc, c.node desc, c.module desc, c.container desc, c.key desc
-    limit $${query.values.length + 1}`;
-  const rows = await database.run(text, [...query.values, limit]);
+  const values: unknown[] = [];
+  const bind = (value: unknown): string => `$${values.push(value)}`;
+  const conditions = ["c.key not like 'step:%'"];
+  if (only !== undefined) {
+    // The first condition matches a partial index.
+    conditions.push("c.outcome in ('failed', 'missed')", `c.outcome in (${only.map(bind)})`);
+  }
+  if (module !== undefined) conditions.push(`c.module = ${bind(module)}`);
+  if (since !== undefined) conditions.push(`c.at >= ${bind(since)}`);
+  if (after !== undefined) conditions.push(`c.at <= ${bind(after.at)}`);
+  if (after?.container !== undefined) {
+    const key = [after.at, ...after.container].map(bind);
+    conditions.push(`(c.at, c.node, c.module, c.container, c.key) < (${key})`);
+  }
+  const text = `select ${selectList(CONTAINER_RUN, "c")} from ${database.table("container_runs")} c
+    where ${conditions.join(" and ")}
+    order by c.at desc, c.node desc, c.module desc, c.container desc, c.key desc
+    limit ${bind(limit)}`;
+  const rows = await database.run(text, values);
   return rows.map((row) => {
-    const { record, ...rest } = recordOf<ContainerRunRow>(CONTAINER_RUN, row);
+    const { record, ...rest } = fromRow<ContainerRunRow>(CONTAINER_RUN, row);
     const { node, module: of, container, key, at } = rest;
     const said = readStored<ContainerRunView["record"] | undefined>(record, undefined);
     return {

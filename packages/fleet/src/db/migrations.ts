@@ -1,79 +1,12 @@
-import { StoreError } from "@mesh/scheduler";
-import type { Columns, Database, Run } from "@mesh/scheduler/engine";
+import type { Migration } from "@mesh/scheduler/control-plane";
 import { noticeTables } from "./notification-triggers.ts";
 import { problemTables } from "./problem-tables.ts";
+import type { Database } from "./tables.ts";
 
 // The tables of the control plane, in the same database as those of the scheduler.
 
-export const NODE: Columns = [
-  ["name", "name", "text"],
-  ["labels", "labels", "text"],
-  ["cpuMillicores", "cpu_millicores", "bigint"],
-  ["memoryBytes", "memory_bytes", "bigint"],
-  ["engine", "engine", "text"],
-  ["agentVersion", "agent_version", "text"],
-  ["zoneData", "zone_data", "text"],
-  ["seenAt", "seen_at", "bigint"],
-  ["isReady", "is_ready", "boolean"],
-  ["isLost", "is_lost", "boolean"],
-  ["silentMs", "silent_ms", "bigint"],
-  ["leaseMs", "lease_ms", "bigint"],
-  ["toleranceMs", "tolerance_ms", "bigint"],
-  ["protocol", "protocol", "int"],
-  ["isCordoned", "is_cordoned", "boolean"],
-  ["status", "status", "text"],
-  ["generation", "generation", "bigint"],
-  ["declaration", "declaration", "text"],
-];
-
-export const EVENT: Columns = [
-  ["at", "at", "bigint"],
-  ["type", "type", "text"],
-  ["kind", "kind", "text"],
-  ["namespace", "namespace", "text"],
-  ["name", "name", "text"],
-  ["message", "message", "text"],
-  ["data", "data", "text"],
-];
-
-/** What became of an occurrence of a scheduled container, as its host told it. */
-export const CONTAINER_RUN: Columns = [
-  ["node", "node", "text"],
-  ["module", "module", "text"],
-  ["container", "container", "text"],
-  ["key", "key", "text"],
-  ["at", "at", "bigint"],
-  ["isEnded", "is_ended", "boolean"],
-  ["outcome", "outcome", "text"],
-  ["record", "record", "text"],
-];
-
-/** A piece of what a task or a container has printed. */
-export const OUTPUT: Columns = [
-  ["of", "of_run", "text"],
-  ["number", "number", "int"],
-  ["at", "at", "bigint"],
-  ["text", "text", "text"],
-  ["cut", "cut", "bigint"],
-];
-
-/** How much is kept of what a run has printed, and when it last printed something. */
-export const OUTPUT_SIZE: Columns = [
-  ["of", "of_run", "text"],
-  ["at", "at", "bigint"],
-  ["size", "size", "bigint"],
-];
-
-export interface Names {
-  /** A table's complete name. */
-  readonly of: (table: string) => string;
-  /** Makes an index. */
-  readonly index: (name: string, table: string, columns: string) => string;
-  readonly isPostgres: boolean;
-}
-
-/** Each step is released once and never changes; a later one is added. */
-const STEPS: readonly ((names: Names) => readonly string[])[] = [
+/** A released migration never changes. A new one must not refer to the scheduler's tables. */
+export const MIGRATIONS: readonly Migration[] = [
   ({ of, index, isPostgres }) => [
     ...noticeTables({ of, index, isPostgres }),
     `create table ${of("namespaces")} (name text primary key, created_at bigint not null)`,
@@ -147,34 +80,7 @@ const STEPS: readonly ((names: Names) => readonly string[])[] = [
   problemTables,
 ];
 
-/** Brings the tables up to date; one process at a time does so. */
-export async function migrate(database: Database): Promise<void> {
-  const { table: of, isPostgres } = database;
-  const index = (name: string, table: string, columns: string): string =>
-    `create index ${isPostgres ? name : of(name)} on ${of(table)} ${columns}`;
-  if (isPostgres && (await isCurrent(database))) return;
-  const applySteps = async (run: Run): Promise<void> => {
-    if (isPostgres) await run("select pg_advisory_xact_lock(hashtext($1))", [of("fleet_steps")]);
-    await run(`create table if not exists ${of("fleet_steps")} (step int primary key)`, []);
-    const [row] = await run(`select max(step) as step from ${of("fleet_steps")}`, []);
-    const known = Number(row?.step ?? 0);
-    if (known > STEPS.length) {
-      const text = "the tables were written by a newer release of the server";
-      throw new StoreError("newer", text, "start that release, or a newer one");
-    }
-    for (let step = known; step < STEPS.length; step += 1) {
-      for (const text of STEPS[step]?.({ of, index, isPostgres }) ?? []) await run(text, []);
-      await run(`insert into ${of("fleet_steps")} values ($1)`, [step + 1]);
-    }
-  };
-  await database.transact(applySteps, { isMigration: true });
-}
-
-/** A migration has no timeouts, so an ordinary start on PostgreSQL does not begin one. */
-async function isCurrent({ run, table }: Database): Promise<boolean> {
-  const steps = table("fleet_steps");
-  const [found] = await run("select to_regclass($1::text) is not null as present", [steps]);
-  if (!found?.present) return false;
-  const [row] = await run(`select max(step) as step from ${steps}`, []);
-  return Number(row?.step) === STEPS.length;
+/** Brings the fleet's tables up to date. */
+export function migrate(database: Database): Promise<void> {
+  return database.migrate("fleet_steps", MIGRATIONS);
 }

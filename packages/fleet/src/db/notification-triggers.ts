@@ -1,10 +1,10 @@
-import type { Names } from "./migrations.ts";
+import type { MigrationContext } from "@mesh/scheduler/control-plane";
 
 /**
  * What happened is written by triggers, in the transaction in which it happens: so nothing is lost
  * when a server is killed, and nothing told that was not stored. Without receivers they do nothing.
  */
-export function noticeTables(names: Names): readonly string[] {
+export function noticeTables(names: MigrationContext): readonly string[] {
   const { of, index, isPostgres } = names;
   const [receivers, alerts, happenings] = [of("receivers"), of("alerts"), of("happenings")];
   const isHeard = `exists (select 1 from ${receivers})`;
@@ -56,7 +56,7 @@ export function noticeTables(names: Names): readonly string[] {
 }
 
 export function trigger(
-  { of, isPostgres }: Names,
+  { of, isPostgres }: MigrationContext,
   name: string,
   event: string,
   when: string,

@@ -1,8 +1,8 @@
-import type { Names } from "./migrations.ts";
+import type { MigrationContext } from "@mesh/scheduler/control-plane";
 import { trigger } from "./notification-triggers.ts";
 
 /** The migration step for notified problems, and for results that outlive a Job's record. */
-export function problemTables(names: Names): readonly string[] {
+export function problemTables(names: MigrationContext): readonly string[] {
   const { of, index } = names;
   return [
     `create table ${of("open_problems")} (
@@ -49,7 +49,7 @@ export function problemTables(names: Names): readonly string[] {
 
 // PostgreSQL reads a Job's history with patterns: its JSON parser rejects a NUL in a message.
 
-function lastSuccesses(names: Names): readonly string[] {
+function lastSuccesses(names: MigrationContext): readonly string[] {
   const { of, isPostgres } = names;
   const table = of("last_successes");
   const endOf = (job: string): string => {
@@ -83,7 +83,7 @@ function lastSuccesses(names: Names): readonly string[] {
 }
 
 /** The ledger keeps only a run's exit code, which is 1 for a timeout or a lost node. */
-function failureReasons(names: Names): readonly string[] {
+function failureReasons(names: MigrationContext): readonly string[] {
   const { of, isPostgres } = names;
   const table = of("failure_reasons");
   const reasonOf = (job: string): string => {

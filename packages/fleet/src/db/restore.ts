@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { copyFile, open } from "node:fs/promises";
-import { isStoreError } from "@mesh/scheduler";
-import { restoreSchedules, type Store } from "@mesh/scheduler/engine";
+import { isStoreError, type Store } from "@mesh/scheduler";
+import { createControlPlane } from "@mesh/scheduler/control-plane";
 import { lockSqlite, sqliteStore } from "@mesh/scheduler/sqlite";
 import { systemZones } from "@mesh/zones";
 import { DatabaseSync } from "@photostructure/sqlite";
@@ -56,10 +56,11 @@ export async function restoreState(
 }
 
 /** Servers on the database would go on with what they know of the state from before. */
-async function refuseWhileServersRun({ database }: Store): Promise<void> {
+async function refuseWhileServersRun(store: Store): Promise<void> {
+  const { connection } = createControlPlane({ store });
   const text = `select 1 as found from pg_stat_activity
     where application_name = $1 and datname = current_database() limit 1`;
-  if ((await database?.run(text, [SERVER_NAME]))?.length === 0) return;
+  if ((await connection.run(text, [SERVER_NAME])).length === 0) return;
   const said = "a server uses the database";
   throw new StartError("database.in-use", said, "stop all servers, and run this again");
 }
@@ -111,7 +112,7 @@ async function lockFolder(dataDir: string) {
 async function check(copy: string, backup: string): Promise<void> {
   const store = sqliteStore(copy);
   const look = async (): Promise<string | undefined> => {
-    const { run } = store.database as NonNullable<Store["database"]>;
+    const { run } = createControlPlane({ store }).connection;
     const [health] = await run("select quick_check as found from pragma_quick_check limit 1", []);
     if (health?.found !== "ok") return `: ${health?.found}`;
     const migrations = "select name from sqlite_master where name = 'kysely_migration'";
@@ -141,7 +142,7 @@ async function settle(
     throw cannotOpen(error, places);
   });
   try {
-    return catchUp ? 0 : await restoreSchedules(fleet.runtime);
+    return catchUp ? 0 : await fleet.scheduler.schedules.skipToNow();
   } finally {
     await fleet.stop();
   }

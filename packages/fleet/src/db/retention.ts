@@ -1,6 +1,7 @@
-import type { Fleet } from "../fleet.ts";
+import type { Fleet } from "../context.ts";
 import { pruneOutput } from "../jobs/logs.ts";
 import { forgetReceivers } from "../notifications/notifier.ts";
+import type { Table } from "./tables.ts";
 
 const HOUR = 3_600_000;
 
@@ -15,19 +16,19 @@ export function pruner(fleet: Fleet): () => Promise<number> {
   let isMoreOutput = true;
   let lookedAt = 0;
   return async () => {
-    if (isMoreOutput || Math.abs(fleet.store.now() - lookedAt) >= OUTPUT_MS) {
-      lookedAt = fleet.store.now();
+    if (isMoreOutput || Math.abs(fleet.scheduler.now() - lookedAt) >= OUTPUT_MS) {
+      lookedAt = fleet.scheduler.now();
       isMoreOutput = await pruneOutput(fleet);
     }
-    return isMoreOutput ? fleet.store.now() : prune(fleet);
+    return isMoreOutput ? fleet.scheduler.now() : prune(fleet);
   };
 }
 
 async function prune(fleet: Fleet): Promise<number> {
-  const { database, store, feed } = fleet;
+  const { database, scheduler, feed } = fleet;
   await forgetReceivers(fleet);
-  const now = store.now();
-  const old = async (table: string, key: string, before: number): Promise<boolean> => {
+  const now = scheduler.now();
+  const old = async (table: Table, key: string, before: number): Promise<boolean> => {
     const name = database.table(table);
     const removed = await database.run(
       `delete from ${name} where (${key}) in
@@ -38,7 +39,11 @@ async function prune(fleet: Fleet): Promise<number> {
   };
   const isMore = [
     await feed.prune(),
-    await old("container_runs", "node, module, container, key", now - fleet.runtime.keep.ledgerMs),
+    await old(
+      "container_runs",
+      "node, module, container, key",
+      now - fleet.scheduler.ledgerRetentionMs,
+    ),
   ];
   return isMore.includes(true) ? now : now + HOUR;
 }

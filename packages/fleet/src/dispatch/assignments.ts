@@ -1,18 +1,11 @@
 import type { JobSpec } from "@mesh/jobs";
 import type { TaskAssignment } from "@mesh/protocol";
-import {
-  factsOf,
-  givenBack,
-  type JobRecord,
-  readJobs,
-  sendEvents,
-  type WorkState,
-} from "@mesh/scheduler/engine";
-import type { Fleet } from "../fleet.ts";
+import { factsOf, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
 import { jobIdOf, taskIdOf } from "../jobs/lookup.ts";
-import { originOf } from "../jobs/manage.ts";
 import { demandOf, nameOf, specOfRecord } from "../jobs/spec.ts";
-import type { NodeRecord } from "../nodes/registry.ts";
+import { originOf } from "../jobs/views.ts";
+import type { NodeRecord } from "../nodes/record.ts";
 import { readSecrets } from "../resources/secrets.ts";
 import { fieldsNeedingCurrentAgent, limitsOf } from "./agent-features.ts";
 
@@ -20,9 +13,9 @@ import { fieldsNeedingCurrentAgent, limitsOf } from "./agent-features.ts";
 export async function assignmentsOf(
   fleet: Fleet,
   { protocol }: NodeRecord,
-  jobs: readonly JobRecord[],
+  jobs: readonly StoredJob[],
 ): Promise<readonly TaskAssignment[]> {
-  const read = await readJobs(fleet.runtime, jobs, givenBack);
+  const read = await fleet.scheduler.assignments.readStates(jobs);
   const wanted = read.map((one) => ({ ...one, spec: specOfRecord(one.record) }));
   const secretsOf = await readSecrets(
     fleet,
@@ -54,19 +47,19 @@ export async function assignmentsOf(
 }
 
 async function failStart(
-  { runtime, store }: Fleet,
-  record: JobRecord,
+  { scheduler }: Fleet,
+  record: StoredJob,
   state: WorkState,
   message: string,
 ): Promise<void> {
   const taskId = state.tasks.at(-1)?.id as string;
   const report = { status: "failed", reason: "neverStarted", message } as const;
-  const event = { type: "taskReported", taskId, at: store.now(), ...report } as const;
-  await sendEvents(runtime, [{ record, state, event }]);
+  const event = { type: "taskReported", taskId, at: scheduler.now(), ...report } as const;
+  await scheduler.jobs.transition([{ record, state, event }]);
 }
 
 function assignmentOf(
-  record: JobRecord,
+  record: StoredJob,
   { job, tasks }: WorkState,
   given: {
     readonly spec: JobSpec;
@@ -102,7 +95,7 @@ function assignmentOf(
 /** Adds the fields of protocol version 2, which older agents would refuse. */
 function withVersion2(
   assignment: TaskAssignment,
-  record: JobRecord,
+  record: StoredJob,
   spec: JobSpec,
 ): TaskAssignment {
   const { standsFor } = factsOf(record);

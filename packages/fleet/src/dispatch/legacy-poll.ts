@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import * as v from "valibot";
+import type { Fleet } from "../context.ts";
 import { refusal } from "../errors/api-error.ts";
-import type { Fleet } from "../fleet.ts";
 import { type Asker, checkedNode, POLL_SECONDS, wholeAnswer } from "./poll.ts";
 
 // Agents of the first release get all that their node should have, each time that this changes.
@@ -32,6 +32,6 @@ export async function answerFirstPoll(
     const revision = createHash("sha256").update(content).digest("hex");
     if (revision !== request.revision || left <= 0 || gone.aborted) return { revision, ...answer };
     const nothing = async (): Promise<undefined> => undefined;
-    await fleet.waits.until({ news: "output", seconds: 1, read: nothing, signal: gone });
+    await fleet.waits.until({ topic: "output", seconds: 1, read: nothing, signal: gone });
   }
 }

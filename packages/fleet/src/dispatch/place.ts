@@ -1,19 +1,12 @@
 import { type NodeState, placeTasks } from "@mesh/placement";
-import { type JobRecord, keyText } from "@mesh/scheduler/engine";
+import { keyText, type StoredJob } from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
-import type { Fleet } from "../fleet.ts";
 import { jobIdOf } from "../jobs/lookup.ts";
 import { type Demand, demandOf } from "../jobs/spec.ts";
-import { type NodeRecord, usedByNode } from "../nodes/registry.ts";
+import type { NodeRecord } from "../nodes/record.ts";
+import { usedByNode } from "../nodes/registry.ts";
 import { agentLabel } from "./agent-features.ts";
-
-/** Optional ceilings: they delay when tasks get a node, and change nothing that is created. */
-export interface Ceilings {
-  /** Tasks given to nodes in a second, by each server. */
-  readonly startsPerSecond?: number | undefined;
-  /** Tasks on nodes at a time, in each namespace. */
-  readonly runningTasksPerNamespace?: number | undefined;
-}
 
 /** How many tasks get a node in one transaction. */
 const PAGE = 500;
@@ -25,12 +18,12 @@ export async function giveJobs(
   fleet: Fleet,
   asking: readonly NodeRecord[],
   rate: StartRate,
-): Promise<{ readonly jobs: readonly JobRecord[]; readonly nextAt?: number | undefined }> {
-  const { store } = fleet;
+): Promise<{ readonly jobs: readonly StoredJob[]; readonly nextAt?: number | undefined }> {
+  const { scheduler } = fleet;
   const able = asking.filter(({ isReady, isCordoned }) => isReady && !isCordoned);
   if (able.length === 0) return { jobs: [] };
-  const now = store.now();
-  const waiting = await store.waitingWorks();
+  const now = scheduler.now();
+  const waiting = await scheduler.assignments.backlog();
   const later = waiting.filter(({ since }) => since > now).map(({ since }) => since);
   const due = waiting.filter(({ since }) => since <= now).sort((a, b) => a.since - b.since);
   const nextAt = later.length === 0 ? undefined : later.reduce((a, b) => Math.min(a, b));
@@ -44,7 +37,7 @@ export async function giveJobs(
   if (works.length === 0) return { jobs: [], nextAt };
   const limit = Math.min(PAGE, rate.available(now));
   if (limit === 0) return { jobs: [], nextAt: rate.nextAt(now) };
-  const jobs = await store.placeJobs({ works, limit }, (found) => {
+  const jobs = await scheduler.assignments.assign({ works, limit }, (found) => {
     const left = new Map<string, number>();
     const allowed = found.filter(({ namespace }) => {
       const count = (left.get(namespace) ?? room(namespace)) - 1;
@@ -53,7 +46,7 @@ export async function giveJobs(
     });
     const tasks = allowed.map(({ work }, i) => taskOf({ work: String(i), ...demandOf(work) }));
     return placeTasks(tasks, nodes).assignments.map(({ taskId, nodeId }) => ({
-      job: allowed[Number(taskId)] as JobRecord,
+      job: allowed[Number(taskId)] as StoredJob,
       worker: nodeId,
     }));
   });
@@ -65,7 +58,7 @@ export async function giveJobs(
 const REMEMBERED = 10_000;
 
 /** Keeps the records at hand for the reports that follow soon. */
-function remember({ placed }: Fleet, jobs: readonly JobRecord[]): void {
+function remember({ placed }: Fleet, jobs: readonly StoredJob[]): void {
   for (const job of jobs) placed.set(keyText({ ...job, id: jobIdOf(job) }), job);
   for (const key of placed.keys()) {
     if (placed.size <= REMEMBERED) break;
@@ -171,10 +164,12 @@ async function bindClaims(
 export async function roomOfNamespaces(fleet: Fleet): Promise<(namespace: string) => number> {
   const { runningTasksPerNamespace: ceiling } = fleet.settings.ceilings;
   if (ceiling === undefined) return () => Infinity;
-  const { database, store } = fleet;
+  const { database, scheduler } = fleet;
   const nodes = await database.run(`select name from ${database.table("nodes")}`, []);
   const running = new Map<string, number>();
-  for (const { work, count } of await store.placedWorks(nodes.map(({ name }) => name as string))) {
+  for (const { work, count } of await scheduler.assignments.count(
+    nodes.map(({ name }) => name as string),
+  )) {
     const { namespace } = demandOf(work);
     running.set(namespace, (running.get(namespace) ?? 0) + count);
   }

@@ -1,10 +1,10 @@
 import type { PollAnswer, PollRequest } from "@mesh/protocol";
+import type { Fleet } from "../context.ts";
 import { refusal } from "../errors/api-error.ts";
-import type { Fleet } from "../fleet.ts";
-import { declarationOf, type NodeRecord, requireNode } from "../nodes/registry.ts";
+import type { NodeRecord } from "../nodes/record.ts";
+import { declarationOf, requireNode } from "../nodes/registry.ts";
 import { refreshDeclaration } from "../resources/modules.ts";
 import { assignmentsOf } from "./assignments.ts";
-import { returnJobs } from "./offers.ts";
 
 /** A poll is held at most this long. */
 export const POLL_SECONDS = 25;
@@ -30,7 +30,7 @@ export async function answerPoll(
     await fleet.offers.askNow(node);
     return wholeAnswer(fleet, node, request);
   }
-  return waitForNews(fleet, node, request, asker);
+  return waitForChanges(fleet, node, request, asker);
 }
 
 /** The node, whose declaration is newer than what it has taken up. */
@@ -52,7 +52,7 @@ export async function wholeAnswer(
   node: NodeRecord,
   { generation }: PollRequest,
 ): Promise<PollAnswer> {
-  const placed = await fleet.store.placedJobs([node.name]);
+  const placed = await fleet.scheduler.assignments.list(node.name);
   const inOrder = [...placed].sort((a, b) => a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1));
   const tasks = await assignmentsOf(fleet, node, inOrder);
   const isNew = generation !== node.generation;
@@ -69,7 +69,7 @@ async function changesFor(
   node: NodeRecord,
   { generation, stopping = [] }: PollRequest,
 ): Promise<PollAnswer | undefined> {
-  const placed = await fleet.store.placedJobs([node.name], { isToStop: true });
+  const placed = await fleet.scheduler.assignments.listStopping(node.name);
   const tasks = await assignmentsOf(fleet, node, placed);
   const toStop = tasks.filter(({ taskId }) => !stopping.includes(taskId));
   const isNew = generation !== node.generation;
@@ -77,7 +77,7 @@ async function changesFor(
   return { isWhole: false, ...(isNew ? { declaration: declarationOf(node) } : {}), tasks: toStop };
 }
 
-async function waitForNews(
+async function waitForChanges(
   fleet: Fleet,
   node: NodeRecord,
   request: PollRequest,
@@ -87,7 +87,7 @@ async function waitForNews(
   let known: NodeRecord | undefined = node;
   const changed = fleet.waits
     .until({
-      news: "changes",
+      topic: "changes",
       seconds: POLL_SECONDS,
       async read() {
         const now = known ?? (await requireNode(fleet, node.name));
@@ -109,9 +109,9 @@ async function waitForNews(
       return { ...news, tasks: [...news.tasks, ...(await assignmentsOf(fleet, node, jobs))] };
     }
   } catch (error) {
-    await returnJobs(fleet, jobs);
+    await fleet.scheduler.assignments.release(jobs);
     throw error;
   }
-  await returnJobs(fleet, jobs);
+  await fleet.scheduler.assignments.release(jobs);
   return none;
 }

@@ -7,20 +7,19 @@ import type {
   RunRecord,
 } from "@mesh/protocol";
 import {
-  insert,
-  type JobRecord,
+  isActive,
+  type JobTransition,
   keyText,
-  nameWithin,
   readJob,
-  type Sending,
-  type Sent,
-  sendEvents,
-} from "@mesh/scheduler/engine";
-import { CONTAINER_RUN } from "../db/migrations.ts";
-import type { Fleet } from "../fleet.ts";
+  type StoredJob,
+  type TransitionResult,
+} from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
+import { insertRows, unqualified } from "../db/rows.ts";
+import { CONTAINER_RUN } from "../db/tables.ts";
 import { storeOutput } from "../jobs/logs.ts";
 import { jobIdOf, jobsOfTasks, parseTaskId } from "../jobs/lookup.ts";
-import { jobEvent } from "../jobs/manage.ts";
+import { jobEvent } from "../jobs/views.ts";
 import { nodeEvent, requireNode } from "../nodes/registry.ts";
 
 type TaskReport = Extract<Report, { kind: "task" }>;
@@ -56,23 +55,25 @@ async function acceptTaskReports(
 ): Promise<void> {
   let left = reports;
   for (let tries = 0; tries < TRIES && left.length > 0; tries += 1) {
-    const wanted = await sendingsOf(fleet, node, left);
-    const sent = await sendEvents(
-      fleet.runtime,
-      wanted.map(({ sending }) => sending),
-    );
-    left = wanted.flatMap(({ report, sending }, i) => {
+    const wanted = await transitionsOf(fleet, node, left);
+    const sent = await fleet.scheduler.jobs.transition(wanted.map(({ transition }) => transition));
+    left = wanted.flatMap(({ report, transition }, i) => {
       const done = sent[i];
-      keepAtHand(fleet, sending.record, done?.record);
+      updateCache(fleet, transition.record, done?.record);
       if (done === undefined) return [report];
-      tellStop(fleet, node, sending, done);
+      tellStop(fleet, node, transition, done);
       return [];
     });
   }
 }
 
 /** What still ran of a Job that was cancelled, or took too long, stops after the Job has ended. */
-function tellStop({ feed }: Fleet, node: string, { record, event }: Sending, sent: Sent): void {
+function tellStop(
+  { feed }: Fleet,
+  node: string,
+  { record, event }: JobTransition,
+  sent: TransitionResult,
+): void {
   const isStop = event.type === "taskReported" && isTerminalTask(event.status);
   const { status, reason } = sent.state.job;
   const hadEnded = status === "cancelled" || reason === "deadlineExceeded";
@@ -81,11 +82,11 @@ function tellStop({ feed }: Fleet, node: string, { record, event }: Sending, sen
 }
 
 /** The reports as events of their Jobs. */
-async function sendingsOf(fleet: Fleet, node: string, reports: readonly TaskReport[]) {
-  const at = fleet.store.now();
+async function transitionsOf(fleet: Fleet, node: string, reports: readonly TaskReport[]) {
+  const at = fleet.scheduler.now();
   const taskIds = reports.map(({ taskId }) => taskId);
   const jobs = await jobsOfTasks(fleet, node, taskIds);
-  return reports.flatMap((report): readonly { report: TaskReport; sending: Sending }[] => {
+  return reports.flatMap((report): readonly { report: TaskReport; transition: JobTransition }[] => {
     const { taskId, report: said } = report;
     const { job, index } = parseTaskId(taskId);
     const record = jobs.get(keyText(job));
@@ -101,7 +102,7 @@ async function sendingsOf(fleet: Fleet, node: string, reports: readonly TaskRepo
         fleet.feed.tell(jobEvent(record, "attempt.started", text, { node, attempt }));
       }
       const event = parseJobEvent({ type: "taskReported", taskId: task.id, at, ...said });
-      return [{ report, sending: { record, state, event } }];
+      return [{ report, transition: { record, state, event } }];
     } catch {
       // It is acknowledged all the same: else it would come for ever, and hold up what follows it.
       const text = `reports ${said.status} of task ${taskId}, whose Job cannot be read`;
@@ -111,9 +112,9 @@ async function sendingsOf(fleet: Fleet, node: string, reports: readonly TaskRepo
   });
 }
 
-function keepAtHand({ placed }: Fleet, before: JobRecord, now: JobRecord | undefined): void {
+function updateCache({ placed }: Fleet, before: StoredJob, now: StoredJob | undefined): void {
   const key = keyText({ ...before, id: jobIdOf(before) });
-  if (now?.dueAt === undefined) placed.delete(key);
+  if (now === undefined || !isActive(now)) placed.delete(key);
   else if (placed.has(key)) placed.set(key, now);
 }
 
@@ -124,8 +125,8 @@ async function acceptContainerReports(
   reports: readonly ContainerReport[],
 ): Promise<void> {
   const table = database.table("container_runs");
-  const name = nameWithin(table);
-  const text = `${insert(database, table, CONTAINER_RUN)} on conflict (node, module, container, key)
+  const name = unqualified(table);
+  const text = `${insertRows(database, table, CONTAINER_RUN)} on conflict (node, module, container, key)
     do update set is_ended = excluded.is_ended, outcome = excluded.outcome,
       record = excluded.record, at = excluded.at
     where not ${name}.is_ended and excluded.is_ended returning key`;

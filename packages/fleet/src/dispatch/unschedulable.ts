@@ -1,8 +1,9 @@
 import { explainUnplaced, placeTasks, type UnplacedReason } from "@mesh/placement";
-import { type Columns, type JobRecord, nameWithin } from "@mesh/scheduler/engine";
-import type { Fleet } from "../fleet.ts";
-import { jobEvent } from "../jobs/manage.ts";
+import type { DueJob } from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
+import { unqualified } from "../db/rows.ts";
 import { demandOf } from "../jobs/spec.ts";
+import { jobEvent } from "../jobs/views.ts";
 import { listNodes } from "../nodes/registry.ts";
 import { GRACE_MS, type Problem, since as sinceInstant } from "../problems/problem.ts";
 import { nodeStates, roomOfNamespaces, taskOf } from "./place.ts";
@@ -66,20 +67,20 @@ function reasonsText(reasons: readonly UnplacedReason[], cordoned: readonly stri
 }
 
 /** How long a Job may wait before somebody is told. */
-const PATIENCE_MS = 5_000;
+const REPORT_AFTER_MS = 5_000;
 
 /** A pass that tells of each kind of work that waits for a node, once for each reason. */
 export function waitingTeller(fleet: Fleet): () => Promise<number | undefined> {
-  const { store, feed, database } = fleet;
+  const { scheduler, feed, database } = fleet;
   const table = database.table("waiting");
-  const name = nameWithin(table);
+  const name = unqualified(table);
   // Of several servers, only the one that has changed the row tells of it.
   const changed = `insert into ${table} (work, why) values ($1, $2) on conflict (work)
     do update set why = excluded.why where ${name}.why <> excluded.why returning work`;
   return async () => {
-    const now = store.now();
-    const waiting = (await store.waitingWorks()).filter(({ since }) => since <= now);
-    const late = waiting.filter(({ since }) => since <= now - PATIENCE_MS);
+    const now = scheduler.now();
+    const waiting = (await scheduler.assignments.backlog()).filter(({ since }) => since <= now);
+    const late = waiting.filter(({ since }) => since <= now - REPORT_AFTER_MS);
     const reasons = await whyWaiting(
       fleet,
       late.map(({ work }) => work),
@@ -90,34 +91,13 @@ export function waitingTeller(fleet: Fleet): () => Promise<number | undefined> {
     }
     for (const [work, { why }] of reasons) {
       if ((await database.run(changed, [work, why])).length === 0) continue;
-      let first: JobRecord | undefined;
-      await store.placeJobs({ works: [work], limit: 1 }, ([oldest]) => {
-        first = oldest;
-        return [];
-      });
+      const oldest = await scheduler.assignments.listDue(work, { until: now, limit: 1 });
+      const [first] = await scheduler.jobs.load(oldest);
       if (first === undefined) continue;
       feed.tell(jobEvent(first, "attempt.waiting", `waits for a node: ${why}`));
     }
-    return waiting.length === 0 ? undefined : now + PATIENCE_MS;
+    return waiting.length === 0 ? undefined : now + REPORT_AFTER_MS;
   };
-}
-
-const WORK: Columns = [["work", "work", "text"]];
-
-/** How many Jobs of these kinds were due by then and have no node, up to `most`; and the first. */
-export async function countDue(
-  { database }: Fleet,
-  works: readonly string[],
-  { until, most }: { readonly until: number; readonly most: number },
-) {
-  if (works.length === 0) return [];
-  const due = `from ${database.table("jobs")} j
-    where j.work = i."work" and j.due_at <= $2 and j.worker is null`;
-  const text = `select i."work" as work, (select j.id ${due} order by j.due_at limit 1) as first,
-      (select count(*) from (select 1 ${due} limit $3) w) as count from ${database.rows(WORK)} i`;
-  const items = works.map((work) => ({ work }));
-  const rows = await database.run(text, [{ columns: WORK, items }, until, most]);
-  return rows as unknown as readonly { work: string; first: string | null; count: number }[];
 }
 
 /** So many kinds of work are looked at, those that wait longest, and so many Jobs of each. */
@@ -126,19 +106,15 @@ const COUNTED = 1_000;
 
 /** Jobs that no node has taken for a while, grouped by namespace, schedule and reason. */
 export async function waitingProblems(fleet: Fleet): Promise<readonly Problem[]> {
-  const { store, database } = fleet;
-  const until = store.now() - GRACE_MS;
-  const all = (await store.waitingWorks()).filter(({ since }) => since <= until);
+  const { scheduler } = fleet;
+  const until = scheduler.now() - GRACE_MS;
+  const all = (await scheduler.assignments.backlog()).filter(({ since }) => since <= until);
   const late = [...all].sort((a, b) => a.since - b.since).slice(0, KINDS);
   const works = late.map(({ work }) => work);
   const reasons = await whyWaiting(fleet, works);
-  const text = `select j.id, j.due_at as "dueAt", s.name as schedule
-    from ${database.table("jobs")} j
-    left join ${database.table("schedules")} s on s.uid = j.schedule_uid and s.deleted_at is null
-    where j.work = $1 and j.due_at <= $2 and j.worker is null order by j.due_at limit ${COUNTED}`;
   const groups = new Map<string, { first: Problem; count: number; countIsExact: boolean }>();
   for (const work of works) {
-    const jobs = (await database.run(text, [work, until])) as unknown as readonly WaitingJob[];
+    const jobs = await scheduler.assignments.listDue(work, { until, limit: COUNTED });
     const wait = reasons.get(work);
     for (const job of jobs) {
       const key = `${demandOf(work).namespace}/${job.schedule ?? ""}/${wait?.why}`;
@@ -158,15 +134,9 @@ export async function waitingProblems(fleet: Fleet): Promise<readonly Problem[]>
   }));
 }
 
-interface WaitingJob {
-  readonly id: string;
-  readonly dueAt: number;
-  readonly schedule: string | null;
-}
-
-function problemOf({ id, dueAt, schedule }: WaitingJob, work: string, wait?: Wait): Problem {
+function problemOf({ id, since, schedule }: DueJob, work: string, wait?: Wait): Problem {
   const { namespace } = demandOf(work);
-  const times = sinceInstant(dueAt);
+  const times = sinceInstant(since);
   const headline = `Job ${namespace}/${id} has waited for a node since ${times.firstAt}`;
   return {
     key: `waiting:${namespace}/${schedule ?? work}`,

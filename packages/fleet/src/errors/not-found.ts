@@ -1,32 +1,21 @@
 import { foldWord, nearestName } from "@mesh/input";
-import type { Run } from "@mesh/scheduler/engine";
-import type { Fleet } from "../fleet.ts";
+import type { NameSearch, Run } from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
 import { type Refusal, refusal } from "./api-error.ts";
 
-interface Place {
-  readonly table: string;
-  readonly column: string;
-  /** Which rows count; all if empty. */
-  readonly and: string;
-  readonly isInNamespace: boolean;
-}
+const TABLES = {
+  secret: "secrets",
+  module: "modules",
+  node: "nodes",
+  namespace: "namespaces",
+} as const;
 
-/** Where the names of each kind are. */
-const PLACES = {
-  Job: { table: "jobs", column: "id", and: "", isInNamespace: true },
-  CronJob: { table: "schedules", column: "name", and: "deleted_at is null", isInNamespace: true },
-  secret: { table: "secrets", column: "name", and: "", isInNamespace: true },
-  module: { table: "modules", column: "name", and: "", isInNamespace: false },
-  node: { table: "nodes", column: "name", and: "", isInNamespace: false },
-  namespace: { table: "namespaces", column: "name", and: "", isInNamespace: false },
-} as const satisfies Readonly<Record<string, Place>>;
-
-type Kind = keyof typeof PLACES;
+type Kind = "Job" | "CronJob" | keyof typeof TABLES;
 
 interface Where {
   /** Only for what is in a namespace. */
   readonly namespace?: string | undefined;
-  /** Needed within a transaction. */
+  /** Needed within a transaction; only for kinds in the fleet's own tables. */
   readonly run?: Run | undefined;
 }
 
@@ -47,7 +36,7 @@ export async function notFound(
 }
 
 /** How many names are looked at in each direction, however many there are. */
-const LOOKED_AT = 200;
+const SEARCH_LIMIT = 200;
 
 /**
  * The name that is most likely meant. It is next to the given one in the order of names, begins
@@ -55,49 +44,67 @@ const LOOKED_AT = 200;
  * many Jobs to look into each name.
  */
 export async function nearName(
-  { database }: Fleet,
+  fleet: Fleet,
   kind: Kind,
   name: string,
-  { namespace = "", run = database.run }: Where = {},
+  { namespace = "", run }: Where = {},
 ): Promise<string | undefined> {
-  const { table, column, and, isInNamespace }: Place = PLACES[kind];
-  const look = async (compare: ">=" | "<" | "like", from: string): Promise<readonly string[]> => {
-    const compared = compare === "like" ? `replace(${column}, '-', '')` : column;
-    const conditions = [`${compared} ${compare} $1`, ...(and === "" ? [] : [and])];
-    if (isInNamespace) conditions.push("namespace = $2");
-    const text = `select distinct ${column} as found from ${database.table(table)}
-      where ${conditions.join(" and ")}
-      order by ${column} ${compare === "<" ? "desc" : "asc"} limit ${LOOKED_AT}`;
-    const rows = await run(text, isInNamespace ? [from, namespace] : [from]);
-    // The id of a Job may have a part after the name.
-    return rows.map(({ found }) => (found as string).replace(/\..*$/, ""));
-  };
-  const begin = name.slice(0, 2);
+  const search = (match: NameSearch["match"], text: string) =>
+    searchNames(fleet, kind, { namespace, match, name: text, limit: SEARCH_LIMIT }, run);
   const part = foldWord(name).replace(/[^a-z0-9]/g, "");
   const found = [
-    ...(await look(">=", begin)),
-    ...(await look("<", name)),
-    ...(await look(">=", name)),
-    ...(kind === "Job" || part === "" ? [] : await look("like", `%${part}%`)),
+    ...(await search("from", name.slice(0, 2))),
+    ...(await search("before", name)),
+    ...(await search("from", name)),
+    ...(part === "" ? [] : await search("like", `%${part}%`)),
   ];
-  const others = found.filter((one) => one !== name);
+  // The id of a Job may have a suffix after the name.
+  const others = found.map((one) => one.replace(/\..*$/, "")).filter((one) => one !== name);
   return nearestName(name, others, { partial: true });
+}
+
+const CONDITIONS = {
+  from: "name >= $1",
+  before: "name < $1",
+  like: "replace(name, '-', '') like $1",
+};
+
+async function searchNames(
+  { scheduler, database }: Fleet,
+  kind: Kind,
+  search: NameSearch,
+  run: Run = database.run,
+): Promise<readonly string[]> {
+  const { namespace, match, name, limit } = search;
+  if (kind === "Job") return match === "like" ? [] : scheduler.jobs.searchIds({ ...search, match });
+  if (kind === "CronJob") return scheduler.schedules.searchNames(search);
+  const isNamespaced = kind === "secret";
+  const text = `select distinct name from ${database.table(TABLES[kind])}
+    where ${CONDITIONS[match]} ${isNamespaced ? "and namespace = $2" : ""}
+    order by name ${match === "before" ? "desc" : "asc"} limit ${limit}`;
+  const rows = await run(text, isNamespaced ? [name, namespace] : [name]);
+  return rows.map((row) => row.name as string);
 }
 
 /** Another namespace that has the name. */
 async function otherNamespace(
-  { database }: Fleet,
+  { scheduler, database }: Fleet,
   kind: Kind,
   name: string,
   { namespace, run = database.run }: Where,
 ): Promise<string | undefined> {
-  const { table, column, and }: Place = PLACES[kind];
   if (namespace === undefined) return undefined;
-  const text = `select n.name as found
-    from (select name from ${database.table("namespaces")} order by name limit ${LOOKED_AT}) n
-    where n.name <> $1 and exists (select 1 from ${database.table(table)} t
-      where t.namespace = n.name and t.${column} = $2${and === "" ? "" : ` and t.${and}`})
-    order by n.name limit 1`;
-  const [row] = await run(text, [namespace, name]);
-  return row?.found as string | undefined;
+  const selectOthers = `select name from ${database.table("namespaces")}
+    where name <> $1 order by name limit ${SEARCH_LIMIT}`;
+  if (kind !== "Job" && kind !== "CronJob") {
+    const text = `select min(namespace) as namespace from ${database.table(TABLES[kind])}
+      where namespace in (${selectOthers}) and name = $2`;
+    const [row] = await run(text, [namespace, name]);
+    return (row?.namespace as string | null) ?? undefined;
+  }
+  const others = (await run(selectOthers, [namespace])).map((row) => row.name as string);
+  if (kind === "CronJob")
+    return (await scheduler.schedules.namespacesWith(name, others)).toSorted()[0];
+  const jobs = await scheduler.jobs.load(others.map((other) => ({ namespace: other, id: name })));
+  return jobs.map((job) => job.namespace).sort()[0];
 }

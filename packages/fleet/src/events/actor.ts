@@ -1,4 +1,4 @@
-import type { Fleet } from "../fleet.ts";
+import type { Fleet } from "../context.ts";
 import type { AttributedEvent } from "./feed.ts";
 
 /** The actor of the token in the setting `operatorToken`. */
@@ -11,7 +11,7 @@ export const ANONYMOUS = "anonymous";
  * controllers that a request wakes, which hold the fleet itself, never inherit the name.
  */
 export function actingAs(fleet: Fleet, actor: string): Fleet {
-  const { feed, runtime } = fleet;
+  const { feed, scheduler } = fleet;
   const suffix = actor === ANONYMOUS ? "" : ` (by ${actor})`;
   return {
     ...fleet,
@@ -19,12 +19,8 @@ export function actingAs(fleet: Fleet, actor: string): Fleet {
       ...feed,
       tell: (event) => feed.tell({ ...event, actor, message: event.message + suffix }),
     },
-    runtime: {
-      ...runtime,
-      emit(event) {
-        const attributed: AttributedEvent = { ...event, actor, message: event.message + suffix };
-        runtime.emit(attributed);
-      },
-    },
+    scheduler: scheduler.mapEvents(
+      (event): AttributedEvent => ({ ...event, actor, message: event.message + suffix }),
+    ),
   };
 }

@@ -1,14 +1,9 @@
 import type { EventView } from "@mesh/protocol";
-import {
-  type Database,
-  insert,
-  members,
-  type Row,
-  recordOf,
-  type SchedulerEvent,
-} from "@mesh/scheduler/engine";
+import type { SchedulerEvent } from "@mesh/scheduler";
+import type { Row } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
-import { EVENT } from "../db/migrations.ts";
+import { fromRow, insertRows, selectList } from "../db/rows.ts";
+import { type Database, EVENT } from "../db/tables.ts";
 import { isFormat1Id } from "../upgrade/upgraded-database.ts";
 
 /** Something to tell; it gets its number when it is stored. */
@@ -44,8 +39,8 @@ export function createFeed(
   const { run, transact, isPostgres, table } = database;
   const events = table("events");
   const sql = {
-    insert: insert(database, events, EVENT),
-    read: `select id as "id", ${members(EVENT)} from ${events} where id > $1 order by id limit $2`,
+    insert: insertRows(database, events, EVENT),
+    read: `select id as "id", ${selectList(EVENT)} from ${events} where id > $1 order by id limit $2`,
     prune: `delete from ${events} where id in (select id from ${events}
       where id <= (select max(id) from ${events}) - ${KEPT} order by id limit ${PRUNED})
       returning id`,
@@ -102,7 +97,7 @@ function asRow({ at, type, subject, message, actor, data: details }: NewEvent) {
 }
 
 function viewOf(row: Row): EventView {
-  const { data, at, type, message, ...subject } = recordOf<
+  const { data, at, type, message, ...subject } = fromRow<
     EventView["subject"] & Pick<EventView, "at" | "type" | "message"> & { readonly data?: string }
   >(EVENT, row);
   const { actor, ...details } = readStored<EventView["data"]>(data, undefined) ?? {};

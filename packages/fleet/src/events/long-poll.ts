@@ -1,13 +1,13 @@
-import type { News, Store } from "@mesh/scheduler/engine";
+import type { ControlPlane, Topic } from "@mesh/scheduler/control-plane";
 
-/** Lets requests wait for news, and ends all waits when the server stops. */
+/** Lets requests wait for notifications, and ends all waits when the server stops. */
 export interface Waits {
   /**
-   * The first answer that `read` has, read anew after each news of this kind; none once `seconds`
+   * The first answer that `read` has, read again after each notification; none once `seconds`
    * have passed, the caller has gone, or the server stops.
    */
   until<T>(options: {
-    readonly news: News;
+    readonly topic: Topic;
     readonly seconds: number;
     readonly read: () => Promise<T | undefined>;
     /** Ends the wait early. */
@@ -16,19 +16,19 @@ export interface Waits {
   close(): void;
 }
 
-export function createWaits(store: Pick<Store, "onNews">): Waits {
-  const waiting = new Map<() => void, News>();
+export function createWaits(scheduler: Pick<ControlPlane, "subscribe">): Waits {
+  const waiting = new Map<() => void, Topic>();
   let isClosed = false;
-  const endNews = store.onNews((news) => {
-    for (const [wake, wanted] of waiting) if (wanted === news) wake();
+  const unsubscribe = scheduler.subscribe((topic) => {
+    for (const [wake, wanted] of waiting) if (wanted === topic) wake();
   });
   return {
-    async until({ news, seconds, read, signal }) {
+    async until({ topic, seconds, read, signal }) {
       let isOver = seconds <= 0 || signal?.aborted === true;
-      let hasNews = false;
+      let isNotified = false;
       let go = (): void => undefined;
       const wake = (): void => {
-        hasNews = true;
+        isNotified = true;
         go();
       };
       const end = (): void => {
@@ -37,14 +37,14 @@ export function createWaits(store: Pick<Store, "onNews">): Waits {
       };
       const late = setTimeout(end, Math.max(0, seconds) * 1000);
       signal?.addEventListener("abort", end);
-      waiting.set(wake, news);
+      waiting.set(wake, topic);
       try {
         for (;;) {
-          hasNews = false;
+          isNotified = false;
           const answer = await read();
           if (answer !== undefined || isOver || isClosed) return answer;
-          // There may have been news while it read.
-          if (!hasNews) await new Promise<void>((resolve) => (go = resolve));
+          // There may have been a notification while it read.
+          if (!isNotified) await new Promise<void>((resolve) => (go = resolve));
         }
       } finally {
         clearTimeout(late);
@@ -54,7 +54,7 @@ export function createWaits(store: Pick<Store, "onNews">): Waits {
     },
     close() {
       isClosed = true;
-      endNews();
+      unsubscribe();
       for (const wake of [...waiting.keys()]) wake();
     },
   };

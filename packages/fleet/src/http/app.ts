@@ -89,7 +89,7 @@ export function buildApp(
   });
   app.register(async (operators) => serveOperators(operators, parts));
   app.register(async (agents) => agentRoutes(agents, parts));
-  pageRoutes(app);
+  pageRoutes(app, parts);
   joinRoute(app, parts.fleet, auth.nodeTokens);
   return app;
 }

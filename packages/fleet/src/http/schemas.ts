@@ -1,6 +1,6 @@
 import type { Diagnostic } from "@mesh/declaration";
 import * as v from "valibot";
-import { texts } from "../db/json.ts";
+import { stringMap } from "../admission/string-map.ts";
 import { invalid, type Refusal, refusal } from "../errors/api-error.ts";
 import { duplicateKey } from "./duplicate-key.ts";
 
@@ -176,7 +176,7 @@ const secretValue = v.pipe(
 export const secretQuery = v.strictObject({ key: v.optional(fileName) });
 export const secretBody = v.strictObject({
   values: v.pipe(
-    texts(fileName, secretValue),
+    stringMap(fileName, secretValue),
     v.check((values) => Object.keys(values).length >= 1, "must have at least one key"),
     v.check((values) => Object.keys(values).length <= 100, "must have at most 100 keys"),
   ),

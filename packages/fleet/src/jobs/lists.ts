@@ -1,7 +1,8 @@
 import type { JobView, TaskView } from "@mesh/protocol";
-import type { JobFilter, JobRecord } from "@mesh/scheduler/engine";
+import { isDue, type JobFilter, type StoredJob } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
 import { requireNamespace } from "../admission/manifests.ts";
+import type { Fleet } from "../context.ts";
 import {
   keyNumber,
   keyString,
@@ -11,12 +12,11 @@ import {
   pager,
 } from "../db/paging.ts";
 import { whyWaiting } from "../dispatch/unschedulable.ts";
-import type { Fleet } from "../fleet.ts";
 import { requireNode } from "../nodes/registry.ts";
 import { outputTails } from "./logs.ts";
 import { findJob } from "./lookup.ts";
-import { jobView } from "./manage.ts";
 import { nameOf } from "./spec.ts";
+import { jobView } from "./views.ts";
 
 const JOBS = pager("Jobs", v.object({ createdAt: keyNumber, id: keyString }));
 const TASKS = pager("tasks", v.object({ createdAt: keyNumber, id: keyString, attempt: keyNumber }));
@@ -33,7 +33,13 @@ export async function readJobViews(
   await requireNamespace(fleet, namespace);
   const { only, since, limit } = query;
   const after = JOBS.after(query);
-  const records = await fleet.store.listJobs({ namespace, only, since, after, limit: limit + 1 });
+  const records = await fleet.scheduler.jobs.list({
+    namespace,
+    only,
+    since,
+    after,
+    limit: limit + 1,
+  });
   const page = JOBS.page(records, query, ({ createdAt, id }) => ({ createdAt, id }));
   const items = page.items.map(jobView).filter(({ state }) => state.job.deletedAt === undefined);
   return { ...page, items };
@@ -55,10 +61,8 @@ export async function readTasks(
       attempt,
     }),
   );
-  const now = fleet.store.now();
-  const waiting = page.items
-    .map(({ record }) => record)
-    .filter(({ worker, dueAt = Infinity }) => worker === undefined && dueAt <= now);
+  const now = fleet.scheduler.now();
+  const waiting = page.items.map(({ record }) => record).filter((record) => isDue(record, now));
   const why = await whyWaiting(fleet, [...new Set(waiting.map(({ work }) => work))]);
   const tails = await outputTails(
     fleet,
@@ -83,7 +87,7 @@ export async function readTasks(
 
 /** An unreadable Job has a row without a task, so that a cursor can move past it. */
 interface TaskRow {
-  readonly record: JobRecord;
+  readonly record: StoredJob;
   readonly attempt: number;
   readonly task?: TaskView["task"];
 }
@@ -101,12 +105,12 @@ async function taskRows(
     return record === undefined ? [] : rowsOf(record).filter(isRemaining);
   }
   // The previous page may have ended between two attempts of one Job.
-  const begun = after ? await fleet.store.loadJobs([{ namespace, id: after.id }]) : [];
-  const older = await fleet.store.listJobs({ namespace, after, limit: query.limit + 1 });
+  const begun = after ? await fleet.scheduler.jobs.load([{ namespace, id: after.id }]) : [];
+  const older = await fleet.scheduler.jobs.list({ namespace, after, limit: query.limit + 1 });
   return [...begun.flatMap(rowsOf).filter(isRemaining), ...older.flatMap(rowsOf)];
 }
 
-function rowsOf(record: JobRecord): readonly TaskRow[] {
+function rowsOf(record: StoredJob): readonly TaskRow[] {
   const { tasks } = jobView(record).state;
   if (tasks.length === 0) return [{ record, attempt: 0 }];
   return tasks.map((task, index) => ({ record, attempt: index + 1, task })).reverse();
@@ -119,9 +123,9 @@ export async function readNodeTasks(
   query: PageQuery,
 ): Promise<Page<TaskView>> {
   await requireNode(fleet, node);
-  const keyOf = (record: JobRecord): string =>
+  const keyOf = (record: StoredJob): string =>
     `${String(record.createdAt).padStart(16, "0")} ${record.namespace}/${record.id}`;
-  const page = pageInMemory(NODE_TASKS, await fleet.store.placedJobs([node]), query, keyOf);
+  const page = pageInMemory(NODE_TASKS, await fleet.scheduler.assignments.list(node), query, keyOf);
   const items = page.items.flatMap((record) => {
     const { tasks } = jobView(record).state;
     const task = tasks.at(-1);

@@ -1,32 +1,14 @@
 import type { OutputPiece, OutputRequest } from "@mesh/protocol";
-import {
-  type Columns,
-  insert,
-  keyText,
-  members,
-  nameWithin,
-  type Row,
-  type Run,
-  recordOf,
-} from "@mesh/scheduler/engine";
-import { OUTPUT, OUTPUT_SIZE } from "../db/migrations.ts";
+import { type Columns, keyText, type Row, type Run } from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
 import { keyNumber, type Page, type PageQuery, pager } from "../db/paging.ts";
+import { fromRow, insertRows, selectList, unqualified } from "../db/rows.ts";
+import { OUTPUT, OUTPUT_SIZE } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
-import type { Fleet } from "../fleet.ts";
+import { OUTPUT_LIMITS, type OutputLimits } from "../settings.ts";
 import { format1KeyOf } from "../upgrade/upgraded-database.ts";
 import { jobsOfTasks, parseTaskId, stateOf } from "./lookup.ts";
 
-/** How much of what runs print is kept. */
-export interface OutputLimits {
-  /** Of each run, in characters. Its beginning and its end stay, and the middle goes. */
-  readonly ofRun: number;
-  /** Of all runs. Those go first that have printed nothing for the longest time. */
-  readonly ofAll: number;
-  /** For how many days after a run has last printed something. */
-  readonly days: number;
-}
-
-export const OUTPUT_LIMITS: OutputLimits = { ofRun: 10_000_000, ofAll: 1_000_000_000, days: 7 };
 const limitsOf = ({ settings }: Fleet): OutputLimits => settings.output ?? OUTPUT_LIMITS;
 
 /** What a piece takes besides its text, so that many small ones count as what they are. */
@@ -39,7 +21,7 @@ const CONTAINER = /^[^.]+\.[^.]+\.[^.]+$/;
  * of others' runs is left out: they would lose the pieces that it was faster with.
  */
 export async function storeOutput(fleet: Fleet, request: OutputRequest): Promise<void> {
-  const { database, store } = fleet;
+  const { database, scheduler } = fleet;
   const isOwn = await ownRuns(fleet, request);
   // No database keeps a NUL in a text.
   const items = request.pieces
@@ -49,7 +31,7 @@ export async function storeOutput(fleet: Fleet, request: OutputRequest): Promise
   const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
   await database.transact(async (run) => {
     const fresh = await run(
-      `${insert(database, pieces, OUTPUT)} on conflict do nothing returning of_run as "of", number`,
+      `${insertRows(database, pieces, OUTPUT)} on conflict do nothing returning of_run as "of", number`,
       [{ columns: OUTPUT, items }],
     );
     const isFresh = new Set(fresh.map(({ of, number }) => `${number} ${of}`));
@@ -59,10 +41,10 @@ export async function storeOutput(fleet: Fleet, request: OutputRequest): Promise
       added.set(of, (added.get(of) ?? 0) + text.length + PIECE);
     }
     if (added.size === 0) return;
-    const grown = [...added].map(([of, size]) => ({ of, size, at: store.now() }));
-    const name = nameWithin(sizes);
+    const grown = [...added].map(([of, size]) => ({ of, size, at: scheduler.now() }));
+    const name = unqualified(sizes);
     await run(
-      `${insert(database, sizes, OUTPUT_SIZE)} on conflict (of_run)
+      `${insertRows(database, sizes, OUTPUT_SIZE)} on conflict (of_run)
         do update set at = excluded.at, size = ${name}.size + excluded.size`,
       [{ columns: OUTPUT_SIZE, items: grown }],
     );
@@ -130,7 +112,7 @@ async function cutMiddle(fleet: Fleet, run: Run, of: string): Promise<void> {
 }
 
 const pieceOf = (row: Row): OutputPiece => {
-  const { number, at, text, cut } = recordOf<OutputPiece>(OUTPUT, row);
+  const { number, at, text, cut } = fromRow<OutputPiece>(OUTPUT, row);
   return { number, at, text, ...(cut === undefined ? {} : { cut }) };
 };
 
@@ -145,10 +127,10 @@ export async function readOutput(
     readonly signal?: AbortSignal | undefined;
   },
 ): Promise<readonly OutputPiece[]> {
-  const text = `select ${members(OUTPUT)} from ${database.table("output")}
+  const text = `select ${selectList(OUTPUT)} from ${database.table("output")}
     where of_run = $1 and number >= cast($2 as bigint) order by number limit $3`;
   const pieces = await waits.until({
-    news: "output",
+    topic: "output",
     seconds: options.waitSeconds,
     async read() {
       const rows = await database.run(text, [of, options.from, options.limit]);
@@ -196,7 +178,7 @@ export async function outputTails(
   runs: readonly string[],
 ): Promise<ReadonlyMap<string, string>> {
   const output = database.table("output");
-  const text = `select ${members(OUTPUT, "o")} from ${database.rows(RUN)} i
+  const text = `select ${selectList(OUTPUT, "o")} from ${database.rows(RUN)} i
     join ${output} o on o.of_run = i."of"
     where o.number > (select max(m.number) from ${output} m where m.of_run = i."of") - 20
     order by o.number`;
@@ -204,7 +186,7 @@ export async function outputTails(
   const rows = items.length === 0 ? [] : await database.run(text, [{ columns: RUN, items }]);
   const tails = new Map<string, string>();
   for (const row of rows) {
-    const { of } = recordOf<{ readonly of: string }>(OUTPUT, row);
+    const { of } = fromRow<{ readonly of: string }>(OUTPUT, row);
     tails.set(of, `${tails.get(of) ?? ""}${pieceOf(row).text}`.slice(-TAIL));
   }
   return tails;
@@ -230,7 +212,7 @@ const RUNS = 500;
 
 /** Removes the output of the oldest runs while there is too much. Answers whether more is to go. */
 export async function pruneOutput(fleet: Fleet): Promise<boolean> {
-  const { database, store } = fleet;
+  const { database, scheduler } = fleet;
   const { days, ofAll } = limitsOf(fleet);
   const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
   const [total] = await database.run(`select coalesce(sum(size), 0) as size from ${sizes}`, []);
@@ -240,7 +222,7 @@ export async function pruneOutput(fleet: Fleet): Promise<boolean> {
   );
   let left = Number(total?.size);
   const items = oldest.filter(({ at, size }) => {
-    const isOld = left > ofAll || Number(at) < store.now() - days * DAY;
+    const isOld = left > ofAll || Number(at) < scheduler.now() - days * DAY;
     if (isOld) left -= Number(size);
     return isOld;
   });

@@ -1,12 +1,12 @@
 import {
   factsOf,
   type JobKey,
-  type JobRecord,
   keyText,
   readJob,
+  type StoredJob,
   type WorkState,
-} from "@mesh/scheduler/engine";
-import type { Fleet } from "../fleet.ts";
+} from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
 import { format1KeyOf, isFormat1Id } from "../upgrade/upgraded-database.ts";
 import { nameOf } from "./spec.ts";
 
@@ -15,13 +15,13 @@ import { nameOf } from "./spec.ts";
  * that no two active ones can have it; what tells them apart comes after the name. A Job from
  * release 938587e keeps its UUID.
  */
-export function jobIdOf(record: JobRecord): string {
+export function jobIdOf(record: StoredJob): string {
   const { uid } = factsOf(record);
   return uid !== undefined && isFormat1Id(uid) ? uid : retiredIdOf(record);
 }
 
 /** The id under which a Job is stored once another has its name. A run never gives up its name. */
-export function retiredIdOf(record: JobRecord): string {
+export function retiredIdOf(record: StoredJob): string {
   const { uid } = factsOf(record);
   const keepsId = uid === undefined || record.scheduleUid !== undefined || record.id.includes(".");
   return keepsId ? record.id : `${record.id}.${uid}`;
@@ -31,7 +31,7 @@ export function retiredIdOf(record: JobRecord): string {
 const ANY_NAMESPACE = "";
 
 /** The id of a task, by which its node reports it. */
-export function taskIdOf(record: JobRecord, jobId: string, taskId: string): string {
+export function taskIdOf(record: StoredJob, jobId: string, taskId: string): string {
   const id = jobId + taskId.slice(taskId.lastIndexOf("-"));
   return jobId === factsOf(record).uid ? id : `${record.namespace}.${id}`;
 }
@@ -47,11 +47,11 @@ export function parseTaskId(taskId: string): { readonly job: JobKey; readonly in
 export async function loadJobs(
   fleet: Fleet,
   ids: readonly JobKey[],
-): Promise<ReadonlyMap<string, JobRecord>> {
+): Promise<ReadonlyMap<string, StoredJob>> {
   const wanted = new Map(ids.map((key) => [keyText(key), key]));
-  const found = new Map<string, JobRecord>();
+  const found = new Map<string, StoredJob>();
   const look = async (keys: readonly JobKey[]): Promise<void> => {
-    for (const record of keys.length === 0 ? [] : await fleet.store.loadJobs(keys)) {
+    for (const record of await fleet.scheduler.jobs.load(keys)) {
       const { namespace } = record;
       const key = keyText({ namespace, id: retiredIdOf(record) });
       if (wanted.has(key)) found.set(key, record);
@@ -72,12 +72,12 @@ export async function loadJobs(
 
 /** The Job that had this UUID in release 938587e. */
 async function format1Job(
-  { database, store }: Fleet,
+  { database, scheduler }: Fleet,
   { namespace, id }: JobKey,
-): Promise<JobRecord | undefined> {
+): Promise<StoredJob | undefined> {
   const key = isFormat1Id(id) ? await format1KeyOf(database, id) : undefined;
   if (key === undefined || ![key.namespace, ANY_NAMESPACE].includes(namespace)) return undefined;
-  const records = await store.loadJobs([key, { ...key, id: `${key.id}.${id}` }]);
+  const records = await scheduler.jobs.load([key, { ...key, id: `${key.id}.${id}` }]);
   return records.find((record) => jobIdOf(record) === id);
 }
 
@@ -89,16 +89,16 @@ export async function jobsOfTasks(
   fleet: Fleet,
   node: string,
   taskIds: Iterable<string>,
-): Promise<ReadonlyMap<string, JobRecord>> {
-  const atHand = new Map<string, JobRecord>();
+): Promise<ReadonlyMap<string, StoredJob>> {
+  const cached = new Map<string, StoredJob>();
   const others: JobKey[] = [];
   for (const { job, index } of Array.from(taskIds, parseTaskId)) {
     const record = fleet.placed.get(keyText(job));
     const isSure = record && stateOf(record)?.tasks[index]?.nodeId === node;
-    if (isSure) atHand.set(keyText(job), record);
+    if (isSure) cached.set(keyText(job), record);
     else others.push(job);
   }
-  return new Map([...atHand, ...(await loadJobs(fleet, others))]);
+  return new Map([...cached, ...(await loadJobs(fleet, others))]);
 }
 
 /** The Job with this id, or the newest one with this name that is not deleted. */
@@ -106,12 +106,12 @@ export async function findJob(
   fleet: Fleet,
   namespace: string,
   nameOrId: string,
-): Promise<JobRecord | undefined> {
+): Promise<StoredJob | undefined> {
   if (nameOrId.includes(".")) {
     const key = { namespace, id: nameOrId };
     return (await loadJobs(fleet, [key])).get(keyText(key));
   }
-  const [record] = await fleet.store.loadJobs([{ namespace, id: nameOrId }]);
+  const [record] = await fleet.scheduler.jobs.load([{ namespace, id: nameOrId }]);
   if (record !== undefined && jobIdOf(record) === nameOrId) return record;
   const isGone = record === undefined || stateOf(record)?.job.deletedAt !== undefined;
   if (!isGone) return record;
@@ -121,22 +121,17 @@ export async function findJob(
 
 /** The newest Job that once had the name, and gave it to another. */
 async function earlierJob(
-  { database, store }: Fleet,
+  { scheduler }: Fleet,
   namespace: string,
   name: string,
-): Promise<JobRecord | undefined> {
-  const id = database.isPostgres ? `id like '%.%' and id collate "C"` : "id";
-  const text = `select id from ${database.table("jobs")} where namespace = $1
-    and ${id} > $2 and ${id.replace(/^.* and /, "")} < $3`;
-  const rows = await database.run(text, [namespace, `${name}.`, `${name}/`]);
-  if (rows.length === 0) return undefined;
-  const found = await store.loadJobs(rows.map((row) => ({ namespace, id: row.id as string })));
+): Promise<StoredJob | undefined> {
+  const found = await scheduler.jobs.loadRenamed({ namespace, id: name });
   const kept = found.filter((job) => stateOf(job)?.job.deletedAt === undefined);
   return [...kept].sort((a, b) => b.createdAt - a.createdAt)[0];
 }
 
 /** The state of a Job; nothing where it cannot be read. */
-export function stateOf(record: JobRecord): WorkState | undefined {
+export function stateOf(record: StoredJob): WorkState | undefined {
   try {
     return readJob(record);
   } catch {

@@ -1,4 +1,3 @@
-import { scheduleOfRun } from "@mesh/concurrency";
 import { compareManifests, type JobManifest } from "@mesh/declaration";
 import {
   decideApplication,
@@ -6,35 +5,27 @@ import {
   isTerminalJob,
   isTerminalTask,
   type JobSpec,
-  type JobState,
   type JobStatus,
 } from "@mesh/jobs";
-import type { ApplyAnswer, JobView, RunOrigin } from "@mesh/protocol";
-import {
-  factsOf,
-  gather,
-  type JobRecord,
-  readJob,
-  type Sending,
-  sendEvents,
-  type WorkState,
-} from "@mesh/scheduler/engine";
+import type { ApplyAnswer, JobView } from "@mesh/protocol";
+import { type JobTransition, readJob, type StoredJob } from "@mesh/scheduler/control-plane";
 import { type Admitted, requireNamespace } from "../admission/manifests.ts";
+import type { Fleet } from "../context.ts";
 import { invalid, type Refusal, refusal } from "../errors/api-error.ts";
 import { notFound } from "../errors/not-found.ts";
-import type { Fleet } from "../fleet.ts";
 import { missingSecrets } from "../resources/secrets.ts";
-import { findJob, jobIdOf, retiredIdOf, stateOf, taskIdOf } from "./lookup.ts";
+import { findJob, jobIdOf, retiredIdOf, stateOf } from "./lookup.ts";
 import { nameOf, newJob, specOfRecord } from "./spec.ts";
+import { jobEvent, jobView } from "./views.ts";
 
-async function requireJob(fleet: Fleet, namespace: string, nameOrId: string): Promise<JobRecord> {
+async function requireJob(fleet: Fleet, namespace: string, nameOrId: string): Promise<StoredJob> {
   await requireNamespace(fleet, namespace);
   const record = await findJob(fleet, namespace, nameOrId);
   if (record === undefined) throw await notFound(fleet, "Job", nameOrId, { namespace });
   return record;
 }
 
-function refuseUnreadable(record: JobRecord): void {
+function refuseUnreadable(record: StoredJob): void {
   if (stateOf(record) !== undefined) return;
   const text = `the stored state of Job ${nameOf(record)} cannot be read`;
   throw refusal(409, "job.unreadable", text, "delete it and create it again");
@@ -59,7 +50,7 @@ export async function waitForAttempt(
 ): Promise<JobView> {
   const { attempt, waitSeconds: seconds, signal } = options;
   const ended = await fleet.waits.until({
-    news: "events",
+    topic: "events",
     seconds,
     async read() {
       const view = await readJobView(fleet, namespace, nameOrId);
@@ -69,48 +60,6 @@ export async function waitForAttempt(
     signal,
   });
   return ended ?? readJobView(fleet, namespace, nameOrId);
-}
-
-/** A Job as its users see it. One that cannot be read says why. */
-export function jobView(record: JobRecord): JobView {
-  const origin = originOf(record);
-  const common = origin === undefined ? {} : { origin };
-  try {
-    return { state: publicState(record, readJob(record)), ...common };
-  } catch (error) {
-    const { namespace, status, createdAt } = record;
-    const state: JobState = {
-      v: 1,
-      job: {
-        ...{ id: jobIdOf(record), namespace, status: status as JobStatus },
-        spec: { name: nameOf(record), image: "", backoffLimit: 0, resources: {} },
-        ...{ attempts: 0, ignoredFailures: 0, taskIds: [], createdAt, updatedAt: createdAt },
-      },
-      tasks: [],
-    };
-    return { state, ...common, problem: (error as Error).message };
-  }
-}
-
-/** The state with the spec that the user wrote, and the ids that users know. */
-function publicState(record: JobRecord, { v, job, tasks }: WorkState): JobState {
-  const jobId = jobIdOf(record);
-  const idOf = (taskId: string): string => taskIdOf(record, jobId, taskId);
-  return {
-    v,
-    job: { ...job, id: jobId, spec: specOfRecord(record), taskIds: job.taskIds.map(idOf) },
-    tasks: tasks.map((task) => ({ ...task, id: idOf(task.id), jobId })),
-  };
-}
-
-export function originOf(record: JobRecord): RunOrigin | undefined {
-  const { scheduleUid } = record;
-  const { origin, scheduledAt: occurrenceAt } = factsOf(record);
-  if (scheduleUid === undefined || origin === undefined) return undefined;
-  const scheduleName = scheduleOfRun(nameOf(record), origin) ?? nameOf(record);
-  const isNow = origin.startsWith("trigger:");
-  const at = isNow || occurrenceAt === undefined ? {} : { occurrenceAt };
-  return { scheduleUid, scheduleName, origin, ...at };
 }
 
 /** A new Job: refused where an active one has the name. */
@@ -149,7 +98,7 @@ export async function applyJob(
       return { outcome: "unchanged", warnings };
     case "replace":
       await insertJob(fleet, namespace, spec, options);
-      if (!options.dryRun) await deleteJob(fleet, namespace, jobIdOf(known as JobRecord));
+      if (!options.dryRun) await deleteJob(fleet, namespace, jobIdOf(known as StoredJob));
       return { outcome: "replaced", warnings, ...(before && { before }) };
     case "active": {
       const text = `Job ${spec.name} is still active with a different spec`;
@@ -164,27 +113,17 @@ export async function applyJob(
   }
 }
 
-/** Inserts new Jobs, of which many may come at a time. */
-export const inserter = ({ store }: Pick<Fleet, "store">) =>
-  gather(async (jobs: readonly JobRecord[]) => {
-    const added = new Set(
-      (await store.insertJobs(jobs)).map(({ namespace, id }) => `${namespace}/${id}`),
-    );
-    // The same name may be among them twice: only the first is new.
-    return jobs.map(({ namespace, id }) => added.delete(`${namespace}/${id}`));
-  });
-
 /** Stores a new Job under its name. An ended one that has the name keeps its id, and is kept. */
 async function insertJob(
   fleet: Fleet,
   namespace: string,
   spec: JobSpec,
   { dryRun }: { readonly dryRun: boolean } = { dryRun: false },
-): Promise<JobRecord> {
-  const { store, feed } = fleet;
-  const record = refusing(() => newJob(namespace, spec, store.now()));
-  const findEnded = async (): Promise<JobRecord | undefined> => {
-    const [known] = await store.loadJobs([record]);
+): Promise<StoredJob> {
+  const { scheduler, feed } = fleet;
+  const record = refusing(() => newJob(namespace, spec, scheduler.now()));
+  const findEnded = async (): Promise<StoredJob | undefined> => {
+    const [known] = await scheduler.jobs.load([record]);
     const isFree = known === undefined || isTerminalJob(known.status as JobStatus);
     if (!isFree || (known && retiredIdOf(known) === known.id))
       throw nameInUse(namespace, spec.name);
@@ -194,9 +133,9 @@ async function insertJob(
     await findEnded();
     return record;
   }
-  while (!(await fleet.insert(record))) {
+  while (!(await scheduler.jobs.insert(record))) {
     const known = await findEnded();
-    if (known && (await store.replaceJob(known, retiredIdOf(known), record))) break;
+    if (known && (await scheduler.jobs.replace(known, retiredIdOf(known), record))) break;
   }
   feed.tell(jobEvent(record, "job.created", `is created: ${spec.image}`));
   return record;
@@ -243,24 +182,24 @@ export async function deleteJob(fleet: Fleet, namespace: string, nameOrId: strin
     await send(fleet, record, "deleteRequested");
     return;
   }
-  await fleet.store.saveJobs([{ before: record, endsRun: true }]);
+  await fleet.scheduler.jobs.purge(record);
   const text = "is removed: its stored state could not be read";
   fleet.feed.tell(jobEvent(record, "job.removed", text));
 }
 
 async function send(
-  { runtime, feed }: Fleet,
-  record: JobRecord,
+  { scheduler, feed }: Fleet,
+  record: StoredJob,
   type: "cancelRequested" | "deleteRequested",
-): Promise<JobRecord | undefined> {
-  const event = { type, at: runtime.store.now() } as const;
-  const sending: Sending = { record, state: readJob(record), event };
+): Promise<StoredJob | undefined> {
+  const event = { type, at: scheduler.now() } as const;
+  const transition: JobTransition = { record, state: readJob(record), event };
   let isRecorded = false;
-  const emit: typeof runtime.emit = (emitted) => {
+  const { jobs } = scheduler.mapEvents((emitted) => {
     isRecorded = true;
-    runtime.emit(emitted);
-  };
-  const [sent] = await sendEvents({ ...runtime, emit }, [sending]);
+    return emitted;
+  });
+  const [sent] = await jobs.transition([transition]);
   // The scheduler reports only the end of a Job, which may be past or still to come.
   if (sent !== undefined && !sent.wasIgnored && !isRecorded) {
     feed.tell(
@@ -270,21 +209,4 @@ async function send(
     );
   }
   return sent?.record;
-}
-
-/** Something that happened to a Job, for the list of events. */
-export function jobEvent(
-  record: JobRecord,
-  type: string,
-  predicate: string,
-  data: Readonly<Record<string, unknown>> = {},
-) {
-  const { namespace } = record;
-  const name = nameOf(record);
-  return {
-    type,
-    subject: { kind: "job", namespace, name },
-    message: `Job ${namespace}/${name} ${predicate}`,
-    data: { jobId: jobIdOf(record), ...data },
-  } as const;
 }

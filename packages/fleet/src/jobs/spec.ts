@@ -1,14 +1,8 @@
 import type { JobTemplate as ManifestTemplate } from "@mesh/declaration";
 import { createJob, type JobSpec } from "@mesh/jobs";
 import type { Capacity, PlacementConstraint } from "@mesh/placement";
-import {
-  checkSize,
-  type JobRecord,
-  type JobTemplate,
-  newRecord,
-  randomId,
-  type WorkSpec,
-} from "@mesh/scheduler/engine";
+import type { JobTemplate } from "@mesh/scheduler";
+import { newStoredJob, type StoredJob, type WorkSpec } from "@mesh/scheduler/control-plane";
 import { CURRENT_AGENT, fieldsNeedingCurrentAgent, requestOf } from "../dispatch/agent-features.ts";
 
 /** What a task asks of its node. Tasks that ask for the same are one kind of work. */
@@ -42,14 +36,12 @@ export function workOf(namespace: string, template: ManifestTemplate): JobTempla
 }
 
 /** A new Job's record, which has its name as its id. */
-export function newJob(namespace: string, spec: JobSpec, now: number): JobRecord {
+export function newJob(namespace: string, spec: JobSpec, now: number): StoredJob {
   const created = createJob(spec, { jobId: spec.name, namespace, now });
   const { state } = created;
   const own: WorkSpec = { ...splitSpec(namespace, state.job.spec), name: spec.name };
   const job = { ...state.job, spec: own };
-  const record = newRecord({ ...created, state: { ...state, job } }, { uid: randomId(6) });
-  checkSize(record.spec, spec.name);
-  return record;
+  return newStoredJob({ ...created, state: { ...state, job } });
 }
 
 /** A complete spec in two parts: how the work is tried, and as its input what a node needs. */
@@ -92,12 +84,12 @@ export function specOf(name: string, { work: _, countsLost: __, input, ...policy
   return { ...policy, ...(input as ContainerWork), name } as JobSpec;
 }
 
-export function specOfRecord(record: JobRecord): JobSpec {
+export function specOfRecord(record: StoredJob): JobSpec {
   return specOf(nameOf(record), JSON.parse(record.spec) as WorkSpec);
 }
 
 /** A Job keeps its name as its id; after the name it may have something that tells it apart. */
-export const nameOf = ({ id }: Pick<JobRecord, "id">): string => id.replace(/\..*$/, "");
+export const nameOf = ({ id }: Pick<StoredJob, "id">): string => id.replace(/\..*$/, "");
 
 type Written = readonly [
   namespace: string,

@@ -1,30 +1,13 @@
-import { givenBack, nameWithin, readJobs, type Sending, sendEvents } from "@mesh/scheduler/engine";
-import type { Fleet } from "../fleet.ts";
+import type { JobTransition } from "@mesh/scheduler/control-plane";
+import type { Fleet, Leases } from "../context.ts";
 import { specOfRecord } from "../jobs/spec.ts";
 import { nodeEvent } from "./registry.ts";
-
-/** Measures for how long each node has been silent, and acts on it. */
-export interface Leases {
-  /** This server has just stored a heartbeat of the node. */
-  seen(node: string, seenAt: number): void;
-  /**
-   * Marks nodes unreachable after the lease, and fails tasks after their disconnect tolerance.
-   * Returns when to check again. A loop that keeps to that time passes `isPeriodic`: a longer gap
-   * then means that the server or its database was stalled, and is not counted.
-   */
-  judge(options?: { readonly isPeriodic: boolean }): Promise<number | undefined>;
-  /**
-   * Until when schedules should wait after an outage, if they should: a run that ended meanwhile
-   * would otherwise count as active, and skip what is to be caught up.
-   */
-  awaitsReportsUntil(): number | undefined;
-}
 
 interface WatchedNode {
   readonly name: string;
   readonly seenAt: number;
   readonly silentMs: number;
-  readonly hasTasks: boolean | number;
+  readonly hasTasks: boolean;
   /** What its last heartbeat was granted. The agent goes by it, whatever is configured here. */
   readonly leaseMs: number | null;
   readonly toleranceMs: number | null;
@@ -46,20 +29,15 @@ const REPORTS_MS = 3_000;
  * stored, so that a restarted server continues the count without the time in which it was down.
  */
 export function createLeases(fleet: Fleet, elapsed: () => number, onNewNode: () => void): Leases {
-  const { store, database, settings } = fleet;
+  const { scheduler, settings } = fleet;
   const leaseMs = settings.leaseSeconds * 1000;
   const intervalMs = leaseMs / CHECKS_PER_LEASE;
   const silences = new Map<string, Silence>();
-  const hasTasks = `exists (select 1 from ${database.table("jobs")} j
-    where j.worker = ${nameWithin(database.table("nodes"))}.name and j.due_at is not null)`;
-  const watchedNodes = `select name, seen_at as "seenAt", silent_ms as "silentMs",
-      lease_ms as "leaseMs", tolerance_ms as "toleranceMs", ${hasTasks} as "hasTasks"
-    from ${database.table("nodes")} where is_ready or not is_lost or ${hasTasks}`;
   let hasFailed = false;
   let checkedAt = elapsed();
   let awaitsUntil = -Infinity;
   const check = async (maxStepMs: number): Promise<number | undefined> => {
-    const nodes = (await database.run(watchedNodes, [])) as unknown as readonly WatchedNode[];
+    const nodes = await watchedNodes(fleet);
     const gapMs = elapsed() - checkedAt;
     let waitMs = Infinity;
     for (const node of nodes) {
@@ -70,7 +48,7 @@ export function createLeases(fleet: Fleet, elapsed: () => number, onNewNode: () 
       const ms = known === undefined ? silentMs : known.seenAt === seenAt ? known.ms + stepMs : 0;
       silences.set(name, { seenAt, ms, measuredAt });
       // A heartbeat may have come before this check, and ahead of the node's reports.
-      const unheardMs = Math.max(store.now() - seenAt - ms, gapMs);
+      const unheardMs = Math.max(scheduler.now() - seenAt - ms, gapMs);
       const followsOutage = ms < leaseMs && unheardMs > leaseMs;
       if (followsOutage && node.hasTasks) awaitsUntil = measuredAt + REPORTS_MS;
       waitMs = Math.min(waitMs, await applySilence(fleet, node, ms));
@@ -85,7 +63,7 @@ export function createLeases(fleet: Fleet, elapsed: () => number, onNewNode: () 
     },
     awaitsReportsUntil() {
       const leftMs = Math.ceil(awaitsUntil - elapsed());
-      return leftMs > 0 ? store.now() + Math.min(leftMs, 500) : undefined;
+      return leftMs > 0 ? scheduler.now() + Math.min(leftMs, 500) : undefined;
     },
     async judge({ isPeriodic } = { isPeriodic: false }) {
       const longestWaitMs = isPeriodic ? intervalMs : leaseMs;
@@ -93,13 +71,26 @@ export function createLeases(fleet: Fleet, elapsed: () => number, onNewNode: () 
       try {
         const waitMs = await check(hasFailed ? 0 : maxStepMs);
         hasFailed = false;
-        return waitMs === undefined ? undefined : store.now() + Math.min(waitMs, longestWaitMs);
+        return waitMs === undefined ? undefined : scheduler.now() + Math.min(waitMs, longestWaitMs);
       } catch (error) {
         hasFailed = true;
         throw error;
       }
     },
   };
+}
+
+/** All nodes, except lost ones without tasks. */
+async function watchedNodes({ database, scheduler }: Fleet): Promise<readonly WatchedNode[]> {
+  const text = `select name, seen_at as "seenAt", silent_ms as "silentMs", lease_ms as "leaseMs",
+      tolerance_ms as "toleranceMs", is_lost and not is_ready as "isLost"
+    from ${database.table("nodes")}`;
+  const rows = await database.run(text, []);
+  const busy = await scheduler.assignments.busyWorkers(rows.map(({ name }) => name as string));
+  return rows.flatMap(({ isLost, ...node }) => {
+    const hasTasks = busy.has(node.name as string);
+    return isLost && !hasTasks ? [] : ({ ...node, hasTasks } as WatchedNode);
+  });
 }
 
 /** Does what so much silence implies. Returns the milliseconds until the next threshold. */
@@ -138,13 +129,13 @@ async function applySilence(fleet: Fleet, node: WatchedNode, silentMs: number): 
 
 /** Fails the node's tasks whose tolerance is used up. Returns the time left for the next one. */
 async function failExpiredTasks(
-  { runtime, store }: Fleet,
+  { scheduler }: Fleet,
   node: string,
   { silentMs, toleranceMs }: { readonly silentMs: number; readonly toleranceMs: number },
 ): Promise<number> {
-  const at = store.now();
-  const placed = await readJobs(runtime, await store.placedJobs([node]), givenBack);
-  const lost: Sending[] = [];
+  const at = scheduler.now();
+  const placed = await scheduler.assignments.readStates(await scheduler.assignments.list(node));
+  const lost: JobTransition[] = [];
   let nextMs = Infinity;
   for (const { record, state } of placed) {
     const { disconnectToleranceSeconds: ownSeconds } = specOfRecord(record);
@@ -160,6 +151,6 @@ async function failExpiredTasks(
     if (leftMs > 0) nextMs = Math.min(nextMs, leftMs);
     else lost.push({ record, state, event });
   }
-  await sendEvents(runtime, lost);
+  await scheduler.jobs.transition(lost);
   return nextMs;
 }

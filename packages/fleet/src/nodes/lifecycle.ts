@@ -1,22 +1,24 @@
 import type { HeartbeatRequest, Lease, NodeStatus, RegisterRequest } from "@mesh/protocol";
-import { insert } from "@mesh/scheduler/engine";
+import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
-import { NODE } from "../db/migrations.ts";
+import { insertRows } from "../db/rows.ts";
+import { NODE } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
 import { notFound } from "../errors/not-found.ts";
-import type { Fleet, FleetSettings } from "../fleet.ts";
 import { declarationFor } from "../resources/modules.ts";
 import { serverVersion } from "../server/version.ts";
-import { findNode, type NodeRecord, nodeEvent, requireNode, updateNode } from "./registry.ts";
+import type { FleetSettings } from "../settings.ts";
+import type { NodeRecord } from "./record.ts";
+import { findNode, nodeEvent, requireNode, updateNode } from "./registry.ts";
 import { revoking } from "./tokens.ts";
 
 // How a node comes, stays, is lost and goes.
 
 /** The node makes itself known, or comes back; repeating it changes nothing. */
 export async function registerNode(fleet: Fleet, request: RegisterRequest): Promise<Lease> {
-  const { database, store, feed, leases } = fleet;
+  const { database, scheduler, feed, leases } = fleet;
   const { node: name, labels, capacity, engine, agentVersion, zoneData, protocol = 1 } = request;
-  const seenAt = store.now();
+  const seenAt = scheduler.now();
   const described = {
     labels: JSON.stringify(labels),
     engine: JSON.stringify(engine),
@@ -30,7 +32,7 @@ export async function registerNode(fleet: Fleet, request: RegisterRequest): Prom
   if (known === undefined) {
     const declaration = JSON.stringify(await declarationFor(fleet, name, 1));
     const node = { ...described, name, isCordoned: false, generation: 1, declaration };
-    const text = `${insert(database, database.table("nodes"), NODE)} on conflict do nothing`;
+    const text = `${insertRows(database, database.table("nodes"), NODE)} on conflict do nothing`;
     await database.run(text, [{ columns: NODE, items: [node] }]);
   } else await updateNode(fleet, name, described);
   leases.seen(name, seenAt);
@@ -47,7 +49,7 @@ export async function acceptHeartbeat(
   { node: name, status }: HeartbeatRequest,
 ): Promise<Lease> {
   const known = await requireNode(fleet, name);
-  const seenAt = fleet.store.now();
+  const seenAt = fleet.scheduler.now();
   await updateNode(fleet, name, {
     ...renewal(fleet.settings, seenAt),
     status: JSON.stringify(status),
@@ -112,17 +114,14 @@ export async function removeNode(fleet: Fleet, name: string): Promise<void> {
       const help = `move its work to other nodes with mesh drain ${name}, then stop its agent`;
       throw refusal(409, "node.ready", `node ${name} is ready`, help);
     }
-    const tasks = await run(
-      `select id from ${database.table("jobs")} where worker = $1 and due_at is not null limit 1`,
-      [name],
-    );
-    if (tasks.length > 0) {
+    const jobId = (await fleet.scheduler.assignments.busyWorkers([name], run)).get(name);
+    if (jobId !== undefined) {
       const help = "try again when the disconnect tolerance of its tasks has passed";
-      throw refusal(409, "node.has-tasks", `node ${name} may still run ${tasks[0]?.id}`, help);
+      throw refusal(409, "node.has-tasks", `node ${name} may still run ${jobId}`, help);
     }
     const revoked = await run(revoking(tokens), [name]);
     if (removed.length + revoked.length === 0) throw await notFound(fleet, "node", name, { run });
-    for (const table of ["assignments", "claims"]) {
+    for (const table of ["assignments", "claims"] as const) {
       await run(`delete from ${database.table(table)} where node = $1`, [name]);
     }
   });

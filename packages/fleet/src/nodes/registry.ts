@@ -1,47 +1,19 @@
 import type { HostDeclaration } from "@mesh/declaration";
 import type { NodeStatus, NodeView } from "@mesh/protocol";
-import { changes, members, recordOf } from "@mesh/scheduler/engine";
+import type { Row } from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
-import { NODE } from "../db/migrations.ts";
 import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
+import { fromRow, selectList } from "../db/rows.ts";
+import { NODE } from "../db/tables.ts";
 import { notFound } from "../errors/not-found.ts";
-import type { Fleet } from "../fleet.ts";
 import { demandOf } from "../jobs/spec.ts";
+import type { NodeRecord } from "./record.ts";
 
-/** A node as it is stored; labels, engine, status and declaration are JSON. */
-export interface NodeRecord {
-  readonly name: string;
-  readonly labels: string;
-  readonly cpuMillicores: number;
-  readonly memoryBytes: number;
-  readonly engine: string;
-  readonly agentVersion: string;
-  readonly zoneData: string;
-  /** The last heartbeat. */
-  readonly seenAt: number;
-  /** False once its lease has ended. */
-  readonly isReady: boolean;
-  /** True once its disconnect tolerance has passed, too. */
-  readonly isLost: boolean;
-  /** For how long it has been silent while a server could have heard it. */
-  readonly silentMs: number;
-  /** The lease and the disconnect tolerance that its last heartbeat was granted. */
-  readonly leaseMs?: number | undefined;
-  readonly toleranceMs?: number | undefined;
-  /** The version of the messages that its agent understands. */
-  readonly protocol: number;
-  /** It gets no new tasks. */
-  readonly isCordoned: boolean;
-  readonly status?: string | undefined;
-  /** The number of the newest declaration for it. */
-  readonly generation: number;
-  readonly declaration: string;
-}
-
-const nodeOf = (row: Parameters<typeof recordOf>[1]): NodeRecord => recordOf<NodeRecord>(NODE, row);
+const nodeOf = (row: Row): NodeRecord => fromRow<NodeRecord>(NODE, row);
 
 export async function findNode({ database }: Fleet, name: string): Promise<NodeRecord | undefined> {
-  const text = `select ${members(NODE)} from ${database.table("nodes")} where name = $1`;
+  const text = `select ${selectList(NODE)} from ${database.table("nodes")} where name = $1`;
   const [row] = await database.run(text, [name]);
   return row && nodeOf(row);
 }
@@ -58,7 +30,7 @@ export async function listNodes(
   after = "",
 ): Promise<readonly NodeRecord[]> {
   const nodes = database.table("nodes");
-  const text = `select ${members(NODE)} from ${nodes} where name > $1 order by name limit $2`;
+  const text = `select ${selectList(NODE)} from ${nodes} where name > $1 order by name limit $2`;
   return (await database.run(text, [after, limit])).map(nodeOf);
 }
 
@@ -78,13 +50,14 @@ export async function updateNode(
 ): Promise<void> {
   const columns = NODE.filter(([member]) => member !== "name" && member in changed);
   const own = [NODE[0] as (typeof NODE)[number], ...columns];
-  const text = `update ${database.table("nodes")} as n set ${changes(columns, "i")}
+  const changes = columns.map(([field, column]) => `${column} = i."${field}"`);
+  const text = `update ${database.table("nodes")} as n set ${changes.join(", ")}
     from ${database.rows(own)} i where n.name = i."name"`;
   await database.run(text, [{ columns: own, items: [{ name, ...changed }] }]);
 }
 
 export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
-  const { database, store, settings } = fleet;
+  const { database, scheduler, settings } = fleet;
   const names = nodes.map(({ name }) => name);
   const used = await usedByNode(fleet, names);
   const modules = await database.run(
@@ -102,7 +75,7 @@ export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
       engine: readStored(engine, { kind: "simulated", version: "unknown" } as const),
       ...{ agentVersion: node.agentVersion, zoneData: node.zoneData, ready: node.isReady },
       ...(node.isCordoned ? { cordoned: true } : {}),
-      leaseExpiresAt: Math.min(seenAt, store.now()) + settings.leaseSeconds * 1000,
+      leaseExpiresAt: Math.min(seenAt, scheduler.now()) + settings.leaseSeconds * 1000,
       modules: modules.flatMap((row) => (row.node === name ? [row.module as string] : [])),
       generation: node.generation,
       ...(said === undefined ? {} : { status: said }),
@@ -111,9 +84,9 @@ export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
 }
 
 /** What the tasks of each node take from it. */
-export async function usedByNode({ store }: Fleet, names: readonly string[]) {
+export async function usedByNode({ scheduler }: Fleet, names: readonly string[]) {
   const used = new Map<string, { cpuMillicores: number; memoryBytes: number }>();
-  for (const { worker, work, count } of await store.placedWorks(names)) {
+  for (const { worker, work, count } of await scheduler.assignments.count(names)) {
     const { request } = demandOf(work);
     const sum = used.get(worker) ?? { cpuMillicores: 0, memoryBytes: 0 };
     sum.cpuMillicores += count * request.cpuMillicores;

@@ -1,10 +1,10 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { JoinRequest, JoinToken } from "@mesh/protocol";
 import { checkLabelName } from "../admission/manifests.ts";
+import type { Fleet } from "../context.ts";
 import { refusal } from "../errors/api-error.ts";
 import { notFound } from "../errors/not-found.ts";
 import { serverEvent } from "../events/feed.ts";
-import type { Fleet } from "../fleet.ts";
 import { nodeEvent } from "./registry.ts";
 
 /** Only digests are stored, so that nobody can use what a backup contains. */
@@ -20,11 +20,11 @@ const KNOWN_MS = 5_000;
 
 /** Makes a token with which new nodes can get tokens of their own, until it expires. */
 export async function createJoinToken(
-  { database, store, feed }: Fleet,
+  { database, scheduler, feed }: Fleet,
   { expiresSeconds = DAY_SECONDS }: { readonly expiresSeconds?: number | undefined },
 ): Promise<JoinToken> {
   const tokens = database.table("tokens");
-  const now = store.now();
+  const now = scheduler.now();
   const [token, expiresAt] = [newToken("join"), now + expiresSeconds * 1000];
   await database.run(`delete from ${tokens} where expires_at <= $1`, [now]);
   await database.run(`insert into ${tokens} (digest, created_at, expires_at) values ($1, $2, $3)`, [
@@ -42,12 +42,12 @@ export async function createJoinToken(
  * the answer with that token was lost.
  */
 export async function joinNode(
-  { database, store, feed }: Fleet,
+  { database, scheduler, feed }: Fleet,
   { node, joinToken }: JoinRequest,
 ): Promise<{ readonly token: string }> {
   checkLabelName(node, "a node's name");
   const [tokens, nodes] = [database.table("tokens"), database.table("nodes")];
-  const [token, now] = [newToken("node"), store.now()];
+  const [token, now] = [newToken("node"), scheduler.now()];
   const stored = await database.transact(async (run) => {
     const known = await run(
       `select digest from ${tokens} where digest = $1 and node is null and expires_at > $2`,
@@ -94,13 +94,13 @@ export async function revokeToken(fleet: Fleet, node: string): Promise<void> {
 /** Finds whose token it is, by its digest. The answer may be a few seconds old. */
 export type NodeOfToken = (digest: Buffer) => Promise<string | undefined>;
 
-export function tokenReader({ database, store }: Fleet): NodeOfToken {
+export function tokenReader({ database, scheduler }: Fleet): NodeOfToken {
   const known = new Map<string, { readonly node: string; readonly at: number }>();
   const text = `select node from ${database.table("tokens")} where digest = $1
     and node is not null`;
   return async (digest) => {
     const key = digest.toString("hex");
-    const at = store.now();
+    const at = scheduler.now();
     const found = known.get(key);
     // A clock that was set back must not make an answer last.
     if (found !== undefined && Math.abs(at - found.at) < KNOWN_MS) return found.node;

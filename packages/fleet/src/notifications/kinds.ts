@@ -1,7 +1,5 @@
 import * as v from "valibot";
-import type { Fleet } from "../fleet.ts";
-import { forgetOver, noteOverdue } from "../problems/overdue.ts";
-import { KINDS, type Notice } from "./outbox.ts";
+import { KINDS, type Notice } from "./notice.ts";
 
 const names = v.optional(v.array(v.pipe(v.string(), v.minLength(1))));
 
@@ -30,10 +28,4 @@ export function wants({ on, namespaces, schedules }: Wants, notice: Notice): boo
     isAmong(namespaces, notice.namespace) &&
     isAmong(schedules, notice.schedule)
   );
-}
-
-/** Records overdue schedules, and clears those that have caught up. */
-export async function scanForNotices(fleet: Fleet): Promise<void> {
-  await noteOverdue(fleet);
-  await forgetOver(fleet);
 }

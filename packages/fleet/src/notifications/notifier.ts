@@ -1,13 +1,12 @@
 import { setMaxListeners } from "node:events";
-import { type Columns, insert, type Loop, nameWithin, type Row } from "@mesh/scheduler/engine";
-import type { Fleet } from "../fleet.ts";
-import { noteOverdue } from "../problems/overdue.ts";
-import { scanForNotices, type Wants, wants } from "./kinds.ts";
+import type { Columns, Controller, Row } from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
+import { insertRows, unqualified } from "../db/rows.ts";
+import { clearResolvedAlerts, noteOverdue } from "../problems/overdue.ts";
+import { type Wants, wants } from "./kinds.ts";
 import { readHappenings, type Told } from "./outbox.ts";
 import { deliver, INTERVAL_MS } from "./webhooks/delivery.ts";
 import { type Endpoint, endpointsOf, type Receiver } from "./webhooks/receivers.ts";
-
-export { type Receiver, type ReceiverConfig, receiver } from "./webhooks/receivers.ts";
 
 const RECEIVER: Columns = [
   ["name", "name", "text"],
@@ -28,12 +27,14 @@ export interface Notifier {
   /** Makes the receivers known to the database, which writes down what happens only for them. */
   open(): Promise<void>;
   /** Something has happened that may concern receivers. */
-  look(): void;
+  wake(): void;
   /** Does all that is due, once. Answers when to go on. */
   pass(): Promise<number | undefined>;
   /** To be called before schedules are decided. */
   noteOverdue(): Promise<void>;
-  start(startLoop: (name: string, pass: () => Promise<number | undefined>) => Loop): void;
+  start(
+    startController: (name: string, pass: () => Promise<number | undefined>) => Controller,
+  ): void;
   stop(): void;
 }
 
@@ -46,7 +47,7 @@ export function createNotifier(
   receivers: readonly Receiver[],
   timeoutMs = TIMEOUT_MS,
 ): Notifier {
-  const { store } = fleet;
+  const { scheduler } = fleet;
   const stopping = new AbortController();
   const endpoints = endpointsOf(receivers);
   setMaxListeners(endpoints.length, stopping.signal);
@@ -54,31 +55,32 @@ export function createNotifier(
     name: `notifying ${endpoint.label}`,
     pass: () => deliver(fleet, endpoint, { stopping: stopping.signal, timeoutMs }),
   }));
-  let loops: readonly Loop[] = [];
-  const look = (): void => {
-    for (const loop of loops) loop.look();
+  let loops: readonly Controller[] = [];
+  const wake = (): void => {
+    for (const loop of loops) loop.wake();
   };
   let announcedAt = 0;
   const open = async (): Promise<void> => {
-    announcedAt = store.now();
+    announcedAt = scheduler.now();
     await announce(fleet, endpoints);
   };
   let tidiedAt = 0;
   const take = async (): Promise<number> => {
-    if (store.now() > announcedAt + SEEN_MS) await open();
+    if (scheduler.now() > announcedAt + SEEN_MS) await open();
     // Many runs may fail in a second, and each of them is a reason to look here.
-    if (Math.abs(store.now() - tidiedAt) >= TIDY_MS) {
-      tidiedAt = store.now();
-      await scanForNotices(fleet);
+    if (Math.abs(scheduler.now() - tidiedAt) >= TIDY_MS) {
+      tidiedAt = scheduler.now();
+      await noteOverdue(fleet);
+      await clearResolvedAlerts(fleet);
     }
     const { isMore, isNews } = await takeNotices(fleet);
-    if (isNews) look();
-    return store.now() + (isMore ? 0 : MINUTE);
+    if (isNews) wake();
+    return scheduler.now() + (isMore ? 0 : MINUTE);
   };
   const isHeard = receivers.length > 0;
   return {
     open,
-    look,
+    wake,
     async pass() {
       if (!isHeard) return undefined;
       const nexts = [await take()];
@@ -86,9 +88,12 @@ export function createNotifier(
       return Math.min(...nexts);
     },
     noteOverdue: async () => (isHeard ? noteOverdue(fleet) : undefined),
-    start(startLoop) {
+    start(startController) {
       if (!isHeard) return;
-      loops = [startLoop("notices", take), ...posts.map(({ name, pass }) => startLoop(name, pass))];
+      loops = [
+        startController("notices", take),
+        ...posts.map(({ name, pass }) => startController(name, pass)),
+      ];
     },
     stop: () => stopping.abort(),
   };
@@ -99,33 +104,36 @@ const SEEN_MS = 10 * MINUTE;
 const FORGOTTEN_MS = 24 * 60 * MINUTE;
 
 /** Once no server names any receiver, nothing is written down for them any more. */
-export async function forgetReceivers({ database, store }: Fleet): Promise<void> {
+export async function forgetReceivers({ database, scheduler }: Fleet): Promise<void> {
   const { table } = database;
-  const before = store.now() - FORGOTTEN_MS;
+  const before = scheduler.now() - FORGOTTEN_MS;
   const text = `delete from ${table("receivers")} where seen_at < $1 returning name`;
   if ((await database.run(text, [before])).length === 0) return;
   const known = `select name from ${table("receivers")}`;
   await database.run(`delete from ${table("messages")} where receiver not in (${known})`, []);
-  for (const one of ["happenings", "alerts"]) {
+  for (const one of ["happenings", "alerts"] as const) {
     await database.run(`delete from ${table(one)} where not exists (${known})`, []);
   }
 }
 
-async function announce({ database, store }: Fleet, endpoints: readonly Endpoint[]): Promise<void> {
+async function announce(
+  { database, scheduler }: Fleet,
+  endpoints: readonly Endpoint[],
+): Promise<void> {
   const items = endpoints.map(({ name, wants }) => ({
     name,
     wants: JSON.stringify(wants),
-    seenAt: store.now(),
+    seenAt: scheduler.now(),
   }));
   if (items.length === 0) return;
-  const text = `${insert(database, database.table("receivers"), RECEIVER)}
+  const text = `${insertRows(database, database.table("receivers"), RECEIVER)}
     on conflict (name) do update set seen_at = excluded.seen_at`;
   await database.run(text, [{ columns: RECEIVER, items }]);
 }
 
 /** Makes messages of what has happened; a second server that does the same finds it gone. */
 async function takeNotices(fleet: Fleet) {
-  const { database, store } = fleet;
+  const { database, scheduler } = fleet;
   const { ids, isMore, notices } = await readHappenings(fleet);
   if (ids.items.length === 0) return { isMore, isNews: false };
   const found = await database.run(
@@ -133,17 +141,17 @@ async function takeNotices(fleet: Fleet) {
     [],
   );
   const table = database.table("messages");
-  const name = nameWithin(table);
+  const name = unqualified(table);
   await database.transact(async (run) => {
     const gone = `delete from ${database.table("happenings")} where id in
       (select cast(i."id" as bigint) from ${database.rows(ids.columns)} i) returning id`;
     const own = new Set((await run(gone, [ids])).map(({ id }) => String(id)));
     const mine = notices.filter(({ row }) => own.has(row));
-    const items = found.flatMap((row) => messagesFor(row, mine, store.now()));
+    const items = found.flatMap((row) => messagesFor(row, mine, scheduler.now()));
     if (items.length === 0) return;
     // A new notice does not wait out the backoff of the one it replaces.
     const latest = `excluded.next_at + ${INTERVAL_MS}`;
-    const text = `${insert(database, table, MESSAGE)} on conflict (receiver, schedule_uid)
+    const text = `${insertRows(database, table, MESSAGE)} on conflict (receiver, schedule_uid)
       do update set count = ${name}.count + excluded.count, notice = excluded.notice,
         next_at = case when ${name}.next_at > ${latest} then ${latest} else ${name}.next_at end`;
     await run(text, [{ columns: MESSAGE, items }]);

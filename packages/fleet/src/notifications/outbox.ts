@@ -1,49 +1,17 @@
 import { createHash } from "node:crypto";
 import { explainReason, type OutcomeReason, parseScheduleState } from "@mesh/concurrency";
 import { explainFailure, explainJobReason, type JobState } from "@mesh/jobs";
-import { type Columns, keyText, members, recordOf } from "@mesh/scheduler/engine";
+import { type Columns, keyText } from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
-import type { Fleet } from "../fleet.ts";
+import { fromRow, selectList } from "../db/rows.ts";
+import { HAPPENING } from "../db/tables.ts";
 import { outputTails } from "../jobs/logs.ts";
-import { jobView, originOf } from "../jobs/manage.ts";
+import { jobView, originOf } from "../jobs/views.ts";
 import { blockedKey, NOTIFIED_SKIPS as SKIPS } from "../problems/blocked.ts";
 import { runFailureReason } from "../problems/failure-reasons.ts";
+import type { Notice } from "./notice.ts";
 import { jobValues, redact } from "./redact.ts";
-
-/** What receivers can be told of. */
-export const KINDS = [
-  "failed",
-  "recovered",
-  "missed",
-  "overdue",
-  "job-failed",
-  "waiting",
-  "node-unreachable",
-  "node-lost",
-  "module-failed",
-  "container-failed",
-  "container-blocked",
-] as const;
-
-/** Something that a person should hear of, as a receiver gets it. */
-export interface Notice {
-  /** The same however often it is sent. */
-  readonly id: string;
-  readonly type: (typeof KINDS)[number];
-  readonly message: string;
-  /** Empty for nodes and modules. */
-  readonly namespace: string;
-  /** Empty where no CronJob is concerned. */
-  readonly schedule: string;
-  readonly node?: string | undefined;
-  readonly module?: string | undefined;
-  readonly container?: string | undefined;
-  readonly occurrence?: string | undefined;
-  readonly reason?: string | undefined;
-  readonly run?: string | undefined;
-  /** The last lines that the run has printed, without its environment values and secrets. */
-  readonly output?: string | undefined;
-}
 
 /** A row of what happened; a trigger of the database writes most of them. */
 interface Happening {
@@ -63,36 +31,31 @@ interface Happening {
   readonly state: string;
 }
 
-export const HAPPENING: Columns = [
-  ["id", "id", "bigint"],
-  ["scheduleUid", "schedule_uid", "text"],
-  ["kind", "kind", "text"],
-  ["jobId", "job_id", "text"],
-  ["firstAt", "first_at", "bigint"],
-  ["lastAt", "last_at", "bigint"],
-  ["count", "count", "int"],
-  ["reason", "reason", "text"],
-];
 const ID: Columns = [["id", "id", "text"]];
-const SUBJECT: Columns = [
+const COLUMNS: Columns = [
+  ...HAPPENING,
   ["notice", "notice", "text"],
   ["namespace", "namespace", "text"],
-  ["schedule", "name", "text"],
-  ["state", "state", "text"],
 ];
-
 const PAGE = 200;
 
 /** What has happened since the last call, and how to take it off the list. */
 export async function readHappenings(fleet: Fleet) {
-  const { database } = fleet;
-  const happenings = database.table("happenings");
-  const text = `select ${members(HAPPENING, "h")}, h.notice, s.name as schedule, s.state,
-      coalesce(s.namespace, h.namespace) as namespace
-    from ${happenings} h left join ${database.table("schedules")} s on s.uid = h.schedule_uid
-    order by h.id limit ${PAGE}`;
-  const rows = await database.run(text, []);
-  const all = rows.map((row) => recordOf<Happening>([...HAPPENING, ...SUBJECT], row));
+  const { database, scheduler } = fleet;
+  const text = `select ${selectList(COLUMNS)} from ${database.table("happenings")} h
+    order by id limit ${PAGE}`;
+  const rows = (await database.run(text, [])).map((row) => fromRow<Happening>(COLUMNS, row));
+  const schedules = await scheduler.schedules.load(rows.map((row) => row.scheduleUid));
+  const all = rows.map((row) => {
+    const schedule = schedules.get(row.scheduleUid);
+    if (schedule === undefined) return row;
+    return {
+      ...row,
+      namespace: schedule.namespace,
+      schedule: schedule.name,
+      state: schedule.state,
+    };
+  });
   // A schedule that was removed altogether concerns nobody any more.
   const known = all.filter(({ namespace }) => namespace !== undefined);
   return {
@@ -128,7 +91,7 @@ async function runNotices(
 ): Promise<readonly Told[]> {
   const ofRuns = happenings.filter(({ jobId }) => jobId !== undefined);
   const keys = ofRuns.map(({ namespace, jobId }) => ({ namespace, id: jobId as string }));
-  const found = keys.length === 0 ? [] : await fleet.store.loadJobs(keys);
+  const found = await fleet.scheduler.jobs.load(keys);
   const jobs = new Map(found.map((job) => [keyText(job), job]));
   const views = new Map(found.map((job) => [keyText(job), jobView(job).state]));
   const taskIds = [...views.values()].flatMap(({ tasks }) => tasks.at(-1)?.id ?? []);
@@ -243,9 +206,14 @@ async function wasNotifiedAsBlocked({ database }: Fleet, one: Happening): Promis
 }
 
 /** Whether a schedule's skipped occurrences, without a run in between, have just become three. */
-async function isThirdSkip({ store }: Fleet, one: Happening): Promise<boolean> {
+async function isThirdSkip({ scheduler }: Fleet, one: Happening): Promise<boolean> {
   const { scheduleUid, lastAt: until, count = 1 } = one;
-  const rows = await store.listRuns({ scheduleUid, origin: "schedule", until, limit: SKIPS + 1 });
+  const rows = await scheduler.schedules.runs({
+    scheduleUid,
+    origin: "schedule",
+    until,
+    limit: SKIPS + 1,
+  });
   const earlier = rows.filter(({ row }) => row.lastAt < (until ?? 0));
   const end = earlier.findIndex(({ row }) => row.outcome !== "skip");
   const inRow = end === -1 ? earlier : earlier.slice(0, end);

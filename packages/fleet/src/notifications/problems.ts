@@ -1,8 +1,9 @@
-import { type Columns, insert } from "@mesh/scheduler/engine";
-import type { Fleet } from "../fleet.ts";
+import type { Columns } from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
+import { insertRows } from "../db/rows.ts";
 import { findProblems } from "../problems/list.ts";
 import type { Problem } from "../problems/problem.ts";
-import type { Notice } from "./outbox.ts";
+import type { Notice } from "./notice.ts";
 
 /** A problem is over once no server has seen it for so long: scans of two servers may cross. */
 const CLOSE_AFTER_MS = 30_000;
@@ -22,9 +23,9 @@ const HAPPENING: Columns = [
  * problem's key does so, in the same transaction. Returns whether any was queued.
  */
 export async function noteProblems(fleet: Fleet): Promise<boolean> {
-  const { database, store } = fleet;
+  const { database, scheduler } = fleet;
   const table = database.table("open_problems");
-  const seenAt = store.now();
+  const seenAt = scheduler.now();
   const problems = new Map<string, Problem>();
   for (const problem of await findProblems(fleet)) {
     if (problems.get(problem.key)?.notice === undefined) problems.set(problem.key, problem);
@@ -41,14 +42,14 @@ export async function noteProblems(fleet: Fleet): Promise<boolean> {
   const due = keys.filter((key) => problems.get(key)?.notice !== undefined);
   if (due.length === 0) return false;
   return database.transact(async (run) => {
-    const open = `${insert(database, table, OPEN_PROBLEM)} on conflict do nothing returning key`;
+    const open = `${insertRows(database, table, OPEN_PROBLEM)} on conflict do nothing returning key`;
     const items = (await run(open, [rowsOf(due)])).map(({ key }) => ({
       key,
       kind: "problem",
       notice: JSON.stringify(noticeOf(problems.get(key as string) as Problem)),
     }));
     if (items.length === 0) return false;
-    const queue = insert(database, database.table("happenings"), HAPPENING);
+    const queue = insertRows(database, database.table("happenings"), HAPPENING);
     await run(queue, [{ columns: HAPPENING, items }]);
     return true;
   });

@@ -1,9 +1,9 @@
 import { stripVTControlCharacters } from "node:util";
 import type { HostDeclaration, HostResource } from "@mesh/declaration";
 import type { JobState } from "@mesh/jobs";
+import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
-import type { Fleet } from "../fleet.ts";
-import type { NodeRecord } from "../nodes/registry.ts";
+import type { NodeRecord } from "../nodes/record.ts";
 
 /** Shorter values, such as `1`, are removed only where they are a whole word. */
 const MIN_LENGTH = 4;

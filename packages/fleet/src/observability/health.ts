@@ -11,8 +11,8 @@ import {
 } from "node:fs";
 import { basename, dirname } from "node:path";
 import type { HealthView } from "@mesh/protocol";
-import type { Database } from "@mesh/scheduler/engine";
-import { oneLine } from "../db/json.ts";
+import type { Database } from "../db/tables.ts";
+import { oneLine } from "../errors/one-line.ts";
 
 type Pass = () => Promise<number | undefined>;
 

@@ -1,7 +1,7 @@
 import type { Writable } from "node:stream";
 import { scheduleOfRun } from "@mesh/concurrency";
 import { type DestinationStream, type Logger, pino } from "pino";
-import { oneLine } from "../db/json.ts";
+import { oneLine } from "../errors/one-line.ts";
 import type { NewEvent } from "../events/feed.ts";
 
 const NAME = "mesh-server";

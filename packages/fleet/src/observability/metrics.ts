@@ -1,25 +1,9 @@
 import { isStoreError } from "@mesh/scheduler";
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
 import { listNamespaces } from "../admission/manifests.ts";
-import { countDue } from "../dispatch/unschedulable.ts";
-import type { NewEvent } from "../events/feed.ts";
-import type { Fleet } from "../fleet.ts";
+import type { Fleet, Metrics } from "../context.ts";
 import { demandOf } from "../jobs/spec.ts";
 import { listProblems } from "../problems/list.ts";
-
-/** Figures about the server and its work, in the text format of Prometheus. */
-export interface Metrics {
-  /** Counts what has happened. */
-  hear(event: NewEvent): void;
-  passed(controller: string, seconds: number, error?: unknown): void;
-  answered(request: { method: string; route: string; status: number }): void;
-  /** Counts an error if it is one of the database. */
-  failed(error: unknown): void;
-  read(
-    fleet: Fleet,
-    about: { readonly version: string; readonly zoneData: string },
-  ): Promise<string>;
-}
 
 export const METRICS_TYPE = Registry.PROMETHEUS_CONTENT_TYPE;
 
@@ -40,7 +24,7 @@ export function createMetrics(): Metrics {
     const { problems, lastWriteAt = 0 } = await fleet.health.read();
     gauges.problems.set(problems.length);
     // A database that takes no writes could let this wait for too long.
-    if (fleet.store.now() - lastWriteAt < FRESH_MS) {
+    if (fleet.scheduler.now() - lastWriteAt < FRESH_MS) {
       const namespaces = await readWork(fleet, gauges).catch(failed);
       // The first of its kind counts as an increase only if there was a zero before.
       for (const namespace of namespaces ?? []) {
@@ -162,9 +146,9 @@ type Gauges = ReturnType<typeof createGauges>;
 
 /** Sets the figures that only the database knows. Answers which namespaces there are. */
 async function readWork(fleet: Fleet, gauges: Gauges): Promise<readonly string[]> {
-  const { database, store } = fleet;
+  const { database, scheduler } = fleet;
   const { run, table } = database;
-  const now = store.now();
+  const now = scheduler.now();
   const nodes = await run(
     `select name, is_ready as ready, is_cordoned as cordoned, cpu_millicores as cpu,
       memory_bytes as memory from ${table("nodes")}`,
@@ -177,7 +161,9 @@ async function readWork(fleet: Fleet, gauges: Gauges): Promise<readonly string[]
     gauges.capacity.inc({ resource: "cpu" }, (cpu as number) / 1000);
     gauges.capacity.inc({ resource: "memory" }, memory as number);
   }
-  for (const { work, count } of await store.placedWorks(nodes.map(({ name }) => name as string))) {
+  for (const { work, count } of await scheduler.assignments.count(
+    nodes.map(({ name }) => name as string),
+  )) {
     const { namespace, request } = demandOf(work);
     gauges.jobs.inc({ namespace, status: "running" }, count);
     gauges.used.inc({ resource: "cpu" }, (count * request.cpuMillicores) / 1000);
@@ -186,11 +172,8 @@ async function readWork(fleet: Fleet, gauges: Gauges): Promise<readonly string[]
   await readWaiting(fleet, gauges);
   await readProblems(fleet, gauges);
   await readLastSuccesses(fleet, gauges);
-  const [first] = await run(
-    `select min(wake_at) as at from ${table("schedules")} where wake_at is not null`,
-    [],
-  );
-  gauges.overdue.set(Math.max(0, now - ((first?.at as number | null) ?? now)) / 1000);
+  const wakeAt = (await scheduler.monitoring.earliestWakeAt()) ?? now;
+  gauges.overdue.set(Math.max(0, now - wakeAt) / 1000);
   const unsent = `select count(*) as count from ${table("messages")} where count > 0`;
   gauges.unsent.set(Number((await run(unsent, []))[0]?.count));
   return listNamespaces(fleet, 1000);
@@ -205,13 +188,12 @@ async function readProblems(fleet: Fleet, gauges: Gauges): Promise<void> {
   }
 }
 
-async function readLastSuccesses({ database }: Fleet, gauges: Gauges): Promise<void> {
-  const text = `select s.namespace, s.name, l.at from ${database.table("schedules")} s
-    left join ${database.table("last_successes")} l on l.schedule_uid = s.uid
-    where s.deleted_at is null`;
-  for (const { namespace, name, at } of await database.run(text, [])) {
-    const labels = { namespace: namespace as string, schedule: name as string };
-    gauges.lastSuccess.set(labels, Number(at ?? 0) / 1000);
+async function readLastSuccesses({ database, scheduler }: Fleet, gauges: Gauges): Promise<void> {
+  const text = `select schedule_uid as uid, at from ${database.table("last_successes")}
+    order by schedule_uid`;
+  const times = new Map((await database.run(text, [])).map(({ uid, at }) => [uid, Number(at)]));
+  for (const { uid, namespace, name } of await scheduler.schedules.keys()) {
+    gauges.lastSuccess.set({ namespace, schedule: name }, (times.get(uid) ?? 0) / 1000);
   }
 }
 
@@ -219,8 +201,8 @@ const MOST_KINDS = 1000;
 
 /** Each kind of work is counted in the index, and only so far. */
 async function readWaiting(fleet: Fleet, gauges: Gauges): Promise<void> {
-  const now = fleet.store.now();
-  const due = (await fleet.store.waitingWorks()).filter(({ since }) => since <= now);
+  const now = fleet.scheduler.now();
+  const due = (await fleet.scheduler.assignments.backlog()).filter(({ since }) => since <= now);
   const oldest = new Map<string, number>();
   for (const { work, since } of due) {
     const { namespace } = demandOf(work);
@@ -228,7 +210,8 @@ async function readWaiting(fleet: Fleet, gauges: Gauges): Promise<void> {
   }
   for (const [namespace, since] of oldest) gauges.oldest.set({ namespace }, (now - since) / 1000);
   const works = due.slice(0, MOST_KINDS).map(({ work }) => work);
-  for (const { work, count } of await countDue(fleet, works, { until: now, most: 10_000 })) {
+  const counts = await fleet.scheduler.assignments.countDue(works, { until: now, limit: 10_000 });
+  for (const { work, count } of counts) {
     const { namespace } = demandOf(work);
     gauges.jobs.inc({ namespace, status: "waiting" }, count);
   }

@@ -1,10 +1,10 @@
 import { explainFailure } from "@mesh/jobs";
 import type { ContainerStrip, Mark } from "@mesh/page";
 import type { RunRecord } from "@mesh/protocol";
+import type { Fleet } from "../context.ts";
 import { containerRuns } from "../cronjobs/runs.ts";
 import { readStored } from "../db/json.ts";
-import type { Fleet } from "../fleet.ts";
-import type { NodeRecord } from "../nodes/registry.ts";
+import type { NodeRecord } from "../nodes/record.ts";
 import { containersOf, moduleValues, redact } from "../notifications/redact.ts";
 import { FAILURE_WINDOW_MS, GRACE_MS, type Problem, since } from "./problem.ts";
 
@@ -59,7 +59,7 @@ const SAME_CONTAINER = "r.node = c.node and r.module = c.module and r.container 
 
 /** Scheduled containers that have failed since their last success, or are blocked by a run. */
 export async function containerProblems(
-  { database, store }: Fleet,
+  { database, scheduler }: Fleet,
   nodes: readonly NodeRecord[],
 ): Promise<readonly Problem[]> {
   const runs = database.table("container_runs");
@@ -80,8 +80,8 @@ export async function containerProblems(
       where ${SAME_CONTAINER} and r.outcome in ('started', 'succeeded', 'failed') and r.at > c.at)
     group by c.node, c.module, c.container having min(r.at) <= $1`;
   const streaks = [
-    ...(await database.run(failing, [store.now() - FAILURE_WINDOW_MS])),
-    ...(await database.run(blocked, [store.now() - GRACE_MS])),
+    ...(await database.run(failing, [scheduler.now() - FAILURE_WINDOW_MS])),
+    ...(await database.run(blocked, [scheduler.now() - GRACE_MS])),
   ] as unknown as readonly Streak[];
   return streaks.flatMap((streak) => {
     const node = nodes.find(({ name }) => name === streak.node);

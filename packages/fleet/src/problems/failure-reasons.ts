@@ -1,7 +1,7 @@
 import { type FailureReason, failureReasonOf } from "@mesh/jobs";
-import type { JobRecord } from "@mesh/scheduler/engine";
-import type { Fleet } from "../fleet.ts";
-import { jobView } from "../jobs/manage.ts";
+import type { StoredJob } from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
+import { jobView } from "../jobs/views.ts";
 
 /** Why a run failed, unless its work exited by itself; also after its Job was removed. */
 export async function runFailureReason(
@@ -10,7 +10,7 @@ export async function runFailureReason(
     scheduleUid,
     jobId = "",
   }: { readonly scheduleUid: string; readonly jobId?: string | undefined },
-  job?: JobRecord,
+  job?: StoredJob,
 ): Promise<FailureReason | undefined> {
   if (job !== undefined) return failureReasonOf(jobView(job).state);
   const text = `select reason from ${database.table("failure_reasons")}

@@ -1,13 +1,14 @@
 import type { Attention } from "@mesh/page";
 import type { NodeStatus } from "@mesh/protocol";
-import { type ApiParts, type Naming, pageRoutes } from "@mesh/scheduler/engine";
+import type { Naming } from "@mesh/scheduler/control-plane";
+import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
 import { waitingProblems } from "../dispatch/unschedulable.ts";
-import type { Fleet } from "../fleet.ts";
 import { lastLine } from "../jobs/logs.ts";
 import { jobIdOf, taskIdOf } from "../jobs/lookup.ts";
 import { specOfRecord } from "../jobs/spec.ts";
-import { listNodes, type NodeRecord } from "../nodes/registry.ts";
+import type { NodeRecord } from "../nodes/record.ts";
+import { listNodes } from "../nodes/registry.ts";
 import { moduleValues, redact } from "../notifications/redact.ts";
 import { blockedSchedules } from "./blocked.ts";
 import { containerProblems } from "./containers.ts";
@@ -15,20 +16,17 @@ import { ledgerFailures } from "./ledger-failures.ts";
 import { overdueSchedules } from "./overdue.ts";
 import { type Problem, since } from "./problem.ts";
 
-export { containerStrips } from "./containers.ts";
-
 const MAX_NODES = 10_000;
 
 /** Everything that needs attention, exactly as `mesh status` and the dashboard receive it. */
-export async function listProblems(fleet: Fleet): Promise<readonly Attention[]> {
-  // The scheduler's route adds failed and missed runs, and uses no other parts.
-  const parts = {
-    ready: async () => fleet.runtime,
-    naming: namingOf(fleet),
-    attention: () => attentionOf(fleet),
-  } as ApiParts;
-  const route = pageRoutes.find(({ path }) => path.test("attention"));
-  return (await route?.answer(parts, "", {}, "read")) as readonly Attention[];
+export async function listProblems(
+  fleet: Fleet,
+  options = { isFresh: false },
+): Promise<readonly Attention[]> {
+  return [
+    ...(await attentionOf(fleet)),
+    ...(await fleet.scheduler.dashboard.attention(namingOf(fleet), options)),
+  ];
 }
 
 /** How the scheduler's views name a fleet's Jobs and find their output. */
@@ -38,7 +36,7 @@ export const namingOf = (fleet: Fleet): Naming => ({
   lastLine: (run) => lastLine(fleet, run),
 });
 
-/** The part of the list that the scheduler does not supply: the value of `ApiParts.attention`. */
+/** The part of the list that the scheduler does not supply. */
 export async function attentionOf(fleet: Fleet): Promise<readonly Attention[]> {
   const problems = [...(await findProblems(fleet)), ...(await ledgerFailures(fleet))];
   return problems.map(({ attention }) => attention);

@@ -1,5 +1,5 @@
 import type { Attention } from "@mesh/page";
-import type { Notice } from "../notifications/outbox.ts";
+import type { Notice } from "../notifications/notice.ts";
 
 /** A condition that needs attention for as long as it holds. */
 export interface Problem {

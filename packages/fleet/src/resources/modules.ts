@@ -5,12 +5,12 @@ import {
   renderDeclaration,
 } from "@mesh/declaration";
 import type { ApplyAnswer, ModuleView } from "@mesh/protocol";
-import type { Run } from "@mesh/scheduler/engine";
+import type { Run } from "@mesh/scheduler/control-plane";
 import type { Admitted } from "../admission/manifests.ts";
-import { canonical } from "../db/json.ts";
+import type { Fleet } from "../context.ts";
+import { isSameJson } from "../db/json.ts";
 import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { notFound } from "../errors/not-found.ts";
-import type { Fleet } from "../fleet.ts";
 import { requireNode } from "../nodes/registry.ts";
 
 interface Module {
@@ -75,7 +75,7 @@ export async function refreshDeclaration(
   const { generation } = row as { generation: number };
   const now = JSON.parse(row.declaration as string) as HostDeclaration;
   const fresh = await declarationFor(fleet, node, Math.max(generation + 1, atLeast), run);
-  const isSame = canonical({ ...now, generation: 0 }) === canonical({ ...fresh, generation: 0 });
+  const isSame = isSameJson({ ...now, generation: 0 }, { ...fresh, generation: 0 });
   if (isSame && generation >= atLeast) return;
   await run(sql.declare, [node, JSON.stringify(fresh), fresh.generation]);
 }
@@ -119,7 +119,7 @@ export async function applyModule(
     if (before !== undefined && compareManifests(before, manifest).changes.length === 0) {
       return { answer: { outcome: "unchanged", nodes }, nodes: [] };
     }
-    if (!dryRun) await run(sql.save, [name, JSON.stringify(manifest), fleet.store.now()]);
+    if (!dryRun) await run(sql.save, [name, JSON.stringify(manifest), fleet.scheduler.now()]);
     const own = before === undefined ? {} : { before };
     const outcome = before === undefined ? "created" : "updated";
     return { answer: { outcome, nodes, ...own }, nodes };

@@ -1,14 +1,14 @@
 import type { Diagnostic } from "@mesh/declaration";
 import type { JobSpec } from "@mesh/jobs";
 import type { SecretView } from "@mesh/protocol";
-import type { Columns } from "@mesh/scheduler/engine";
+import type { Columns } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
 import { requireNamespace } from "../admission/manifests.ts";
+import type { Fleet } from "../context.ts";
 import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { refusal } from "../errors/api-error.ts";
 import { notFound } from "../errors/not-found.ts";
 import type { NewEvent } from "../events/feed.ts";
-import type { Fleet } from "../fleet.ts";
 
 type References = NonNullable<JobSpec["secrets"]>;
 
@@ -108,7 +108,7 @@ export async function writeSecret(
   },
 ): Promise<void> {
   await requireNamespace(fleet, namespace);
-  const { database, store } = fleet;
+  const { database, scheduler } = fleet;
   const { name, values, keepOthers } = given;
   const secrets = database.table("secrets");
   await database.transact(async (run) => {
@@ -121,7 +121,7 @@ export async function writeSecret(
           values ($1, $2, $3, $4, $5)
           on conflict (namespace, name, key)
           do update set value = excluded.value, updated_at = excluded.updated_at`,
-        [namespace, name, key, value, store.now()],
+        [namespace, name, key, value, scheduler.now()],
       );
     }
   });

@@ -1,12 +1,11 @@
 import { describeFault, isLabel } from "@mesh/input";
 import type { SchedulerOptions } from "@mesh/scheduler";
 import * as v from "valibot";
-import { texts } from "../db/json.ts";
-import type { Ceilings } from "../dispatch/place.ts";
+import { stringMap } from "../admission/string-map.ts";
 import { StartError } from "../errors/start-error.ts";
 import { ANONYMOUS, OPERATOR } from "../events/actor.ts";
-import { OUTPUT_LIMITS, type OutputLimits } from "../jobs/logs.ts";
-import { type ReceiverConfig, receiver } from "../notifications/notifier.ts";
+import { type ReceiverConfig, receiver } from "../notifications/webhooks/receivers.ts";
+import { type Ceilings, OUTPUT_LIMITS, type OutputLimits } from "../settings.ts";
 
 const LEVELS = ["silent", "fatal", "error", "warn", "info", "debug", "trace"] as const;
 
@@ -91,9 +90,9 @@ const schema = v.strictObject({
   tls: v.optional(v.strictObject({ certificate: file, key: file })),
   dev: v.optional(v.boolean(), false),
   operatorToken: v.optional(token),
-  tokens: v.optional(texts(tokenName, token), {}),
-  readOnlyTokens: v.optional(texts(tokenName, token), {}),
-  nodeTokens: v.optional(texts(nodeName, token), {}),
+  tokens: v.optional(stringMap(tokenName, token), {}),
+  readOnlyTokens: v.optional(stringMap(tokenName, token), {}),
+  nodeTokens: v.optional(stringMap(nodeName, token), {}),
   leaseSeconds: v.optional(seconds),
   disconnectToleranceSeconds: v.optional(seconds),
   keepDays: v.optional(

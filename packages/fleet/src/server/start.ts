@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { isStoreError } from "@mesh/scheduler";
-import type { Database, Store } from "@mesh/scheduler/engine";
+import { isStoreError, type Store } from "@mesh/scheduler";
+import { createControlPlane } from "@mesh/scheduler/control-plane";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { staleZonesWarning, systemZones } from "@mesh/zones";
@@ -12,8 +12,9 @@ import { openFleet } from "../fleet.ts";
 import { buildApp, stopServing } from "../http/app.ts";
 import { type Disk, openDisk } from "../observability/health.ts";
 import { createLog, eventLogger, gatherLines, retryLogger } from "../observability/log.ts";
+import { upgradedRetention } from "../upgrade/retention.ts";
 import { upgradeDataFolder } from "../upgrade/upgrade-folder.ts";
-import { isUpgraded, upgradedRetention } from "../upgrade/upgraded-database.ts";
+import { isUpgraded } from "../upgrade/upgraded-database.ts";
 import { checkConfig, type ServerConfig } from "./config.ts";
 import { databaseFileOf, openDataFolder } from "./data-dir.ts";
 
@@ -87,7 +88,7 @@ export async function startServer(config: ServerConfig): Promise<RunningServer> 
 async function wasUpgraded(store: Store, places: Places): Promise<boolean> {
   try {
     await store.open();
-    return await isUpgraded(store.database as Database).finally(store.close);
+    return await isUpgraded(createControlPlane({ store }).connection).finally(store.close);
   } catch (error) {
     throw cannotOpen(error, places);
   }

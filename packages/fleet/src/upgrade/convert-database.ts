@@ -1,8 +1,8 @@
-import type { Database } from "@mesh/scheduler/engine";
+import { createControlPlane } from "@mesh/scheduler/control-plane";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { migrate } from "../db/migrations.ts";
-import { convertJobs } from "./convert-jobs.ts";
+import { convertJobs, SELECT_STORED_IDS } from "./convert-jobs.ts";
 import { convertSchedules } from "./convert-schedules.ts";
 import { createPrivateFile, removeDatabase, withDatabase } from "./format1-file.ts";
 
@@ -50,7 +50,20 @@ const COPY_TABLES = `
   from format1.tasks where output is not null;
 
   insert into mesh_output_sizes (of_run, at, size)
-  select of_run, at, length(text) from mesh_output;`;
+  select of_run, at, length(text) from mesh_output;
+
+  -- For schedules whose successful Jobs are all deleted; a trigger has recorded the others.
+  insert into mesh_last_successes (schedule_uid, at)
+  select schedule_uid, max(decided_at) from format1.ledger
+  where final_status = 'succeeded' group by schedule_uid
+  on conflict do nothing;
+
+  create table mesh_format1_jobs (
+    id text primary key,
+    namespace text not null,
+    stored_id text not null) without rowid;
+
+  insert into mesh_format1_jobs ${SELECT_STORED_IDS};`;
 
 /**
  * Writes a current database with the content of one in format 1, whose write-ahead log is merged
@@ -68,8 +81,10 @@ export async function convertDatabase(options: {
     // Unlike a checkpoint, this fails while another program has the file open.
     database.exec("pragma journal_mode = delete");
   });
-  await createSchema(to);
-  return withDatabase(to, (database) => {
+  createPrivateFile(to);
+  const warnings = await importSchedulerData(from, to, now);
+  removeDatabase(`${to}-lock`);
+  withDatabase(to, (database) => {
     database.function("without_nul", (bytes: Uint8Array | null) =>
       Buffer.from(bytes ?? [])
         .toString()
@@ -79,16 +94,29 @@ export async function convertDatabase(options: {
     database.prepare("attach ? as format1").run(from);
     database.exec("begin");
     database.exec(COPY_TABLES);
-    const warnings = [...convertJobs(database), ...convertSchedules(database, now)];
     database.exec("commit");
-    return warnings;
   });
+  return warnings;
 }
 
-async function createSchema(file: string): Promise<void> {
-  createPrivateFile(file);
-  const store = sqliteStore(file, { driver: DatabaseSync });
-  await store.open();
-  await migrate(store.database as Database).finally(store.close);
-  removeDatabase(`${file}-lock`);
+/** Creates all tables, and imports Jobs and schedules. Returns warnings. */
+async function importSchedulerData(
+  from: string,
+  to: string,
+  now: number,
+): Promise<readonly string[]> {
+  const scheduler = createControlPlane({ store: sqliteStore(to, { driver: DatabaseSync }) });
+  await scheduler.open();
+  const source = new DatabaseSync(":memory:");
+  try {
+    await migrate(scheduler.connection);
+    source.prepare("attach ? as format1").run(from);
+    return [
+      ...(await convertJobs(source, scheduler.import)),
+      ...(await convertSchedules(source, scheduler.import, now)),
+    ];
+  } finally {
+    source.close();
+    await scheduler.close();
+  }
 }

@@ -1,18 +1,12 @@
 import type { ScheduleState } from "@mesh/concurrency";
 import { parseQuantity } from "@mesh/declaration";
-import {
-  assignableAt,
-  currentTask,
-  isTerminalTask,
-  type JobSpec,
-  type JobState,
-  parseJobState,
-  type Task,
-} from "@mesh/jobs";
-import type { JobTemplate, RunFacts } from "@mesh/scheduler/engine";
+import { type JobSpec, type JobState, parseJobState, type Task } from "@mesh/jobs";
+import type { JobTemplate } from "@mesh/scheduler";
+import type { ImportedJob, ImportOperations, RunFacts } from "@mesh/scheduler/control-plane";
 import type { DatabaseSyncInstance } from "@photostructure/sqlite";
 import { readStored } from "../db/json.ts";
-import { UNLIMITED_DAYS } from "./upgraded-database.ts";
+import { readBatches } from "./format1-file.ts";
+import { UNLIMITED_DAYS } from "./retention.ts";
 
 interface JobRow {
   readonly id: string;
@@ -35,22 +29,25 @@ interface TaskRow {
 }
 
 /** Of Jobs with the same name, the active or else the newest one is stored under that name. */
-const MAP_IDS = `
-  create table mesh_format1_jobs (
-    id text primary key,
-    namespace text not null,
-    stored_id text not null) without rowid;
-
-  insert into mesh_format1_jobs
+export const SELECT_STORED_IDS = `
   select id, namespace, case row_number() over namesakes when 1 then name else name || '.' || id end
   from format1.jobs
   window namesakes as (partition by namespace, name
     order by status in ('pending', 'running') desc, deleted_at is null desc,
-      created_at desc, id desc);`;
+      created_at desc, id desc)`;
+
+const MAP_IDS = `
+  create temp table job_ids (
+    id text primary key,
+    namespace text not null,
+    stored_id text not null,
+    unique (namespace, stored_id));
+
+  insert into job_ids ${SELECT_STORED_IDS}`;
 
 const SELECT_JOBS = `
   select j.*, m.stored_id, s.schedule_json from format1.jobs j
-  join mesh_format1_jobs m on m.id = j.id
+  join job_ids m on m.id = j.id
   left join format1.schedules s on s.uid = j.schedule_uid`;
 
 /** Why a task found no node is kept once it has ended; for a waiting one it is computed anew. */
@@ -58,45 +55,37 @@ const SELECT_TASKS = `
   select task_json, coalesce(message, case when not live then unplaced end) as message
   from format1.tasks where job_id = ? order by attempt`;
 
-const INSERT_JOB = `
-  insert into mesh_jobs (namespace, id, version, work, status, spec, created_at, due_at, wake_at,
-    worker, history, schedule_uid, run)
-  values (:namespace, :id, 1, :work, :status, :spec, :createdAt, :dueAt, :wakeAt,
-    :worker, :history, :scheduleUid, :run)`;
-
-/** The stored `due_at` of a Job that is on a node, by the desired status of its task. */
-const ON_NODE = { running: 8.64e15, removed: 8.64e15 - 1 };
 const MAX_MESSAGE_BYTES = 4096;
 
 /** Copies all Jobs with their attempts, and returns a warning for each unreadable one. */
-export function convertJobs(database: DatabaseSyncInstance): readonly string[] {
-  database.exec(MAP_IDS);
-  const selectJobs = database.prepare(SELECT_JOBS);
-  const selectTasks = database.prepare(SELECT_TASKS);
-  const insertJob = database.prepare(INSERT_JOB);
+export async function convertJobs(
+  source: DatabaseSyncInstance,
+  target: ImportOperations,
+): Promise<readonly string[]> {
+  source.exec(MAP_IDS);
+  const selectTasks = source.prepare(SELECT_TASKS);
   const warnings: string[] = [];
-  for (const row of selectJobs.iterate() as Iterable<JobRow>) {
+  const convert = (row: JobRow): ImportedJob => {
+    const { namespace } = row;
     const tasks = selectTasks.all(row.id) as readonly TaskRow[];
-    let columns: StateColumns;
-    try {
-      columns = stateColumns(
-        row,
-        parseJobState({ ...JSON.parse(row.job_json), tasks: tasks.map(taskOf) }),
-      );
-    } catch (error) {
-      warnings.push(`Job ${row.namespace}/${row.name} is unreadable: ${(error as Error).message}`);
-      columns = unreadableColumns(row);
-    }
-    insertJob.run({
-      namespace: row.namespace,
+    const job = {
+      namespace,
       id: row.stored_id,
       status: row.status,
       createdAt: row.created_at,
-      scheduleUid: row.schedule_uid,
-      run: JSON.stringify(runFacts(row)),
-      ...columns,
-    });
-  }
+      scheduleUid: row.schedule_uid ?? undefined,
+      facts: runFacts(row),
+    };
+    try {
+      const state = parseJobState({ ...JSON.parse(row.job_json), tasks: tasks.map(taskOf) });
+      return { ...job, ...convertState(row, state) };
+    } catch (error) {
+      warnings.push(`Job ${namespace}/${row.name} is unreadable: ${(error as Error).message}`);
+      // The Job stays listed with its problem until it is deleted, as in the old release.
+      return { ...job, spec: convertSpec(namespace, { image: "" }), state: row.job_json };
+    }
+  };
+  for (const rows of readBatches<JobRow>(source, SELECT_JOBS)) await target.jobs(rows.map(convert));
   return warnings;
 }
 
@@ -120,48 +109,23 @@ export function convertSpec(namespace: string, spec: Omit<JobSpec, "name">): Job
   return { ...policy, work, input, countsLost: true };
 }
 
-interface StateColumns {
-  readonly work: string;
-  readonly spec: string;
-  readonly history: string;
-  readonly worker: string | null;
-  readonly dueAt: number | null;
-  readonly wakeAt: number | null;
-}
-
-function stateColumns(row: JobRow, state: JobState): StateColumns {
+function convertState(
+  row: JobRow,
+  state: JobState,
+): Pick<ImportedJob, "spec" | "state" | "wakeAt"> {
   const { stored_id: id } = row;
-  const { spec, ...job } = state.job;
-  const converted = convertSpec(row.namespace, spec);
+  const { job } = state;
   const tasks = state.tasks.map((task, index) => ({
     ...task,
     id: `${id}-${index + 1}`,
     jobId: id,
   }));
-  const { nodeId = null, actualStatus, desiredStatus } = currentTask(state);
-  const worker = isTerminalTask(actualStatus) ? null : nodeId;
   const expiresAt =
-    job.completedAt === undefined ? null : job.completedAt + UNLIMITED_DAYS * 86_400_000;
+    job.completedAt === undefined ? undefined : job.completedAt + UNLIMITED_DAYS * 86_400_000;
   return {
-    work: converted.work,
-    spec: JSON.stringify(converted),
-    history: JSON.stringify({ job: { ...job, id, taskIds: tasks.map((task) => task.id) }, tasks }),
-    worker,
-    dueAt: worker === null ? (assignableAt(state) ?? null) : ON_NODE[desiredStatus],
+    spec: convertSpec(row.namespace, job.spec),
+    state: { ...state, job: { ...job, id, taskIds: tasks.map((task) => task.id) }, tasks },
     wakeAt: row.wake_at ?? expiresAt,
-  };
-}
-
-/** The Job stays listed with its problem until it is deleted, as in the old release. */
-function unreadableColumns({ namespace, job_json: history }: JobRow): StateColumns {
-  const spec = convertSpec(namespace, { image: "" });
-  return {
-    work: spec.work,
-    spec: JSON.stringify(spec),
-    history,
-    worker: null,
-    dueAt: null,
-    wakeAt: null,
   };
 }
 

@@ -1,43 +1,39 @@
 import { baseOf, parseScheduleState } from "@mesh/concurrency";
+import type {
+  ImportedEvidence,
+  ImportOperations,
+  LedgerRecord,
+  ScheduleRecord,
+} from "@mesh/scheduler/control-plane";
 import type { DatabaseSyncInstance } from "@photostructure/sqlite";
 import { withDefaults } from "../jobs/spec.ts";
 import { convertSpec } from "./convert-jobs.ts";
+import { readBatches } from "./format1-file.ts";
 
-interface ScheduleRow {
-  readonly uid: string;
-  readonly namespace: string;
-  readonly name: string;
-  readonly schedule_json: string;
-  readonly template_json: string;
-  readonly created_at: number;
-}
-
-const INSERT_SCHEDULE = `
-  insert into mesh_schedules (uid, namespace, name, state, template, base_at, wake_at,
-    waits_for_run, problem, runs)
-  select uid, namespace, name, schedule_json, :template, :baseAt,
-    case when waits_run_end then :now else wake_at end, waits_run_end, problem,
+const SELECT_SCHEDULES = `
+  select uid, namespace, name, schedule_json as state, template_json as template,
+    created_at as baseAt, wake_at as wakeAt, waits_run_end as waitsForRun, problem,
     (select json_group_array(m.stored_id order by j.created_at, j.name)
-      from format1.jobs j join mesh_format1_jobs m on m.id = j.id
-      where j.schedule_uid = s.uid and j.live = 1)
-  from format1.schedules s where uid = :uid`;
+      from format1.jobs j join job_ids m on m.id = j.id
+      where j.schedule_uid = s.uid and j.live = 1) as runs
+  from format1.schedules s`;
 
 /**
  * The history of a deleted schedule now needs a row to belong to. Its state comes from its last
  * decision; one that was only ever triggered gets a suspended placeholder.
  */
-const INSERT_DELETED_SCHEDULES = `
-  insert into mesh_schedules (uid, namespace, name, state, template, base_at, wake_at,
-    waits_for_run, runs, deleted_at)
-  select h.schedule_uid, h.namespace, h.schedule_name,
+const SELECT_DELETED_SCHEDULES = `
+  select h.schedule_uid as uid, h.namespace, h.schedule_name as name,
     coalesce(
       (select decision_json ->> 'schedule' from format1.decisions d
         where d.namespace = h.namespace and d.schedule_name = h.schedule_name
           and d.schedule_uid = h.schedule_uid and json_valid(decision_json)
         order by d.id desc limit 1),
       json_object('v', 1, 'uid', h.schedule_uid, 'generation', 1, 'createdAt', min(h.at), 'spec',
-        json_object('name', h.schedule_name, 'schedule', '0 0 1 1 *', 'suspended', json('true')))),
-    '{"work":""}', max(h.at), :now, false, '[]', max(h.at)
+        json_object('name', h.schedule_name, 'schedule', '0 0 1 1 *', 'suspended', json('true')))
+    ) as state,
+    '{"work":""}' as template, max(h.at) as baseAt, false as waitsForRun, '[]' as runs,
+    max(h.at) as deletedAt
   from (
     select schedule_uid, namespace, schedule_name, decided_at as at from format1.ledger
     union all
@@ -49,62 +45,63 @@ const INSERT_DELETED_SCHEDULES = `
  * A removed run must not point to a later Job of the same name. Rows are now keyed by their last
  * occurrence: should two share it, the one that records a run is kept.
  */
-const INSERT_LEDGER = `
-  insert into mesh_ledger (schedule_uid, last_at, origin, first_at, count, count_is_exact, outcome,
-    reason, decided_at, job_id, final_status, final_exit_code)
-  select l.schedule_uid, l.last_at, l.origin, l.first_at, l.count, l.count_is_exact, l.outcome,
-    case l.reason when 'triggered' then 'due' else l.reason end, l.decided_at,
-    coalesce(m.stored_id, namesake.id || '.' || l.job_id, l.run_name),
-    coalesce(l.final_status, failed.status),
+const SELECT_LEDGER = `
+  select l.schedule_uid as scheduleUid, l.last_at as lastAt, l.origin, l.first_at as firstAt,
+    l.count, l.count_is_exact as countIsExact, l.outcome, l.decided_at as decidedAt,
+    case l.reason when 'triggered' then 'due' else l.reason end as reason,
+    coalesce(m.stored_id, namesake.stored_id || '.' || l.job_id, l.run_name) as jobId,
+    coalesce(l.final_status, failed.status) as finalStatus,
     coalesce(l.final_exit_code,
-      case when json_valid(failed.job_json) then failed.job_json ->> '$.job.lastExitCode' end)
+      case when json_valid(failed.job_json) then failed.job_json ->> '$.job.lastExitCode' end
+    ) as finalExitCode
   from format1.ledger l
-  left join mesh_format1_jobs m on m.id = l.job_id
-  left join mesh_jobs namesake on namesake.namespace = l.namespace and namesake.id = l.run_name
+  left join job_ids m on m.id = l.job_id
+  left join job_ids namesake on namesake.namespace = l.namespace and namesake.stored_id = l.run_name
   left join format1.jobs failed on failed.id = l.job_id and failed.status = 'failed'
-  where true order by l.outcome <> 'create'
-  on conflict do nothing`;
+  order by l.outcome <> 'create'`;
 
-const INSERT_EVIDENCE = `
-  insert into mesh_decisions (schedule_uid, at, evidence)
-  select schedule_uid, at,
-    coalesce(case when json_valid(decision_json) then decision_json ->> 'evidence' end,
-      decision_json)
-  from format1.decisions where true order by id
-  on conflict (schedule_uid, at)
-  do update set evidence = evidence || char(10) || excluded.evidence`;
-
-/** For schedules whose successful Jobs are all deleted; a trigger has recorded the others. */
-const INSERT_LAST_SUCCESSES = `
-  insert into mesh_last_successes (schedule_uid, at)
-  select schedule_uid, max(decided_at) from format1.ledger
-  where final_status = 'succeeded' group by schedule_uid
-  on conflict do nothing`;
+const SELECT_EVIDENCE = `
+  select schedule_uid as scheduleUid, at,
+    group_concat(
+      coalesce(case when json_valid(decision_json) then decision_json ->> 'evidence' end,
+        decision_json),
+      char(10) order by id) as text
+  from format1.decisions group by schedule_uid, at`;
 
 /** Copies schedules, the ledger and evidence, after the Jobs. Returns warnings. */
-export function convertSchedules(database: DatabaseSyncInstance, now: number): readonly string[] {
-  const insertSchedule = database.prepare(INSERT_SCHEDULE);
+export async function convertSchedules(
+  source: DatabaseSyncInstance,
+  target: ImportOperations,
+  now: number,
+): Promise<readonly string[]> {
   const warnings: string[] = [];
-  for (const row of database.prepare("select * from format1.schedules").all() as ScheduleRow[]) {
-    const { uid, namespace, name } = row;
+  const convert = (row: ScheduleRecord): ScheduleRecord => {
+    const { namespace, name } = row;
     // An empty template makes every decision fail visibly until the CronJob is applied again.
     let template = "";
-    let baseAt = row.created_at;
+    let { baseAt } = row;
     try {
-      baseAt = baseOf(parseScheduleState(JSON.parse(row.schedule_json)));
-      const { name: _, ...spec } = withDefaults({ ...JSON.parse(row.template_json), name });
+      baseAt = baseOf(parseScheduleState(JSON.parse(row.state)));
+      const { name: _, ...spec } = withDefaults({ ...JSON.parse(row.template), name });
       template = JSON.stringify(convertSpec(namespace, spec));
     } catch (error) {
       warnings.push(`CronJob ${namespace}/${name} is unreadable: ${(error as Error).message}`);
     }
-    insertSchedule.run({ uid, template, baseAt, now });
+    return { ...row, template, baseAt, wakeAt: row.waitsForRun ? now : row.wakeAt };
+  };
+  for (const rows of readBatches<ScheduleRecord>(source, SELECT_SCHEDULES)) {
+    await target.schedules(rows.map(convert));
   }
-  database.prepare(INSERT_DELETED_SCHEDULES).run({ now });
-  database.exec(INSERT_EVIDENCE);
-  database.exec(INSERT_LAST_SUCCESSES);
-  const { changes } = database.prepare(INSERT_LEDGER).run();
-  const { count } = database.prepare("select count(*) as count from format1.ledger").get();
-  const dropped = count - Number(changes);
+  for (const rows of readBatches<ScheduleRecord>(source, SELECT_DELETED_SCHEDULES)) {
+    await target.schedules(rows.map((row) => ({ ...row, wakeAt: now })));
+  }
+  for (const rows of readBatches<ImportedEvidence>(source, SELECT_EVIDENCE)) {
+    await target.evidence(rows);
+  }
+  let dropped = 0;
+  for (const rows of readBatches<LedgerRecord>(source, SELECT_LEDGER)) {
+    dropped += rows.length - (await target.runs(rows));
+  }
   if (dropped > 0) warnings.push(`${dropped} overlapping ledger rows are only in the backup.`);
   return warnings;
 }

@@ -24,6 +24,26 @@ export function withDatabase<T>(file: string, work: (database: DatabaseSyncInsta
   }
 }
 
+const BATCH_ROWS = 1_000;
+/** The driver's iterator does not keep its statement from being garbage-collected. */
+const openStatements = new Set<object>();
+
+/** Yields the rows of a query in batches, so that a large table need not fit in memory. */
+export function* readBatches<T>(database: DatabaseSyncInstance, query: string): Generator<T[]> {
+  const statement = database.prepare(query);
+  openStatements.add(statement);
+  try {
+    const batch: T[] = [];
+    for (const row of statement.iterate()) {
+      batch.push(row as T);
+      if (batch.length === BATCH_ROWS) yield batch.splice(0);
+    }
+    if (batch.length > 0) yield batch;
+  } finally {
+    openStatements.delete(statement);
+  }
+}
+
 /** Identifies a file by its migrations. Throws if it is not a SQLite database. */
 export function identifyFile(file: string): FileKind {
   return withDatabase(file, (database) => {

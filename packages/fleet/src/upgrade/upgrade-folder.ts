@@ -100,9 +100,9 @@ function describeUnused(oldFile: string, file: string): readonly string[] {
 const SQLITE = { busy: 5, readOnly: 8, ioError: 10, full: 13, cannotOpen: 14 };
 
 function upgradeError(oldFile: string, error: unknown): StartError {
-  const { message, code } = error as NodeJS.ErrnoException;
+  const { message, code, cause = error } = error as NodeJS.ErrnoException;
   const text = `cannot upgrade ${oldFile}: ${isStoreError(error) ? error.reason : message}`;
-  switch (resultCodeOf(error) || code) {
+  switch (resultCodeOf(cause) || code) {
     case SQLITE.busy:
       return new StartError("data-dir.locked", text, "close the program that has it open", error);
     case SQLITE.full:

@@ -1,12 +1,7 @@
-import type { Database, JobKey } from "@mesh/scheduler/engine";
-import type { FleetSettings } from "../fleet.ts";
-import type { OutputLimits } from "../jobs/logs.ts";
-import type { ServerConfig } from "../server/config.ts";
+import type { JobKey } from "@mesh/scheduler/control-plane";
+import type { Database } from "../db/tables.ts";
 
 // What stays different in a database that was upgraded from release 938587e.
-
-/** The longest retention that can be configured. */
-export const UNLIMITED_DAYS = 100_000;
 
 /** That release identified Jobs by UUID. Agents, containers and users still know them by it. */
 export const isFormat1Id = (id: string): boolean =>
@@ -24,14 +19,4 @@ export async function format1KeyOf(database: Database, id: string): Promise<JobK
   const text = "select namespace, stored_id as id from mesh_format1_jobs where id = $1";
   const [row] = await database.run(text, [id]);
   return row as JobKey | undefined;
-}
-
-/** That release deleted no history by age, so only limits that the operator has set apply. */
-export function upgradedRetention(
-  { keepDays = {}, output = {} }: ServerConfig,
-  limits: OutputLimits,
-): Pick<FleetSettings, "keepDays" | "output"> {
-  const { jobs = UNLIMITED_DAYS, ledger = UNLIMITED_DAYS, evidence = UNLIMITED_DAYS } = keepDays;
-  const { days = Math.max(jobs, limits.days) } = output;
-  return { keepDays: { jobs, ledger, evidence }, output: { ...limits, days } };
 }

@@ -13,7 +13,7 @@ const good = Array.from({ length: 10 }, (_, index) => `good-${index}`);
 
 /** Changes a stored row by hand, as a faulty tool or an older version might have left it. */
 async function spoil(
-  { fleet: { database } }: Bench,
+  { database }: Bench,
   name: string,
   change: (row: { schedule: string; template: string }) => { schedule?: string; template?: string },
 ): Promise<void> {

@@ -1,7 +1,6 @@
 import { replayDecision } from "@mesh/concurrency";
-import { recordOfJob } from "@mesh/scheduler/engine";
 import { describe, expect, it } from "vitest";
-import { workOf } from "../../src/jobs/spec.ts";
+import { newJob } from "../../src/jobs/spec.ts";
 import {
   advanceWith,
   type Bench,
@@ -20,7 +19,7 @@ import { created, decideAgain, late, minutely, runOf } from "../support/schedule
 
 describe("the ledger (S2)", () => {
   /** The checkpoint as before anything was decided, as if it had been lost. */
-  async function loseCheckpoint({ fleet: { database } }: Bench): Promise<void> {
+  async function loseCheckpoint({ database }: Bench): Promise<void> {
     const schedules = database.table("schedules");
     const [row] = await database.run(`select state from ${schedules}`, []);
     const { lastScheduleAt: _, ...state } = JSON.parse(row?.state as string);
@@ -30,8 +29,7 @@ describe("the ledger (S2)", () => {
 
   it("[C31-118] the name is free once the run has ended; the ledger keeps it from a second one", async () => {
     const bench = await withHost();
-    const { mesh, host, fleet } = bench;
-    const { database, store } = fleet;
+    const { mesh, host, database, store } = bench;
     await mesh.createCronJob("default", minutely);
     await advanceWith(bench, host, MINUTE);
     const name = "report-202610131201";
@@ -123,9 +121,8 @@ describe("the ledger (S2)", () => {
     const { mesh, fleet } = bench;
     await mesh.createCronJob("default", minutely);
     const name = "report-202610131201";
-    const work = workOf("default", { image: IMAGE });
-    const foreign = recordOfJob(fleet.runtime, { ...work, id: "foreign" }, "default");
-    await fleet.store.insertJobs([{ ...foreign, id: name }]);
+    const foreign = newJob("default", { name: "foreign", image: IMAGE }, NOON);
+    await fleet.scheduler.jobs.insert({ ...foreign, id: name, run: undefined });
     await bench.advance(MINUTE);
     expect(await created(bench)).toEqual([]);
     const held = (await mesh.events({ after: 0 })).filter(({ type }) => type === "run.held");

@@ -4,7 +4,7 @@ import { IMAGE, MINUTE, withHost } from "../support/harness.ts";
 it("a damaged row of what is only shown hides no other from its list", async () => {
   const bench = await withHost();
   const { mesh, host } = bench;
-  const { run, table } = bench.fleet.database;
+  const { run, table } = bench.database;
   await mesh.createCronJob("default", {
     ...{ kind: "CronJob", name: "s", schedule: "* * * * *" },
     jobTemplate: { image: IMAGE },

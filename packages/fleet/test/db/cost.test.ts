@@ -1,4 +1,4 @@
-import type { Store } from "@mesh/scheduler/engine";
+import type { Store } from "@mesh/scheduler";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { describe, expect, it } from "vitest";
 import {

@@ -43,7 +43,7 @@ describe("an older agent", () => {
     const { create, host, register, fleet } = await withAgent(1);
     await create(spec);
     expect(await host.tasks()).toEqual([]);
-    const works = (await fleet.store.waitingWorks()).map(({ work }) => work);
+    const works = (await fleet.scheduler.assignments.backlog()).map(({ work }) => work);
     const [wait] = (await whyWaiting(fleet, works)).values();
     expect(wait?.why).toContain("has mesh:agent=outdated");
     await register(2);

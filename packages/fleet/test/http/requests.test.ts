@@ -135,11 +135,11 @@ describe("bad input gets a 4xx in one shape, and nothing is stored (S5)", () => 
     "a database that cannot be used is named, with what to do",
     async () => {
       const { app, fleet } = await startBench();
-      await fleet.store.close();
+      await fleet.scheduler.close();
       const answer = await app.inject({ url: "/v1/nodes", headers: { host: "127.0.0.1" } });
       expect(answer.statusCode).toBe(503);
       expect(answer.json().error).toMatchObject({ code: "database.unusable" });
-      await fleet.store.open();
+      await fleet.scheduler.open();
     },
   );
 });

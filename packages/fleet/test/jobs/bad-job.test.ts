@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { type Bench, IMAGE, MINUTE, refusalOf, SECOND, withHost } from "../support/harness.ts";
 
 /** Changes a stored row by hand, as a faulty tool or a newer version might have left it. */
-async function spoil({ fleet: { database } }: Bench, name: string): Promise<void> {
+async function spoil({ database }: Bench, name: string): Promise<void> {
   await database.run(
     `update ${database.table("jobs")} set history = '{}', claimed_at = null where id = $1`,
     [name],

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { Store } from "@mesh/scheduler/engine";
+import type { Store } from "@mesh/scheduler";
 import { describe, expect, it } from "vitest";
 import { checkConfig } from "../../src/server/config.ts";
 import {

@@ -1,4 +1,3 @@
-import { suspendAll } from "@mesh/scheduler/engine";
 import { describe, expect, it } from "vitest";
 import { createNotifier } from "../../src/notifications/notifier.ts";
 import {
@@ -141,17 +140,17 @@ describe("who is told of what (S9)", () => {
 
   it("what is held back for maintenance is not overdue, nor is it once that is over", async () => {
     const bench = await watched();
-    const { runtime } = bench.fleet;
-    await suspendAll(runtime, { until: NOON + 10 * MINUTE, because: "database upgrade" });
+    const { suspendAll } = bench.fleet.scheduler.dashboard.calls();
+    await suspendAll({ until: NOON + 10 * MINUTE, because: "database upgrade" });
     for (let i = 0; i < 12; i += 1) await advanceWith(bench, bench.host, MINUTE);
     expect(typesOf(bench.inbox)).toEqual([]);
-    const runs = await bench.fleet.store.listRuns({ limit: 100 });
+    const runs = await bench.store.listRuns({ limit: 100 });
     expect(runs.length).toBeGreaterThanOrEqual(10);
   });
 
   it("a schedule that cannot be decided is told with what is wrong", async () => {
     const bench = await watched({}, { timezone: "Europe/Berlin" });
-    const { database } = bench.fleet;
+    const { database } = bench;
     const schedules = database.table("schedules");
     const [row] = await database.run(`select state from ${schedules}`, []);
     const state = String(row?.state).replace("Europe/Berlin", "Europe/Atlantis");
@@ -253,7 +252,7 @@ describe("a notification is sent until it is taken (S9)", () => {
   it("nothing is written down while nobody wants to be told", async () => {
     const bench = await watched({ notify: [] });
     await runOnce(bench, 1);
-    const { database } = bench.fleet;
+    const { database } = bench;
     for (const table of ["happenings", "alerts", "messages"]) {
       expect(await database.run(`select * from ${database.table(table)}`, [])).toEqual([]);
     }

@@ -2,7 +2,8 @@ import { chmodSync, renameSync, rmSync, truncateSync, writeFileSync } from "node
 import { createClient, type HealthView, type MeshClient } from "@mesh/protocol";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { afterEach, describe, expect, it, onTestFinished } from "vitest";
-import { type Fleet, openFleet } from "../../src/fleet.ts";
+import type { Fleet } from "../../src/context.ts";
+import { openFleet } from "../../src/fleet.ts";
 import { type RunningServer, startServer } from "../../src/index.ts";
 import { openDisk } from "../../src/observability/health.ts";
 import {

@@ -1,5 +1,6 @@
 import { Writable } from "node:stream";
 import { describe, expect, it } from "vitest";
+import { ofScheduler } from "../../src/events/feed.ts";
 import { createLog, gatherLines } from "../../src/observability/log.ts";
 import {
   advanceWith,
@@ -68,7 +69,7 @@ describe("what the log says of requests", () => {
     const { log, texts, lines } = openLog();
     const bench = await startBench({ log });
     const cause = Object.assign(new Error("syntax"), { where: 'JSON data: {"value":"hunter2"}' });
-    bench.fleet.store.listJobs = () => Promise.reject(cause);
+    bench.store.listJobs = () => Promise.reject(cause);
     expect((await refusalOf(bench.mesh.jobs("default"))).status).toBe(500);
     expect(lines().at(-1)).toMatchObject({ level: 50, code: "internal", err: { type: "Error" } });
     expect(texts.join()).not.toContain("hunter2");
@@ -118,7 +119,7 @@ describe("what the log says of runs and nodes", () => {
     const { log, lines } = openLog();
     const bench = await startBench({ log });
     const message = "SQLite: database or disk is full\nhelp: free disk space: nothing was stored";
-    bench.fleet.runtime.emit({ type: "store.unreachable", at: 0, message });
+    bench.fleet.feed.tell(ofScheduler({ type: "store.unreachable", at: 0, message }));
     expect(lines().at(-1)).toMatchObject({
       level: 50,
       msg: expect.stringContaining("database or disk is full; help: free disk space"),

@@ -13,19 +13,19 @@ import {
   type TaskAssignment,
   type TaskReport,
 } from "@mesh/protocol";
-import type { Store } from "@mesh/scheduler/engine";
+import type { Store } from "@mesh/scheduler";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import type { FastifyInstance } from "fastify";
 import pg from "pg";
 import { afterAll, afterEach, expect } from "vitest";
-import type { Ceilings } from "../../src/dispatch/place.ts";
-import { type Fleet, type FleetSettings, openFleet } from "../../src/fleet.ts";
+import type { Fleet } from "../../src/context.ts";
+import { openFleet } from "../../src/fleet.ts";
 import { buildApp } from "../../src/http/app.ts";
 import type { AuthOptions } from "../../src/http/auth.ts";
-import type { OutputLimits } from "../../src/jobs/logs.ts";
-import type { Receiver } from "../../src/notifications/notifier.ts";
+import type { Receiver } from "../../src/notifications/webhooks/receivers.ts";
 import { createLog, eventLogger } from "../../src/observability/log.ts";
+import type { Ceilings, FleetSettings, OutputLimits } from "../../src/settings.ts";
 
 /** 2026-10-13T12:00:00Z, a Tuesday: where the cases begin unless they say otherwise. */
 export const NOON = Date.UTC(2026, 9, 13, 12);
@@ -100,6 +100,9 @@ function openStore(file: string, now: () => number): Store {
 /** A server without a socket, on a virtual clock. */
 export interface Bench {
   readonly fleet: Fleet;
+  /** Bypass the control-plane interface, to inspect or damage the scheduler's data. */
+  readonly store: Store;
+  readonly database: NonNullable<Store["database"]>;
   readonly clock: VirtualClock;
   readonly app: FastifyInstance;
   readonly mesh: MeshClient;
@@ -129,8 +132,9 @@ export async function startBench(
   const zones = engineZones({ version: process.versions.tz });
   const { ceilings = {}, file = ":memory:", notify, watch = (store: Store) => store } = options;
   const { log = createLog(process.env.TEST_LOG ?? "silent", process.stdout) } = options;
+  const store = watch(openStore(file, clock.now));
   const fleet = await openFleet({
-    store: watch(openStore(file, clock.now)),
+    store,
     settings: { leaseSeconds: 30, ceilings, notify, output: options.output, ...options.settings },
     zones,
     elapsed: clock.elapsed,
@@ -159,6 +163,8 @@ export async function startBench(
   await untilIdle();
   return {
     fleet,
+    store,
+    database: store.database as Bench["database"],
     clock,
     app,
     mesh: createClient({ baseUrl: "http://127.0.0.1", fetch: injecting(app) }),

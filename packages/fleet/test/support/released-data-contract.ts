@@ -1,4 +1,4 @@
-import type { Store } from "@mesh/scheduler/engine";
+import type { Store } from "@mesh/scheduler";
 import { expect, it } from "vitest";
 import { readAll } from "../fixtures/read.ts";
 import type { Recording } from "../fixtures/unpack.ts";

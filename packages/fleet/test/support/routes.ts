@@ -1,4 +1,3 @@
-import { pageRoutes } from "@mesh/scheduler/engine";
 import { pageRoutesOf } from "../../src/http/routes/dashboard.ts";
 import type { Bench } from "./harness.ts";
 
@@ -20,10 +19,12 @@ export async function routesOf({ app, fleet }: Bench): Promise<string[]> {
       return methods.split(", ").map((method) => `${method} ${nameless(path)}`);
     })
     .filter((route) => !/^HEAD|^ |\*/.test(route));
-  const ofDashboard = [...pageRoutes, ...pageRoutesOf(fleet)].map(({ method, path }) => {
-    const text = path.source.replaceAll("([^/]+)", "{}").replaceAll(/[\^$\\]/g, "");
-    return `${method} /api/${text}`;
-  });
+  const ofDashboard = [...fleet.scheduler.dashboard.routes, ...pageRoutesOf(fleet)].map(
+    ({ method, path }) => {
+      const text = path.source.replaceAll("([^/]+)", "{}").replaceAll(/[\^$\\]/g, "");
+      return `${method} /api/${text}`;
+    },
+  );
   return [...ofServer, ...ofDashboard];
 }
 

@@ -29,7 +29,7 @@ export async function runOf(bench: Bench, at: number): Promise<ScheduledRunView>
 }
 
 /** Makes the schedule look again, as any wake does. */
-export async function decideAgain({ fleet: { database }, settle }: Bench): Promise<void> {
+export async function decideAgain({ database, settle }: Bench): Promise<void> {
   await database.run(`update ${database.table("schedules")} set wake_at = 0`, []);
   await settle();
 }

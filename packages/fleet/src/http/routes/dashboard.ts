@@ -1,14 +1,8 @@
-import {
-  type ApiParts,
-  answerApi,
-  liveStreams,
-  type PageRoute,
-  pageFile,
-} from "@mesh/scheduler/engine";
+import type { DashboardOptions, DashboardRoute } from "@mesh/scheduler/control-plane";
 import type { FastifyInstance, FastifyRequest } from "fastify";
+import type { Fleet } from "../../context.ts";
 import { callsOf } from "../../cronjobs/actions.ts";
 import { isRefusal } from "../../errors/api-error.ts";
-import type { Fleet } from "../../fleet.ts";
 import { readOutput } from "../../jobs/logs.ts";
 import { listNodes, readNodes } from "../../nodes/registry.ts";
 import { containerStrips } from "../../problems/containers.ts";
@@ -21,26 +15,26 @@ const PIECES = 1_000;
 const NODES = 1_000;
 
 /** What only the page of a control plane asks for. */
-export const pageRoutesOf = (fleet: Fleet): readonly PageRoute[] => [
+export const pageRoutesOf = (fleet: Fleet): readonly DashboardRoute[] => [
   {
     method: "GET",
     path: /^nodes$/,
     parameters: [],
-    answer: async () => readNodes(fleet, await listNodes(fleet, NODES)),
+    handle: async () => readNodes(fleet, await listNodes(fleet, NODES)),
   },
-  { method: "GET", path: /^containers$/, parameters: [], answer: () => containerStrips(fleet) },
+  { method: "GET", path: /^containers$/, parameters: [], handle: () => containerStrips(fleet) },
   {
     method: "GET",
     path: /^output\/([^/]+)$/,
     parameters: [],
-    answer: (_, run) => readOutput(fleet, run, { from: 0, limit: PIECES, waitSeconds: 0 }),
+    handle: (run) => readOutput(fleet, run, { from: 0, limit: PIECES, waitSeconds: 0 }),
   },
 ];
 
 /** The page itself, which holds no data: whoever sees it still has to sign in. */
-export function pageRoutes(app: FastifyInstance): void {
+export function pageRoutes(app: FastifyInstance, { fleet }: HttpParts): void {
   for (const path of ["/", "/page.js", "/page.css"]) {
-    app.get(path, { config: { isOpen: true } }, () => pageFile(path));
+    app.get(path, { config: { isOpen: true } }, () => fleet.scheduler.dashboard.asset(path));
   }
   app.get("/openapi.json", { config: { isOpen: true } }, async () => {
     const { default: document } = await import("../../../../../docs/reference/openapi.json");
@@ -49,14 +43,13 @@ export function pageRoutes(app: FastifyInstance): void {
 }
 
 /** What the dashboard's API works with on a server. */
-function apiPartsOf(fleet: Fleet): ApiParts {
+function dashboardOptions(fleet: Fleet): DashboardOptions {
   return {
     calls: callsOf(fleet),
-    ready: async () => fleet.runtime,
     naming: namingOf(fleet),
     about: { title: "Mesh", parts: ["nodes", "output"] },
     attention: () => attentionOf(fleet),
-    more: pageRoutesOf(fleet),
+    routes: pageRoutesOf(fleet),
     errorResponse: (error) =>
       isRefusal(error)
         ? Response.json({ error: error.error }, { status: error.status })
@@ -66,14 +59,14 @@ function apiPartsOf(fleet: Fleet): ApiParts {
 
 /** What the page asks for, and what it can change: for operators. */
 export function pageApiRoutes(app: FastifyInstance, { fleet }: HttpParts): void {
-  const live = liveStreams(async () => fleet.runtime);
+  const live = fleet.scheduler.dashboard.liveStreams();
   app.addHook("preClose", async () => live.close());
-  const parts = apiPartsOf(fleet);
+  const options = dashboardOptions(fleet);
   const answer = (request: FastifyRequest) => {
     const { method, url, body: parsed, caller } = request;
     const body = parsed ? Response.json(parsed).body : null;
-    return answerApi(
-      { ...parts, calls: callsOf(request.fleet) },
+    return fleet.scheduler.dashboard.respond(
+      { ...options, calls: callsOf(request.fleet) },
       { method, url: `http://localhost${url}`, body },
       isReadOnly(caller) ? "read" : true,
     );

@@ -112,7 +112,7 @@ export const recordRoutes: Routes = (app, { devMode, zoneData }) => {
     const options = parseInput(eventsQuery, query);
     const after = Math.max(options.after, EVENTS.after(options) ?? 0);
     const events = await fleet.waits.until({
-      news: "events",
+      topic: "events",
       seconds: options.waitSeconds,
       async read() {
         const found = await fleet.feed.read({ after, limit: options.limit + 1 });

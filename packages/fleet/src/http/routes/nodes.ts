@@ -1,7 +1,7 @@
 import { joinRequestSchema } from "@mesh/protocol";
 import type { FastifyInstance } from "fastify";
+import type { Fleet } from "../../context.ts";
 import { actingAs } from "../../events/actor.ts";
-import type { Fleet } from "../../fleet.ts";
 import { readNodeTasks } from "../../jobs/lists.ts";
 import { removeNode } from "../../nodes/lifecycle.ts";
 import { cordonNode, readNodePage, readNodes, requireNode } from "../../nodes/registry.ts";

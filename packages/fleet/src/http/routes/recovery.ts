@@ -1,9 +1,9 @@
 import type { AttentionItem, AttentionView } from "@mesh/protocol";
 import { requireNamespace } from "../../admission/manifests.ts";
+import type { Fleet } from "../../context.ts";
 import { callsOf } from "../../cronjobs/actions.ts";
 import { requireSchedule } from "../../cronjobs/manage.ts";
 import { keyString, type Page, type PageQuery, pageInMemory, pager } from "../../db/paging.ts";
-import type { Fleet } from "../../fleet.ts";
 import { listProblems } from "../../problems/list.ts";
 import type { Routes } from "../context.ts";
 import {
@@ -78,11 +78,7 @@ const PROBLEMS = pager("problems", keyString);
  * each problem is about; within a page the order is the dashboard's.
  */
 async function readAttention(fleet: Fleet, query: PageQuery): Promise<Page<AttentionItem>> {
-  // The dashboard's list is cached per runtime; a copy sees a change that was just made.
-  const problems = (await listProblems({
-    ...fleet,
-    runtime: { ...fleet.runtime },
-  })) as readonly AttentionView[];
+  const problems = (await listProblems(fleet, { isFresh: true })) as readonly AttentionView[];
   const counts = new Map<string, number>();
   const rows = problems.map((problem, rank) => {
     const { kind, namespace, schedule, work, module } = problem;

@@ -1,6 +1,6 @@
+import type { Fleet } from "../../context.ts";
 import type { NewEvent } from "../../events/feed.ts";
-import type { Fleet } from "../../fleet.ts";
-import type { Notice } from "../outbox.ts";
+import type { Notice } from "../notice.ts";
 import type { Endpoint } from "./receivers.ts";
 import { type Failure, parseRetryAfter, post, type RequestLimits } from "./request.ts";
 
@@ -31,24 +31,24 @@ export async function deliver(
   endpoint: Endpoint,
   limits: RequestLimits,
 ): Promise<number | undefined> {
-  const { store } = fleet;
+  const { scheduler } = fleet;
   const next = await nextMessage(fleet, endpoint);
   if (next === undefined || limits.stopping.aborted) return undefined;
-  if (next.dueAt > store.now()) return next.dueAt;
+  if (next.dueAt > scheduler.now()) return next.dueAt;
   const claim = await claimMessage(fleet, endpoint, next.uid);
-  if (claim === undefined) return store.now();
+  if (claim === undefined) return scheduler.now();
   const message = { notice: claim.notice, more: claim.count - 1 };
-  const failure = await post(endpoint.receiver, message, store.now(), limits);
+  const failure = await post(endpoint.receiver, message, scheduler.now(), limits);
   if (failure === undefined) await complete(fleet, claim);
   else if (failure.status === undefined && limits.stopping.aborted) await retry(fleet, claim, 0);
   else return handleFailure(fleet, claim, failure);
-  return store.now();
+  return scheduler.now();
 }
 
 async function handleFailure(fleet: Fleet, claim: Claim, failure: Failure): Promise<number> {
   const { endpoint, tries, notice } = claim;
   const { status = 0, reason } = failure;
-  const now = fleet.store.now();
+  const now = fleet.scheduler.now();
   const pauseMs = parseRetryAfter(failure.retryAfter, now) || (status === 429 ? BACKOFF_MS : 0);
   if (pauseMs > 0) await pause(fleet, endpoint, now + pauseMs);
   if (REJECTIONS.has(status) && tries >= ATTEMPTS_IF_REJECTED) {
@@ -81,11 +81,11 @@ async function nextMessage(
 }
 
 async function claimMessage(
-  { database, store }: Fleet,
+  { database, scheduler }: Fleet,
   endpoint: Endpoint,
   uid: string,
 ): Promise<Claim | undefined> {
-  const now = store.now();
+  const now = scheduler.now();
   const expiresAt = now + CLAIM_MS;
   const [row] = await database.run(
     `update ${database.table("messages")} set next_at = $3, tries = tries + 1
@@ -102,17 +102,17 @@ async function claimMessage(
 const STILL_CLAIMED = "receiver = $1 and schedule_uid = $2 and next_at = $3";
 
 /** Removes what was claimed; notices that arrived during the attempt stay queued. */
-async function complete({ database, store }: Fleet, claim: Claim): Promise<void> {
+async function complete({ database, scheduler }: Fleet, claim: Claim): Promise<void> {
   await database.run(
     `update ${database.table("messages")} set count = count - $4, next_at = $5, tries = 0
       where ${STILL_CLAIMED}`,
-    [claim.endpoint.name, claim.uid, claim.expiresAt, claim.count, store.now() + INTERVAL_MS],
+    [claim.endpoint.name, claim.uid, claim.expiresAt, claim.count, scheduler.now() + INTERVAL_MS],
   );
 }
 
-async function retry({ database, store }: Fleet, claim: Claim, delayMs: number): Promise<void> {
-  const retryAt = store.now() + delayMs;
-  const ifReplacedAt = Math.min(retryAt, store.now() + INTERVAL_MS);
+async function retry({ database, scheduler }: Fleet, claim: Claim, delayMs: number): Promise<void> {
+  const retryAt = scheduler.now() + delayMs;
+  const ifReplacedAt = Math.min(retryAt, scheduler.now() + INTERVAL_MS);
   await database.run(
     `update ${database.table("messages")}
       set next_at = case when count = $4 then cast($5 as bigint) else cast($6 as bigint) end

@@ -1,5 +1,5 @@
 import { stripVTControlCharacters } from "node:util";
-import type { Notice } from "../outbox.ts";
+import type { Notice } from "../notice.ts";
 
 export const FORMATS = ["json", "slack", "discord", "teams", "mattermost"] as const;
 export type Format = (typeof FORMATS)[number];

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import * as v from "valibot";
-import { canonical, texts } from "../../db/json.ts";
+import { stringMap } from "../../admission/string-map.ts";
+import { isSameJson } from "../../db/json.ts";
 import { filters, type Wants } from "../kinds.ts";
 import { FORMATS } from "./formats.ts";
 import { isSigningSecret } from "./signature.ts";
@@ -33,7 +34,7 @@ export const receiver = v.pipe(
         v.check(isHttpUrl, "must be an http or https URL without credentials"),
       ),
       ...filters,
-      headers: v.optional(texts(headerName, headerValue), {}),
+      headers: v.optional(stringMap(headerName, headerValue), {}),
       format: v.optional(v.picklist(FORMATS)),
       secret: v.optional(secrets),
     },
@@ -63,7 +64,7 @@ export interface Endpoint {
 export function endpointsOf(receivers: readonly Receiver[]): readonly Endpoint[] {
   const endpoints: Endpoint[] = [];
   for (const [index, receiver] of receivers.entries()) {
-    if (endpoints.some((other) => canonical(other.receiver) === canonical(receiver))) continue;
+    if (endpoints.some((other) => isSameJson(other.receiver, receiver))) continue;
     const { url, headers: _headers, format: _format, secret: _secret, ...wants } = receiver;
     const hash = createHash("sha256")
       .update(JSON.stringify([url, wants]))

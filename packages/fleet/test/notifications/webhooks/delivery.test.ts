@@ -1,6 +1,7 @@
 import type { ServerResponse } from "node:http";
 import { describe, expect, it } from "vitest";
-import { createNotifier, type Receiver } from "../../../src/notifications/notifier.ts";
+import { createNotifier } from "../../../src/notifications/notifier.ts";
+import type { Receiver } from "../../../src/notifications/webhooks/receivers.ts";
 import { signatureHeaders } from "../../../src/notifications/webhooks/signature.ts";
 import {
   advanceWith,

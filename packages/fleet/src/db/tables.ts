@@ -1,0 +1,97 @@
+import type { Columns, Connection } from "@mesh/scheduler/control-plane";
+
+/** The fleet's own tables. The scheduler's data is reached through `ControlPlane` only. */
+export type Table =
+  | "alerts"
+  | "assignments"
+  | "claims"
+  | "container_runs"
+  | "events"
+  | "failure_reasons"
+  | "happenings"
+  | "last_successes"
+  | "messages"
+  | "modules"
+  | "namespaces"
+  | "nodes"
+  | "open_problems"
+  | "output"
+  | "output_sizes"
+  | "probes"
+  | "receivers"
+  | "secrets"
+  | "tokens"
+  | "waiting";
+
+export type Database = Connection<Table>;
+
+export const NODE: Columns = [
+  ["name", "name", "text"],
+  ["labels", "labels", "text"],
+  ["cpuMillicores", "cpu_millicores", "bigint"],
+  ["memoryBytes", "memory_bytes", "bigint"],
+  ["engine", "engine", "text"],
+  ["agentVersion", "agent_version", "text"],
+  ["zoneData", "zone_data", "text"],
+  ["seenAt", "seen_at", "bigint"],
+  ["isReady", "is_ready", "boolean"],
+  ["isLost", "is_lost", "boolean"],
+  ["silentMs", "silent_ms", "bigint"],
+  ["leaseMs", "lease_ms", "bigint"],
+  ["toleranceMs", "tolerance_ms", "bigint"],
+  ["protocol", "protocol", "int"],
+  ["isCordoned", "is_cordoned", "boolean"],
+  ["status", "status", "text"],
+  ["generation", "generation", "bigint"],
+  ["declaration", "declaration", "text"],
+];
+
+export const EVENT: Columns = [
+  ["at", "at", "bigint"],
+  ["type", "type", "text"],
+  ["kind", "kind", "text"],
+  ["namespace", "namespace", "text"],
+  ["name", "name", "text"],
+  ["message", "message", "text"],
+  ["data", "data", "text"],
+];
+
+/** What became of an occurrence of a scheduled container, as its host told it. */
+export const CONTAINER_RUN: Columns = [
+  ["node", "node", "text"],
+  ["module", "module", "text"],
+  ["container", "container", "text"],
+  ["key", "key", "text"],
+  ["at", "at", "bigint"],
+  ["isEnded", "is_ended", "boolean"],
+  ["outcome", "outcome", "text"],
+  ["record", "record", "text"],
+];
+
+/** A piece of what a task or a container has printed. */
+export const OUTPUT: Columns = [
+  ["of", "of_run", "text"],
+  ["number", "number", "int"],
+  ["at", "at", "bigint"],
+  ["text", "text", "text"],
+  ["cut", "cut", "bigint"],
+];
+
+/** How much is kept of what a run has printed, and when it last printed something. */
+export const OUTPUT_SIZE: Columns = [
+  ["of", "of_run", "text"],
+  ["at", "at", "bigint"],
+  ["size", "size", "bigint"],
+];
+
+/** A row of the notification outbox. */
+export const HAPPENING: Columns = [
+  ["id", "id", "bigint"],
+  ["scheduleUid", "schedule_uid", "text"],
+  ["kind", "kind", "text"],
+  ["jobId", "job_id", "text"],
+  ["firstAt", "first_at", "bigint"],
+  ["lastAt", "last_at", "bigint"],
+  ["count", "count", "int"],
+  ["reason", "reason", "text"],
+];

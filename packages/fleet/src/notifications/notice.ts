@@ -1,0 +1,34 @@
+/** What receivers can be told of. */
+export const KINDS = [
+  "failed",
+  "recovered",
+  "missed",
+  "overdue",
+  "job-failed",
+  "waiting",
+  "node-unreachable",
+  "node-lost",
+  "module-failed",
+  "container-failed",
+  "container-blocked",
+] as const;
+
+/** Something that a person should hear of, as a receiver gets it. */
+export interface Notice {
+  /** The same however often it is sent. */
+  readonly id: string;
+  readonly type: (typeof KINDS)[number];
+  readonly message: string;
+  /** Empty for nodes and modules. */
+  readonly namespace: string;
+  /** Empty where no CronJob is concerned. */
+  readonly schedule: string;
+  readonly node?: string | undefined;
+  readonly module?: string | undefined;
+  readonly container?: string | undefined;
+  readonly occurrence?: string | undefined;
+  readonly reason?: string | undefined;
+  readonly run?: string | undefined;
+  /** The last lines that the run has printed, without its environment values and secrets. */
+  readonly output?: string | undefined;
+}

@@ -1,0 +1,42 @@
+/**
+ * The scheduler for a server that assigns Jobs to remote workers, such as Mesh's own.
+ * Applications that run Jobs themselves need only `createScheduler`.
+ *
+ * @packageDocumentation
+ */
+
+export type { AssignmentOperations, DueJob } from "./control-plane/assignments.ts";
+export type { Connection, Migration, MigrationContext, Topic } from "./control-plane/connection.ts";
+export {
+  type Controller,
+  type ControlPlane,
+  type ControlPlaneOptions,
+  createControlPlane,
+} from "./control-plane/create.ts";
+export type {
+  DashboardOperations,
+  DashboardOptions,
+  DashboardRoute,
+} from "./control-plane/dashboard.ts";
+export type { ImportedEvidence, ImportedJob, ImportOperations } from "./control-plane/import.ts";
+export type {
+  JobOperations,
+  JobTransition,
+  NameSearch,
+  TransitionResult,
+} from "./control-plane/jobs.ts";
+export type {
+  BlockedSchedule,
+  FailedRun,
+  MonitoringOperations,
+} from "./control-plane/monitoring.ts";
+export type { ScheduleOperations, ScheduleSummary, StoredRun } from "./control-plane/schedules.ts";
+export { isActive, isDue, newStoredJob, type StoredJob } from "./control-plane/stored-job.ts";
+export { factsOf, type RunFacts, readJob, type WorkSpec, type WorkState } from "./jobs/record.ts";
+export type { Naming } from "./queries/jobs.ts";
+export { randomId } from "./runtime/ids.ts";
+export type { Edited } from "./schedules/manage.ts";
+export type { JobFilter } from "./stores/filters.ts";
+export type { Columns, Row } from "./stores/sql/builder.ts";
+export type { Run } from "./stores/sql/store.ts";
+export { type JobKey, keyText, type LedgerRecord, type ScheduleRecord } from "./stores/store.ts";

@@ -1,0 +1,80 @@
+import type { Instant } from "@mesh/input";
+import { type Runtime, readJobs } from "../jobs/maintenance.ts";
+import type { PlacedWork } from "../jobs/remote-assignment.ts";
+import { type ControlPlaneSql, valueRows } from "../stores/sql/control-plane.ts";
+import type { Run } from "../stores/sql/store.ts";
+import type { JobKey, WaitingWork } from "../stores/store.ts";
+import { givenBack } from "../worker/report.ts";
+import type { JobTransition } from "./jobs.ts";
+import type { StoredJob } from "./stored-job.ts";
+
+/** Assigns Jobs to remote workers. An assignment has no lease: the server watches its workers. */
+export interface AssignmentOperations {
+  /** Lists each kind of work that has unassigned Jobs, with the earliest due time. */
+  backlog(): Promise<readonly WaitingWork[]>;
+  /** Lists the unassigned Jobs of one kind that are due by `until`, oldest first. */
+  listDue(
+    work: string,
+    query: { readonly until: Instant; readonly limit: number },
+  ): Promise<readonly DueJob[]>;
+  /** Counts the unassigned Jobs that are due by `until`, up to `limit` of each kind. */
+  countDue(
+    works: readonly string[],
+    query: { readonly until: Instant; readonly limit: number },
+  ): Promise<readonly { readonly work: string; readonly count: number }[]>;
+  /** Locks due Jobs, and assigns and returns those that `choose` picks. */
+  assign(
+    query: { readonly works: readonly string[]; readonly limit: number },
+    choose: (
+      due: readonly StoredJob[],
+    ) => readonly { readonly job: StoredJob; readonly worker: string }[],
+  ): Promise<readonly StoredJob[]>;
+  /** Undoes assignments that never reached their worker. It costs the Jobs no attempt. */
+  release(jobs: readonly StoredJob[]): Promise<void>;
+  /** Lists a worker's Jobs. */
+  list(worker: string): Promise<readonly StoredJob[]>;
+  /** Lists the Jobs that a worker must stop. */
+  listStopping(worker: string): Promise<readonly StoredJob[]>;
+  /** Reads the states of assigned Jobs. An unreadable one is reported, postponed and omitted. */
+  readStates(jobs: readonly StoredJob[]): Promise<readonly Omit<JobTransition, "event">[]>;
+  /** Counts the Jobs of these workers by kind of work. */
+  count(workers: readonly string[]): Promise<readonly PlacedWork[]>;
+  /** Maps each of these workers that has Jobs to the id of one. Pass `run` in a transaction. */
+  busyWorkers(workers: readonly string[], run?: Run): Promise<ReadonlyMap<string, string>>;
+}
+
+/** An unassigned Job, since when it is due, and the name of its schedule. */
+export interface DueJob extends JobKey {
+  readonly since: Instant;
+  readonly schedule: string | null;
+}
+
+export function assignmentOperations(runtime: Runtime, sql: ControlPlaneSql): AssignmentOperations {
+  const { store } = runtime;
+  return {
+    backlog: () => store.waitingWorks(),
+    listDue: (work, { until, limit }) => sql.query(sql.dueJobs, [work, until, limit]),
+    async countDue(works, { until, limit }) {
+      if (works.length === 0) return [];
+      return sql.query(sql.countDueJobs, [valueRows(works), until, limit]);
+    },
+    assign: (query, choose) => store.placeJobs(query, choose),
+    async release(jobs) {
+      const now = store.now();
+      await store.saveJobs(jobs.map((before) => ({ before, next: givenBack(before, now) })));
+    },
+    list: (worker) => store.placedJobs([worker]),
+    listStopping: (worker) => store.placedJobs([worker], { isToStop: true }),
+    readStates: (jobs) => readJobs(runtime, jobs, givenBack),
+    count: (workers) => store.placedWorks(workers),
+    async busyWorkers(workers, run) {
+      if (workers.length === 0) return new Map();
+      const rows = await sql.query<{ worker: string; id: string | null }>(
+        sql.anyJobOfWorkers,
+        [valueRows(workers)],
+        run,
+      );
+      return new Map(rows.flatMap(({ worker, id }) => (id === null ? [] : [[worker, id]])));
+    },
+  };
+}

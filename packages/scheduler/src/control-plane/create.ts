@@ -1,0 +1,90 @@
+import type { ZoneSource } from "@mesh/cron";
+import type { Instant } from "@mesh/input";
+import type { SchedulerEvent } from "../events.ts";
+import type { Runtime } from "../jobs/maintenance.ts";
+import { startLoop } from "../runtime/loop.ts";
+import { runtimeOf, type SchedulerOptions } from "../scheduler.ts";
+import { controlPlaneSql } from "../stores/sql/control-plane.ts";
+import { type AssignmentOperations, assignmentOperations } from "./assignments.ts";
+import { type Connection, connectionOf, type Topic } from "./connection.ts";
+import { type DashboardOperations, dashboardOperations } from "./dashboard.ts";
+import { type ImportOperations, importOperations } from "./import.ts";
+import { batchedInsert, type JobOperations, jobOperations } from "./jobs.ts";
+import { type MonitoringOperations, monitoringOperations } from "./monitoring.ts";
+import { type ScheduleOperations, scheduleOperations } from "./schedules.ts";
+
+/** These options mean the same as in `createScheduler`. The store is PostgreSQL or SQLite. */
+export type ControlPlaneOptions = Pick<
+  SchedulerOptions,
+  "store" | "zones" | "keepDays" | "onEvent"
+>;
+
+/** A scheduler without workers or timers. `Table` names the server's own tables. */
+export interface ControlPlane<Table extends string = string> {
+  readonly jobs: JobOperations;
+  readonly assignments: AssignmentOperations;
+  readonly schedules: ScheduleOperations;
+  readonly monitoring: MonitoringOperations;
+  readonly dashboard: DashboardOperations;
+  readonly import: ImportOperations;
+  readonly connection: Connection<Table>;
+  readonly zones: ZoneSource | undefined;
+  readonly ledgerRetentionMs: number;
+  /** The useful number of concurrent write transactions. */
+  readonly writers: number;
+  /** Opens the store and migrates the scheduler's tables. */
+  open(): Promise<void>;
+  /** Closes the store. Stop the controllers first. */
+  close(): Promise<void>;
+  /** Returns the store's time. */
+  now(): Instant;
+  /** Subscribes to notifications from all processes. Returns a function that unsubscribes. */
+  subscribe(listener: (topic: Topic) => void): () => void;
+  /** Calls `pass` repeatedly: by the instant that it returns, and again after an error. */
+  startController(pass: () => Promise<Instant | undefined>): Controller;
+  /** Returns a view whose operations pass their events through `map`, such as to name a user. */
+  mapEvents(map: (event: SchedulerEvent) => SchedulerEvent): ControlPlane<Table>;
+}
+
+/** A running background loop. */
+export interface Controller {
+  /** Runs a pass soon. */
+  wake(): void;
+  /** Resolves when the last pass has finished. */
+  stop(): Promise<void>;
+}
+
+/** Returns a control plane over a store. Call `open` before any operation. */
+export function createControlPlane<Table extends string = string>(
+  options: ControlPlaneOptions,
+): ControlPlane<Table> {
+  const { store } = options;
+  if (store?.database === undefined) {
+    throw new TypeError("createControlPlane needs a SQL store: use postgresStore or sqliteStore");
+  }
+  const sql = controlPlaneSql(store.database);
+  const connection = connectionOf(store.database);
+  const insert = batchedInsert(store);
+  const viewOf = (runtime: Runtime): ControlPlane<Table> => ({
+    jobs: jobOperations(runtime, sql, insert),
+    assignments: assignmentOperations(runtime, sql),
+    schedules: scheduleOperations(runtime, sql),
+    monitoring: monitoringOperations(sql),
+    dashboard: dashboardOperations(runtime),
+    import: importOperations(store, sql),
+    connection,
+    zones: runtime.zones,
+    ledgerRetentionMs: runtime.keep.ledgerMs,
+    writers: store.writers,
+    open: () => store.open(),
+    close: () => store.close(),
+    now: () => store.now(),
+    subscribe: (listener) => store.onNews(listener),
+    startController(pass) {
+      const loop = startLoop(runtime, pass);
+      return { wake: () => loop.look(), stop: () => loop.stop() };
+    },
+    mapEvents: (map) => viewOf({ ...runtime, emit: (event) => runtime.emit(map(event)) }),
+  });
+  return viewOf(runtimeOf(options));
+}

@@ -1,0 +1,57 @@
+import type { Attention } from "@mesh/page";
+import { type ScheduleCalls, scheduleCalls } from "../client.ts";
+import { liveStreams, pageFile } from "../http/handler.ts";
+import type { ApiRequest } from "../http/request.ts";
+import { type ApiParts, answerApi, type Permission, ROUTES, type Route } from "../http/routes.ts";
+import type { Runtime } from "../jobs/maintenance.ts";
+import { attentionOf } from "../queries/attention.ts";
+import type { Naming } from "../queries/jobs.ts";
+
+/** Serves the dashboard and its API. */
+export interface DashboardOperations {
+  /** The built-in routes below `/api/`. */
+  readonly routes: readonly Pick<DashboardRoute, "method" | "path">[];
+  /** Returns the methods behind those routes, for the server to wrap. */
+  calls(): ScheduleCalls;
+  /** Returns a static file of the dashboard. */
+  asset(path: string): Promise<Response | undefined>;
+  /** Handles a request below `/api/`. */
+  respond(
+    options: DashboardOptions,
+    request: ApiRequest,
+    permission: Permission,
+  ): Promise<Response>;
+  /** Returns a source of server-sent event streams for `/api/live`. */
+  liveStreams(): { open(): Promise<Response>; close(): void };
+  /** Lists failed and missed runs. The result is cached briefly, unless `isFresh` is set. */
+  attention(naming: Naming, options: { readonly isFresh: boolean }): Promise<readonly Attention[]>;
+}
+
+/** What a server adds to the dashboard's API. */
+export interface DashboardOptions extends Omit<ApiParts, "ready" | "more"> {
+  readonly routes: readonly DashboardRoute[];
+}
+
+/** A route of the server's own below `/api/`. */
+export interface DashboardRoute extends Omit<Route, "answer"> {
+  /** Receives the first capture group of `path`, and returns the JSON body. */
+  readonly handle: (name: string) => Promise<unknown>;
+}
+
+export function dashboardOperations(runtime: Runtime): DashboardOperations {
+  const ready = async (): Promise<Runtime> => runtime;
+  return {
+    routes: ROUTES,
+    calls: () => scheduleCalls(ready),
+    asset: pageFile,
+    respond({ routes, ...options }, request, permission) {
+      const more = routes.map(
+        ({ handle, ...route }): Route => ({ ...route, answer: (_, name) => handle(name) }),
+      );
+      return answerApi({ ...options, ready, more }, request, permission);
+    },
+    liveStreams: () => liveStreams(ready),
+    // The cache is keyed by the runtime's identity.
+    attention: (naming, { isFresh }) => attentionOf(isFresh ? { ...runtime } : runtime, naming),
+  };
+}

@@ -1,0 +1,72 @@
+import type { Instant } from "@mesh/input";
+import { assignableAt, currentTask, isTerminalTask, type JobState } from "@mesh/jobs";
+import type { RunFacts } from "../jobs/record.ts";
+import { PLACED, TO_STOP } from "../jobs/remote-assignment.ts";
+import type { JobTemplate } from "../schedules/decide.ts";
+import { EVIDENCE, LEDGER, SCHEDULE } from "../stores/sql/builder.ts";
+import type { ControlPlaneSql } from "../stores/sql/control-plane.ts";
+import type { JobRecord, LedgerRecord, ScheduleRecord, Store } from "../stores/store.ts";
+
+/** Fills a new store with existing data, without validation or events. Each call is one commit. */
+export interface ImportOperations {
+  /** Inserts Jobs in any state. Returns the number inserted: a taken key is skipped. */
+  jobs(jobs: readonly ImportedJob[]): Promise<number>;
+  /** Inserts schedules. */
+  schedules(schedules: readonly ScheduleRecord[]): Promise<void>;
+  /** Inserts ledger rows. Returns the number inserted: a taken key is skipped. */
+  runs(rows: readonly LedgerRecord[]): Promise<number>;
+  /** Inserts evidence, at most one item for each schedule and instant. */
+  evidence(evidence: readonly ImportedEvidence[]): Promise<void>;
+}
+
+/** A Job from another store. If its current task is on a node, it stays assigned to it. */
+export interface ImportedJob
+  extends Pick<JobRecord, "namespace" | "id" | "status" | "createdAt" | "wakeAt" | "scheduleUid"> {
+  /** Replaces the spec in `state`. */
+  readonly spec: JobTemplate;
+  readonly facts: RunFacts;
+  /** The state, or the raw text of a damaged one: such a Job is listed, but never runs. */
+  readonly state: JobState | string;
+}
+
+/** The evidence of a schedule's decisions at one instant, one line of JSON each. */
+export interface ImportedEvidence {
+  readonly scheduleUid: string;
+  readonly at: Instant;
+  readonly text: string;
+}
+
+export function importOperations(store: Store, sql: ControlPlaneSql): ImportOperations {
+  return {
+    async jobs(jobs) {
+      return (await store.insertJobs(jobs.map(recordOf))).length;
+    },
+    async schedules(items) {
+      await sql.query(sql.importSchedules, [{ columns: SCHEDULE, items }]);
+    },
+    async runs(items) {
+      return (await sql.query(sql.importLedger, [{ columns: LEDGER, items }])).length;
+    },
+    async evidence(items) {
+      await sql.query(sql.importEvidence, [{ columns: EVIDENCE, items }]);
+    },
+  };
+}
+
+function recordOf({ spec, facts, state, ...fields }: ImportedJob): JobRecord {
+  const record = {
+    ...fields,
+    version: 1,
+    work: spec.work,
+    spec: JSON.stringify(spec),
+    run: JSON.stringify(facts),
+  };
+  if (typeof state === "string") return { ...record, history: state };
+  const { spec: _, ...job } = state.job;
+  const history = JSON.stringify({ job, tasks: state.tasks });
+  const { nodeId: worker, actualStatus, desiredStatus } = currentTask(state);
+  if (worker === undefined || isTerminalTask(actualStatus)) {
+    return { ...record, history, dueAt: assignableAt(state) };
+  }
+  return { ...record, history, worker, dueAt: desiredStatus === "removed" ? TO_STOP : PLACED };
+}

@@ -1,0 +1,93 @@
+import type { Instant } from "@mesh/input";
+import type { JobEvent } from "@mesh/jobs";
+import { passTime, type Runtime } from "../jobs/maintenance.ts";
+import type { WorkState } from "../jobs/record.ts";
+import { sendEvents } from "../jobs/transitions.ts";
+import { gather } from "../runtime/batcher.ts";
+import type { JobFilter } from "../stores/filters.ts";
+import type { ControlPlaneSql } from "../stores/sql/control-plane.ts";
+import { type JobKey, keyText, type Store } from "../stores/store.ts";
+import type { StoredJob } from "./stored-job.ts";
+
+/** Creates, reads and changes Jobs. */
+export interface JobOperations {
+  /** Returns false if the id is taken. Concurrent calls share a statement. */
+  insert(job: StoredJob): Promise<boolean>;
+  /** Renames a finished Job and inserts its successor. Returns false on a conflict. */
+  replace(finished: StoredJob, newId: string, successor: StoredJob): Promise<boolean>;
+  /** Returns the Jobs that exist, in any order. */
+  load(keys: readonly JobKey[]): Promise<readonly StoredJob[]>;
+  /** Returns the Jobs that were renamed to `<id>.<suffix>`. */
+  loadRenamed(key: JobKey): Promise<readonly StoredJob[]>;
+  /** Lists Jobs, newest first. */
+  list(filter: JobFilter): Promise<readonly StoredJob[]>;
+  /** Lists the ids next to a name, nearest first. */
+  searchIds(search: NameSearch<"from" | "before">): Promise<readonly string[]>;
+  /** Applies events, retrying after conflicts. The result for a missing Job is `undefined`. */
+  transition(
+    transitions: readonly JobTransition[],
+  ): Promise<readonly (TransitionResult | undefined)[]>;
+  /** Deletes a Job without reading its state, unless it has changed. */
+  purge(job: StoredJob): Promise<void>;
+  /** Applies deadlines and retention. Returns when to call it again. */
+  maintain(): Promise<Instant | undefined>;
+}
+
+/** An event for a Job. */
+export interface JobTransition {
+  readonly record: StoredJob;
+  readonly state: WorkState;
+  readonly event: JobEvent;
+}
+
+/** A Job after an event; `record` is undefined if the event removed it. */
+export interface TransitionResult {
+  readonly record: StoredJob | undefined;
+  readonly state: WorkState;
+  readonly wasIgnored: boolean;
+}
+
+/** Names from or before `name` in sort order, or that are SQL-`like` it without their hyphens. */
+export interface NameSearch<Match = "from" | "before" | "like"> {
+  readonly namespace: string;
+  readonly match: Match;
+  readonly name: string;
+  readonly limit: number;
+}
+
+export function jobOperations(
+  runtime: Runtime,
+  sql: ControlPlaneSql,
+  insert: JobOperations["insert"],
+): JobOperations {
+  const { store } = runtime;
+  const load = async (keys: readonly JobKey[]) => (keys.length === 0 ? [] : store.loadJobs(keys));
+  return {
+    insert,
+    replace: (finished, newId, successor) => store.replaceJob(finished, newId, successor),
+    load,
+    async loadRenamed({ namespace, id }) {
+      // The slash follows the dot in ASCII.
+      return load(await sql.query<JobKey>(sql.renamedJobKeys, [namespace, `${id}.`, `${id}/`]));
+    },
+    list: (filter) => store.listJobs(filter),
+    async searchIds({ namespace, match, name, limit }) {
+      const text = match === "from" ? sql.jobIdsFrom : sql.jobIdsBefore;
+      const rows = await sql.query<{ id: string }>(text, [namespace, name, limit]);
+      return rows.map(({ id }) => id);
+    },
+    transition: (transitions) => sendEvents(runtime, transitions),
+    async purge(job) {
+      await store.saveJobs([{ before: job, endsRun: true }]);
+    },
+    maintain: () => passTime(runtime),
+  };
+}
+
+export function batchedInsert(store: Store): JobOperations["insert"] {
+  return gather(async (jobs: readonly StoredJob[]) => {
+    const inserted = new Set((await store.insertJobs(jobs)).map(keyText));
+    // Of two Jobs with the same key in one batch, only the first is new.
+    return jobs.map((job) => inserted.delete(keyText(job)));
+  });
+}

@@ -1,0 +1,109 @@
+import type { Interval } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import type { Runtime } from "../jobs/maintenance.ts";
+import {
+  applySchedule,
+  type CronJob,
+  type Edited,
+  removeSchedule,
+  restoreSchedules,
+  resume,
+  suspend,
+} from "../schedules/manage.ts";
+import { trigger } from "../schedules/manual-runs.ts";
+import { scheduleDecider } from "../schedules/tick.ts";
+import type { ListedRun, RunFilter, ScheduleFilter } from "../stores/filters.ts";
+import { type ControlPlaneSql, valueRows } from "../stores/sql/control-plane.ts";
+import type { ScheduleKey, ScheduleRecord } from "../stores/store.ts";
+import type { NameSearch } from "./jobs.ts";
+import type { StoredJob } from "./stored-job.ts";
+
+/** Edits, evaluates and reads schedules. */
+export interface ScheduleOperations {
+  /** Creates or updates a schedule. Returns `undefined` if it exists despite `mustBeNew`. */
+  apply(
+    cronJob: CronJob,
+    namespace: string,
+    options: { readonly mustBeNew: boolean; readonly dryRun: boolean },
+  ): Promise<Edited | undefined>;
+  /** Stops creating runs. */
+  suspend(key: ScheduleKey): Promise<void>;
+  /** Returns the occurrences that will not run. */
+  resume(key: ScheduleKey, catchUp: boolean): Promise<Interval | undefined>;
+  /** Creates a run now, and returns its id. */
+  trigger(key: ScheduleKey, triggerId: string): Promise<string>;
+  /** Removes a schedule; its runs continue. */
+  remove(key: ScheduleKey): Promise<void>;
+  /** After a restore, skips every occurrence up to now. Returns the number of schedules. */
+  skipToNow(): Promise<number>;
+  /** Returns a function that evaluates due schedules and returns when to call it again. */
+  ticker(): () => Promise<Instant | undefined>;
+  /** Lists schedules by namespace and name. */
+  list(filter: ScheduleFilter): Promise<readonly ScheduleRecord[]>;
+  /** Lists the keys of all schedules. */
+  keys(): Promise<readonly Pick<ScheduleRecord, "uid" | "namespace" | "name">[]>;
+  /** Returns schedules by uid, including removed ones that still have a history. */
+  load(uids: readonly string[]): Promise<ReadonlyMap<string, ScheduleSummary>>;
+  /** Lists the names that match. */
+  searchNames(search: NameSearch): Promise<readonly string[]>;
+  /** Returns those of the namespaces that have a schedule of this name. */
+  namespacesWith(name: string, namespaces: readonly string[]): Promise<readonly string[]>;
+  /** Lists ledger rows, newest first. */
+  runs(filter: RunFilter): Promise<readonly StoredRun[]>;
+  /** Lists evidence as JSON for up to `limit` instants, newest instant first. */
+  evidence(
+    uid: string,
+    query: { readonly through: Instant; readonly limit: number },
+  ): Promise<readonly { readonly at: Instant; readonly entries: readonly string[] }[]>;
+}
+
+/** A schedule with the time of its next evaluation, or the reason why it cannot be evaluated. */
+export interface ScheduleSummary
+  extends Pick<ScheduleRecord, "uid" | "namespace" | "name" | "state"> {
+  readonly wakeAt: Instant | null;
+  readonly problem: string | null;
+}
+
+/** A ledger row, with its Job while that is retained. */
+export interface StoredRun extends Omit<ListedRun, "job"> {
+  readonly job?: StoredJob | undefined;
+}
+
+export function scheduleOperations(runtime: Runtime, sql: ControlPlaneSql): ScheduleOperations {
+  const { store } = runtime;
+  return {
+    apply: (cronJob, namespace, options) => applySchedule(runtime, cronJob, namespace, options),
+    suspend: (key) => suspend(runtime, key),
+    resume: (key, catchUp) => resume(runtime, key, catchUp),
+    trigger: (key, triggerId) => trigger(runtime, key, triggerId),
+    remove: (key) => removeSchedule(runtime, key),
+    skipToNow: () => restoreSchedules(runtime),
+    ticker: () => scheduleDecider(runtime),
+    list: (filter) => store.listSchedules(filter),
+    keys: () => sql.query(sql.scheduleKeys, []),
+    async load(uids) {
+      if (uids.length === 0) return new Map();
+      const rows = await sql.query<ScheduleSummary>(sql.schedulesByUid, [valueRows(uids)]);
+      return new Map(rows.map((row) => [row.uid, row]));
+    },
+    async searchNames({ namespace, match, name, limit }) {
+      const rows = await sql.query<{ name: string }>(sql.scheduleNames[match], [
+        namespace,
+        name,
+        limit,
+      ]);
+      return rows.map((row) => row.name);
+    },
+    async namespacesWith(name, namespaces) {
+      const values = [valueRows(namespaces), name];
+      const rows = await sql.query<{ namespace: string }>(sql.namespacesWithSchedule, values);
+      return rows.map((row) => row.namespace);
+    },
+    runs: (filter) => store.listRuns(filter),
+    async evidence(uid, { through, limit }) {
+      const values = [uid, through, limit];
+      const rows = await sql.query<{ at: Instant; evidence: string }>(sql.newestEvidence, values);
+      return rows.map(({ at, evidence }) => ({ at, entries: evidence.split("\n") }));
+    },
+  };
+}
