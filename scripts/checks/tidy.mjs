@@ -92,6 +92,7 @@ function nodeProblems(path, node) {
   return [
     isWorkspaceSource(path) ? exportProblem(node) : undefined,
     isWorkspaceSource(path) ? formProblem(path, node) : undefined,
+    /\.[cm]?tsx?$/.test(path) ? spreadProblem(node) : undefined,
     isTest(path) ? testProblem(path, node) : undefined,
   ].filter((message) => message !== undefined);
 }
@@ -115,6 +116,16 @@ function formProblem(path, node) {
   const base = node.heritageClauses?.find(({ token }) => token === ts.SyntaxKind.ExtendsKeyword);
   const isError = /Error$/.test(base?.types[0]?.expression.getText() ?? "");
   return isError ? undefined : "a class that is not an error: use plain data and functions";
+}
+
+/** Spreading a literal only keeps the formatter from giving each item its own line. */
+function spreadProblem(node) {
+  const isObjectSpread = ts.isSpreadAssignment(node) || ts.isJsxSpreadAttribute(node);
+  if (!isObjectSpread && !ts.isSpreadElement(node)) return undefined;
+  let operand = node.expression;
+  while (ts.isParenthesizedExpression(operand)) operand = operand.expression;
+  const isLiteral = isObjectSpread ? ts.isObjectLiteralExpression : ts.isArrayLiteralExpression;
+  return isLiteral(operand) ? "a no-op spread: write its items in place" : undefined;
 }
 
 function testProblem(path, node) {

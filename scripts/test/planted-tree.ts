@@ -22,7 +22,9 @@ export function plant(files: Readonly<Record<string, string>>): string {
 export function plantWithTools(files: Readonly<Record<string, string>>): string {
   const folder = plant(files);
   const configuration = [
-    ...["tsconfig.base.json", "tsconfig.package.json", ".dependency-cruiser.cjs"],
+    "tsconfig.base.json",
+    "tsconfig.package.json",
+    ".dependency-cruiser.cjs",
     "scripts/checks/running-packages.json",
   ];
   for (const name of configuration) {

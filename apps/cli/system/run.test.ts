@@ -35,7 +35,9 @@ function shell(line: string, wrap: (line: string) => readonly string[] = (l) => 
   child.stderr.setEncoding("utf8").on("data", (text: string) => (said.err += text));
   const code = new Promise<number | null>((resolve) => child.once("close", resolve));
   return {
-    ...{ said, code, type: (keys: string) => child.stdin.write(keys) },
+    said,
+    code,
+    type: (keys: string) => child.stdin.write(keys),
     printed: (text: string) => expect.poll(() => said.out, { timeout: 20_000 }).toContain(text),
     /** To the whole group, as a runner or a terminal does it. */
     kill: (signal: NodeJS.Signals) => process.kill(-(child.pid ?? Number.NaN), signal),

@@ -107,7 +107,14 @@ async function serve({
   const server = await startService({
     command: join(programs, "postgres"),
     arguments: [
-      ...["-D", join(folder, "data"), "-h", "127.0.0.1", "-p", String(port), "-k", folder],
+      "-D",
+      join(folder, "data"),
+      "-h",
+      "127.0.0.1",
+      "-p",
+      String(port),
+      "-k",
+      folder,
       ...settings.flatMap((setting) => ["-c", setting]),
     ],
     logFile: join(folder, "postgres.log"),

@@ -21,7 +21,9 @@ inChromium("the pictures of the documentation", () => {
     if (kept === undefined) onTestFinished(() => removeFolder(folder));
     await mkdir(folder, { recursive: true });
     const service = await startPageService({
-      ...{ seed: writeShop, startsAt: MORNING, work: shopWork },
+      seed: writeShop,
+      startsAt: MORNING,
+      work: shopWork,
     });
     onTestFinished(service.stop);
     const browser = await startBrowser();

@@ -16,7 +16,10 @@ const markup = (where: string): string =>
 async function startControlPlane(options: { readonly dev?: boolean } = {}) {
   const folder = await temporaryFolder("page");
   const server = await startServer({
-    ...{ dataDir: folder, port: 0, log: "silent", nodeTokens: { attic: ATTIC } },
+    dataDir: folder,
+    port: 0,
+    log: "silent",
+    nodeTokens: { attic: ATTIC },
     ...(options.dev ? { dev: true } : { operatorToken: OPERATOR }),
   });
   onTestFinished(async () => {
@@ -40,7 +43,8 @@ async function joinAttic({ agent }: ControlPlane): Promise<void> {
     labels: {},
     capacity: { cpuMillicores: 4_000, memoryBytes: 8 * 1024 ** 3 },
     engine: { kind: "simulated", version: markup("engine") },
-    ...{ agentVersion: "0.0.0", zoneData: "2026f" },
+    agentVersion: "0.0.0",
+    zoneData: "2026f",
   });
   const problem = { module: "media", code: "volume", message: markup("problem") };
   const status = { generation: 1, applied: false, current: false, problems: [problem] };

@@ -29,7 +29,9 @@ export async function startPageService(options: ServiceOptions): Promise<PageSer
   const ahead = (options.startsAt ?? Date.now()) - Date.now();
   const now = (): number => Date.now() + ahead;
   const scheduler = createScheduler({
-    ...{ store: sqliteStore(file, { now }), title: "Shop", graceSeconds: 1 },
+    store: sqliteStore(file, { now }),
+    title: "Shop",
+    graceSeconds: 1,
     work: options.work,
     authorize: options.authorize ?? (() => true),
     onEvent: () => undefined,
@@ -49,7 +51,9 @@ export async function startPageService(options: ServiceOptions): Promise<PageSer
     await scheduler.stop();
   };
   return {
-    ...{ scheduler, now, url: `http://127.0.0.1:${port}/jobs/` },
+    scheduler,
+    now,
+    url: `http://127.0.0.1:${port}/jobs/`,
     async pause() {
       await end();
       return async () => {

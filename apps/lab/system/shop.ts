@@ -16,30 +16,49 @@ const zone = { timezone: "Europe/Belgrade" };
 
 export const SCHEDULES: readonly CronJob[] = [
   {
-    ...{ name: "invoices", schedule: "0 3 * * *", ...zone, concurrencyPolicy: "Skip" },
+    name: "invoices",
+    schedule: "0 3 * * *",
+    ...zone,
+    concurrencyPolicy: "Skip",
     jobTemplate: {
-      ...{ work: "invoices", input: { month: "2026-12" } },
-      ...{ backoffLimit: 2, backoff: { kind: "Exponential", delaySeconds: 10, factor: 3 } },
+      work: "invoices",
+      input: { month: "2026-12" },
+      backoffLimit: 2,
+      backoff: { kind: "Exponential", delaySeconds: 10, factor: 3 },
     },
   },
   {
-    ...{ name: "nightly-backup", schedule: "30 2 * * *", ...zone, concurrencyPolicy: "Queue" },
+    name: "nightly-backup",
+    schedule: "30 2 * * *",
+    ...zone,
+    concurrencyPolicy: "Queue",
     jobTemplate: { work: "backup", backoffLimit: 0 },
   },
   {
-    ...{ name: "sync-media", schedule: "*/10 * * * *", concurrencyPolicy: "Skip", missed: "None" },
+    name: "sync-media",
+    schedule: "*/10 * * * *",
+    concurrencyPolicy: "Skip",
+    missed: "None",
     jobTemplate: { work: "sync", backoffLimit: 0 },
   },
   {
-    ...{ name: "rates", schedule: "5 * * * *", ...zone },
+    name: "rates",
+    schedule: "5 * * * *",
+    ...zone,
     jobTemplate: { work: "rates", backoffLimit: 1 },
   },
   {
-    ...{ name: "reindex", schedule: "30 8 * * *", ...zone, concurrencyPolicy: "Supersede" },
+    name: "reindex",
+    schedule: "30 8 * * *",
+    ...zone,
+    concurrencyPolicy: "Supersede",
     jobTemplate: { work: "reindex", backoffLimit: 0 },
   },
   {
-    ...{ name: "digest", schedule: "0 7 * * 1", ...zone, suspended: true },
+    name: "digest",
+    schedule: "0 7 * * 1",
+    ...zone,
+    suspended: true,
     jobTemplate: { work: "digest" },
   },
 ];
@@ -71,8 +90,11 @@ const works: Readonly<Record<string, Work>> = {
 
 /** What the service does once it runs. Everything succeeds, and `reindex` goes on. */
 export const shopWork = {
-  ...{ invoices: () => undefined, backup: () => undefined, sync: () => undefined },
-  ...{ rates: () => undefined, digest: () => undefined },
+  invoices: () => undefined,
+  backup: () => undefined,
+  sync: () => undefined,
+  rates: () => undefined,
+  digest: () => undefined,
   reindex: ({ signal }: { readonly signal: AbortSignal }) =>
     new Promise<void>((done) => signal.addEventListener("abort", () => done())),
 };

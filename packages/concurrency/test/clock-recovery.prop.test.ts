@@ -161,7 +161,10 @@ describe("a clock that ran ahead (D9)", () => {
 
   it("nothing runs twice, however many gaps the memory would need", () => {
     const runner: Runner = {
-      ...{ state: schedule({ missed: "Latest" }), ledger: [], memory: [], ran: [] },
+      state: schedule({ missed: "Latest" }),
+      ledger: [],
+      memory: [],
+      ran: [],
     };
     for (let i = 1; i <= 100; i += 1) look(runner, at("12:00") + i * 2 * MINUTE, false, false);
     expect(runner.ran).toHaveLength(100);

@@ -21,7 +21,9 @@ const NOW = 1_791_882_000_000;
 const job = (more: object) => parseManifest({ name: "report", image: "busybox:1.36", ...more });
 const cronJob = (more: object, template: object = {}) =>
   parseManifest({
-    ...{ name: "report", schedule: "0 3 * * *", ...more },
+    name: "report",
+    schedule: "0 3 * * *",
+    ...more,
     jobTemplate: { image: "busybox:1.36", ...template },
   });
 const changesOf = (before: Manifest, after: Manifest) => compareManifests(before, after).changes;

@@ -118,7 +118,9 @@ it("a map without its kind is told which kinds there are", () => {
   });
   expect(readPlain({ type: "Constant" }, backoff).problems).toMatchObject([
     {
-      ...{ code: "shape.missing", pointer: "/kind", allowed: ["None", "Constant"] },
+      code: "shape.missing",
+      pointer: "/kind",
+      allowed: ["None", "Constant"],
       message: "kind is missing: it is one of None, Constant",
     },
   ]);

@@ -43,11 +43,28 @@ describe("the histories of these properties", () => {
     }
     expect([...seen].sort()).toEqual(
       [
-        ...["pending", "running", "succeeded", "failed", "cancelled", "gone", "deleted"],
-        ...["retried", "forgiven", "delayed"],
-        ...["backoffLimit", "failurePolicy", "deadlineExceeded"],
-        ...["unknownTask", "taskOver", "jobEnded", "notForward", "tooEarly", "suspended"],
-        ...["alreadySuspended", "notSuspended", "alreadyDeleted"],
+        "pending",
+        "running",
+        "succeeded",
+        "failed",
+        "cancelled",
+        "gone",
+        "deleted",
+        "retried",
+        "forgiven",
+        "delayed",
+        "backoffLimit",
+        "failurePolicy",
+        "deadlineExceeded",
+        "unknownTask",
+        "taskOver",
+        "jobEnded",
+        "notForward",
+        "tooEarly",
+        "suspended",
+        "alreadySuspended",
+        "notSuspended",
+        "alreadyDeleted",
       ].sort(),
     );
   });

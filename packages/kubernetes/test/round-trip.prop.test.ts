@@ -29,7 +29,8 @@ function knownToBoth(template: JobTemplate): JobTemplate {
     environment,
     resources: cpu === "100m" && memory === "128Mi" ? undefined : { cpu, memory },
     secrets: secrets?.map(({ name, key = "value", file = name }) => ({
-      ...{ name, ...(key === "value" ? {} : { key }) },
+      name,
+      ...(key === "value" ? {} : { key }),
       ...(file === name ? {} : { file }),
     })),
     placement,

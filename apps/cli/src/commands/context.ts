@@ -108,7 +108,10 @@ function list(command: Command, s: Surroundings): void {
   const context = contextOf(command, s);
   const { contexts } = readContexts(s);
   const rows = Object.entries(contexts).map(([name, { server, namespace, token }]) => ({
-    ...{ name, server, namespace, hasToken: token !== undefined },
+    name,
+    server,
+    namespace,
+    hasToken: token !== undefined,
     isCurrent: name === context.contextName,
   }));
   show(context, rows, () => [

@@ -198,7 +198,8 @@ async function listRuns(context: Context, options: GetOptions, limit: number): P
   const inNamespace = context.namespaceGiven || schedule !== undefined;
   const of = {
     ...(inNamespace && module === undefined ? { namespace: context.namespace } : {}),
-    ...{ schedule, module },
+    schedule,
+    module,
   };
   const runs = await context.client.runs({ ...of, ...filter, limit: limit + 1 });
   const again =

@@ -58,7 +58,8 @@ describe("mesh context", () => {
     expect((await run("context use lab", { env })).out).toContain("environment: http://env");
     expect(await asked("get nodes", env)).toEqual({ url: at("env"), token: undefined });
     expect(await asked("get nodes --server http://typed")).toEqual({
-      ...{ url: at("typed"), token: undefined },
+      url: at("typed"),
+      token: undefined,
     });
   });
 
@@ -74,7 +75,8 @@ describe("mesh context", () => {
       )) as typeof globalThis.fetch;
     const again = async (argv: string) => (await run(argv, { fetch })).out.match(/mesh rerun .*/g);
     expect(await again("status --context lab")).toEqual([
-      ...["mesh rerun a --context lab", "mesh rerun a -n web --context lab"],
+      "mesh rerun a --context lab",
+      "mesh rerun a -n web --context lab",
     ]);
     expect(await again("status -n web")).toEqual(["mesh rerun a -n tests", "mesh rerun a -n web"]);
   });
@@ -83,7 +85,8 @@ describe("mesh context", () => {
     await run("context set office --server http://office --token abc");
     await run("context set office --server http://other");
     expect(await asked("get nodes")).toEqual({
-      ...{ url: "http://other/v1/nodes", token: undefined },
+      url: "http://other/v1/nodes",
+      token: undefined,
     });
   });
 

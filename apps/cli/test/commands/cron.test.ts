@@ -4,8 +4,15 @@ import { mesh } from "../support/mesh.ts";
 describe("mesh cron next", () => {
   it("[C31-136] prints local times with offset and half of a repeated hour (C8)", async () => {
     const ran = await mesh([
-      ...["cron", "next", "30 2 * * *", "--tz", "Europe/Belgrade"],
-      ...["--after", "2026-10-24T12:00:00Z", "--count", "3"],
+      "cron",
+      "next",
+      "30 2 * * *",
+      "--tz",
+      "Europe/Belgrade",
+      "--after",
+      "2026-10-24T12:00:00Z",
+      "--count",
+      "3",
     ]);
     expect(ran).toEqual({
       exitCode: 0,
@@ -21,8 +28,17 @@ describe("mesh cron next", () => {
 
   it("[C31-136] tells two instants of one wall clock apart by their offset (C8)", async () => {
     const ran = await mesh([
-      ...["cron", "next", "30 2 25 10 *", "--tz", "Europe/Belgrade", "--count", "2"],
-      ...["--after", "2026-10-24T12:00:00Z", "-o", "json"],
+      "cron",
+      "next",
+      "30 2 25 10 *",
+      "--tz",
+      "Europe/Belgrade",
+      "--count",
+      "2",
+      "--after",
+      "2026-10-24T12:00:00Z",
+      "-o",
+      "json",
     ]);
     expect(JSON.parse(ran.out)).toEqual([
       {

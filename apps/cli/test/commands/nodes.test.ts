@@ -39,7 +39,10 @@ describe("mesh node", () => {
 describe("mesh describe node", () => {
   it("says as which user Jobs run where there is no container engine", async () => {
     await server.client.register({
-      ...{ node: "plain", labels: {}, agentVersion: "test", zoneData: "test" },
+      node: "plain",
+      labels: {},
+      agentVersion: "test",
+      zoneData: "test",
       capacity: { cpuMillicores: 1000, memoryBytes: 2 ** 30 },
       engine: { kind: "raw-exec", version: "1" },
     });

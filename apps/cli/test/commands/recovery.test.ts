@@ -122,7 +122,8 @@ describe("after a bad night", () => {
     const json = await server.mesh(["rerun", "nobody", "sync-202610131201", "-o", "json"]);
     expect(JSON.parse(json.out)).toEqual([
       {
-        ...{ name: "nobody", outcome: "refused" },
+        name: "nobody",
+        outcome: "refused",
         error: { code: "not-found", message: "there is no run nobody in default" },
       },
       { name: "sync-202610131201", jobId: expect.stringMatching(/^sync-r/) },

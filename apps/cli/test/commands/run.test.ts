@@ -36,7 +36,9 @@ function start(argv: readonly string[], given: Partial<Surroundings> = {}) {
     ...given,
   });
   return {
-    ...{ out, err, exitCode: ended.then((ran) => ran.exitCode) },
+    out,
+    err,
+    exitCode: ended.then((ran) => ran.exitCode),
     line: (text: string) =>
       eventually(async () => [...out, ...err].find((line) => line.includes(text))),
     async signal(name: string) {
@@ -111,8 +113,12 @@ describe("mesh run", () => {
     expect(ran).toMatchObject({ exitCode: 0, err: "" });
     expect(ran.out).toMatch(/^busybox-[0-9a-f]{6}$/);
     expect(await specOf(ran.out)).toEqual({
-      ...{ name: ran.out, image, backoffLimit: 2, resources: { cpu: "1.5", memory: "64Mi" } },
-      ...{ activeDeadlineSeconds: 7200, attemptDeadlineSeconds: 90 },
+      name: ran.out,
+      image,
+      backoffLimit: 2,
+      resources: { cpu: "1.5", memory: "64Mi" },
+      activeDeadlineSeconds: 7200,
+      attemptDeadlineSeconds: 90,
       environment: { A: "1=2", HOME: "/home/me" },
       secrets: [{ name: "token", key: "key" }, { name: "all" }],
       volumeClaims: [{ claim: "data", target: "/data", readOnly: true }],
@@ -138,7 +144,8 @@ describe("mesh run", () => {
     const end = { status: "succeeded", exitCode: 0, attempts: 1 };
     expect(JSON.parse(running.out.join("\n"))).toEqual({ ...named, ...end });
     expect(await specOf("filed")).toMatchObject({
-      ...{ command: ["b", "c"], environment: { A: "1", B: "2" } },
+      command: ["b", "c"],
+      environment: { A: "1", B: "2" },
     });
     writeFileSync(join(server.folder, file), `${text}---\n${text.replace("filed", "other")}`);
     const refused = await server.mesh(["run", "-f", file]);

@@ -62,7 +62,7 @@ describe("mesh secret set", () => {
       out: "secret/api set: value",
     });
     await mesh(["secret", "set", "two", "a", "b=-", ...at], { ask });
-    expect(asked).toEqual([...["value: hidden", "value of a: hidden", "value of b: hidden"]]);
+    expect(asked).toEqual(["value: hidden", "value of a: hidden", "value of b: hidden"]);
     const both = "[{name: api}, {name: two, key: b}]";
     expect(await given("typed", both)).toEqual({ api: "typed 1", two: "typed 3" });
   });

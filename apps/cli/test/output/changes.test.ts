@@ -106,7 +106,9 @@ describe("several things, one by one", () => {
     expect(ran.err.split("\n").at(-1)).toBe("error: 1 of 3 could not be applied");
     const data = JSON.parse((await apply(all, "-o", "json")).out);
     expect(data.map(({ outcome }: { outcome: string }) => outcome)).toEqual([
-      ...["unchanged", "refused", "unchanged"],
+      "unchanged",
+      "refused",
+      "unchanged",
     ]);
   });
 

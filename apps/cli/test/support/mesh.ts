@@ -25,7 +25,8 @@ export async function mesh(
   const err: string[] = [];
   const { stdin = "", ...rest } = given;
   const terminal = {
-    ...{ colour: false, out: (line: string) => out.push(line) },
+    colour: false,
+    out: (line: string) => out.push(line),
     err: (line: string) => err.push(line),
   };
   const exitCode = await runMesh(

@@ -134,7 +134,13 @@ function Row({
           {zone}
         </small>
       </div>
-      <Strip {...{ span, now, namespace, label: name }} marks={[...marks, ...coming]} />
+      <Strip
+        span={span}
+        now={now}
+        namespace={namespace}
+        label={name}
+        marks={[...marks, ...coming]}
+      />
       <div class="next numbers">
         {next === undefined || next < heldUntil ? "–" : moment(next, now)}
         <small>

@@ -105,7 +105,7 @@ export function TryView(props: TryProps) {
           <div id="try-says" aria-live="polite" tabIndex={-1} ref={says}>
             {isEmpty && <p class="quiet">{HINT}</p>}
             {cron && <p class="try-meaning">{describeCron(cron)}</p>}
-            {fault && <Fault {...{ fault, corrections, onTry }} />}
+            {fault && <Fault fault={fault} corrections={corrections} onTry={onTry} />}
           </div>
         </div>
         <div>
@@ -121,7 +121,9 @@ export function TryView(props: TryProps) {
         <Examples onTry={onTry} />
       ) : (
         <Answer
-          {...{ cron, corrections, onTry }}
+          cron={cron}
+          corrections={corrections}
+          onTry={onTry}
           form={{ expression, timeZone, dst }}
           onDst={(next) => change({ dst: next })}
         />
@@ -154,7 +156,13 @@ function Answer({ form, cron, corrections, onTry, onDst }: AnswerProps) {
       {cron && isSatisfiable(cron) && (
         <>
           <NextTimes cron={cron} reading={reading} now={now} />
-          <WhenClocksChange {...{ cron, reading, now, changes, onDst }} />
+          <WhenClocksChange
+            cron={cron}
+            reading={reading}
+            now={now}
+            changes={changes}
+            onDst={onDst}
+          />
         </>
       )}
       {isKnown && (

@@ -71,7 +71,10 @@ function Containers() {
               </span>
             </span>
             <Strip
-              {...{ span, now, namespace: "", label: container }}
+              span={span}
+              now={now}
+              namespace={""}
+              label={container}
               marks={marks.filter(({ lastAt }) => lastAt >= span.from)}
             />
           </div>

@@ -105,7 +105,9 @@ function Fortnight({ row, now }: { readonly row: ScheduleRow; readonly now: numb
   });
   const [first, last] = [days.at(-1)?.from ?? 0, days[0]?.to ?? 0];
   const query = new URLSearchParams({
-    ...{ uid: row.uid, from: new Date(first).toISOString(), to: new Date(last).toISOString() },
+    uid: row.uid,
+    from: new Date(first).toISOString(),
+    to: new Date(last).toISOString(),
     steps: "1000",
   });
   const { value: strips } = useData<Strips>(`strips?${query}`);
@@ -128,7 +130,10 @@ function Fortnight({ row, now }: { readonly row: ScheduleRow; readonly now: numb
             <div class="day" key={span.from}>
               <span class="quiet">{label}</span>
               <Strip
-                {...{ span, now, namespace, label }}
+                span={span}
+                now={now}
+                namespace={namespace}
+                label={label}
                 marks={[...marks, ...soon].filter(isIn)}
               />
             </div>
@@ -193,7 +198,7 @@ function Runs({ runs, zone }: { readonly runs: readonly RunRow[]; readonly zone:
         </thead>
         <tbody>
           {(isWhole ? runs : runs.slice(0, SHOWN)).map((run) => (
-            <Run key={`${run.origin}${run.lastAt}`} {...{ run, zone, longest }} />
+            <Run key={`${run.origin}${run.lastAt}`} run={run} zone={zone} longest={longest} />
           ))}
         </tbody>
       </table>

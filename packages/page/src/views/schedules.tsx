@@ -72,7 +72,7 @@ export function SchedulesView({ pause }: { readonly pause?: Pause | undefined })
       {all === undefined ? (
         <p class="card quiet">Loading schedules…</p>
       ) : (
-        <Table rows={shown} total={all.length} {...{ span, now, heldUntil }} />
+        <Table rows={shown} total={all.length} span={span} now={now} heldUntil={heldUntil} />
       )}
       <Legend />
     </>
