@@ -45,6 +45,9 @@ const libraries = {
   host: ["@photostructure", "dockerode", "pino", "valibot", "yaml"],
 };
 
+/** Everywhere else, a type import counts towards a cycle like any other. */
+const typeCyclesAllowed = "^packages/(cron|concurrency)/src/";
+
 const packageArrows = Object.entries(arrows).map(([name, uses]) => ({
   name: `${name}-uses-${uses.length === 0 ? "none-of-ours" : `only-${uses.join("-")}`}`,
   severity: "error",
@@ -130,9 +133,15 @@ module.exports = {
       to: { dependencyTypes: ["core"] },
     },
     {
-      name: "no-circles",
+      name: "no-cycles",
       severity: "error",
-      from: { path: "^(packages|apps)/[^/]+/src/" },
+      from: { path: "^(packages|apps|docs/examples)/[^/]+/src/", pathNot: typeCyclesAllowed },
+      to: { circular: true },
+    },
+    {
+      name: "no-runtime-cycles",
+      severity: "error",
+      from: { path: typeCyclesAllowed },
       to: { circular: true, viaOnly: { dependencyTypesNot: ["type-only"] } },
     },
     {

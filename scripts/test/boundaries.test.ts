@@ -29,7 +29,7 @@ const planted = [
   ["packages/cron/src/tested.ts", "../test/a.test.ts", "source-does-not-use-tests"],
   ["packages/concurrency/src/deep.ts", "../../cron/src/inner.ts", "only-public-entries"],
   ["packages/cron/src/gone.ts", "./nowhere.ts", "every-import-is-found"],
-  ["packages/cron/src/circle.ts", "./circle.ts", "no-circles"],
+  ["packages/cron/src/circle.ts", "./circle.ts", "no-runtime-cycles"],
   ["packages/fleet/src/old.ts", "@mesh/scheduler/engine", "source-does-not-use-the-deprecated"],
   ["packages/host/src/up.ts", "@mesh/fleet", "host-uses-only-"],
   ["packages/scheduler/src/up.ts", "@mesh/fleet", "scheduler-uses-only-"],
@@ -46,8 +46,11 @@ const allowed = [
   ["packages/cron/test/use.test.ts", "../src/testing.ts"],
 ] as const;
 
-function cruise(files: readonly (readonly [string, string, ...unknown[]])[]): string {
-  const sources = files.map(([path, specifier]) => [path, `import "${specifier}";\n`]);
+function cruise(
+  files: readonly (readonly [string, string, ...unknown[]])[],
+  keyword = "import",
+): string {
+  const sources = files.map(([path, specifier]) => [path, `${keyword} "${specifier}";\n`]);
   const test = { "packages/cron/test/a.test.ts": "export const a = 1;\n" };
   const folder = plantWithTools({ ...entries, ...test, ...Object.fromEntries(sources) });
   const args = ["--config", ".dependency-cruiser.cjs", "packages", "apps"];
@@ -64,4 +67,22 @@ it("an import against the arrows breaks the rule for it", { timeout: 60_000 }, (
 
 it("an import along the arrows is allowed", { timeout: 60_000 }, () => {
   expect(cruise(allowed)).toContain("no dependency violations found");
+});
+
+it("a cycle of type imports is rejected", { timeout: 60_000 }, () => {
+  const workspaces = [
+    "packages/scheduler",
+    "packages/fleet",
+    "packages/host",
+    "packages/page",
+    "apps/cli",
+  ];
+  const files = workspaces.flatMap((workspace): [string, string][] => [
+    [`${workspace}/src/a/first.ts`, "../b/second.tsx"],
+    [`${workspace}/src/b/second.tsx`, "../a/first.ts"],
+  ]);
+  const output = cruise(files, "import type { Other } from");
+  for (const workspace of workspaces) {
+    expect(output).toContain(`error no-cycles: ${workspace}/src/a/first.ts`);
+  }
 });

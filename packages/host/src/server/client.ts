@@ -1,6 +1,6 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { createClient, type Fetch, isApiError, type MeshClient } from "@mesh/protocol";
-import type { AgentClient } from "./connection.ts";
+import type { AgentClient } from "./context.ts";
 
 export interface NodeAccess {
   readonly node: string;

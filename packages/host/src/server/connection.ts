@@ -1,49 +1,10 @@
-import {
-  type HeartbeatRequest,
-  isApiError,
-  isLinkError,
-  type Lease,
-  type MeshClient,
-  type NodeStatus,
-  type PollAnswer,
-  type RegisterRequest,
-} from "@mesh/protocol";
+import { type HeartbeatRequest, isApiError, isLinkError, type Lease } from "@mesh/protocol";
 import { messageOf } from "../engine/errors.ts";
-import type { Grant, Journal } from "../journal/journal.ts";
-import { backoffMs, type Clock, pause } from "../runtime/clock.ts";
-import type { Log } from "../runtime/log.ts";
+import type { Grant } from "../journal/journal.ts";
+import { backoffMs, pause } from "../runtime/clock.ts";
 import type { Bell } from "../runtime/wake-signal.ts";
+import type { LinkContext } from "./context.ts";
 import { createOutbox, createOutputBox, type Outbox } from "./outbox.ts";
-
-/** The calls that an agent repeats. */
-export type AgentClient = Pick<
-  MeshClient,
-  "register" | "heartbeat" | "poll" | "report" | "sendOutput"
->;
-
-export interface LinkContext {
-  readonly client: AgentClient;
-  readonly registration: RegisterRequest;
-  readonly journal: Journal;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly signal: AbortSignal;
-  /** Rings when something is to be reported. */
-  readonly reports: Bell;
-  /** Rings when there is output to be sent. */
-  readonly output: Bell;
-  /** Rings when the status may have changed. */
-  readonly beats: Bell;
-  readonly status: () => NodeStatus;
-  /** The generation of the declaration that was sent last. */
-  readonly generation: () => number;
-  /** Tasks that the server has asked to stop, and whose end it does not know yet. */
-  readonly stopping: () => readonly string[];
-  readonly onLease: (grant: Grant) => void;
-  /** Returns whether all of the answer was taken over; otherwise everything is asked for again. */
-  readonly onPoll: (answer: PollAnswer) => boolean;
-  readonly onAcknowledged: () => void;
-}
 
 /** The agent's side of the link: it asks, reports and repeats; nothing else waits for it. */
 export interface Link {

@@ -1,5 +1,5 @@
 import { type ApiError, isApiError, type Report } from "@mesh/protocol";
-import type { LinkContext } from "./connection.ts";
+import type { LinkContext } from "./context.ts";
 
 /** What the server does not have yet, on its way to it. */
 export interface Outbox {

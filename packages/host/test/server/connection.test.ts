@@ -10,7 +10,8 @@ import type { NewReport } from "../../src/journal/journal.ts";
 import { sqliteJournal } from "../../src/journal/sqlite.ts";
 import { type Log, silentLog } from "../../src/runtime/log.ts";
 import { createBell } from "../../src/runtime/wake-signal.ts";
-import { type AgentClient, createLink } from "../../src/server/connection.ts";
+import { createLink } from "../../src/server/connection.ts";
+import type { AgentClient } from "../../src/server/context.ts";
 import { virtualClock } from "../support/virtual-clock.ts";
 
 const STATUS: NodeStatus = { generation: 0, applied: true, current: true, problems: [] };

@@ -10,7 +10,7 @@ import {
 } from "@mesh/protocol";
 import type { OutputPiece } from "../../src/journal/journal.ts";
 import type { Clock } from "../../src/runtime/clock.ts";
-import type { AgentClient } from "../../src/server/connection.ts";
+import type { AgentClient } from "../../src/server/context.ts";
 
 /** A server in memory: it says what a node should hold and keeps what the node tells. */
 export interface FakeServer {

@@ -1,0 +1,35 @@
+import type { MeshClient, NodeStatus, PollAnswer, RegisterRequest } from "@mesh/protocol";
+import type { Grant, Journal } from "../journal/journal.ts";
+import type { Clock } from "../runtime/clock.ts";
+import type { Log } from "../runtime/log.ts";
+import type { Bell } from "../runtime/wake-signal.ts";
+
+/** The calls that an agent repeats. */
+export type AgentClient = Pick<
+  MeshClient,
+  "register" | "heartbeat" | "poll" | "report" | "sendOutput"
+>;
+
+export interface LinkContext {
+  readonly client: AgentClient;
+  readonly registration: RegisterRequest;
+  readonly journal: Journal;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+  /** Rings when something is to be reported. */
+  readonly reports: Bell;
+  /** Rings when there is output to be sent. */
+  readonly output: Bell;
+  /** Rings when the status may have changed. */
+  readonly beats: Bell;
+  readonly status: () => NodeStatus;
+  /** The generation of the declaration that was sent last. */
+  readonly generation: () => number;
+  /** Tasks that the server has asked to stop, and whose end it does not know yet. */
+  readonly stopping: () => readonly string[];
+  readonly onLease: (grant: Grant) => void;
+  /** Returns whether all of the answer was taken over; otherwise everything is asked for again. */
+  readonly onPoll: (answer: PollAnswer) => boolean;
+  readonly onAcknowledged: () => void;
+}
