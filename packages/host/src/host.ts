@@ -6,19 +6,19 @@ import { recover } from "./containers/recover.ts";
 import type { Engine } from "./engine/engine.ts";
 import { messageOf } from "./engine/errors.ts";
 import { hostLabels } from "./engine/labels.ts";
-import { persist } from "./engine/retry.ts";
+import { retry } from "./engine/retry.ts";
 import { guardedJournal, type Journal } from "./journal/journal.ts";
 import { createAppliers } from "./modules/appliers.ts";
 import { createContainerSpecs } from "./modules/container-spec.ts";
 import type { ModuleFiles } from "./modules/files.ts";
 import { createIntake } from "./modules/intake.ts";
-import { createConverger } from "./modules/reconciler.ts";
+import { createReconciler } from "./modules/reconciler.ts";
 import { createRuns, type Runs } from "./modules/runs.ts";
 import { createSchedules } from "./modules/schedules.ts";
 import { createServices } from "./modules/services.ts";
 import type { Clock } from "./runtime/clock.ts";
 import type { Log } from "./runtime/log.ts";
-import { createBell } from "./runtime/wake-signal.ts";
+import { createWakeSignal } from "./runtime/wake-signal.ts";
 import { createLink } from "./server/connection.ts";
 import type { AgentClient } from "./server/context.ts";
 import type { HostSettings } from "./settings.ts";
@@ -73,10 +73,10 @@ export function startHost(outside: HostParts): Host {
         await services.idle();
         await stopEverything(parts, runs, tasks, end.signal);
         let cancel = (): void => {};
-        const patience = new Promise<void>((resolve) => {
+        const timeout = new Promise<void>((resolve) => {
           cancel = clock.after(FLUSH_MS, resolve);
         });
-        await Promise.race([link.flush().catch(() => undefined), patience]);
+        await Promise.race([link.flush().catch(() => undefined), timeout]);
         // A timer that is left keeps the process alive for as long.
         cancel();
       }
@@ -133,18 +133,22 @@ function createEnd(log: Log): End {
 function wire(parts: HostParts, end: End) {
   const { settings, journal, clock } = parts;
   const { signal, accepting, fail: onFatal } = end;
-  const [reports, beats, output] = [createBell(), createBell(), createBell()];
+  const [reports, heartbeats, output] = [
+    createWakeSignal(),
+    createWakeSignal(),
+    createWakeSignal(),
+  ];
   const specs = createContainerSpecs(settings, parts.files, parts.accounts);
-  const outputs = createOutputs({ ...parts, signal, onFatal, onOutput: output.ring });
-  const common = { ...parts, specs, outputs, signal, onFatal, onReport: reports.ring };
-  const onChange = beats.ring;
+  const outputs = createOutputs({ ...parts, signal, onFatal, onOutput: output.notify });
+  const common = { ...parts, specs, outputs, signal, onFatal, onReport: reports.notify };
+  const onChange = heartbeats.notify;
   const runs = createRuns(common);
   const services = createServices({ ...common, signal: accepting, onChange });
   const schedules = createSchedules({ ...common, runs, signal: accepting });
   const appliers = createAppliers({ ...parts, services, schedules, runs });
   const { node } = settings;
   const converging = { ...parts, appliers, node, signal: accepting, onChange, onFatal };
-  const converger = createConverger(converging);
+  const reconciler = createReconciler(converging);
   const guard = createLeaseGuard({
     clock,
     journal,
@@ -153,13 +157,13 @@ function wire(parts: HostParts, end: End) {
     onExpiry: (taskIds, graceSeconds) => tasks.stopAll("nodeLost", graceSeconds, taskIds),
   });
   const tasks = createTasks({ ...common, holdsLease: guard.holds });
-  const intake = createIntake({ ...parts, converger, services, tasks, onChange });
+  const intake = createIntake({ ...parts, reconciler, services, tasks, onChange });
   const link = createLink({
     ...parts,
     registration: registrationOf(settings, parts.engine),
     signal: accepting,
     reports,
-    beats,
+    heartbeats,
     output,
     status: intake.status,
     generation: intake.generation,
@@ -174,7 +178,7 @@ function wire(parts: HostParts, end: End) {
     tasks.afterAcknowledgement();
     guard.start();
     schedules.start();
-    converger.resume();
+    reconciler.resume();
   };
   return { runs, tasks, services, link, intake, begin };
 }
@@ -189,7 +193,7 @@ async function stopEverything(
     ...runs.active().map(({ run }) => runs.stop(run.runId, "agentStops")),
     tasks.stopAll("agentStops", settings.stopGraceSeconds),
   ]);
-  const left = await persist(clock, signal, () => engine.list(hostLabels(settings.host)));
+  const left = await retry(clock, signal, () => engine.list(hostLabels(settings.host)));
   await Promise.allSettled(
     left.map(async ({ id }) => {
       await engine.stop(id, settings.stopGraceSeconds);

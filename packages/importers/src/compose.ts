@@ -4,7 +4,7 @@ import { isPlainMap } from "@mesh/input";
 import type { Service } from "./compose-service.ts";
 import { flagOf, otherFields, pairsOf, unescaped } from "./compose-values.ts";
 import { createClaimNames } from "./compose-volumes.ts";
-import { checked, type Entry, USER_NOTE, type Wishes, warningEntry } from "./entry.ts";
+import { checked, type Entry, type ImportOptions, USER_NOTE, warningEntry } from "./entry.ts";
 import { createNames } from "./names.ts";
 import { readOfeliaSchedule } from "./ofelia-schedule.ts";
 import {
@@ -18,16 +18,16 @@ import {
 } from "./ofelia-setup.ts";
 import { type Refusal, type WorkContext, workOf } from "./ofelia-work.ts";
 
-interface ComposeWishes extends Wishes {
+interface ComposeOptions extends ImportOptions {
   /** The time zone that was asked for, instead of Ofelia's own. */
   readonly given: string | undefined;
 }
 
-interface Context extends ComposeWishes, WorkContext {
+interface Context extends ComposeOptions, WorkContext {
   readonly daemons: readonly string[];
   readonly jobs: readonly OfeliaJob[];
   readonly zone: ReturnType<typeof zoneOf>;
-  readonly nameFor: (wished: string) => string;
+  readonly nameFor: (preferred: string) => string;
 }
 
 /** Definitions of volumes, networks, secrets and configs are reported where a job uses them. */
@@ -37,7 +37,7 @@ const RESOLVE = "docker compose config | mesh import compose -";
 /** The jobs of Ofelia in the labels of a compose file, and the time zone of their schedules. */
 export function importCompose(
   compose: unknown,
-  wishes: ComposeWishes,
+  options: ComposeOptions,
 ): { readonly entries: readonly Entry[]; readonly timeZone: string } {
   const found = isPlainMap(compose) && isPlainMap(compose.services) ? compose.services : {};
   const services = new Map(
@@ -45,12 +45,12 @@ export function importCompose(
   );
   const daemons = daemonsOf(services);
   const zone =
-    wishes.given === undefined
+    options.given === undefined
       ? zoneOf(daemons.map((name) => services.get(name) ?? {}))
-      : { timeZone: wishes.given };
+      : { timeZone: options.given };
   const jobs = jobsOf(services);
   const context = {
-    ...wishes,
+    ...options,
     services,
     daemons,
     jobs,

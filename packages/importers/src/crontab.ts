@@ -1,12 +1,12 @@
 import { type CrontabLine, convertCrontab, dialectStarts } from "@mesh/cron/crontab";
 import type { CronJobManifest, Diagnostic } from "@mesh/declaration";
 import { hideSecrets } from "./clear-secrets.ts";
-import { checked, type Entry, type Wishes } from "./entry.ts";
+import { checked, type Entry, type ImportOptions } from "./entry.ts";
 import { nameOfCommand, needsHome, pathsOfCommand } from "./host-command.ts";
 import { createNames } from "./names.ts";
 import { doubtfulUser, hasUserColumn, isUserName } from "./user-column.ts";
 
-interface CrontabWishes extends Wishes {
+interface CrontabOptions extends ImportOptions {
   /** Whether each line names a user, as in `/etc/crontab`. Detected if absent. */
   readonly userColumn?: boolean | undefined;
   /** Where the crontab was read from, as a hint for `userColumn`. */
@@ -16,8 +16,8 @@ interface CrontabWishes extends Wishes {
 }
 
 /** The lines of a crontab as CronJobs, in their order, with what changes and what cannot come. */
-export function importCrontab(text: string, wishes: CrontabWishes): readonly Entry[] {
-  const { userColumn = hasUserColumn(text, wishes.path) } = wishes;
+export function importCrontab(text: string, options: CrontabOptions): readonly Entry[] {
+  const { userColumn = hasUserColumn(text, options.path) } = options;
   const nameFor = createNames();
   const source = text.split("\n").map((line) => line.trim());
   let isDelayed = false;
@@ -32,18 +32,18 @@ export function importCrontab(text: string, wishes: CrontabWishes): readonly Ent
       // A setting: what is to be said of it belongs to the lines below it.
       isDelayed ||= line.notes.some(({ code }) => code === "crontab.random-delay");
     } else {
-      entries.push(entryOf(line, { ...wishes, place, original, isDelayed, nameFor }));
+      entries.push(entryOf(line, { ...options, place, original, isDelayed, nameFor }));
     }
   }
   return entries;
 }
 
-interface Place extends CrontabWishes {
+interface Place extends CrontabOptions {
   readonly place: string;
   readonly original: readonly string[];
   /** Whether a line above sets a random delay. */
   readonly isDelayed: boolean;
-  readonly nameFor: (wished: string) => string;
+  readonly nameFor: (preferred: string) => string;
 }
 
 function entryOf(line: CrontabLine, at: Place): Entry {

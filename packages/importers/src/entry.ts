@@ -35,7 +35,7 @@ export interface Search {
 }
 
 /** What is asked of every imported manifest, whatever it came from. */
-export interface Wishes {
+export interface ImportOptions {
   /** The image of commands that had none. */
   readonly image: string;
   /** Whether somebody chose the image, or it is only the default. */

@@ -2,11 +2,11 @@ import { isLabel } from "@mesh/input";
 
 const MAX_NAME = 40;
 
-/** Gives each manifest a name of its own that the rules allow, near to what is wished. */
-export function createNames(maxLength = MAX_NAME): (wished: string) => string {
+/** Gives each manifest a name of its own that the rules allow, near to what is preferred. */
+export function createNames(maxLength = MAX_NAME): (preferred: string) => string {
   const taken = new Set<string>();
-  return (wished) => {
-    const plain = plainName(wished);
+  return (preferred) => {
+    const plain = plainName(preferred);
     for (let count = 1; ; count++) {
       const end = count === 1 ? "" : `-${count}`;
       const start = plain.slice(0, maxLength - end.length).replace(/-+$/, "");

@@ -1,12 +1,19 @@
 import { describe, expect, it } from "vitest";
 import { importCrontab, importKubernetes, withoutSecrets } from "../src/index.ts";
-import { composeFile, cronJob, fromCompose, manifestsOf, reportOf, wishes } from "./sources.ts";
+import {
+  composeFile,
+  cronJob,
+  fromCompose,
+  importOptions,
+  manifestsOf,
+  reportOf,
+} from "./sources.ts";
 
 const unlimited = { cpu: "none", memory: "none" };
 
 describe("a crontab", () => {
   const crontab = (command: string, more = {}) =>
-    importCrontab(`0 4 * * * ${command}`, { ...wishes, timeZone: "UTC", ...more });
+    importCrontab(`0 4 * * * ${command}`, { ...importOptions, timeZone: "UTC", ...more });
 
   it.each([
     ["postgres vacuumdb -a", "", "vacuumdb -a"],

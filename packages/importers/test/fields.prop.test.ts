@@ -1,7 +1,14 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type Entry, importCrontab, importKubernetes } from "../src/index.ts";
-import { composeFile, cronJob, fromCompose, manifestsOf, reportOf, wishes } from "./sources.ts";
+import {
+  composeFile,
+  cronJob,
+  fromCompose,
+  importOptions,
+  manifestsOf,
+  reportOf,
+} from "./sources.ts";
 
 type Fields = Record<string, unknown>;
 
@@ -164,7 +171,10 @@ const PLACES: readonly Place[] = [
     name: "a crontab",
     convert: (fields) => {
       const settings = Object.entries(fields).map(([key, value]) => `${key}=${value}\n`);
-      return importCrontab(`${settings.join("")}0 4 * * * tidy`, { ...wishes, timeZone: "UTC" });
+      return importCrontab(`${settings.join("")}0 4 * * * tidy`, {
+        ...importOptions,
+        timeZone: "UTC",
+      });
     },
     fields: {
       SHELL: "/bin/zsh",

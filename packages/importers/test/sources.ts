@@ -1,9 +1,9 @@
 import { type Entry, importCompose } from "../src/index.ts";
 
-export const wishes = { image: "tools:1", imageGiven: false, placement: undefined };
+export const importOptions = { image: "tools:1", imageGiven: false, placement: undefined };
 
 export const fromCompose = (file: unknown) =>
-  importCompose(file, { ...wishes, given: undefined }).entries;
+  importCompose(file, { ...importOptions, given: undefined }).entries;
 
 /** A compose file with Ofelia and a service that has one job. */
 export function composeFile({ type = "job-exec", labels = {}, service = {}, daemon = {} }) {

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import type { Wishes } from "@mesh/importers";
+import type { ImportOptions } from "@mesh/importers";
 import type { Command } from "commander";
 import { exampleImage } from "../dev/example.ts";
 import { badInput } from "../errors/command-error.ts";
@@ -11,7 +11,7 @@ import { examples } from "../output/help.ts";
 import { contextOf } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
-interface ImportOptions extends AnswerOptions {
+interface ImportFlags extends AnswerOptions {
   readonly image?: string;
   readonly on?: readonly string[];
   readonly tz?: string;
@@ -37,7 +37,7 @@ function addCrontab(group: Command, s: Surroundings): void {
     .option("--no-system", "no line names a user, as in the output of crontab -l")
     .option("--tz <zone>", "time zone of the crontab's machine (default: local)")
     .addHelpText("after", crontabExamples)
-    .action(async (file: string, options: ImportOptions, command: Command) => {
+    .action(async (file: string, options: ImportFlags, command: Command) => {
       const context = contextOf(command, s);
       const { answer } = await import("../import/report.ts");
       const { importCrontab } = await import("@mesh/importers");
@@ -45,7 +45,7 @@ function addCrontab(group: Command, s: Surroundings): void {
       const text = await readGivenText(file, s);
       const path = file === "-" ? undefined : resolve(s.workingDirectory, file);
       const entries = importCrontab(text, {
-        ...wishesOf(options),
+        ...importOptionsOf(options),
         timeZone,
         path,
         userColumn: options.system,
@@ -60,7 +60,7 @@ function addCompose(group: Command, s: Surroundings): void {
     .argument("<file>", "a compose file; - reads standard input")
     .option("--tz <zone>", "time zone of Ofelia (TZ of its service, else UTC)")
     .addHelpText("after", composeExamples)
-    .action(async (file: string, options: ImportOptions, command: Command) => {
+    .action(async (file: string, options: ImportFlags, command: Command) => {
       const context = contextOf(command, s);
       const { answer } = await import("../import/report.ts");
       const { importCompose } = await import("@mesh/importers");
@@ -72,7 +72,7 @@ function addCompose(group: Command, s: Surroundings): void {
         throw badInput("import.yaml", `${nameOfGiven(file)} has several documents`, help);
       }
       const given = options.tz === undefined ? undefined : parseZone(options.tz, s);
-      const { entries, timeZone } = importCompose(compose, { ...wishesOf(options), given });
+      const { entries, timeZone } = importCompose(compose, { ...importOptionsOf(options), given });
       const before = "OFELIA START";
       await answer(context, options, { entries, file, text, timeZone, before });
     });
@@ -133,7 +133,7 @@ function withWork(command: Command): Command {
     .option(...onOption);
 }
 
-function wishesOf({ image, on }: ImportOptions): Wishes {
+function importOptionsOf({ image, on }: ImportFlags): ImportOptions {
   return {
     image: image ?? exampleImage,
     imageGiven: image !== undefined,

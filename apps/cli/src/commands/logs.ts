@@ -1,7 +1,7 @@
 import type { JobView } from "@mesh/protocol";
 import type { Command } from "commander";
 import { findByName } from "../client/find-by-name.ts";
-import { type Ask, patientWith } from "../client/retry.ts";
+import { type Ask, createRetry } from "../client/retry.ts";
 import { failedStart, outputLines } from "../describe/job.ts";
 import { badInput, cannot } from "../errors/command-error.ts";
 import { type Following, followAttempt, followAttempts } from "../follow/attempts.ts";
@@ -64,7 +64,7 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
           : await find[parseResource(what, kinds)](context, name, options);
       const lines: string[] = [];
       const say = context.json ? (line: string) => void lines.push(line) : s.terminal.out;
-      const ask: Ask = options.follow ? patientWith(context) : (question) => question();
+      const ask: Ask = options.follow ? createRetry(context) : (question) => question();
       await tell({ context, client: context.client, ask, say, since }, options.follow);
       if (context.json) {
         const output = lines.map((line) => `${line}\n`).join("");

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { patientWith } from "../client/retry.ts";
+import { createRetry } from "../client/retry.ts";
 import { followEvents, newestEvent } from "../follow/events.ts";
 import { createNarrator } from "../follow/narrator.ts";
 import { examples } from "../output/help.ts";
@@ -28,7 +28,7 @@ export function addWatchCommand(program: Command, s: Surroundings): void {
           else await narrator.tell(event);
         },
         // A restart of the server loses nothing: its events are read on from the last one seen.
-        ask: patientWith(context),
+        ask: createRetry(context),
       });
       await Promise.race([following, asked]);
     });

@@ -40,7 +40,7 @@ export async function recentEvents(
 
 /**
  * Hands over each event after `after`, in order, as it happens, until `signal` aborts. A server
- * that does not answer ends the following, unless `ask` is patient.
+ * that does not answer ends the following, unless `ask` retries.
  */
 export async function followEvents(
   client: MeshClient,

@@ -1,6 +1,6 @@
 import { explainJobReason, type JobState } from "@mesh/jobs";
 import { isLinkError, type JobView } from "@mesh/protocol";
-import { patientWith } from "../client/retry.ts";
+import { createRetry } from "../client/retry.ts";
 import { CommandError } from "../errors/command-error.ts";
 import { failureOf } from "../errors/report.ts";
 import { lengthText } from "../output/times.ts";
@@ -13,7 +13,7 @@ import { handleSignals, type SignalChoice } from "./signals.ts";
 const NO_EXIT_CODE = 125;
 
 /** How long a server that is away is waited for. */
-const PATIENCE_MS = 10 * 60_000;
+const RETRY_TIMEOUT_MS = 10 * 60_000;
 
 /** What was made, as `-o json` names it. */
 export function nameOfJob({ state: { job } }: JobView) {
@@ -81,7 +81,7 @@ async function followToEnd(
   const { s, client, json } = context;
   const { name } = view.state.job.spec;
   const leaving = new AbortController();
-  const ask = patientWith(context, PATIENCE_MS);
+  const ask = createRetry(context, RETRY_TIMEOUT_MS);
   const { left, untilAnswered } = handleSignals(context, view, { ...signals, leaving, ask });
   const say = json ? s.terminal.err : s.terminal.out;
   const following = { context, client, ask, say, untilAnswered, signal: leaving.signal };
@@ -93,7 +93,7 @@ async function followToEnd(
     return { exitCode: NO_EXIT_CODE, message: `job/${name} is ${last}`, help };
   } catch (error) {
     if (!isLinkError(error)) return orNoExitCode(Promise.reject(error));
-    const message = `${error.message} for ${lengthText(PATIENCE_MS)}; job/${name} may be running`;
+    const message = `${error.message} for ${lengthText(RETRY_TIMEOUT_MS)}; job/${name} may be running`;
     const help = `when it is back: ${context.lineFor(`describe job ${name}`)}`;
     return { exitCode: NO_EXIT_CODE, message, help };
   } finally {

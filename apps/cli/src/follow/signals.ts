@@ -16,7 +16,7 @@ export const signalOption = () =>
     .choices(signalChoices)
     .default("ask", "ask on a terminal, else cancel");
 
-type Wish = "cancel" | "leave" | "watch";
+type Action = "cancel" | "leave" | "watch";
 
 interface Handled {
   /** Settles when the work is to be followed no longer. */
@@ -42,8 +42,8 @@ export function handleSignals(
 ): Handled {
   const { choice, first, leaving, ask } = options;
   const { id, namespace, spec } = view.state.job;
-  let asking: Promise<Wish> | undefined;
-  const wishOf = async (signal: string): Promise<Wish> => {
+  let asking: Promise<Action> | undefined;
+  const actionFor = async (signal: string): Promise<Action> => {
     if (choice !== "ask") return choice;
     if (signal !== "SIGINT" || s.ask === undefined) return "cancel";
     const over = new AbortController();
@@ -55,15 +55,15 @@ export function handleSignals(
     for (let signal = await first; ; signal = await s.stopAsked()) {
       // The work had ended before the signal came.
       if (leaving.signal.aborted) return "left running";
-      asking = wishOf(signal).then((wish) => {
+      asking = actionFor(signal).then((action) => {
         // At once, before anything is printed that has waited for the answer.
-        if (wish === "leave") leaving.abort();
-        return wish;
+        if (action === "leave") leaving.abort();
+        return action;
       });
-      const wish = await asking;
+      const action = await asking;
       asking = undefined;
-      if (wish === "leave") return "left running";
-      if (wish === "cancel") break;
+      if (action === "leave") return "left running";
+      if (action === "cancel") break;
     }
     s.terminal.err(`cancelling job/${spec.name}, and waiting until it has stopped`);
     await ask(() => client.cancelJob(namespace, id), leaving.signal).catch((error: unknown) => {
@@ -78,14 +78,14 @@ export function handleSignals(
 }
 
 /** By the whole word or its first letter; a slip must not cancel anything. */
-const wishes = ["cancel", "leave", "watch"] as const;
+const actions = ["cancel", "leave", "watch"] as const;
 
 /** What the person wants; to watch further if the work ends first, as nothing else is left. */
 async function askPerson(
   { stopAsked, terminal }: Surroundings,
   ask: NonNullable<Surroundings["ask"]>,
   { name, ended }: { readonly name: string; readonly ended: Promise<string> },
-): Promise<Wish> {
+): Promise<Action> {
   const takenBack = new AbortController();
   const again = stopAsked().then(() => undefined);
   const over = ended.then((said) => ({ said }));
@@ -103,8 +103,8 @@ async function askPerson(
         return "watch";
       }
       const word = typed.trim().toLowerCase();
-      const wish = wishes.find((one) => word === one || word === one[0]);
-      if (wish !== undefined) return wish;
+      const action = actions.find((one) => word === one || word === one[0]);
+      if (action !== undefined) return action;
       const said =
         word === "" ? "" : `${JSON.stringify(printable(typed.trim()))} is not an option. `;
       question = `${said}Type c, l or w: ${choices} `;

@@ -1,6 +1,6 @@
 import type { ContainerSpec, ContainerState, Engine } from "../engine/engine.ts";
 import { EngineError, isEngineError } from "../engine/errors.ts";
-import { persist } from "../engine/retry.ts";
+import { retry } from "../engine/retry.ts";
 import { type Clock, orAborted } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
 import type { HostSettings } from "../settings.ts";
@@ -75,7 +75,7 @@ export function beginLife(context: LifeContext, work: Work): ContainerLife {
   const askToEnd = async (): Promise<void> => {
     const id = containerId;
     // Before it has started, the start itself looks at the reason.
-    if (id !== undefined && isStarted) await persist(clock, signal, () => engine.stop(id, grace));
+    if (id !== undefined && isStarted) await retry(clock, signal, () => engine.stop(id, grace));
   };
   const create = async (spec: ContainerSpec): Promise<string> => {
     const either = AbortSignal.any([unwanted.signal, signal]);
@@ -153,7 +153,7 @@ async function ensureRunning(
   id: string,
   beforeStart: () => void,
 ): Promise<Exclude<ContainerState, { phase: "created" }> | undefined> {
-  const look = () => persist(clock, signal, () => engine.inspect(id));
+  const look = () => retry(clock, signal, () => engine.inspect(id));
   const found = await look();
   if (found?.phase !== "created") return found;
   beforeStart();

@@ -2,7 +2,7 @@ import { containerKind } from "@mesh/declaration";
 import type { Engine } from "../engine/engine.ts";
 import { isEngineError, messageOf } from "../engine/errors.ts";
 import { hostLabels, type Owner, readLabels } from "../engine/labels.ts";
-import { persist } from "../engine/retry.ts";
+import { retry } from "../engine/retry.ts";
 import type { Journal, OpenRun } from "../journal/journal.ts";
 import { ON_TIME_MS, type Runs } from "../modules/runs.ts";
 import type { Clock } from "../runtime/clock.ts";
@@ -36,7 +36,7 @@ interface Found {
 export async function recover(context: RecoverContext): Promise<void> {
   const { engine, journal, clock, settings, signal, log } = context;
   const labels = hostLabels(settings.host);
-  const listed = await persist(clock, signal, () => engine.list(labels));
+  const listed = await retry(clock, signal, () => engine.list(labels));
   const found = listed.flatMap(({ id, labels: all }): Found[] => {
     const owner = readLabels(settings.host, all);
     return owner === undefined ? [] : [{ id, owner }];
@@ -55,7 +55,7 @@ export async function recover(context: RecoverContext): Promise<void> {
 function isKnown({ journal }: RecoverContext, runs: readonly OpenRun[], owner: Owner): boolean {
   switch (owner.kind) {
     case "task":
-      // A task without a record is judged by the server: its next poll lists it, or it goes.
+      // A task without a record is decided by the server: its next poll lists it, or it goes.
       return true;
     case "service":
       return (
@@ -87,14 +87,14 @@ async function removeOrphan(context: RecoverContext, { id, owner }: Found): Prom
     await engine.stop(id, settings.stopGraceSeconds);
     await engine.remove(id);
   };
-  await persist(clock, signal, async () => {
+  await retry(clock, signal, async () => {
     try {
       await end();
     } catch (error) {
       if (!isEngineError(error) || error.code !== "refused") throw error;
       // One that the engine cannot end must not hold up the whole host: it is tried on and on.
       log.error({ containerId: id, reason: messageOf(error) }, "cannot stop orphaned container");
-      void persist(clock, signal, end).catch(() => undefined);
+      void retry(clock, signal, end).catch(() => undefined);
     }
   });
 }
@@ -125,10 +125,10 @@ async function recoverTasks(context: RecoverContext, found: readonly Found[]): P
     seen.add(owner.taskId);
     const held = journal.task(owner.taskId);
     if (held?.phase === "ended") continue;
-    const state = await persist(clock, signal, () => engine.inspect(id));
+    const state = await retry(clock, signal, () => engine.inspect(id));
     if (state === undefined || state.phase === "created") {
       // It has not run: the server lists it again, with what it needs to be started.
-      await persist(clock, signal, () => engine.remove(id)).catch((error: unknown) =>
+      await retry(clock, signal, () => engine.remove(id)).catch((error: unknown) =>
         log.warn({ containerId: id, reason: messageOf(error) }, "remove failed"),
       );
       if (held !== undefined) journal.putTask({ taskId: owner.taskId, phase: "starting" });

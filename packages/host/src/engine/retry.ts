@@ -2,10 +2,10 @@ import { backoffMs, type Clock, pause } from "../runtime/clock.ts";
 import { isEngineError } from "./errors.ts";
 
 /**
- * Repeats the action until the engine has done it. Rejects with the signal's reason once that
- * aborts, and at once with an error that another try cannot mend.
+ * Retries an engine call with backoff until it succeeds. Rejects with the signal's reason on
+ * abort, and at once on an error that is not retryable.
  */
-export async function persist<T>(
+export async function retry<T>(
   clock: Clock,
   signal: AbortSignal,
   action: () => Promise<T>,

@@ -2,11 +2,11 @@ import type { NodeStatus, PollAnswer } from "@mesh/protocol";
 import type { Log } from "../runtime/log.ts";
 import type { HostSettings } from "../settings.ts";
 import type { Tasks } from "../tasks/runner.ts";
-import type { Converger, Problem } from "./reconciler.ts";
+import type { Problem, Reconciler } from "./reconciler.ts";
 import type { Services } from "./services.ts";
-import { judgeDeclaration } from "./validate.ts";
+import { validateDeclaration } from "./validate.ts";
 
-/** What the server wants of the node, judged and handed on; and how the node stands with it. */
+/** Validates the server's desired state, passes it on, and reports the node's status. */
 export interface Intake {
   /** Takes a poll's answer. Returns whether all of it was taken over. */
   take(answer: PollAnswer): boolean;
@@ -19,7 +19,7 @@ export interface Intake {
 }
 
 export interface IntakeContext {
-  readonly converger: Converger;
+  readonly reconciler: Reconciler;
   readonly services: Services;
   readonly tasks: Tasks;
   readonly settings: HostSettings;
@@ -32,7 +32,7 @@ const TOLD_PROBLEMS = 100;
 const TOLD_LENGTH = 1024;
 
 export function createIntake(context: IntakeContext): Intake {
-  const { converger, services, tasks } = context;
+  const { reconciler, services, tasks } = context;
   let refusal: Problem | undefined;
   let refused: number | undefined;
   return {
@@ -44,9 +44,9 @@ export function createIntake(context: IntakeContext): Intake {
       }
       return tasks.take(answer);
     },
-    generation: () => refused ?? converger.progress().generation,
+    generation: () => refused ?? reconciler.progress().generation,
     status: () => {
-      const { generation, applied, problems } = converger.progress();
+      const { generation, applied, problems } = reconciler.progress();
       const troubles = services.troubles().map(({ module, container, message }) => ({
         module,
         key: `container:${container}`,
@@ -71,16 +71,16 @@ function told(all: readonly Problem[]): Problem[] {
 
 /** Hands a declaration on that the bound allows; what it refuses changes nothing. */
 function takeDeclaration(
-  { converger, settings, log }: IntakeContext,
+  { reconciler, settings, log }: IntakeContext,
   value: unknown,
 ): Problem | undefined {
-  const { generation } = converger.progress();
-  const judged = judgeDeclaration(value, { bound: settings.bound, generation });
-  if (judged.ok) {
-    converger.take(judged.declaration);
+  const { generation } = reconciler.progress();
+  const validated = validateDeclaration(value, { bound: settings.bound, generation });
+  if (validated.ok) {
+    reconciler.take(validated.declaration);
     return undefined;
   }
-  const { code, message, diagnostics } = judged.refusal;
+  const { code, message, diagnostics } = validated.refusal;
   const places = diagnostics.slice(0, 20).map((one) => `${one.code} ${one.pointer}`.slice(0, 200));
   log.error({ code, places }, `declaration rejected: ${message}`);
   return { module: moduleAt(value, diagnostics[0]?.pointer), code, message };

@@ -19,7 +19,7 @@ import { isPathError } from "./files.ts";
 export type Problem = NodeStatus["problems"][number];
 
 /** Brings the host to what is declared, module by module, and keeps trying. */
-export interface Converger {
+export interface Reconciler {
   /** Takes a declaration up, which the bound has allowed; it is on disk when this returns. */
   take(declaration: HostDeclaration): void;
   /** Goes on with the declaration that was taken up before the agent was stopped. */
@@ -32,7 +32,7 @@ export interface Converger {
   };
 }
 
-export interface ConvergeContext {
+export interface ReconcilerContext {
   readonly journal: Journal;
   readonly appliers: Appliers;
   readonly clock: Clock;
@@ -58,7 +58,7 @@ interface Worker {
   problem: Problem | undefined;
 }
 
-export function createConverger(context: ConvergeContext): Converger {
+export function createReconciler(context: ReconcilerContext): Reconciler {
   const { journal, signal, onChange } = context;
   const workers = new Map<string, Worker>();
   let generation = journal.declaration()?.generation ?? 0;
@@ -147,7 +147,7 @@ interface Hooks {
   readonly wake: (worker: Worker) => void;
 }
 
-async function work(context: ConvergeContext, worker: Worker, hooks: Hooks): Promise<void> {
+async function work(context: ReconcilerContext, worker: Worker, hooks: Hooks): Promise<void> {
   const { clock, log, signal } = context;
   worker.cancelRetry?.();
   while (worker.dirty && !signal.aborted) {
@@ -166,7 +166,7 @@ async function work(context: ConvergeContext, worker: Worker, hooks: Hooks): Pro
 
 /** Takes the planned steps in order; the first that fails ends the pass and is its problem. */
 async function pass(
-  context: ConvergeContext,
+  context: ReconcilerContext,
   worker: Worker,
   { settle }: Hooks,
 ): Promise<Problem | undefined> {

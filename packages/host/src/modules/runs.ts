@@ -9,7 +9,7 @@ import {
 } from "../containers/lifecycle.ts";
 import { EngineError, messageOf } from "../engine/errors.ts";
 import { containerName, type Owner } from "../engine/labels.ts";
-import { persist } from "../engine/retry.ts";
+import { retry } from "../engine/retry.ts";
 import type { Journal, OpenRun } from "../journal/journal.ts";
 import type { Log } from "../runtime/log.ts";
 import type { ContainerSpecs } from "./container-spec.ts";
@@ -192,7 +192,7 @@ function finish(context: RunsContext, run: OpenRun, life: LifeEnd): RunEnd {
   context.onReport();
   // Where no answer came to its creation, the container goes by its name.
   const containerId = life.containerId ?? containerName(settings.host, ownerOf(run));
-  persist(clock, signal, () => engine.remove(containerId)).catch((error: unknown) => {
+  retry(clock, signal, () => engine.remove(containerId)).catch((error: unknown) => {
     if (!signal.aborted) log.warn({ containerId, reason: messageOf(error) }, "remove failed");
   });
   return end;

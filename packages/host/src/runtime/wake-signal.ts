@@ -1,31 +1,31 @@
 import type { Clock } from "./clock.ts";
 
-/** Wakes one who waits; a ring while nobody waits is not lost. */
-export interface Bell {
-  ring(): void;
-  /** Resolves at the next ring, at once if it rang since the last wait, or after `withinMs`. */
+/** Wakes a single waiter. A notification sent while nobody waits is not lost. */
+export interface WakeSignal {
+  notify(): void;
+  /** Resolves on the next notification, at once if one is pending, or after `withinMs`. */
   wait(signal: AbortSignal, limit?: { clock: Clock; withinMs: number }): Promise<void>;
 }
 
-export function createBell(): Bell {
-  let rung = false;
+export function createWakeSignal(): WakeSignal {
+  let isPending = false;
   let wake: (() => void) | undefined;
   return {
-    ring: () => {
-      rung = true;
+    notify: () => {
+      isPending = true;
       wake?.();
     },
     wait: (signal, limit) =>
       new Promise((resolve) => {
         let cancel: (() => void) | undefined;
         const done = (): void => {
-          rung = false;
+          isPending = false;
           wake = undefined;
           cancel?.();
           signal.removeEventListener("abort", done);
           resolve();
         };
-        if (rung || signal.aborted) return done();
+        if (isPending || signal.aborted) return done();
         wake = done;
         cancel = limit?.clock.after(limit.withinMs, done);
         signal.addEventListener("abort", done);

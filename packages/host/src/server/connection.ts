@@ -2,7 +2,7 @@ import { type HeartbeatRequest, isApiError, isLinkError, type Lease } from "@mes
 import { messageOf } from "../engine/errors.ts";
 import type { Grant } from "../journal/journal.ts";
 import { backoffMs, pause } from "../runtime/clock.ts";
-import type { Bell } from "../runtime/wake-signal.ts";
+import type { WakeSignal } from "../runtime/wake-signal.ts";
 import type { LinkContext } from "./context.ts";
 import { createOutbox, createOutputBox, type Outbox } from "./outbox.ts";
 
@@ -35,7 +35,7 @@ const QUICK_ANSWERS = 20;
 const SLOW_DOWN_MS = 100;
 
 export function createLink(context: LinkContext): Link {
-  const { client, registration, beats } = context;
+  const { client, registration, heartbeats } = context;
   const { node } = registration;
   const session: Session = { wholeAt: undefined, registered: false, quickAnswers: 0 };
   const [outbox, outputBox] = [createOutbox(context), createOutputBox(context)];
@@ -60,7 +60,7 @@ export function createLink(context: LinkContext): Link {
         () => session.registered,
       );
       await Promise.all([
-        repeat(context, "heartbeat", () => beat(context, session, beats)),
+        repeat(context, "heartbeat", () => beat(context, session, heartbeats)),
         begun.then(() => repeat(context, "poll", () => poll(context, session))),
         repeat(context, "report", () => empty(outbox)),
         repeat(context, "output", () => empty(outputBox)),
@@ -89,7 +89,7 @@ async function register(context: LinkContext, session: Session): Promise<void> {
   onLease(grant);
 }
 
-async function beat(context: LinkContext, session: Session, bell: Bell): Promise<void> {
+async function beat(context: LinkContext, session: Session, wake: WakeSignal): Promise<void> {
   const { client, registration, clock, signal, onLease } = context;
   if (!session.registered) await register(context, session);
   const request: HeartbeatRequest = { node: registration.node, status: context.status() };
@@ -101,7 +101,7 @@ async function beat(context: LinkContext, session: Session, bell: Bell): Promise
   });
   const grant = grantOf(answer, sentAt);
   onLease(grant);
-  await bell.wait(signal, { clock, withinMs: (grant.leaseSeconds * 1000) / 4 });
+  await wake.wait(signal, { clock, withinMs: (grant.leaseSeconds * 1000) / 4 });
 }
 
 async function poll(context: LinkContext, session: Session): Promise<void> {

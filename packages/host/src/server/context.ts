@@ -2,7 +2,7 @@ import type { MeshClient, NodeStatus, PollAnswer, RegisterRequest } from "@mesh/
 import type { Grant, Journal } from "../journal/journal.ts";
 import type { Clock } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
-import type { Bell } from "../runtime/wake-signal.ts";
+import type { WakeSignal } from "../runtime/wake-signal.ts";
 
 /** The calls that an agent repeats. */
 export type AgentClient = Pick<
@@ -17,12 +17,12 @@ export interface LinkContext {
   readonly clock: Clock;
   readonly log: Log;
   readonly signal: AbortSignal;
-  /** Rings when something is to be reported. */
-  readonly reports: Bell;
-  /** Rings when there is output to be sent. */
-  readonly output: Bell;
-  /** Rings when the status may have changed. */
-  readonly beats: Bell;
+  /** Notified when something is to be reported. */
+  readonly reports: WakeSignal;
+  /** Notified when there is output to be sent. */
+  readonly output: WakeSignal;
+  /** Notified when the status may have changed. */
+  readonly heartbeats: WakeSignal;
   readonly status: () => NodeStatus;
   /** The generation of the declaration that was sent last. */
   readonly generation: () => number;

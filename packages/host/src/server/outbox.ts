@@ -92,7 +92,7 @@ export function createOutputBox(context: LinkContext): Outbox {
   const remove = (found: readonly Piece[]): void => {
     journal.transaction(() => journal.removePieces(found.map(({ key }) => key)));
     // The report of an end may have waited for this.
-    context.reports.ring();
+    context.reports.notify();
   };
   /** If the server takes none of them, its trouble is not what they contain. */
   const deliverEach = async (batch: readonly Piece[], error: ApiError): Promise<void> => {

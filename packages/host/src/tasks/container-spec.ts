@@ -83,9 +83,9 @@ function checkWork({ namespace, jobName, work }: TaskAssignment, bound: HostBoun
     refuse(`this host allows ${maximum.cpu} millicores at most`);
   // The same rules as where the Job was written: names, targets, what no process can be given.
   const said = { entrypoint, command, environment, volumeClaims };
-  const judged = safeParseManifest({ kind: "Job", name: jobName, image, ...present(said) });
+  const validated = safeParseManifest({ kind: "Job", name: jobName, image, ...present(said) });
   // Names that no manifest may have are those that schedules give to their runs.
-  const fault = (judged.ok ? [] : judged.diagnostics).find(
+  const fault = (validated.ok ? [] : validated.diagnostics).find(
     ({ severity, code }) => severity === "error" && code !== "name.reserved",
   );
   if (fault !== undefined) refuse(fault.message);

@@ -11,7 +11,7 @@ import {
 } from "../containers/lifecycle.ts";
 import { messageOf } from "../engine/errors.ts";
 import { containerName } from "../engine/labels.ts";
-import { persist } from "../engine/retry.ts";
+import { retry } from "../engine/retry.ts";
 import type { HeldTask, Journal } from "../journal/journal.ts";
 import type { Log } from "../runtime/log.ts";
 import { type TaskSpecContext, taskSpec } from "./container-spec.ts";
@@ -249,7 +249,7 @@ function createAcknowledged({
         removing.add(taskId);
         secrets.remove(taskId);
         const id = containerId ?? containerName(settings.host, { kind: "task", taskId });
-        persist(clock, signal, () => engine.remove(id)).then(
+        retry(clock, signal, () => engine.remove(id)).then(
           () => removed.add(taskId),
           (error: unknown) => {
             if (!signal.aborted) log.warn({ taskId, reason: messageOf(error) }, "remove failed");

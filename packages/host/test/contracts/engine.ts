@@ -240,9 +240,9 @@ export function engineContract(name: string, open: () => Promise<EngineHarness>)
 
     it("a wait that is given up ends at once and leaves the container alone", async () => {
       const id = await launch({ does: "runUntilAsked", code: 0 });
-      const patience = new AbortController();
-      const waiting = engine.wait(id, patience.signal);
-      patience.abort();
+      const timeout = new AbortController();
+      const waiting = engine.wait(id, timeout.signal);
+      timeout.abort();
       await expect(waiting).rejects.toBeDefined();
       expect(await engine.inspect(id)).toMatchObject({ phase: "running" });
     });

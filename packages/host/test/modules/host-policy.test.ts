@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { type ModuleResource, renderDeclaration } from "@mesh/declaration";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { judgeDeclaration } from "../../src/modules/validate.ts";
+import { validateDeclaration } from "../../src/modules/validate.ts";
 import { limitedFetch } from "../../src/server/limited-fetch.ts";
 import type { SimulatedEngine } from "../support/simulated-engine.ts";
 import {
@@ -97,7 +97,7 @@ describe("a declaration that asks for more is refused whole (R7)", () => {
 
   const texts = ["0 24 * * *", "0 3 * * *; reboot", "$(id) * * * *", "@reboot"];
   for (const schedule of texts) {
-    it(`[A53-52] the host judges the text itself: ${schedule} is refused whole (R7)`, async () => {
+    it(`[A53-52] the host validates the text itself: ${schedule} is refused whole (R7)`, async () => {
       const world = await send(withResource({ ...CONTAINER, schedule }));
       expect(world.server.lastStatus()?.problems[0]?.code).toMatch(/^cron\./);
       expectUntouched(world);
@@ -208,14 +208,14 @@ describe("the declaration as a whole", () => {
 
   it("a declaration for another node is refused, and anything that is none", () => {
     const { bound } = createWorld().settings;
-    const judge = (value: unknown) => {
-      const judged = judgeDeclaration(value, { bound, generation: 0 });
-      return judged.ok ? "taken" : judged.refusal.code;
+    const validate = (value: unknown) => {
+      const validated = validateDeclaration(value, { bound, generation: 0 });
+      return validated.ok ? "taken" : validated.refusal.code;
     };
-    expect(judge({ ...good(), node: "n2" })).toBe("declaration.wrong-host");
+    expect(validate({ ...good(), node: "n2" })).toBe("declaration.wrong-host");
     for (const value of [null, 1, "x", [], {}, { v: "1" }])
-      expect(judge(value)).toBe("declaration.format");
-    expect(judge(good())).toBe("taken");
+      expect(validate(value)).toBe("declaration.format");
+    expect(validate(good())).toBe("taken");
   });
 });
 
@@ -352,7 +352,7 @@ describe("a bound that its owner narrows between two starts (R7)", () => {
   });
 });
 
-describe("a declaration made to hurt who judges it", () => {
+describe("a declaration made to hurt who validates it", () => {
   const nested = (depth: number): unknown => JSON.parse(`${"[".repeat(depth)}${"]".repeat(depth)}`);
 
   it.each(["the whole", "a module", "a part of a resource"])(
@@ -369,8 +369,11 @@ describe("a declaration made to hurt who judges it", () => {
         });
       }
       const sent = where === "the whole" ? { ...declaration, deep } : declaration;
-      const judged = judgeDeclaration(sent, { bound: createWorld().settings.bound, generation: 0 });
-      expect(judged).toMatchObject({ ok: false });
+      const validated = validateDeclaration(sent, {
+        bound: createWorld().settings.bound,
+        generation: 0,
+      });
+      expect(validated).toMatchObject({ ok: false });
     },
   );
 

@@ -9,7 +9,7 @@ import { describe, expect, it } from "vitest";
 import type { NewReport } from "../../src/journal/journal.ts";
 import { sqliteJournal } from "../../src/journal/sqlite.ts";
 import { type Log, silentLog } from "../../src/runtime/log.ts";
-import { createBell } from "../../src/runtime/wake-signal.ts";
+import { createWakeSignal } from "../../src/runtime/wake-signal.ts";
 import { createLink } from "../../src/server/connection.ts";
 import type { AgentClient } from "../../src/server/context.ts";
 import { virtualClock } from "../support/virtual-clock.ts";
@@ -36,7 +36,11 @@ function linked(answers: Partial<AgentClient>, log: Log = silentLog) {
   const journal = sqliteJournal(":memory:");
   const calls: Call[] = [];
   const end = new AbortController();
-  const [reports, beats, output] = [createBell(), createBell(), createBell()];
+  const [reports, heartbeats, output] = [
+    createWakeSignal(),
+    createWakeSignal(),
+    createWakeSignal(),
+  ];
   const leases: { sentAt: number }[] = [];
   const client = (what: Call["what"]) => (request: never, options: never) => {
     calls.push({ what, at: clock.elapsed() });
@@ -59,7 +63,7 @@ function linked(answers: Partial<AgentClient>, log: Log = silentLog) {
     log,
     signal: end.signal,
     reports,
-    beats,
+    heartbeats,
     output,
     status: () => STATUS,
     generation: () => 0,
@@ -71,7 +75,7 @@ function linked(answers: Partial<AgentClient>, log: Log = silentLog) {
   void link.run(Promise.resolve());
   const times = (what: Call["what"]) =>
     calls.filter((one) => one.what === what).map(({ at }) => at);
-  return { clock, journal, reports, beats, leases, times, stop: () => end.abort() };
+  return { clock, journal, reports, heartbeats, leases, times, stop: () => end.abort() };
 }
 
 const report = (taskId: string, output = ""): NewReport => ({
@@ -98,11 +102,11 @@ describe("the agent's side of the link", () => {
     world.stop();
   });
 
-  it("beats four times in a lease, at once when the status changed, and counts from the send", async () => {
+  it("heartbeats four times in a lease, at once when the status changed, and counts from the send", async () => {
     const world = linked({ register: async () => LEASE, heartbeat: async () => LEASE });
     await world.clock.advance(16_000);
     expect(world.times("heartbeat")).toEqual([0, 7500, 15_000]);
-    world.beats.ring();
+    world.heartbeats.notify();
     await world.clock.advance(1000);
     expect(world.times("heartbeat")).toEqual([0, 7500, 15_000, 16_000]);
     expect(world.leases.map(({ sentAt }) => sentAt)).toEqual([0, 0, 7500, 15_000, 16_000]);
@@ -155,7 +159,7 @@ describe("the agent's side of the link", () => {
       },
     });
     const { id } = world.journal.addReport(report("t1"));
-    world.reports.ring();
+    world.reports.notify();
     await world.clock.advance(10_000);
     expect(seen.length).toBeGreaterThan(2);
     deaf = false;
@@ -180,7 +184,7 @@ describe("the agent's side of the link", () => {
     for (let index = 0; index < 90; index += 1) {
       world.journal.addReport(report(`t${index}`, "\u0001".repeat(4096)));
     }
-    world.reports.ring();
+    world.reports.notify();
     await world.clock.advance(1000);
     expect(world.journal.pendingReports(1)).toEqual([]);
     expect(Math.max(...sizes)).toBeLessThan(512 * 1024);
@@ -199,11 +203,11 @@ describe("the agent's side of the link", () => {
       },
     });
     for (const taskId of ["t1", "bad", "t2"]) world.journal.addReport(report(taskId));
-    world.reports.ring();
+    world.reports.notify();
     await world.clock.advance(1000);
     expect(taken).toEqual(["t1", "t2"]);
     world.journal.addReport(report("t3"));
-    world.reports.ring();
+    world.reports.notify();
     await world.clock.advance(120_000);
     expect(taken).toEqual(["t1", "t2", "t3"]);
     expect(world.journal.pendingReports(9)).toHaveLength(1);
@@ -310,7 +314,7 @@ describe("reports that the server refuses", () => {
     await clock.advance(30_000);
     expect(taken).toEqual(["good"]);
     journal.addReport(report("later"));
-    reports.ring();
+    reports.notify();
     await clock.advance(5_000);
     expect(taken).toEqual(["good", "later"]);
     expect(journal.pendingReports(500)).toHaveLength(150);
