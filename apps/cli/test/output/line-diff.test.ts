@@ -53,6 +53,26 @@ describe("lineDiff", () => {
     expect(lineDiff("", "a\nb\n")).toEqual(["@@ -0,0 +1,2 @@", "+a", "+b"]);
   });
 
+  it("a missing final newline is not a change", () => {
+    expect(lineDiff("a", "a\nb")).toEqual(["@@ -1,1 +1,2 @@", " a", "+b"]);
+  });
+
+  it("a change too large to minimize is one replacement, without the common ends", () => {
+    const before = numbers(1, 20_000);
+    const after = before.map((line, at) =>
+      at >= 100 && at <= 19_000 && at % 2 === 0 ? "x" : line,
+    );
+    const diff = lineDiff(text(before), text(after));
+    expect(diff[0]).toBe("@@ -101,18901 +101,18901 @@");
+    expect(patched(before, diff)).toEqual(after);
+  });
+
+  it("a large insertion of repeated lines removes nothing", () => {
+    const diff = lineDiff("a\n".repeat(10), "a\n".repeat(200_010));
+    expect(diff[0]).toBe("@@ -10,0 +11,200000 @@");
+    expect(diff).toHaveLength(200_001);
+  });
+
   it("applied to the old text it gives the new one", () => {
     const lines = fc.array(fc.constantFrom("a", "b", "c", "-d", "+e"), { maxLength: 30 });
     fc.assert(
