@@ -6,7 +6,8 @@ const running = require("./scripts/checks/running-packages.json");
 /** What each package may use of ours; what is not listed it may not. */
 const arrows = {
   input: [],
-  page: ["input", "cron"],
+  views: [],
+  page: ["input", "views", "cron"],
   cron: ["input"],
   jobs: ["input"],
   placement: [],
@@ -14,12 +15,12 @@ const arrows = {
   importers: ["input", "cron", "declaration", "kubernetes"],
   concurrency: ["input", "cron"],
   declaration: ["input", "cron", "jobs", "concurrency"],
-  protocol: ["jobs", "concurrency", "declaration"],
-  scheduler: ["input", "page", "cron", "jobs", "concurrency"],
+  protocol: ["views", "jobs", "concurrency", "declaration"],
+  scheduler: ["input", "views", "page", "cron", "jobs", "concurrency"],
   kubernetes: ["declaration", "cron"],
   fleet: [
     ...["input", "cron", "jobs", "concurrency", "declaration", "placement", "protocol"],
-    ...["scheduler", "page", "zones"],
+    ...["scheduler", "views", "page", "zones"],
   ],
   host: ["input", "cron", "jobs", "concurrency", "declaration", "protocol"],
 };
@@ -30,6 +31,7 @@ const testArrows = { concurrency: ["jobs"] };
 /** What each package may use of others at run time; in its `testing` entry, fast-check too. */
 const libraries = {
   input: [],
+  views: [],
   page: ["preact"],
   cron: [],
   jobs: [],

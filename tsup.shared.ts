@@ -3,8 +3,8 @@ import type { Options } from "tsup";
 
 /**
  * A published package: ESM, CJS and declarations for each entry. Dependencies stay external; what
- * is only a dependency of development, our own `@mesh/input` and `@mesh/page`, is bundled in, types
- * too.
+ * is only a dependency of development, our own `@mesh/input`, `@mesh/views` and `@mesh/page`, is
+ * bundled in, types too.
  */
 export function packageBuild(entry: string[]): Options {
   return {
@@ -13,7 +13,11 @@ export function packageBuild(entry: string[]): Options {
     // Most of a build's time, and nobody needs them to start something.
     dts: process.env.MESH_BUILD !== "run" && {
       compilerOptions: {
-        paths: { "@mesh/input": [sourceOf("input")], "@mesh/page": [sourceOf("page")] },
+        paths: {
+          "@mesh/input": [sourceOf("input")],
+          "@mesh/views": [sourceOf("views")],
+          "@mesh/page": [sourceOf("page")],
+        },
         ignoreDeprecations: "5.0",
       },
     },

@@ -1,5 +1,6 @@
 /** What a browser asks for: the document, `page.js` and `page.css`. The build makes them. */
-export { document, script, style } from "../dist/texts.ts";
+
+/** @deprecated Import these types from `@mesh/views`. */
 export type {
   About,
   At,
@@ -14,4 +15,5 @@ export type {
   RunRow,
   ScheduleRow,
   Strips,
-} from "./api/data.ts";
+} from "@mesh/views";
+export { document, script, style } from "../dist/texts.ts";

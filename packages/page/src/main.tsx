@@ -1,13 +1,13 @@
 import "./styles/base.css";
 import "./styles/views.css";
+import { type About, describePause, type Pause } from "@mesh/views";
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { resumeAll } from "./api/actions.ts";
 import { follow, signIn, useData, useLink, useNow } from "./api/connection.ts";
-import type { About, Pause } from "./api/data.ts";
 import { ActionButton, Actions, to, zoneName } from "./components/kit.tsx";
 import { TryView } from "./playground/view.tsx";
-import { clock, DAY, moment } from "./times.ts";
+import { clock, moment } from "./times.ts";
 import { JobsView, JobView } from "./views/jobs.tsx";
 import { NodesView } from "./views/nodes.tsx";
 import { ScheduleView } from "./views/schedule.tsx";
@@ -72,7 +72,7 @@ function App() {
         {isOpen && name === "" && view !== "try" ? (
           <h1 class="hidden">{tabs.find(({ isOn }) => isOn)?.name}</h1>
         ) : null}
-        {about?.pause === undefined ? null : <Held pause={about.pause} />}
+        {about?.pause === undefined ? null : <PauseBanner pause={about.pause} />}
         {isOpen ? <View {...route} about={about} /> : <SignIn />}
       </main>
       <Actions />
@@ -101,16 +101,12 @@ function View({
 }
 
 /** That nothing starts must be seen wherever one looks. */
-function Held({ pause: { until, because } }: { readonly pause: Pause }) {
+function PauseBanner({ pause }: { readonly pause: Pause }) {
   const now = useNow();
-  const end = Date.parse(until);
-  const isOpen = end - now > 10_000 * DAY;
   return (
     <p class="card held row" role="status">
       <span>
-        <strong>All schedules are paused</strong>{" "}
-        {isOpen ? "until resumed" : `until ${moment(end, now)}`}
-        {because === undefined ? "" : `: ${because}`}.
+        <strong>All schedules are paused</strong> {describePause(pause, (at) => moment(at, now))}.
       </span>
       <span class="push">
         <ActionButton action={resumeAll} kind="main" />

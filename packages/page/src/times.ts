@@ -1,5 +1,7 @@
 // Times as people read them: the viewer's zone unless another is given, no seconds without need.
 
+import { formatDuration } from "@mesh/views";
+
 const formats = new Map<string, Intl.DateTimeFormat>();
 
 function format(at: number, options: Intl.DateTimeFormatOptions): string {
@@ -48,31 +50,11 @@ export const MINUTE = 60 * SECOND;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
 
-const UNITS = [
-  [DAY, "d"],
-  [HOUR, "h"],
-  [MINUTE, "m"],
-  [SECOND, "s"],
-] as const;
-
-/** `7 m 12 s`: the two largest units that say something. */
-export function length(ms: number): string {
-  if (ms < SECOND) return `${Math.max(0, Math.round(ms))} ms`;
-  const first = UNITS.findIndex(([unit]) => ms >= unit);
-  let left = ms;
-  const parts = UNITS.slice(first, first + 2).flatMap(([unit, name]) => {
-    const count = Math.floor(left / unit);
-    left -= count * unit;
-    return count === 0 ? [] : [`${count} ${name}`];
-  });
-  return parts.join(" ");
-}
-
-/** `in 17 h 56 m`, `4 m ago` or `now`. */
+/** `in 17h 56m`, `4m ago` or `now`. */
 export function fromNow(at: number, now: number): string {
   const ms = Math.abs(at - now);
   if (ms < SECOND) return "now";
   // Nobody asks for the seconds of a minute, or for the minutes of a day.
   const rough = ms >= DAY ? Math.round(ms / HOUR) * HOUR : ms >= MINUTE ? ms - (ms % MINUTE) : ms;
-  return at > now ? `in ${length(rough)}` : `${length(rough)} ago`;
+  return at > now ? `in ${formatDuration(rough)}` : `${formatDuration(rough)} ago`;
 }

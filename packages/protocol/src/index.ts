@@ -34,7 +34,6 @@ export {
   runRecordSchema,
   taskAssignmentSchema,
 } from "./agent-link.ts";
-export type { AttentionView } from "./attention.ts";
 export type { Fetch, MeshClient } from "./client.ts";
 export { createClient } from "./client.ts";
 export { ApiError, isApiError, isLinkError, LinkError, type LinkErrorCode } from "./errors.ts";
@@ -43,6 +42,7 @@ export type {
   ApplyAnswer,
   ApplyJobOptions,
   AttentionItem,
+  AttentionView,
   ContainerRunView,
   CronJobView,
   DecisionView,

@@ -1,7 +1,6 @@
-import type { AttentionView } from "./attention.ts";
 import { ALL, type List } from "./lists.ts";
 import { at, withQuery } from "./paths.ts";
-import type { AboutView, AttentionItem, ScheduleView } from "./views.ts";
+import type { AboutView, AttentionItem, AttentionView, Parsed, ScheduleView } from "./views.ts";
 
 /** Two instants as ISO 8601 texts, both included; with `only`, what was not started in time. */
 export interface BackfillSpan {
@@ -59,7 +58,7 @@ type Call = <T>(method: string, path: string | undefined, body?: unknown) => Pro
 export const pageCalls = (call: Call, list: List): PageCalls => ({
   about: () => call("GET", "/api/about"),
   async attention() {
-    const items = await list<AttentionItem>(at("attention"), ALL);
+    const items = await list<Parsed<AttentionItem>>(at("attention"), ALL);
     return items.map((item) => ({ ...item, firstAt: iso(item.firstAt), lastAt: iso(item.lastAt) }));
   },
   schedules: (o) => call("GET", withQuery("/api/schedules", { ...o })),

@@ -2,8 +2,8 @@
 import type { ActiveRun, Decision, Interval, ScheduleState } from "@mesh/concurrency";
 import type { CronJobManifest, Diagnostic, Manifest, ModuleManifest } from "@mesh/declaration";
 import type { FailureReason, JobState } from "@mesh/jobs";
+import type { About, Attention, Pause, ScheduleRow } from "@mesh/views";
 import type { Engine, NodeStatus, RunRecord } from "./agent-link.ts";
-import type { AttentionView } from "./attention.ts";
 
 /** The schedule that created a Job. `origin` is `schedule` or, if a user did it, `trigger:<id>`. */
 export interface RunOrigin {
@@ -153,7 +153,7 @@ export interface EventView {
 }
 
 /** A problem that needs attention, as `/v1` returns it. */
-export type AttentionItem = Omit<AttentionView, "firstAt" | "lastAt"> & {
+export type AttentionItem = Omit<Attention, "firstAt" | "lastAt"> & {
   readonly firstAt: number;
   readonly lastAt: number;
 };
@@ -218,25 +218,21 @@ export interface HealthView {
   readonly devMode: boolean;
 }
 
-/** What the server says of itself to the page. */
-export interface AboutView {
-  readonly title: string;
-  readonly now: string;
-  /** Whether the caller's token can only read. */
-  readonly isReadOnly?: boolean;
+/** A response after JSON parsing: an optional field may be absent, but is never `undefined`. */
+export type Parsed<T> = { readonly [K in keyof T]: Exclude<T[K], undefined> };
+
+/** A problem that needs attention, with instants as ISO 8601 strings. */
+export interface AttentionView extends Parsed<Attention> {}
+
+/** The server's title, clock and pause. */
+export interface AboutView
+  extends Pick<About, "title" | "now">,
+    Partial<Pick<About, "isReadOnly">> {
   /** Set while all schedules are paused. */
-  readonly pause?: { readonly until: string; readonly reason?: string; readonly because?: string };
+  readonly pause?: Parsed<Pause>;
 }
 
-/** A schedule as the page gets it, of any namespace. */
-export interface ScheduleView {
-  readonly uid: string;
-  readonly namespace: string;
-  readonly name: string;
+/** A schedule of any namespace, with its full spec. */
+export interface ScheduleView extends Parsed<Omit<ScheduleRow, "spec">> {
   readonly spec: ScheduleState["spec"];
-  readonly createdAt: string;
-  /** When it is decided next; absent while it waits for the end of a run, or is suspended. */
-  readonly nextAt?: string;
-  readonly waitsForRun: boolean;
-  readonly problem?: string;
 }

@@ -1,5 +1,6 @@
 import { describeCron, occurrencesBetween, parseCron } from "@mesh/cron";
 import type { AboutView, ScheduleView } from "@mesh/protocol";
+import { formatDuration } from "@mesh/views";
 import type { Command } from "commander";
 import { allSchedules } from "../client/all-schedules.ts";
 import { parseCount, parseSeconds } from "../input/instants.ts";
@@ -7,7 +8,7 @@ import { examples } from "../output/help.ts";
 import { printable } from "../output/paint.ts";
 import { pauseLines } from "../output/pause.ts";
 import { type Column, tableLines } from "../output/table.ts";
-import { fromNow, lengthText, localText } from "../output/times.ts";
+import { fromNow, localText } from "../output/times.ts";
 import { type Context, contextOf, show } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
@@ -67,7 +68,7 @@ export function addNextCommand(program: Command, s: Surroundings): void {
       show(context, data, () => [
         ...pauseLines(context, pause),
         ...(rows.length === 0
-          ? [`nothing fires within ${lengthText(length)}`]
+          ? [`nothing fires within ${formatDuration(length)}`]
           : tableLines(rows, columnsOf(context, words), context.paint)),
         ...(data.more === 0 ? [] : [`… and ${data.more} more: see them with --limit`]),
         ...troubled.map(({ name, problem = "" }) =>

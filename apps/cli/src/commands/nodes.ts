@@ -1,10 +1,11 @@
 import type { TaskView } from "@mesh/protocol";
+import { formatDuration } from "@mesh/views";
 import type { Command } from "commander";
 import { cannot } from "../errors/command-error.ts";
 import { parseSeconds } from "../input/instants.ts";
 import { examples } from "../output/help.ts";
 import { namesText } from "../output/table.ts";
-import { fromNow, lengthText } from "../output/times.ts";
+import { fromNow } from "../output/times.ts";
 import { type Context, contextOf, show } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
@@ -141,7 +142,7 @@ async function untilEmpty(
     if (empty === 2) return;
     if (isAsked) throw cannot("drain.stopped", `node ${name} still had ${text}`, help);
     if (seconds !== undefined && s.now() - beginning >= seconds * 1000) {
-      const after = lengthText(seconds * 1000);
+      const after = formatDuration(seconds * 1000);
       throw cannot("drain.timeout", `after ${after} node ${name} still has ${text}`, help);
     }
     await Promise.race([asked, new Promise((resolve) => setTimeout(resolve, LOOK_MS))]);

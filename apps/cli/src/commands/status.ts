@@ -1,4 +1,5 @@
 import type { AttentionView } from "@mesh/protocol";
+import { describeAttention } from "@mesh/views";
 import type { Command } from "commander";
 import { CommandError } from "../errors/command-error.ts";
 import { examples } from "../output/help.ts";
@@ -39,31 +40,14 @@ export function addStatusCommand(program: Command, s: Surroundings): void {
 
 function linesOf(context: Context, one: AttentionView): readonly string[] {
   const { paint, reader, s } = context;
-  const { kind, schedule, work, jobId, count, countIsExact, attempts = 1 } = one;
-  const [first, last] = [Date.parse(one.firstAt), Date.parse(one.lastAt)];
-  const since = `${localText(last, reader)}, ${fromNow(last, s.now())}`;
-  const many = `${countIsExact ? "" : "more than "}${count}`;
-  const span =
-    count === 1 ? `at ${since}` : `${many} times, from ${localText(first, reader)} to ${since}`;
-  const tries = attempts > 1 ? `, after ${attempts} attempts` : "";
-  const said = {
-    failed: `failed ${span}${tries}`,
-    missed: `did not run ${span}`,
-    waiting: `${count === 1 || schedule ? "has" : "have"} waited for a node since ${since}`,
-    problem: "cannot be evaluated",
-    blocked: `has been blocked since ${localText(first, reader)}`,
-    overdue: `has been overdue since ${since}`,
-    unreachable: `is unreachable, last seen ${since}`,
-    lost: `is lost, last seen ${since}`,
-    node: "cannot apply a module",
-    container: `failed ${span}`,
-  };
-  const [why = ""] = one.message.split("\n");
-  const reason = [one.exitCode ? `exit code ${one.exitCode}` : "", printable(why)].filter(Boolean);
-  const name = schedule ?? (count === 1 ? jobId : undefined) ?? (work || `${many} Jobs`);
-  const colour = kind === "missed" ? "yellow" : "red";
+  const { subject, summary, exit, detail } = describeAttention(one, {
+    time: (at) => localText(at, reader),
+    latestTime: (at) => `${localText(at, reader)}, ${fromNow(at, s.now())}`,
+  });
+  const reason = [exit, printable(detail)].filter(Boolean);
+  const colour = one.kind === "missed" ? "yellow" : "red";
   return [
-    `${paint(printable(name), colour)} ${said[one.condition ?? kind]}`,
+    `${paint(printable(subject), colour)} ${summary}`,
     ...(reason.length === 0 ? [] : [`  ${reason.join(": ")}`]),
     ...fieldLines(nextSteps(context, one), paint).map((line) => `  ${line}`),
   ];

@@ -1,10 +1,11 @@
 import { explainJobReason, type Task } from "@mesh/jobs";
 import type { EventView, JobView } from "@mesh/protocol";
+import { formatDuration } from "@mesh/views";
 import { attemptColumns, attemptsText } from "../output/columns.ts";
 import { jobExitText } from "../output/exit-text.ts";
 import { printable } from "../output/paint.ts";
 import { fieldLines, tableLines } from "../output/table.ts";
-import { bothTexts, lengthText, utcText } from "../output/times.ts";
+import { bothTexts, utcText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { eventLines } from "./event.ts";
 import { section } from "./section.ts";
@@ -94,5 +95,5 @@ export function failedStart(task: Task | undefined): string | undefined {
 }
 
 function tookText(from: number, to: number | undefined): string | undefined {
-  return to === undefined ? undefined : lengthText(to - from);
+  return to === undefined ? undefined : formatDuration(to - from);
 }

@@ -1,9 +1,9 @@
 import { explainJobReason, isTerminalJob, isTerminalTask, type Task } from "@mesh/jobs";
 import type { JobView } from "@mesh/protocol";
+import { formatDuration } from "@mesh/views";
 import { whyText } from "../describe/job.ts";
 import { isNotFound } from "../errors/report.ts";
 import { printableLine } from "../output/paint.ts";
-import { lengthText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { type Printing, printOutput } from "./output.ts";
 
@@ -36,7 +36,7 @@ export async function followAttempts(
     const [ended, next] = now?.state.tasks.slice(attempt - 1) ?? [];
     if (now === undefined || ended === undefined || next === undefined) return now;
     const delay = (next.notBefore ?? 0) - s.now();
-    const when = delay > 0 ? ` in ${lengthText(delay)}` : "";
+    const when = delay > 0 ? ` in ${formatDuration(delay)}` : "";
     await note(
       following,
       now,

@@ -1,9 +1,9 @@
 import { explainJobReason, type JobState } from "@mesh/jobs";
 import { isLinkError, type JobView } from "@mesh/protocol";
+import { formatDuration } from "@mesh/views";
 import { createRetry } from "../client/retry.ts";
 import { CommandError } from "../errors/command-error.ts";
 import { failureOf } from "../errors/report.ts";
-import { lengthText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { endText, followAttempts } from "./attempts.ts";
 import { recentEvents } from "./events.ts";
@@ -93,7 +93,8 @@ async function followToEnd(
     return { exitCode: NO_EXIT_CODE, message: `job/${name} is ${last}`, help };
   } catch (error) {
     if (!isLinkError(error)) return orNoExitCode(Promise.reject(error));
-    const message = `${error.message} for ${lengthText(RETRY_TIMEOUT_MS)}; job/${name} may be running`;
+    const waited = formatDuration(RETRY_TIMEOUT_MS);
+    const message = `${error.message} for ${waited}; job/${name} may be running`;
     const help = `when it is back: ${context.lineFor(`describe job ${name}`)}`;
     return { exitCode: NO_EXIT_CODE, message, help };
   } finally {

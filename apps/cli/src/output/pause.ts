@@ -1,18 +1,11 @@
-import type { AboutView } from "@mesh/protocol";
+import { describePause, type Pause } from "@mesh/views";
 import type { Context } from "../runtime/command-context.ts";
 import { printableLine } from "./paint.ts";
 import { localText } from "./times.ts";
 
-type Pause = NonNullable<AboutView["pause"]>;
-
-/** The latest instant that there is stands for a pause without an end. */
-const FOR_EVER = 8.64e15;
-
 /** Until when all schedules are paused, and why. */
-export function pauseText({ reader }: Pick<Context, "reader">, { until, because }: Pause): string {
-  const at = Date.parse(until);
-  const end = at === FOR_EVER ? "resumed" : localText(at, reader);
-  return `until ${end}${because === undefined ? "" : `: ${because}`}`;
+export function pauseText({ reader }: Pick<Context, "reader">, pause: Pause): string {
+  return describePause(pause, (at) => localText(at, reader));
 }
 
 /** That nothing starts must be seen wherever one looks; nothing while schedules are not paused. */

@@ -1,5 +1,6 @@
 import type { ZoneSource } from "@mesh/cron";
 import { localTime } from "@mesh/cron";
+import { formatDuration } from "@mesh/views";
 import { formatInTimeZone } from "date-fns-tz";
 
 /** Where a reader's clock stands: a zone, and the zone data that says what that means. */
@@ -45,28 +46,9 @@ export function foldText(at: number, { timeZone, zones }: Clockface): string {
   return fold === undefined ? "" : `${fold} time round`;
 }
 
-/** A length of time in its two largest units: `850ms`, `42s`, `3m 20s`, `5h 2m`, `12d 4h`. */
-export function lengthText(milliseconds: number): string {
-  const ms = Math.max(0, Math.round(milliseconds));
-  if (ms < 1000) return `${ms}ms`;
-  const seconds = Math.round(ms / 1000);
-  const parts = [
-    [Math.floor(seconds / 86_400), "d"],
-    [Math.floor(seconds / 3600) % 24, "h"],
-    [Math.floor(seconds / 60) % 60, "m"],
-    [seconds % 60, "s"],
-  ] as const;
-  const first = parts.findIndex(([value]) => value > 0);
-  return parts
-    .slice(first, first + 2)
-    .filter(([value], at) => at === 0 || value > 0)
-    .map(([value, unit]) => `${value}${unit}`)
-    .join(" ");
-}
-
 /** How far `at` lies from `now`: `in 42s`, `3m 20s ago`, `now`. */
 export function fromNow(at: number, now: number): string {
   const away = at - now;
   if (Math.abs(away) < 1000) return "now";
-  return away > 0 ? `in ${lengthText(away)}` : `${lengthText(-away)} ago`;
+  return away > 0 ? `in ${formatDuration(away)}` : `${formatDuration(-away)} ago`;
 }

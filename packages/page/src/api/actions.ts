@@ -1,7 +1,7 @@
+import type { Attention, RunRow, ScheduleRow } from "@mesh/views";
 import type { Action } from "../components/kit.tsx";
 import { moment } from "../times.ts";
 import { post } from "./connection.ts";
-import type { Attention, RunRow, ScheduleRow } from "./data.ts";
 
 // Everything that can be changed from here.
 

@@ -5,10 +5,10 @@ import {
   occurrencesBetween,
   safeParseCron,
 } from "@mesh/cron";
+import type { ScheduleRow } from "@mesh/views";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Drawn } from "../components/timeline.tsx";
 import { get, useLink } from "./connection.ts";
-import type { ScheduleRow } from "./data.ts";
 
 const PAGE = 1_000;
 /** How often a long list is read anew: what happens to its schedules comes at once. */

@@ -1,6 +1,6 @@
+import { type Attention, describeAttention, type ScheduleRow } from "@mesh/views";
 import { useState } from "preact/hooks";
 import { runAgain, runMissed } from "../api/actions.ts";
-import type { Attention, ScheduleRow } from "../api/data.ts";
 import { timingOf } from "../api/schedules.ts";
 import { moment } from "../times.ts";
 import { ActionButton, to, workName } from "./kit.tsx";
@@ -13,8 +13,8 @@ const LINKS: Partial<Record<Attention["kind"], string>> = {
   problem: "Blocking run",
 };
 
-/** What a person has to look at, each with the button that mends it. */
-export function Needs({
+/** The problems that need attention, each with the action that fixes it. */
+export function AttentionList({
   attention,
   all,
   now,
@@ -32,7 +32,7 @@ export function Needs({
         <h2>Needs attention</h2>
         <div class="needs">
           {shown.map((one) => (
-            <Need key={keyOf(one)} one={one} now={now} />
+            <AttentionCard key={keyOf(one)} one={one} now={now} />
           ))}
         </div>
         {shown.length === attention.length ? null : (
@@ -63,42 +63,24 @@ export function Needs({
 const keyOf = ({ kind, namespace, schedule, work, message }: Attention): string =>
   JSON.stringify([kind, namespace, schedule, work, message]);
 
-function Need({ one, now }: { readonly one: Attention; readonly now: number }) {
-  const { kind, namespace, schedule, work, jobId, count, countIsExact } = one;
-  const [first, last] = [Date.parse(one.firstAt), Date.parse(one.lastAt)];
-  const many = `${countIsExact ? "" : "more than "}${count}`;
-  const span =
-    count === 1
-      ? `at ${moment(last, now)}`
-      : `${many} times, from ${moment(first, now)} to ${moment(last, now)}`;
-  const tries =
-    one.attempts === undefined || one.attempts < 2 ? "" : `, after ${one.attempts} attempts`;
-  const verb = count === 1 || schedule ? "has" : "have";
-  const said = {
-    failed: `failed ${span}${tries}`,
-    missed: `did not run ${span}`,
-    waiting: `${verb} waited for a node since ${moment(first, now)}`,
-    problem: "cannot be evaluated",
-    blocked: `has been blocked since ${moment(first, now)}`,
-    overdue: `has been overdue since ${moment(first, now)}`,
-    unreachable: `is unreachable, last seen ${moment(first, now)}`,
-    lost: `is lost, last seen ${moment(first, now)}`,
-    node: "cannot apply a module",
-    container: `failed ${span}`,
-  };
-  const code = one.exitCode ? `exit ${one.exitCode}` : "";
-  const why = sentence(one);
-  const name = schedule ?? (count === 1 ? jobId : undefined);
+function AttentionCard({ one, now }: { readonly one: Attention; readonly now: number }) {
+  const { kind, namespace, schedule, jobId } = one;
+  const { subject, summary, exit, detail } = describeAttention(one, {
+    time: (at) => moment(at, now),
+    work: workName,
+  });
+  // A Job's own output is shown unchanged.
+  const why = kind === "missed" ? asSentence(detail) : detail;
   return (
     <article class={`card ${kind}`}>
       <div>
         <a href={placeOf(one)}>
-          <strong>{name ?? (work === "" ? `${many} Jobs` : workName(work))}</strong>
+          <strong>{subject}</strong>
         </a>{" "}
-        {said[one.condition ?? kind]}
+        {summary}
         <p class="quiet">
-          {code}
-          {code && why ? " · " : ""}
+          {exit}
+          {exit && why ? " · " : ""}
           <span class={kind === "failed" ? "code" : ""}>{why}</span>
         </p>
       </div>
@@ -130,8 +112,4 @@ function placeOf({ namespace, schedule, jobId }: Attention): string {
   return jobId === undefined ? to.nodes : to.job(namespace, jobId);
 }
 
-/** What the work said stands as it is; our own words begin a sentence. */
-function sentence({ kind, message }: Attention): string {
-  const [line = ""] = message.split("\n");
-  return kind === "missed" ? `${line.charAt(0).toUpperCase()}${line.slice(1)}.` : line;
-}
+const asSentence = (line: string): string => `${line.charAt(0).toUpperCase()}${line.slice(1)}.`;

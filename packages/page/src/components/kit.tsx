@@ -1,8 +1,8 @@
 import { isTimeZone } from "@mesh/cron";
+import type { At } from "@mesh/views";
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { useNow } from "../api/connection.ts";
-import type { At } from "../api/data.ts";
 import { clock, fromNow, moment, viewerZone } from "../times.ts";
 
 // What all views are made of.

@@ -1,6 +1,6 @@
+import type { Mark, ScheduleRow, Strips } from "@mesh/views";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { useData } from "../api/connection.ts";
-import type { Mark, ScheduleRow, Strips } from "../api/data.ts";
 import { timingOf } from "../api/schedules.ts";
 import { clock, DAY, fromNow, HOUR, MINUTE, moment, viewerZone } from "../times.ts";
 import { to } from "./kit.tsx";

@@ -1,6 +1,6 @@
+import { formatDuration, type Mark } from "@mesh/views";
 import { useRef, useState } from "preact/hooks";
-import type { Mark } from "../api/data.ts";
-import { clock, length, MINUTE, moment } from "../times.ts";
+import { clock, MINUTE, moment } from "../times.ts";
 import { to, WORDS } from "./kit.tsx";
 
 /** What a strip shows from its left to its right end. */
@@ -23,7 +23,7 @@ export function markText(mark: Drawn, now: number): string {
     `${when}: ${many}${WORDS[kind]}`,
     ...(late ? [`started at ${clock(startedAt)}`] : []),
     ...(startedAt !== undefined && endedAt !== undefined
-      ? [`took ${length(endedAt - startedAt)}`]
+      ? [`took ${formatDuration(endedAt - startedAt)}`]
       : []),
     ...(why === undefined ? [] : [`because ${why}`]),
   ];

@@ -1,7 +1,7 @@
+import { type About, type Attempt, formatDuration, type JobPage, type JobRow } from "@mesh/views";
 import { useState } from "preact/hooks";
 import { cancel, runAgain } from "../api/actions.ts";
 import { useData, useNow } from "../api/connection.ts";
-import type { About, Attempt, JobPage, JobRow } from "../api/data.ts";
 import {
   ActionButton,
   Ago,
@@ -12,7 +12,7 @@ import {
   to,
   workName,
 } from "../components/kit.tsx";
-import { clock, day, length, moment, seconds } from "../times.ts";
+import { clock, day, moment, seconds } from "../times.ts";
 
 // What happened, what did it print, why then?
 
@@ -139,10 +139,11 @@ const kindOf = ({ exitCode, status }: Attempt): string =>
 
 function said(attempt: Attempt, ms: number): string {
   const { exitCode, endedAt } = attempt;
-  if (endedAt === undefined) return `running for ${length(ms)}`;
-  if (attempt.failure !== undefined) return `failed after ${length(ms)}: ${attempt.failure}`;
+  if (endedAt === undefined) return `running for ${formatDuration(ms)}`;
+  if (attempt.failure !== undefined)
+    return `failed after ${formatDuration(ms)}: ${attempt.failure}`;
   const how = exitCode ? `exit ${exitCode}` : kindOf(attempt);
-  return `${how} after ${length(ms)}`;
+  return `${how} after ${formatDuration(ms)}`;
 }
 
 interface Piece {

@@ -1,5 +1,5 @@
+import type { ContainerStrip } from "@mesh/views";
 import { useData, useNow } from "../api/connection.ts";
-import type { ContainerStrip } from "../api/data.ts";
 import { Ago, Fault } from "../components/kit.tsx";
 import { Strip } from "../components/timeline.tsx";
 import { DAY } from "../times.ts";

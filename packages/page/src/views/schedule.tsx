@@ -1,13 +1,13 @@
 import { isTimeZone, occurrencesBetween, parseCron } from "@mesh/cron";
+import { formatDuration, type RunRow, type ScheduleRow, type Strips } from "@mesh/views";
 import { useState } from "preact/hooks";
 import { remove, resume, runAgain, runNow, suspend } from "../api/actions.ts";
 import { useData, useNow } from "../api/connection.ts";
-import type { RunRow, ScheduleRow, Strips } from "../api/data.ts";
 import { timingOf, useSchedules } from "../api/schedules.ts";
 import { ActionButton, Fault, Status, Time, to } from "../components/kit.tsx";
 import { Ticks } from "../components/schedule-table.tsx";
 import { type Drawn, Strip } from "../components/timeline.tsx";
-import { clock, DAY, fromNow, length, MINUTE, shortDay, viewerZone } from "../times.ts";
+import { clock, DAY, fromNow, MINUTE, shortDay, viewerZone } from "../times.ts";
 
 // Can I trust this schedule?
 
@@ -229,7 +229,7 @@ function Run(props: { readonly run: RunRow; readonly zone: string; readonly long
       <td class="numbers">
         {took(run) === 0 ? null : (
           <>
-            <span class="took">{length(took(run))}</span>
+            <span class="took">{formatDuration(took(run))}</span>
             <i class="length" style={{ width: `${(70 * took(run)) / longest}px` }} />
           </>
         )}
@@ -250,7 +250,7 @@ function lateness({ startedAt, lastAt, origin }: RunRow): string {
   // What somebody asked for later is not late.
   if (startedAt === undefined || origin !== "schedule") return "";
   const ms = Date.parse(startedAt) - Date.parse(lastAt);
-  return ms < MINUTE ? "on time" : length(ms);
+  return ms < MINUTE ? "on time" : formatDuration(ms);
 }
 
 function whyOf(run: RunRow): string {

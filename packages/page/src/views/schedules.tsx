@@ -1,9 +1,9 @@
+import type { Attention, Pause, ScheduleRow } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
 import { resume, suspend, suspendAll } from "../api/actions.ts";
 import { useData, useNow } from "../api/connection.ts";
-import type { Attention, Pause, ScheduleRow } from "../api/data.ts";
 import { useSchedules } from "../api/schedules.ts";
-import { Needs } from "../components/attention.tsx";
+import { AttentionList } from "../components/attention.tsx";
 import { ActionButton, Fault } from "../components/kit.tsx";
 import { Table } from "../components/schedule-table.tsx";
 import { Legend, type Span } from "../components/timeline.tsx";
@@ -39,7 +39,7 @@ export function SchedulesView({ pause }: { readonly pause?: Pause | undefined })
   const isPaused = shown.length > 0 && active.length === 0;
   return (
     <>
-      <Needs attention={attention} all={all} now={now} />
+      <AttentionList attention={attention} all={all} now={now} />
       <Fault error={error} />
       <div class="row tools">
         <h2>Schedules</h2>

@@ -1,5 +1,5 @@
-// What the page asks its server for, and what it gets: the JSON API under `api/`. Instants are
-// epoch milliseconds in strips, of which there are many, and texts everywhere else.
+// Responses of the JSON API under `api/`. Instants are epoch milliseconds in timelines, which hold
+// many of them, and ISO 8601 strings everywhere else.
 
 /**
  * An instant as ISO 8601 text.
@@ -41,6 +41,7 @@ export interface ScheduleRow {
     readonly suspended?: boolean | undefined;
   };
   readonly createdAt: At;
+  /** When it is decided next; absent while it waits for the end of a run, or is suspended. */
   readonly nextAt?: At | undefined;
   readonly waitsForRun: boolean;
   readonly problem?: string | undefined;
@@ -74,7 +75,7 @@ export interface Attention {
   /** The node concerned, or the one that has the blocking run. */
   readonly node?: string | undefined;
   readonly namespace: string;
-  /** Absent for Jobs that no schedule made. */
+  /** Absent for Jobs that no schedule made, for nodes and for their containers. */
   readonly schedule?: string | undefined;
   readonly work: string;
   /**

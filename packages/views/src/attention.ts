@@ -1,0 +1,51 @@
+import type { Attention } from "./responses.ts";
+
+/** The parts of a status message. They hold users' text, which the caller must escape. */
+export interface AttentionText {
+  /** The schedule, Job, node or container concerned. */
+  readonly subject: string;
+  /** Completes the sentence that `subject` begins: `failed at 03:00, after 3 attempts`. */
+  readonly summary: string;
+  /** `exit code 3`, or empty. */
+  readonly exit: string;
+  /** The first line of the message. */
+  readonly detail: string;
+}
+
+interface Formats {
+  readonly time: (at: number) => string;
+  /** For the most recent instant of a problem; `time` by default. */
+  readonly latestTime?: ((at: number) => string) | undefined;
+  readonly work?: ((name: string) => string) | undefined;
+}
+
+/** A problem in the words that `mesh status` and the dashboard show. */
+export function describeAttention(item: Attention, formats: Formats): AttentionText {
+  const { schedule, work, jobId, count, attempts = 1 } = item;
+  const { time, latestTime = time, work: formatWork = (name) => name } = formats;
+  const firstAt = Date.parse(item.firstAt);
+  const since = latestTime(firstAt);
+  const last = latestTime(Date.parse(item.lastAt));
+  const total = `${item.countIsExact ? "" : "more than "}${count}`;
+  const span = count === 1 ? `at ${last}` : `${total} times, from ${time(firstAt)} to ${last}`;
+  const summaries = {
+    failed: `failed ${span}${attempts > 1 ? `, after ${attempts} attempts` : ""}`,
+    missed: `did not run ${span}`,
+    waiting: `${count === 1 || schedule ? "has" : "have"} waited for a node since ${since}`,
+    problem: "cannot be evaluated",
+    blocked: `has been blocked since ${time(firstAt)}`,
+    overdue: `has been overdue since ${since}`,
+    unreachable: `is unreachable, last seen ${since}`,
+    lost: `is lost, last seen ${since}`,
+    node: "cannot apply a module",
+    container: `failed ${span}`,
+  };
+  const name = schedule ?? (count === 1 ? jobId : undefined);
+  const [detail = ""] = item.message.split("\n");
+  return {
+    subject: name ?? (work === "" ? `${total} Jobs` : formatWork(work)),
+    summary: summaries[item.condition ?? item.kind],
+    exit: item.exitCode ? `exit code ${item.exitCode}` : "",
+    detail,
+  };
+}
