@@ -37,6 +37,7 @@ export {
 export type { Fetch, MeshClient } from "./client.ts";
 export { createClient } from "./client.ts";
 export { ApiError, isApiError, isLinkError, LinkError, type LinkErrorCode } from "./errors.ts";
+export { BaseStartError } from "./start-error.ts";
 export type {
   AboutView,
   ApplyAnswer,

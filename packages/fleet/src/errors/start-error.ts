@@ -1,3 +1,5 @@
+import { BaseStartError } from "@mesh/protocol";
+
 const brand = Symbol.for("@mesh/fleet/StartError");
 
 export type StartErrorCode =
@@ -18,21 +20,8 @@ export type StartErrorCode =
   | "auth.dev-not-loopback";
 
 /** Why the server cannot start, in words that a person can act on. */
-export class StartError extends Error {
+export class StartError extends BaseStartError<StartErrorCode> {
   readonly [brand] = true;
-  readonly code: StartErrorCode;
-  readonly help: string;
-
-  constructor(code: StartErrorCode, message: string, help: string, cause?: unknown) {
-    super(message, cause === undefined ? undefined : { cause });
-    this.name = "StartError";
-    this.code = code;
-    this.help = help;
-  }
-
-  toJSON(): { name: string; code: string; message: string; help: string } {
-    return { name: this.name, code: this.code, message: this.message, help: this.help };
-  }
 }
 
 export function isStartError(error: unknown): error is StartError {
