@@ -8,8 +8,10 @@ import { answerSchemas, type Schema } from "./schemas.ts";
 /** The HTTP API of the server as OpenAPI has it. */
 export function openApiDocument(): Schema {
   const schemas = {
-    ...{ JobRequest: manifestSchema("job"), CronJobRequest: manifestSchema("cronjob") },
-    ...{ ModuleRequest: manifestSchema("module"), ...answerSchemas() },
+    JobRequest: manifestSchema("job"),
+    CronJobRequest: manifestSchema("cronjob"),
+    ModuleRequest: manifestSchema("module"),
+    ...answerSchemas(),
   };
   return {
     openapi: "3.1.1",
@@ -97,10 +99,17 @@ const PLACES: Readonly<Record<string, string>> = {
 function operationOf(method: string, path: string, operation: Operation, tag: string): Schema {
   const { does, query = {}, needs = [], body, isOpen } = operation;
   const places = [...path.matchAll(/\{(\w+)\}/g)].map(([, name = ""]) => ({
-    ...{ name, in: "path", required: true, description: PLACES[name], schema: { type: "string" } },
+    name,
+    in: "path",
+    required: true,
+    description: PLACES[name],
+    schema: { type: "string" },
   }));
   const options = Object.entries(query).map(([name, { description, ...schema }]) => ({
-    ...{ name, in: "query", required: needs.includes(name), schema },
+    name,
+    in: "query",
+    required: needs.includes(name),
+    schema,
     ...(description === undefined ? {} : { description }),
   }));
   const parameters = [...places, ...options];

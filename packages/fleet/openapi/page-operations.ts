@@ -3,7 +3,8 @@ import type { Schema } from "./schemas.ts";
 
 const text: Schema = { type: "string" };
 const instant: Schema = {
-  ...{ type: "string", format: "date-time" },
+  type: "string",
+  format: "date-time",
   description: "With its offset, such as 2026-12-17T01:00Z.",
 };
 const namespace: Schema = { ...text, default: "default" };
@@ -21,7 +22,10 @@ const needs = ["from", "to"];
 
 /** What the page can change. All options are in the query, so that the body is always `{}`. */
 const change = (does: string, answer: Schema, query: Operation["query"] = {}): Operation => ({
-  ...{ does, answer, query: { namespace, ...query }, body: { type: "object" } },
+  does,
+  answer,
+  query: { namespace, ...query },
+  body: { type: "object" },
 });
 
 const SCHEDULES: Operations = {
@@ -36,18 +40,22 @@ const SCHEDULES: Operations = {
   },
   "GET /api/schedules/{name}/why": {
     does: "Explains the outcome of an occurrence, or what the schedule would do now",
-    ...{ query: { namespace, at: instant }, answer: object({ why: text }) },
+    query: { namespace, at: instant },
+    answer: object({ why: text }),
   },
   "GET /api/runs": {
     does: "Lists outcomes of occurrences, newest first, including those that did not run",
     query: {
-      ...{ namespace: anyNamespace, schedule: text },
+      namespace: anyNamespace,
+      schedule: text,
       outcome: { enum: ["create", "skip", "supersede", "expire"] },
       only: {
         enum: ["failed", "missed", "failed,missed"],
         description: "Runs that failed, or occurrences that were not started in time, or both.",
       },
-      ...{ since: instant, until: instant, limit },
+      since: instant,
+      until: instant,
+      limit,
     },
     answer: list(ref("PageRun")),
   },
@@ -57,7 +65,10 @@ const SCHEDULES: Operations = {
       uid: { ...text, description: "The `uid` of schedules, at most 200, comma-separated." },
       ...span,
       steps: {
-        ...{ type: "integer", minimum: 1, maximum: 1000, default: 200 },
+        type: "integer",
+        minimum: 1,
+        maximum: 1000,
+        default: 200,
         description: "Occurrences within one time step are merged into one mark.",
       },
     },
@@ -71,7 +82,9 @@ const SCHEDULES: Operations = {
   "POST /api/schedules/{name}/trigger": change("Starts a run now", object({ jobId: text })),
   "GET /api/schedules/{name}/backfill": {
     does: "Lists the occurrences between two instants, both included, that have no run",
-    ...{ query: { namespace, ...gaps }, needs, answer: object({ occurrences: list(instant) }) },
+    query: { namespace, ...gaps },
+    needs,
+    answer: object({ occurrences: list(instant) }),
   },
   "POST /api/schedules/{name}/backfill": {
     ...change("Starts a run for each of those occurrences", object({ jobIds: list(text) }), gaps),
@@ -85,15 +98,14 @@ const SCHEDULES: Operations = {
   ),
   "POST /api/suspend-all": {
     does: "Pauses every schedule, including those created during the pause",
-    ...{
-      query: { until: instant, reason: text, because: text },
-      body: { type: "object" },
-      answer: object({}),
-    },
+    query: { until: instant, reason: text, because: text },
+    body: { type: "object" },
+    answer: object({}),
   },
   "POST /api/resume-all": {
     does: "Resumes all schedules, applying each one's `missed` policy",
-    ...{ body: { type: "object" }, answer: object({}) },
+    body: { type: "object" },
+    answer: object({}),
   },
   "POST /api/schedules/{name}/remove": change("Deletes a schedule", object({})),
 };
@@ -106,7 +118,8 @@ const JOBS: Operations = {
   },
   "GET /api/jobs/{id}": {
     does: "Returns a Job with its attempts, and why it ran and ended",
-    ...{ query: { namespace }, answer: ref("JobPage") },
+    query: { namespace },
+    answer: ref("JobPage"),
   },
   "POST /api/runs/{id}/rerun": change("Reruns a run or any other Job", object({ jobId: text })),
   "POST /api/jobs/{id}/cancel": change("Cancels a Job", object({ cancelled: { type: "boolean" } })),

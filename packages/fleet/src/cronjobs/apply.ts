@@ -66,7 +66,9 @@ export async function applyCronJob(
   const wasNext = nextOf(known.spec, now, zones);
   const isSame = wasNext.join() === next.after.join();
   return {
-    ...{ outcome: "updated", warnings, before },
+    outcome: "updated",
+    warnings,
+    before,
     ...(isSame ? {} : { next: { before: wasNext, ...next } }),
     ...(passedOver === undefined ? {} : { passedOver }),
   };

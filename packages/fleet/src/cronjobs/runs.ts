@@ -81,17 +81,15 @@ function scheduledRun({ row, namespace, schedule, job }: StoredRun): ScheduledRu
   const status = state?.status ?? (row.finalStatus as ScheduledRunView["jobStatus"]);
   const exitCode = state?.lastExitCode ?? row.finalExitCode;
   return {
-    ...{
-      kind: "cronjob",
-      namespace,
-      schedule,
-      origin,
-      outcome,
-      firstAt,
-      lastAt,
-      count,
-      countIsExact,
-    },
+    kind: "cronjob",
+    namespace,
+    schedule,
+    origin,
+    outcome,
+    firstAt,
+    lastAt,
+    count,
+    countIsExact,
     reason: { trigger: "triggered", rerun: "rerun" }[origin.split(":")[0] as string] ?? reason,
     ...(jobId === undefined
       ? {}

@@ -134,7 +134,10 @@ async function acceptContainerReports(
     const { module, container, record } = report;
     const { output: _, ...told } = { output: undefined, ...record };
     const row = {
-      ...{ node, module, container, ...identityOf(report) },
+      node,
+      module,
+      container,
+      ...identityOf(report),
       isEnded: record.outcome !== "started",
       outcome: record.outcome,
       record: JSON.stringify(record),

@@ -103,7 +103,9 @@ async function cutMiddle(fleet: Fleet, run: Run, of: string): Promise<void> {
   }
   const [first, next] = [rows[from]?.number, rows[to]?.number];
   await run(`delete from ${pieces} where of_run = $1 and number >= $2 and number < $3`, [
-    ...[of, first, next],
+    of,
+    first,
+    next,
   ]);
   const told = `update ${pieces} set cut = $3 where of_run = $1 and number = $2`;
   const all = Math.min(cut + Number(rows[to]?.cut ?? 0), Number.MAX_SAFE_INTEGER);

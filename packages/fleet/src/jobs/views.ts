@@ -16,9 +16,15 @@ export function jobView(record: StoredJob): JobView {
     const state: JobState = {
       v: 1,
       job: {
-        ...{ id: jobIdOf(record), namespace, status: status as JobStatus },
+        id: jobIdOf(record),
+        namespace,
+        status: status as JobStatus,
         spec: { name: nameOf(record), image: "", backoffLimit: 0, resources: {} },
-        ...{ attempts: 0, ignoredFailures: 0, taskIds: [], createdAt, updatedAt: createdAt },
+        attempts: 0,
+        ignoredFailures: 0,
+        taskIds: [],
+        createdAt,
+        updatedAt: createdAt,
       },
       tasks: [],
     };

@@ -65,7 +65,9 @@ function errorOf(error: unknown): unknown {
   const { name: type, stack, cause } = error;
   const { code } = error as { readonly code?: unknown };
   return {
-    ...{ type, message: oneLine(error), stack },
+    type,
+    message: oneLine(error),
+    stack,
     ...(code === undefined ? {} : { code }),
     ...(cause === undefined ? {} : { cause: errorOf(cause) }),
   };
@@ -87,8 +89,19 @@ const FAULT = /unreachable$/;
 /** How the types of events end that somebody may have to look at. */
 const WARNING = new RegExp(
   `(${[
-    ...["failed", "retried", "missed", "expired", "skipped", "lost", "problem", "waiting"],
-    ...["notStopping", "not-notified", "clockAhead", "unused", "unknown"],
+    "failed",
+    "retried",
+    "missed",
+    "expired",
+    "skipped",
+    "lost",
+    "problem",
+    "waiting",
+    "notStopping",
+    "not-notified",
+    "clockAhead",
+    "unused",
+    "unknown",
   ].join("|")})$`,
 );
 

@@ -96,7 +96,11 @@ describe("an agent that says what cannot be harms nobody else (S5)", () => {
           node: "a",
           reports: [
             {
-              ...{ kind: "run", id: `r${occurrenceAt}`, at: 0, module: "m", container: "c" },
+              kind: "run",
+              id: `r${occurrenceAt}`,
+              at: 0,
+              module: "m",
+              container: "c",
               record: { ...record, occurrenceAt },
             },
           ],

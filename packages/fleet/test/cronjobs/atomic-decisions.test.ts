@@ -23,7 +23,8 @@ async function endAt(write: string, options: { now: number; schedule: object; un
   const first = await startBench({ file, now });
   const manifest = { kind: "CronJob", name: "report", schedule: "* * * * *" } as const;
   await first.mesh.createCronJob("default", {
-    ...{ ...manifest, ...schedule },
+    ...manifest,
+    ...schedule,
     jobTemplate: { image: IMAGE },
   });
   ask(file, `create trigger fault before ${write} begin select raise(abort, 'the end'); end`);

@@ -6,7 +6,9 @@ it("a damaged row of what is only shown hides no other from its list", async () 
   const { mesh, host } = bench;
   const { run, table } = bench.database;
   await mesh.createCronJob("default", {
-    ...{ kind: "CronJob", name: "s", schedule: "* * * * *" },
+    kind: "CronJob",
+    name: "s",
+    schedule: "* * * * *",
     jobTemplate: { image: IMAGE },
   });
   await host.beat();

@@ -71,7 +71,10 @@ describe("what it costs (counts, not seconds)", () => {
       await bench.mesh.report({
         node: "a",
         reports: tasks.map(({ taskId }) => ({
-          ...{ kind: "task", id: taskId, at: NOON, taskId },
+          kind: "task",
+          id: taskId,
+          at: NOON,
+          taskId,
           report: { status: "stopped", exitCode: 0 },
         })),
       });
@@ -115,7 +118,10 @@ async function ordinaryDay(bench: Bench, ms: number): Promise<void> {
   const { mesh } = bench;
   await host.join();
   await mesh.createCronJob("default", {
-    ...{ kind: "CronJob", name: "c", schedule: "* * * * *", concurrencyPolicy: "Replace" },
+    kind: "CronJob",
+    name: "c",
+    schedule: "* * * * *",
+    concurrencyPolicy: "Replace",
     jobTemplate: { image: IMAGE, backoffLimit: 1 },
   });
   await bench.advance(MINUTE);

@@ -72,7 +72,10 @@ describe("one bad row stops no other Job (D1)", () => {
     const { mesh, host } = bench;
     const name = "s";
     await mesh.createCronJob("default", {
-      ...{ kind: "CronJob", name, schedule: "* * * * *", concurrencyPolicy: "Forbid" },
+      kind: "CronJob",
+      name,
+      schedule: "* * * * *",
+      concurrencyPolicy: "Forbid",
       jobTemplate: { image: IMAGE },
     });
     await bench.advance(MINUTE);

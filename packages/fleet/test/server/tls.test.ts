@@ -19,7 +19,11 @@ async function ask(url: string, environment: Record<string, string>): Promise<st
 
 it("with a certificate it speaks TLS, to whoever trusts its authority", async () => {
   const server = await startServer({
-    ...{ dataDir: temporaryFolder(), dev: true, port: 0, log: "silent", tls },
+    dataDir: temporaryFolder(),
+    dev: true,
+    port: 0,
+    log: "silent",
+    tls,
   });
   try {
     expect(server.url).toBe(`https://127.0.0.1:${server.port}`);
