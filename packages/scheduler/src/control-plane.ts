@@ -37,6 +37,6 @@ export type { Naming } from "./queries/jobs.ts";
 export { randomId } from "./runtime/ids.ts";
 export type { Edited } from "./schedules/manage.ts";
 export type { JobFilter } from "./stores/filters.ts";
+export { type JobKey, keyText, type LedgerRecord, type ScheduleRecord } from "./stores/records.ts";
 export type { Columns, Row } from "./stores/sql/builder.ts";
-export type { Run } from "./stores/sql/store.ts";
-export { type JobKey, keyText, type LedgerRecord, type ScheduleRecord } from "./stores/store.ts";
+export type { Run } from "./stores/sql/database.ts";

@@ -1,9 +1,10 @@
 import type { Instant } from "@mesh/input";
-import { type Runtime, readJobs } from "../jobs/maintenance.ts";
+import { readJobs } from "../jobs/maintenance.ts";
 import type { PlacedWork } from "../jobs/remote-assignment.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { JobKey, WaitingWork } from "../stores/records.ts";
 import { type ControlPlaneSql, valueRows } from "../stores/sql/control-plane.ts";
-import type { Run } from "../stores/sql/store.ts";
-import type { JobKey, WaitingWork } from "../stores/store.ts";
+import type { Run } from "../stores/sql/database.ts";
 import { givenBack } from "../worker/report.ts";
 import type { JobTransition } from "./jobs.ts";
 import type { StoredJob } from "./stored-job.ts";

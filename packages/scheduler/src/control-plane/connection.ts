@@ -1,7 +1,7 @@
 import { StoreError } from "../stores/errors.ts";
+import type { News } from "../stores/notifications.ts";
 import type { Columns } from "../stores/sql/builder.ts";
-import type { Database, Run } from "../stores/sql/store.ts";
-import type { News } from "../stores/store.ts";
+import type { Database, Run } from "../stores/sql/database.ts";
 
 /** A channel for notifications between the processes of one database. */
 export type Topic = News;

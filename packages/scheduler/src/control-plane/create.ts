@@ -1,7 +1,7 @@
 import type { ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import type { SchedulerEvent } from "../events.ts";
-import type { Runtime } from "../jobs/maintenance.ts";
+import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { runtimeOf, type SchedulerOptions } from "../scheduler.ts";
 import { controlPlaneSql } from "../stores/sql/control-plane.ts";

@@ -1,11 +1,11 @@
 import type { Attention } from "@mesh/page";
-import { type ScheduleCalls, scheduleCalls } from "../client.ts";
 import { liveStreams, pageFile } from "../http/handler.ts";
 import type { ApiRequest } from "../http/request.ts";
 import { type ApiParts, answerApi, type Permission, ROUTES, type Route } from "../http/routes.ts";
-import type { Runtime } from "../jobs/maintenance.ts";
 import { attentionOf } from "../queries/attention.ts";
 import type { Naming } from "../queries/jobs.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { type ScheduleCalls, scheduleCalls } from "../schedules/client.ts";
 
 /** Serves the dashboard and its API. */
 export interface DashboardOperations {

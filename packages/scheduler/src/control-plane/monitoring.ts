@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
+import type { LedgerRecord, ScheduleRecord } from "../stores/records.ts";
 import type { ControlPlaneSql } from "../stores/sql/control-plane.ts";
-import type { LedgerRecord, ScheduleRecord } from "../stores/store.ts";
 import type { ScheduleSummary } from "./schedules.ts";
 
 /** Finds schedules that need attention. */

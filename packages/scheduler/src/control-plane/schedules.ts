@@ -1,6 +1,6 @@
 import type { Interval } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import type { Runtime } from "../jobs/maintenance.ts";
+import type { Runtime } from "../runtime/context.ts";
 import {
   applySchedule,
   type CronJob,
@@ -13,8 +13,8 @@ import {
 import { trigger } from "../schedules/manual-runs.ts";
 import { scheduleDecider } from "../schedules/tick.ts";
 import type { ListedRun, RunFilter, ScheduleFilter } from "../stores/filters.ts";
+import type { ScheduleKey, ScheduleRecord } from "../stores/records.ts";
 import { type ControlPlaneSql, valueRows } from "../stores/sql/control-plane.ts";
-import type { ScheduleKey, ScheduleRecord } from "../stores/store.ts";
 import type { NameSearch } from "./jobs.ts";
 import type { StoredJob } from "./stored-job.ts";
 

@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import type { Transition } from "@mesh/jobs";
 import { newRecord, type WorkSpec, type WorkState } from "../jobs/record.ts";
 import { randomId } from "../runtime/ids.ts";
-import type { JobRecord } from "../stores/store.ts";
+import type { JobRecord } from "../stores/records.ts";
 import { checkSize } from "../validation/input.ts";
 
 /** A snapshot of a Job. It also carries private fields, so pass it back unchanged. */

@@ -1,5 +1,5 @@
 import { type Columns, EVIDENCE, insert, LEDGER, SCHEDULE } from "./builder.ts";
-import type { Database, Run } from "./store.ts";
+import type { Database, Run } from "./database.ts";
 
 // The statements of `@mesh/scheduler/control-plane` that `Store` does not cover.
 
