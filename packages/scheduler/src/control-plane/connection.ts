@@ -1,7 +1,9 @@
-import { StoreError } from "../stores/errors.ts";
 import type { News } from "../stores/notifications.ts";
+import { postgresTarget } from "../stores/postgres/migration-sql.ts";
 import type { Columns } from "../stores/sql/builder.ts";
 import type { Database, Run } from "../stores/sql/database.ts";
+import { type MigrationTarget, migrate, needsMigration } from "../stores/sql/migrate.ts";
+import { sqliteTarget } from "../stores/sqlite/migration-sql.ts";
 
 /** A channel for notifications between the processes of one database. */
 export type Topic = News;
@@ -47,41 +49,38 @@ export function connectionOf(database: Database): Connection {
     run,
     transact,
     notify,
-    migrate: (versionTable, migrations) => migrate(database, table(versionTable), migrations),
+    async migrate(versionTable, migrations) {
+      const target = migrationTarget(database, versionTable, migrations);
+      // On PostgreSQL a migration has no timeouts, so an ordinary start does not begin one.
+      if (isPostgres && !(await needsMigration(target, run))) return;
+      await transact((send) => migrate(target, send), { isMigration: true });
+    },
   };
 }
 
-async function migrate(
-  database: Database,
-  versions: string,
-  migrations: readonly Migration[],
-): Promise<void> {
-  const { table: of, isPostgres } = database;
+const NEWER = {
+  reason: "the tables were written by a newer release of the server",
+  help: "start that release, or a newer one",
+};
+/** These migrations lock tables as they go, so a retry repeats work: they wait longer instead. */
+const LOCK_TIMEOUT_MS = 5_000;
+
+function migrationTarget(
+  { table: of, isPostgres }: Database,
+  stepsTable: string,
+  steps: readonly Migration[],
+): MigrationTarget {
   const index = (name: string, table: string, columns: string): string =>
     `create index ${isPostgres ? name : of(name)} on ${of(table)} ${columns}`;
-  const readVersion = async (run: Run): Promise<number> => {
-    const [row] = await run(`select max(step) as step from ${versions}`, []);
-    return Number(row?.step ?? 0);
-  };
-  if (isPostgres) {
-    // A migration has no timeouts, so an ordinary start does not begin one.
-    const [row] = await database.run("select to_regclass($1::text) is not null as present", [
-      versions,
-    ]);
-    if (row?.present && (await readVersion(database.run)) === migrations.length) return;
-  }
-  const applyPending = async (run: Run): Promise<void> => {
-    if (isPostgres) await run("select pg_advisory_xact_lock(hashtext($1))", [versions]);
-    await run(`create table if not exists ${versions} (step int primary key)`, []);
-    const version = await readVersion(run);
-    if (version > migrations.length) {
-      const text = "the tables were written by a newer release of the server";
-      throw new StoreError("newer", text, "start that release, or a newer one");
-    }
-    for (const [offset, migration] of migrations.slice(version).entries()) {
-      for (const text of migration({ of, index, isPostgres })) await run(text, []);
-      await run(`insert into ${versions} values ($1)`, [version + offset + 1]);
-    }
-  };
-  await database.transact(applyPending, { isMigration: true });
+  const migrations = steps.map((step) => ({ statements: step({ of, index, isPostgres }) }));
+  const qualified = of(stepsTable);
+  if (!isPostgres) return sqliteTarget({ stepsTable: qualified, migrations, newer: NEWER });
+  return postgresTarget({
+    schema: qualified.slice(0, qualified.indexOf(".")).replaceAll('"', ""),
+    stepsTable,
+    lockKey: qualified,
+    lockTimeoutMs: LOCK_TIMEOUT_MS,
+    migrations,
+    newer: NEWER,
+  });
 }

@@ -25,6 +25,8 @@ export interface PostgresMigrations {
   readonly stepsTable: string;
   /** Names the advisory lock that serializes migrations. All releases must use the same. */
   readonly lockKey: string;
+  /** The wait for each table lock; `LOCK_MS` if absent. */
+  readonly lockTimeoutMs?: number;
   readonly migrations: readonly PostgresMigration[];
   readonly newer: MigrationTarget["newer"];
 }
@@ -63,7 +65,7 @@ declare
   previous_lock_timeout text := current_setting('lock_timeout');
 begin
   perform pg_advisory_xact_lock(hashtext('${set.lockKey}'));
-  perform set_config('lock_timeout', '${LOCK_MS}', true);
+  perform set_config('lock_timeout', '${set.lockTimeoutMs ?? LOCK_MS}', true);
   -- Reading the catalog also refreshes its cache after the wait for another migration.
   perform from pg_namespace where nspname = '${set.schema}';
   if not found and to_regnamespace('${schema}') is null then
@@ -107,7 +109,8 @@ function applyIfPending(
     conditions.push(`not (${exists(set, migration.marker)})`);
   } else {
     statements.push(`insert into ${schema}.${set.stepsTable}
-      select generate_series(1, ${step}) on conflict do nothing`);
+      select generate_series(1, ${step}) except select step from ${schema}.${set.stepsTable}
+      on conflict do nothing`);
   }
   return `  if ${conditions.join(" and ")} then
     ${statements.join(";\n    ")};
