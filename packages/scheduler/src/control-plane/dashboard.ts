@@ -1,4 +1,4 @@
-import type { Attention } from "@mesh/page";
+import type { Attention } from "@mesh/views";
 import { liveStreams, pageFile } from "../http/handler.ts";
 import type { ApiRequest } from "../http/request.ts";
 import { type ApiParts, answerApi, type Permission, ROUTES, type Route } from "../http/routes.ts";

@@ -1,6 +1,6 @@
 import { explainReason, type OutcomeReason } from "@mesh/concurrency";
 import { type Instant, quote } from "@mesh/input";
-import type { About, Attention } from "@mesh/page";
+import type { About, Attention } from "@mesh/views";
 import { rangeError, typeError } from "../errors.ts";
 import type { JobCalls } from "../jobs/client.ts";
 import { attentionOf, forgetShared, stripsOf } from "../queries/attention.ts";

@@ -1,7 +1,7 @@
 import { explainReason, type OutcomeReason } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
-import type { Attention, Mark, Strips } from "@mesh/page";
+import type { Attention, Mark, Strips } from "@mesh/views";
 import { factsOf } from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { repeatNames } from "../schedules/manual-runs.ts";

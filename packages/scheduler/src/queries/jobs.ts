@@ -1,7 +1,7 @@
 import { scheduleOfRun } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
-import type { At, Attempt, JobPage, JobRow } from "@mesh/page";
+import type { At, Attempt, JobPage, JobRow } from "@mesh/views";
 import { factsOf, readJob, type WorkState } from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobFilter } from "../stores/filters.ts";
