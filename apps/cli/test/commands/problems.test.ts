@@ -214,8 +214,8 @@ it.each([0, 1])(
     expect(await scene.get("/metrics")).toContain(`${series} 0\n`);
     await scene.wait(1);
     await report(scene, { status: "stopped", exitCode: 0 });
-    const { database } = scene.fleet;
-    await database.run("delete from mesh_ledger", []);
+    const { database } = scene;
+    await database.run(`delete from ${database.table("ledger")}`, []);
     expect(await scene.mesh.jobs("shop")).toEqual([]);
     await scene.restart();
     expect(await scene.get("/metrics")).toContain(`${series} ${(NOON + 2 * MINUTE) / 1000}\n`);

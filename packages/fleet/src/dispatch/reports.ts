@@ -126,7 +126,8 @@ async function acceptContainerReports(
 ): Promise<void> {
   const table = database.table("container_runs");
   const name = unqualified(table);
-  const text = `${insertRows(database, table, CONTAINER_RUN)} on conflict (node, module, container, key)
+  const text = `${insertRows(database, table, CONTAINER_RUN)}
+    on conflict (node, module, container, key)
     do update set is_ended = excluded.is_ended, outcome = excluded.outcome,
       record = excluded.record, at = excluded.at
     where not ${name}.is_ended and excluded.is_ended returning key`;

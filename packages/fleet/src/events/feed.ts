@@ -40,7 +40,8 @@ export function createFeed(
   const events = table("events");
   const sql = {
     insert: insertRows(database, events, EVENT),
-    read: `select id as "id", ${selectList(EVENT)} from ${events} where id > $1 order by id limit $2`,
+    read: `select id as "id", ${selectList(EVENT)} from ${events}
+      where id > $1 order by id limit $2`,
     prune: `delete from ${events} where id in (select id from ${events}
       where id <= (select max(id) from ${events}) - ${KEPT} order by id limit ${PRUNED})
       returning id`,

@@ -31,7 +31,8 @@ export async function storeOutput(fleet: Fleet, request: OutputRequest): Promise
   const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
   await database.transact(async (run) => {
     const fresh = await run(
-      `${insertRows(database, pieces, OUTPUT)} on conflict do nothing returning of_run as "of", number`,
+      `${insertRows(database, pieces, OUTPUT)}
+      on conflict do nothing returning of_run as "of", number`,
       [{ columns: OUTPUT, items }],
     );
     const isFresh = new Set(fresh.map(({ of, number }) => `${number} ${of}`));

@@ -42,7 +42,8 @@ export async function noteProblems(fleet: Fleet): Promise<boolean> {
   const due = keys.filter((key) => problems.get(key)?.notice !== undefined);
   if (due.length === 0) return false;
   return database.transact(async (run) => {
-    const open = `${insertRows(database, table, OPEN_PROBLEM)} on conflict do nothing returning key`;
+    const open = `${insertRows(database, table, OPEN_PROBLEM)}
+      on conflict do nothing returning key`;
     const items = (await run(open, [rowsOf(due)])).map(({ key }) => ({
       key,
       kind: "problem",
