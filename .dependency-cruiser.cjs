@@ -20,7 +20,7 @@ const arrows = {
   kubernetes: ["declaration", "cron"],
   fleet: [
     ...["input", "cron", "jobs", "concurrency", "declaration", "placement", "protocol"],
-    ...["scheduler", "views", "page", "zones"],
+    ...["scheduler", "views", "zones"],
   ],
   host: ["input", "cron", "jobs", "concurrency", "declaration", "protocol"],
 };

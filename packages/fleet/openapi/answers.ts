@@ -1,4 +1,3 @@
-import type { About, Attention, ContainerStrip, JobPage, JobRow, RunRow, Strips } from "@mesh/page";
 import type {
   ApplyAnswer,
   AttentionItem,
@@ -17,6 +16,15 @@ import type {
   TaskView,
 } from "@mesh/protocol";
 import type { RunView as PageRun, ScheduleView as PageSchedule } from "@mesh/scheduler";
+import type {
+  About,
+  Attention,
+  ContainerStrip,
+  JobPage,
+  JobRow,
+  RunRow,
+  Strips,
+} from "@mesh/views";
 
 // What the server answers with: the schemas of the OpenAPI document are made of these types.
 

@@ -1,6 +1,6 @@
 import { explainFailure } from "@mesh/jobs";
-import type { ContainerStrip, Mark } from "@mesh/page";
 import type { RunRecord } from "@mesh/protocol";
+import type { ContainerStrip, Mark } from "@mesh/views";
 import type { Fleet } from "../context.ts";
 import { containerRuns } from "../cronjobs/runs.ts";
 import { readStored } from "../db/json.ts";

@@ -1,6 +1,6 @@
-import type { Attention } from "@mesh/page";
 import type { NodeStatus } from "@mesh/protocol";
 import type { Naming } from "@mesh/scheduler/control-plane";
+import type { Attention } from "@mesh/views";
 import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
 import { waitingProblems } from "../dispatch/unschedulable.ts";

@@ -1,4 +1,4 @@
-import type { Attention } from "@mesh/page";
+import type { Attention } from "@mesh/views";
 import type { Notice } from "../notifications/notice.ts";
 
 /** A condition that needs attention for as long as it holds. */
