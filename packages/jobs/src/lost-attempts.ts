@@ -11,13 +11,17 @@ import type { JobPolicy } from "./spec.ts";
  */
 export function lateSuccess(
   state: JobState<JobPolicy>,
-  { taskId, at }: { readonly taskId: string; readonly at: Instant },
+  { taskId, at, isUnrecorded = false }: {
+    readonly taskId: string;
+    readonly at: Instant;
+    /** The attempt was never stored, so it could not be declared lost either. */
+    readonly isUnrecorded?: boolean | undefined;
+  },
 ): JobEvent | undefined {
   const lost = state.tasks.find(({ id }) => id === taskId);
   const { id, desiredStatus } = currentTask(state);
-  if (!isLost(lost) || isTerminalJob(state.job.status) || desiredStatus === "removed") {
-    return undefined;
-  }
+  if (lost === undefined || !(isUnrecorded || isLost(lost))) return undefined;
+  if (isTerminalJob(state.job.status) || desiredStatus === "removed") return undefined;
   const message = `attempt ${lost.restartCount + 1} succeeded after its lease had expired`;
   return { type: "taskReported", taskId: id, at, status: "stopped", exitCode: 0, message };
 }

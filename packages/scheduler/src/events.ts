@@ -8,7 +8,8 @@ import {
   type Transition,
 } from "@mesh/jobs";
 import type { WorkSpec, WorkState } from "./jobs/record.ts";
-import type { ScheduleKey, ScheduleRecord } from "./stores/records.ts";
+import { factsOf } from "./jobs/record.ts";
+import type { JobRecord, ScheduleKey, ScheduleRecord } from "./stores/records.ts";
 
 /** A structured event with a human-readable message. */
 export interface SchedulerEvent {
@@ -109,6 +110,15 @@ export function jobEvents(
     default:
       return [];
   }
+}
+
+/** The event of `jobEvents` for the success of a first attempt, without the state. */
+export function firstSuccessEvent(record: JobRecord, at: Instant): SchedulerEvent {
+  const { namespace, id: jobId, work } = record;
+  const { uid } = factsOf(record);
+  const message = `${jobId} succeeded after 1 attempt`;
+  const event = { type: "job.succeeded", message, at, namespace, jobId, work, attempt: 1 } as const;
+  return uid === undefined ? event : Object.assign(event, { uid });
 }
 
 /** Nobody can say that work has stopped before whoever does it has said so. */

@@ -3,7 +3,7 @@ export { type CallError, type CallErrorCode, isCallError } from "./errors.ts";
 export type { SchedulerEvent } from "./events.ts";
 export { toExpress } from "./http/handler.ts";
 export type { Authorize, Permission } from "./http/routes.ts";
-export type { Handlers, JobCalls } from "./jobs/client.ts";
+export type { BatchCalls, Handlers, JobCalls, JobFor } from "./jobs/client.ts";
 export type { EnqueuedJob, JobView } from "./jobs/enqueue.ts";
 export type { JobDetails, RunView, ScheduleView } from "./queries/why.ts";
 export { createScheduler, type Scheduler, type SchedulerOptions } from "./scheduler.ts";

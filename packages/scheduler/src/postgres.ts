@@ -1,13 +1,17 @@
 import type { Instant } from "@mesh/input";
 import { typeError } from "./errors.ts";
 import type { StoreWarning } from "./stores/notifications.ts";
+import { batchWrites } from "./stores/postgres/batch-writes.ts";
+import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
 import { pooledCalls } from "./stores/postgres/calls.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
 import { grantStatements, migrationStatement } from "./stores/postgres/migration-sql.ts";
+import { dropPreviousRelease } from "./stores/postgres/migrations/004-queue.ts";
 import { schedulerMigrations } from "./stores/postgres/migrations.ts";
-import { checkRole, checkSchema } from "./stores/postgres/names.ts";
+import { checkRole, checkSchema, quote } from "./stores/postgres/names.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
+import { queueStatements } from "./stores/postgres/queue-statements.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import type { Store } from "./stores/store.ts";
 import { checkNames } from "./validation/input.ts";
@@ -33,7 +37,15 @@ export function postgresStore(
   adoptPool("pool", pool);
   adoptPool("listen", listen);
   const database = postgresDatabase(pool, schema, listen);
-  return sqlStore(now === undefined ? database : { ...database, now });
+  const caller = callerEnqueue(database);
+  return sqlStore(
+    { ...database, now: now ?? database.now, close: () => database.close().then(caller.close) },
+    {
+      queue: queueStatements(database.table("jobs")),
+      insertWithin: caller.insertWithin,
+      ...batchWrites(database),
+    },
+  );
 }
 
 /**
@@ -62,6 +74,17 @@ export async function migrate(
 export function migrationSql(options: { readonly schema?: string | undefined } = {}): string {
   checkNames("migrationSql", options, ["schema"]);
   return `${migrationStatement(schedulerMigrations(checkSchema(options.schema)))};\n`;
+}
+
+/**
+ * The SQL that ends a rolling upgrade from release e67ec33, once its last process has stopped. It
+ * removes the triggers and indexes that only that release needs, which makes workers faster.
+ */
+export function finishUpgradeSql(options: { readonly schema?: string | undefined } = {}): string {
+  checkNames("finishUpgradeSql", options, ["schema"]);
+  const schema = quote(checkSchema(options.schema));
+  const statements = ["set local lock_timeout = 1000", ...dropPreviousRelease(schema)];
+  return `do $$ begin\n  ${statements.join(";\n  ")};\nend $$;\n`;
 }
 
 /** The SQL that lets `role` run a scheduler on a migrated schema that it does not own. */

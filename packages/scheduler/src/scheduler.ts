@@ -2,6 +2,7 @@ import type { ZoneSource } from "@mesh/cron";
 import type { SchedulerEvent } from "./events.ts";
 import { pageHandler } from "./http/handler.ts";
 import type { Authorize } from "./http/routes.ts";
+import type { BatchCalls } from "./jobs/client.ts";
 import { type Handlers, type JobCalls, jobCalls } from "./jobs/client.ts";
 import { passTime, unknownWork } from "./jobs/maintenance.ts";
 import { PLAIN } from "./queries/jobs.ts";
@@ -47,7 +48,10 @@ export interface SchedulerOptions<W extends JobHandlers = Handlers> {
 }
 
 /** Schedules and Jobs over one database. */
-export interface Scheduler<W extends JobHandlers = Handlers> extends ScheduleCalls, JobCalls<W> {
+export interface Scheduler<W extends JobHandlers = Handlers>
+  extends ScheduleCalls,
+    JobCalls<W>,
+    BatchCalls<W> {
   /** Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. */
   start(options?: { readonly concurrency?: number | undefined }): Promise<void>;
   /** Claims no more Jobs, lets running handlers finish within `drainSeconds`, and then stops. */
@@ -207,9 +211,13 @@ export function runtimeOf({
     watchers,
     emit(event) {
       for (const watcher of watchers) watcher();
-      if (onEvent === undefined) return inNeutralContext(() => warn(event));
-      // A fault of whoever listens stops no Job, now or later.
-      void inNeutralContext(async () => onEvent(event)).catch(() => undefined);
+      if (onEvent === undefined) return warn(event);
+      try {
+        const result: unknown = inNeutralContext(() => onEvent(event));
+        if (typeof result === "object") Promise.resolve(result).catch(() => undefined);
+      } catch {
+        // An error of the listener stops no Job.
+      }
     },
     newId: () => timedId(store.now()),
     failing: new Set(),
@@ -221,7 +229,7 @@ const PROBLEMS =
 
 /** Where nobody listens, what went wrong is at least printed. */
 function warn({ type, message }: SchedulerEvent): void {
-  if (PROBLEMS.test(type)) process.emitWarning(message, "SchedulerWarning");
+  if (PROBLEMS.test(type)) inNeutralContext(() => process.emitWarning(message, "SchedulerWarning"));
 }
 
 /** A database that does not answer keeps nobody: what is not given back is lost by its lease. */
@@ -247,9 +255,9 @@ function run(
   const { store } = runtime;
   // First, for a pool may be too small for it.
   let endNews: (() => void) | undefined = store.onNews((news) => {
-    if (news === "jobs") worker.look();
-    if (news === "changes") worker.check();
-    if (news === "schedules") for (const decider of deciders) decider.look();
+    if (news === "jobs") worker.wake();
+    if (news === "changes") worker.renewSoon();
+    if (news === "schedules") for (const decider of deciders) decider.wake();
   });
   const worker = startWorker(runtime, {
     handlers,

@@ -8,11 +8,14 @@ import {
   quote,
 } from "@mesh/input";
 import { typeError } from "./errors.ts";
+import { jobStatements } from "./stores/sql/job-statements.ts";
+import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
 import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
 import { openFiles } from "./stores/sqlite/file.ts";
 import { takeLock, usedByThisProcess } from "./stores/sqlite/lock.ts";
+import { QUEUE_STATEMENTS } from "./stores/sqlite/queue-statements.ts";
 import type { SqliteDatabase } from "./stores/sqlite/statement.ts";
 import type { Store } from "./stores/store.ts";
 
@@ -40,7 +43,17 @@ export interface SqliteOptions {
 export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
   checkFile(file);
   checkOptions(options);
-  return sqlStore(sqliteDatabase(file, options.now ?? Date.now, options.driver));
+  const database = sqliteDatabase(file, options.now ?? Date.now, options.driver);
+  const { insert } = jobStatements(database);
+  return sqlStore(database, {
+    queue: QUEUE_STATEMENTS,
+    async insertWithin(transaction, jobs) {
+      const run = database.within(transaction);
+      const added = await run(insert, [insertRows(jobs)]);
+      if (added.length > 0) await database.notify("jobs", run);
+      return added;
+    },
+  });
 }
 
 /**

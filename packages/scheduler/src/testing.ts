@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { rangeError } from "./errors.ts";
 import type { SchedulerEvent } from "./events.ts";
+import type { BatchCalls } from "./jobs/client.ts";
 import { type JobCalls, jobCalls } from "./jobs/client.ts";
 import type { Runtime } from "./runtime/context.ts";
 import { runtimeOf, type SchedulerOptions } from "./scheduler.ts";
@@ -18,7 +19,10 @@ export { memoryStore } from "./stores/memory/store.ts";
 const SERVICE_OPTIONS = ["store", "authorize", "title", "leaseSeconds", "graceSeconds"];
 
 /** A scheduler with a virtual clock. */
-export interface TestScheduler<W extends JobHandlers> extends ScheduleCalls, JobCalls<W> {
+export interface TestScheduler<W extends JobHandlers>
+  extends ScheduleCalls,
+    JobCalls<W>,
+    BatchCalls<W> {
   readonly now: Date;
   /** All emitted events, oldest first. */
   readonly events: readonly SchedulerEvent[];

@@ -2,7 +2,9 @@ import pg from "pg";
 import { postgresStore } from "../src/postgres.ts";
 import { placedContract } from "../test/contracts/assignments.ts";
 import { overviewContract } from "../test/contracts/attention.ts";
+import { enqueueManyContract } from "../test/contracts/enqueue-many.ts";
 import { jobContract, type StoreUnderTest } from "../test/contracts/jobs.ts";
+import { prefetchContract } from "../test/contracts/prefetch.ts";
 import { scheduleContract } from "../test/contracts/schedules.ts";
 
 const url = process.env.MESH_TEST_POSTGRES_URL;
@@ -40,3 +42,5 @@ jobContract("PostgreSQL", make);
 placedContract("PostgreSQL", make);
 overviewContract("PostgreSQL", make);
 scheduleContract("PostgreSQL", make);
+enqueueManyContract("PostgreSQL", make);
+prefetchContract("PostgreSQL", make);

@@ -82,7 +82,7 @@ export function createControlPlane<Table extends string = string>(
     subscribe: (listener) => store.onNews(listener),
     startController(pass) {
       const loop = startLoop(runtime, pass);
-      return { wake: () => loop.look(), stop: () => loop.stop() };
+      return { wake: () => loop.wake(), stop: () => loop.stop() };
     },
     mapEvents: (map) => viewOf({ ...runtime, emit: (event) => runtime.emit(map(event)) }),
   });

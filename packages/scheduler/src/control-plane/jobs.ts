@@ -3,7 +3,7 @@ import type { JobEvent } from "@mesh/jobs";
 import { passTime } from "../jobs/maintenance.ts";
 import type { WorkState } from "../jobs/record.ts";
 import { sendEvents } from "../jobs/transitions.ts";
-import { gather } from "../runtime/batcher.ts";
+import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobFilter } from "../stores/filters.ts";
 import { type JobKey, keyText } from "../stores/records.ts";
@@ -87,7 +87,7 @@ export function jobOperations(
 }
 
 export function batchedInsert(store: Store): JobOperations["insert"] {
-  return gather(async (jobs: readonly StoredJob[]) => {
+  return batched(async (jobs: readonly StoredJob[]) => {
     const inserted = new Set((await store.insertJobs(jobs)).map(keyText));
     // Of two Jobs with the same key in one batch, only the first is new.
     return jobs.map((job) => inserted.delete(keyText(job)));

@@ -1,13 +1,22 @@
+import { setTimeout } from "node:timers/promises";
 import { rangeError } from "../errors.ts";
 import { type JobDetails, jobDetails } from "../queries/why.ts";
+import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { keyText } from "../stores/records.ts";
+import type { JobKey, JobRecord } from "../stores/records.ts";
+import type { Store } from "../stores/store.ts";
 import type { InNamespace } from "../validation/call-options.ts";
 import { checkCallOptions, jobKey } from "../validation/call-options.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { Handler, JobHandlers } from "../worker/handler.ts";
 import type { Worker } from "../worker/worker.ts";
-import { type EnqueuedJob, enqueuer, type JobView, recordOfJob, viewsOf } from "./enqueue.ts";
+import {
+  type EnqueuedJob,
+  insertRecords,
+  type JobView,
+  recordOfJob,
+  recordsOfJobs,
+} from "./enqueue.ts";
 import { readJob } from "./record.ts";
 import { checkNoOwner, possibleOwner } from "./reserved-ids.ts";
 import { sendEvents } from "./transitions.ts";
@@ -25,6 +34,13 @@ type InputOf<H> = H extends (context: infer C) => unknown
 /** `input` must be there where the handler reads one. */
 type InputMember<I> = undefined extends I ? { readonly input?: I } : { readonly input: I };
 
+/** A Job for one of the handlers `W`, with the input that this handler takes. */
+export type JobFor<W extends JobHandlers> = {
+  [K in keyof W & string]: Omit<EnqueuedJob, "input"> & { readonly work: K } & InputMember<
+      InputOf<W[K]>
+    >;
+}[keyof W & string];
+
 /** The scheduler's methods for Jobs. */
 export interface JobCalls<W extends JobHandlers> {
   /**
@@ -41,31 +57,52 @@ export interface JobCalls<W extends JobHandlers> {
   cancel(jobId: string, options?: InNamespace): Promise<boolean>;
 }
 
+/** The scheduler's methods for many Jobs at once. */
+export interface BatchCalls<W extends JobHandlers> {
+  /**
+   * Enqueues up to 10 000 Jobs, all or none, and returns their results in the same order. An
+   * existing `id` is not an error: as in `enqueue`, that Job is returned with `isNew: false`.
+   */
+  enqueueMany(
+    jobs: readonly JobFor<W>[],
+    options?: InNamespace & { readonly transaction?: unknown },
+  ): Promise<readonly JobView[]>;
+}
+
 /** `worker` runs Jobs in this process, once it has started. */
 export function jobCalls<W extends JobHandlers>(
   ready: (transaction?: unknown) => Promise<Runtime>,
   worker: () => Worker | undefined,
-): JobCalls<W> {
-  let insert: ReturnType<typeof enqueuer> | undefined;
+): JobCalls<W> & BatchCalls<W> {
+  let insertShared: ((record: JobRecord) => Promise<JobView>) | undefined;
   return {
-    async enqueue(job, given) {
-      checkCallOptions("enqueue", given);
-      const { transaction, ...options } = given ?? {};
+    async enqueue(job, options) {
+      checkCallOptions("enqueue", options);
+      const transaction = options?.transaction;
       const runtime = await ready(transaction);
-      // A caller's id can be reused once its Job is removed; a generated one cannot.
-      const uid = job?.id === undefined ? undefined : runtime.newId();
-      const record = recordOfJob(runtime, job, namespaceOf(options), uid);
-      if (possibleOwner(record.id)) await checkNoOwner(runtime.store, record, transaction);
-      if (transaction === undefined) {
-        insert ??= enqueuer(runtime, (records) =>
-          (worker()?.insert ?? runtime.store.insertJobs)(records),
-        );
-        return insert(record);
+      const { store } = runtime;
+      const record = newJob(runtime, job, namespaceOf(options));
+      if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
+      if (transaction !== undefined)
+        return (await insertAll(store, [record], transaction))[0] as JobView;
+      insertShared ??= batched((records) =>
+        insertRecords(records, {
+          insert: worker()?.insert ?? ((jobs, how) => store.insertJobs(jobs, undefined, how)),
+          load: (keys) => store.loadJobs(keys),
+        }),
+      );
+      return insertShared(record);
+    },
+    async enqueueMany(jobs, options) {
+      checkCallOptions("enqueueMany", options);
+      const transaction = options?.transaction;
+      const namespace = namespaceOf(options);
+      const runtime = await ready(transaction);
+      const records = recordsOfJobs(jobs, (job) => newJob(runtime, job, namespace));
+      for (const record of records) {
+        if (possibleOwner(record.id)) await checkNoOwner(runtime.store, record, transaction);
       }
-      const added = await runtime.store.insertJobs([record], transaction);
-      const isNew = new Set(added.map(keyText));
-      const [view] = await viewsOf(runtime.store, [record], isNew, transaction);
-      return view as JobView;
+      return insertAll(runtime.store, records, transaction);
     },
     async job(id, options) {
       const key = jobKey("job", id, options);
@@ -75,13 +112,43 @@ export function jobCalls<W extends JobHandlers>(
     async cancel(id, options) {
       const { namespace } = jobKey("cancel", id, options);
       const runtime = await ready();
-      const [record] = await runtime.store.loadJobs([{ namespace, id }]);
+      const record = await loadUnreserved(runtime.store, { namespace, id });
       if (record === undefined)
         throw rangeError("notFound", `there is no Job ${id} in ${namespace}`);
       const event = { type: "cancelRequested", at: runtime.store.now() } as const;
       const [sent] = await sendEvents(runtime, [{ record, state: readJob(record), event }]);
-      worker()?.check();
+      worker()?.renewSoon();
       return sent !== undefined && !sent.wasIgnored;
     },
   };
+}
+
+/** A caller's id can be reused once its Job is removed, so such a Job also gets a uid. */
+function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecord {
+  return recordOfJob(runtime, job, namespace, job?.id === undefined ? undefined : runtime.newId());
+}
+
+function insertAll(
+  store: Store,
+  records: readonly JobRecord[],
+  transaction: unknown,
+): Promise<readonly JobView[]> {
+  return insertRecords(records, {
+    insert: (jobs, how) => store.insertJobs(jobs, transaction, { ...how, isOneCall: true }),
+    load: (keys) => store.loadJobs(keys, transaction),
+  });
+}
+
+/** Together well beyond the time in which a live worker starts or releases a prefetched Job. */
+const RESERVATION_POLLS_MS = [5, 10, 20, 40, 80, 160, 320, 365];
+
+/** Loads a Job once it is known whether the worker that prefetched it has started it. */
+async function loadUnreserved(store: Store, key: JobKey): Promise<JobRecord | undefined> {
+  let [record] = await store.loadJobs([key]);
+  for (const delayMs of RESERVATION_POLLS_MS) {
+    if ((record?.reservedUntil ?? -Infinity) <= store.now()) break;
+    await setTimeout(delayMs);
+    [record] = await store.loadJobs([key]);
+  }
+  return record;
 }

@@ -1,10 +1,10 @@
-import type { Instant } from "@mesh/input";
+import { type Instant, quote } from "@mesh/input";
 import { createJob, type JobPolicy } from "@mesh/jobs";
-import { gather } from "../runtime/batcher.ts";
+import { rangeError, typeError } from "../errors.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobKey, JobRecord } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
-import type { Store } from "../stores/store.ts";
+import type { InsertOptions } from "../stores/store.ts";
 import { checkJob, checkSize } from "../validation/input.ts";
 import { instantOf, type When } from "../validation/instants.ts";
 import { newRecord, type WorkSpec, type WorkState } from "./record.ts";
@@ -48,7 +48,9 @@ export function recordOfJob(
   const now = runtime.store.now();
   const at = startAt === undefined ? undefined : instantOf(startAt, "startAt", now);
   checkIdIsFree(id);
-  const spec = { ...rest, ...deadlineFrom(rest, now, at), name: nameOf(rest.work) } as WorkSpec;
+  const spec: WorkSpec = Object.assign(rest, deadlineFrom(rest, now, at), {
+    name: nameOf(rest.work),
+  });
   const created = createJob(spec, { jobId: id, namespace, now });
   const record = newRecord(created, { startAt: at, uid, trace: runtime.telemetry?.trace() });
   checkSize(record.spec, id);
@@ -69,36 +71,72 @@ function nameOf(work: string): string {
   return label.replace(/^-+/, "").slice(0, 63).replace(/-+$/, "") || "work";
 }
 
-/** Stores new Jobs with `insert`; concurrent calls share a statement. */
-export function enqueuer(
-  { store }: Runtime,
-  insert: (records: readonly JobRecord[]) => Promise<readonly JobKey[]>,
-): (record: JobRecord) => Promise<JobView> {
-  return gather(async (records) => {
-    const first = new Map<string, JobRecord>();
-    for (const record of records) {
-      if (!first.has(keyText(record))) first.set(keyText(record), record);
+const MAX_BATCH_JOBS = 10_000;
+const MAX_BATCH_BYTES = 64 * 2 ** 20;
+
+/** The records of the argument of `enqueueMany`. An error names the index of its Job. */
+export function recordsOfJobs(
+  jobs: readonly EnqueuedJob[],
+  recordOf: (job: EnqueuedJob) => JobRecord,
+): readonly JobRecord[] {
+  if (!Array.isArray(jobs)) {
+    throw typeError("invalidArgument", `enqueueMany takes an array of Jobs, found ${quote(jobs)}`);
+  }
+  const tooLarge = (limit: string): Error =>
+    rangeError(
+      "limitExceeded",
+      `enqueueMany takes at most ${limit}: split jobs into several calls, in one transaction ` +
+        "if they must commit together",
+    );
+  if (jobs.length > MAX_BATCH_JOBS) throw tooLarge(`${MAX_BATCH_JOBS} Jobs, found ${jobs.length}`);
+  let bytes = 0;
+  return Array.from(jobs, (job: EnqueuedJob, index) => {
+    try {
+      const record = recordOf(job);
+      bytes += Buffer.byteLength(record.spec);
+      if (bytes > MAX_BATCH_BYTES) throw tooLarge(`${MAX_BATCH_BYTES / 2 ** 20} MiB of input`);
+      return record;
+    } catch (error) {
+      if (error instanceof Error) prefixMessage(error, `jobs[${index}]: `);
+      throw error;
     }
-    const added = new Set((await insert([...first.values()])).map(keyText));
-    return viewsOf(store, records, added);
   });
 }
 
-/** What became of records that were to be inserted, when `added` were new. */
-export async function viewsOf(
-  store: Store,
+/** Keeps the error's class and code. */
+function prefixMessage(error: Error, prefix: string): void {
+  const { message, stack } = error;
+  error.message = prefix + message;
+  if (stack !== undefined) error.stack = stack.replace(message, () => error.message);
+}
+
+/** Inserts records and returns a view of each, in order. Of equal ids, only the first is stored. */
+export async function insertRecords(
   records: readonly JobRecord[],
-  added: Set<string>,
-  transaction?: unknown,
+  store: {
+    insert(records: readonly JobRecord[], options: InsertOptions): Promise<readonly JobKey[]>;
+    load(keys: readonly JobKey[]): Promise<readonly JobRecord[]>;
+  },
 ): Promise<readonly JobView[]> {
-  const known = records.filter((record) => !added.has(keyText(record)));
-  const found = known.length === 0 ? [] : await store.loadJobs(known, transaction);
-  const byKey = new Map(found.map((record) => [keyText(record), record]));
-  return records.map((record) => {
-    // The same id may be in the list twice: only the first is new.
-    const isNew = added.delete(keyText(record));
-    return viewOf(isNew ? record : (byKey.get(keyText(record)) ?? record), isNew);
-  });
+  if (records.length === 0) return [];
+  // Only a Job with an id of the caller's has a uid.
+  if (!records.some(({ run }) => run?.includes('"uid"'))) {
+    await store.insert(records, { hasNewIds: true });
+    return records.map((record) => viewOf(record, true));
+  }
+  const first = new Map<string, JobRecord>();
+  for (const record of records) {
+    const key = keyText(record);
+    if (!first.has(key)) first.set(key, record);
+  }
+  const keys = await store.insert([...first.values()], {});
+  if (keys.length === records.length) return records.map((record) => viewOf(record, true));
+  const added = new Set(keys.map(keyText));
+  const existing = [...first.values()].filter((record) => !added.has(keyText(record)));
+  for (const record of existing.length === 0 ? [] : await store.load(existing)) {
+    first.set(keyText(record), record);
+  }
+  return records.map(keyText).map((key) => viewOf(first.get(key) as JobRecord, added.delete(key)));
 }
 
 function viewOf({ id, namespace, work, status }: JobRecord, isNew: boolean): JobView {

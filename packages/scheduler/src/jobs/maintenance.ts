@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobRecord, JobWrite } from "../stores/records.ts";
-import { readJob } from "./record.ts";
+import { replayJob } from "./record.ts";
 import { sweepRetention } from "./retention.ts";
 import { type Sending, sendEvents } from "./transitions.ts";
 import { advanceJob, expiryOf, isOver, removal } from "./writes.ts";
@@ -21,7 +21,7 @@ export async function readJobs(
   const unread: JobWrite[] = [];
   const read = records.flatMap((record) => {
     try {
-      return [{ record, state: readJob(record) }];
+      return [{ record, state: replayJob(record) }];
     } catch (error) {
       const { id: jobId, namespace, work } = record;
       const message = `${jobId} cannot be read: ${(error as Error).message}`;
@@ -73,7 +73,7 @@ export async function passTime(runtime: Runtime): Promise<number | undefined> {
 }
 
 /** How long a Job may wait before it is asked whether any process knows its work. */
-const PATIENCE_MS = 60_000;
+const UNCLAIMED_MS = 60_000;
 
 /**
  * A pass that says once of each kind of work that Jobs wait for it in vain, while this process has
@@ -87,7 +87,7 @@ export function unknownWork(
   return async () => {
     const at = store.now();
     for (const { work, since } of await store.waitingWorks()) {
-      const isLate = !handlers.has(work) && since <= at - PATIENCE_MS;
+      const isLate = !handlers.has(work) && since <= at - UNCLAIMED_MS;
       if (!isLate) said.delete(work);
       if (!isLate || said.has(work)) continue;
       said.add(work);
@@ -96,6 +96,6 @@ export function unknownWork(
       const message = `${head}: no worker claims them`;
       emit({ type: "work.unknown", at, work, message });
     }
-    return at + PATIENCE_MS;
+    return at + UNCLAIMED_MS;
   };
 }

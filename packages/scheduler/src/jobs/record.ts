@@ -52,10 +52,10 @@ export function historyOf({ spec }: ScheduleState): RunHistory | undefined {
 /** A process that dies costs its work no attempt, unless a rule of the spec says so. */
 const FORGIVE_LOST = { action: "Ignore", onReasons: ["nodeLost"] } as const;
 
-const forgiving = (policy?: FailurePolicy): FailurePolicy => ({
-  ...policy,
-  rules: [...(policy?.rules ?? []), FORGIVE_LOST],
-});
+const DEFAULT_POLICY: FailurePolicy = { rules: [FORGIVE_LOST] };
+
+const forgiving = (policy?: FailurePolicy): FailurePolicy =>
+  policy === undefined ? DEFAULT_POLICY : { ...policy, rules: [...policy.rules, FORGIVE_LOST] };
 
 /** What `read` answers for a record, which never changes: it is often asked for several times. */
 function once<Given extends object, T>(read: (given: Given) => T): (given: Given) => T {
@@ -69,10 +69,10 @@ function once<Given extends object, T>(read: (given: Given) => T): (given: Given
   };
 }
 
-export const factsOf = once(
-  ({ run }: Pick<JobRecord, "run">): RunFacts =>
-    run === undefined ? {} : (JSON.parse(run) as RunFacts),
-);
+const parseFacts = once(({ run }: Pick<JobRecord, "run">): RunFacts => JSON.parse(run as string));
+
+export const factsOf = (given: Pick<JobRecord, "run">): RunFacts =>
+  given.run === undefined ? {} : parseFacts(given);
 
 /** A new Job as a store keeps it. */
 export function newRecord(
@@ -101,29 +101,39 @@ export function newRecord(
   };
 }
 
+/** The state of a record, computed once. */
+export const readJob = once(replayJob);
+
 /**
- * The state that a record stands for. A plain attempt is not stored as a state: it is played again
- * from what the columns say. So a claim, which is written without reading the state, counts here.
+ * The state of a record. A claim and a first-attempt success are stored as columns only, so their
+ * events are replayed here.
  */
-export const readJob = once((record: JobRecord): WorkState => {
+export function replayJob(record: JobRecord): WorkState {
   const state = record.history === undefined ? freshState(record) : pastState(record);
   const { claimedAt, endedAt, worker: nodeId = "" } = record;
   if (claimedAt === undefined) return state;
   const { id: taskId } = currentTask(state);
-  const assigned = play(state, [{ type: "taskAssigned", taskId, nodeId, at: claimedAt }]);
-  // A worker elsewhere says itself when it begins.
+  const assigned = play(state, { type: "taskAssigned", taskId, nodeId, at: claimedAt });
+  // A remote worker reports the start itself.
   if (record.status === "pending") return assigned;
-  const begun = play(assigned, [
-    { type: "taskReported", taskId, status: "running", at: claimedAt },
-  ]);
-  if (endedAt === undefined) return begun;
-  const success = { status: "stopped", exitCode: 0 } as const;
-  return play(begun, [{ type: "taskReported", taskId, at: endedAt, ...success }]);
-});
-
-function play(state: WorkState, events: readonly JobEvent[]): WorkState {
-  return events.reduce((before, event) => transitionJob(before, event).state ?? before, state);
+  const started = play(assigned, {
+    type: "taskReported",
+    taskId,
+    status: "running",
+    at: claimedAt,
+  });
+  if (endedAt === undefined) return started;
+  return play(started, {
+    type: "taskReported",
+    taskId,
+    at: endedAt,
+    status: "stopped",
+    exitCode: 0,
+  });
 }
+
+const play = (state: WorkState, event: JobEvent): WorkState =>
+  transitionJob(state, event).state ?? state;
 
 /** The state that `createJob` made. The spec is not checked again: the rules may have changed. */
 function freshState({ namespace, id, spec, createdAt }: JobRecord): WorkState {

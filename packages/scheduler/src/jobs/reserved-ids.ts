@@ -33,6 +33,7 @@ export async function checkNoOwner(
 
 /** The label before a hyphen and a real minute of the years 1970 to 2199, if the id is that. */
 export function possibleOwner(id: string): string | undefined {
+  if (id.at(-13) !== "-") return undefined;
   const name = scheduleOfRun(id);
   if (name === undefined || !isLabel(id) || !isLabel(name) || !STAMP.test(id)) return undefined;
   return parseInstant(id.slice(-12).replace(STAMP, "$1-$2-$3T$4:$5Z")).ok ? name : undefined;

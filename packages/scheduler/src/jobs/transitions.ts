@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { JobEvent } from "@mesh/jobs";
+import { currentTask } from "@mesh/jobs";
 import { jobEvents, withError } from "../events.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { releaseDuringPause } from "../schedules/held-runs.ts";
@@ -26,76 +27,86 @@ export interface Sent {
 }
 
 /**
- * Sends an event to each Job and stores what follows, all with one statement. A Job that somebody
- * else changed since it was read is read again, and the event sent to what it is now.
+ * Applies an event to each Job and stores the results in one statement. After a version conflict
+ * the Job is reloaded and the event applied again. The result is undefined for a Job that is gone.
  */
 export async function sendEvents(
   runtime: Runtime,
   sendings: readonly Sending[],
 ): Promise<readonly (Sent | undefined)[]> {
-  const { store, retention, emit } = runtime;
-  const answers = new Map<Sending, Sent>();
-  let open: readonly Unsent[] = sendings.map((sending) => ({ sending, now: sending }));
-  while (open.length > 0) {
-    const jobs = byJob(open).map((ones) => advanceAll(ones, retention));
-    const writes = jobs.flatMap(({ write }) => write ?? []);
-    const written = new Set(writes.length === 0 ? [] : (await store.saveJobs(writes)).map(keyText));
-    const lost: Unsent[] = [];
-    for (const { write, steps } of jobs) {
-      if (write !== undefined && !written.has(keyText(write.before))) {
-        lost.push(...steps.map(({ one }) => one));
-        continue;
-      }
-      for (const { one, sent, events } of steps) {
-        answers.set(one.sending, sent);
-        for (const event of events(store.now())) emit(event);
-      }
+  const { store, retention } = runtime;
+  const results = new Array<Sent | undefined>(sendings.length).fill(undefined);
+  let pending: readonly Pending[] = sendings.map((sending, index) => ({ sending, index }));
+  while (pending.length > 0) {
+    const jobs = byJob(pending).map((items) => advance(items, retention));
+    const writes = jobs.map(({ write }) => write).filter((write) => write !== undefined);
+    const keys = writes.length === 0 ? [] : await store.saveJobs(writes);
+    const written = keys.length === writes.length ? undefined : new Set(keys.map(keyText));
+    const conflicts: Pending[] = [];
+    const at = store.now();
+    for (const job of jobs) {
+      if (job.write && written?.has(keyText(job.write.before)) === false)
+        conflicts.push(...job.items);
+      else publish(runtime, job, results, at);
     }
-    await keepHistories(runtime, writes);
-    await releaseDuringPause(store, writes);
-    open = await readAgain(store, lost);
+    const ofSchedules = writes.filter(({ before }) => before.scheduleUid !== undefined);
+    await keepHistories(runtime, ofSchedules);
+    await releaseDuringPause(store, ofSchedules);
+    pending = await reload(store, conflicts, results);
   }
-  return sendings.map((sending) => answers.get(sending));
+  return results;
 }
 
-/** What was to be sent, and the same to what the Job is now. */
-interface Unsent {
+/** An event that is not stored yet, and its position in the call. */
+interface Pending {
   readonly sending: Sending;
-  readonly now: Sending;
+  readonly index: number;
 }
 
-function byJob(open: readonly Unsent[]): readonly (readonly Unsent[])[] {
-  const jobs = new Map<string, Unsent[]>();
-  for (const one of open) {
-    const key = keyText(one.now.record);
+/** The events of one Job, their transitions, and the one write for all of them. */
+interface Advanced {
+  readonly items: readonly Pending[];
+  readonly steps: readonly Advance["step"][];
+  readonly write: JobWrite | undefined;
+}
+
+function byJob(pending: readonly Pending[]): readonly (readonly Pending[])[] {
+  const jobs = new Map<string, Pending[]>();
+  for (const item of pending) {
+    const key = keyText(item.sending.record);
     const known = jobs.get(key);
-    if (known === undefined) jobs.set(key, [one]);
-    else known.push(one);
+    if (known === undefined) jobs.set(key, [item]);
+    else known.push(item);
   }
   return [...jobs.values()];
 }
 
-/** Events of one Job, each sent to what the one before has made of it, with one write for all. */
-function advanceAll(ones: readonly Unsent[], retention: Retention) {
-  const { record: before, state: first } = (ones[0] as Unsent).now;
-  const sendings = ones.map(({ now }) => now.event);
-  const { steps: made, write } = advanceByAll(before, first, sendings, retention);
-  const record = write === undefined ? before : write.next;
-  let state = first;
-  const steps = ones.map((one, i) => {
-    const was = state;
-    const step = made[i] as Advance["step"];
+function advance(items: readonly Pending[], retention: Retention): Advanced {
+  const { record, state } = (items[0] as Pending).sending;
+  const events = items.map(({ sending }) => sending.event);
+  const { steps, write } = advanceByAll(record, state, events, retention);
+  return { items, steps, write };
+}
+
+/** Emits the events of stored transitions, and fills in their results. */
+function publish(
+  { emit }: Runtime,
+  { items, steps, write }: Advanced,
+  results: (Sent | undefined)[],
+  at: Instant,
+): void {
+  const first = (items[0] as Pending).sending;
+  const record = write === undefined ? first.record : write.next;
+  const uid = first.record.run?.includes('"uid"') ? factsOf(first.record).uid : undefined;
+  let { state } = first;
+  items.forEach(({ sending, index }, i) => {
+    const step = steps[i] as Advance["step"];
+    for (const event of jobEvents(state, step, at)) {
+      emit(withError(uid === undefined ? event : { ...event, uid }, sending.error));
+    }
     state = step.state ?? state;
-    const sent: Sent = { record, state, wasIgnored: step.outcome === "ignored" };
-    const { uid } = before.run?.includes('"uid"') ? factsOf(before) : {};
-    const events = (at: Instant) => {
-      const said = jobEvents(was, step, at);
-      const named = uid === undefined ? said : said.map((event) => ({ ...event, uid }));
-      return named.map((event) => withError(event, one.sending.error));
-    };
-    return { one, sent, events };
+    results[index] = { record, state, wasIgnored: step.outcome === "ignored" };
   });
-  return { write, steps };
 }
 
 /** How many runs more than are kept one look finds. */
@@ -129,14 +140,34 @@ async function keepHistories({ store }: Runtime, writes: readonly JobWrite[]): P
 export const isSameJob = (a: JobRecord, b: JobRecord): boolean =>
   a.createdAt === b.createdAt && a.run === b.run;
 
-/** Jobs whose record is gone are left out: nothing can be said of them any more. */
-async function readAgain(store: Store, lost: readonly Unsent[]): Promise<readonly Unsent[]> {
-  if (lost.length === 0) return [];
-  const records = await store.loadJobs(lost.map(({ now }) => now.record));
+/**
+ * Whether the store has no record of the attempt that is current in `known`. An attempt whose
+ * reservation expired leaves no trace, so the next one has the same task id.
+ */
+export function isStartedAnew(known: WorkState, stored: WorkState): boolean {
+  const { restartCount, nodeId, startedAt } = currentTask(known);
+  const task = stored.tasks[restartCount];
+  return task?.nodeId !== nodeId || task?.startedAt !== startedAt;
+}
+
+/** The events with their Jobs as stored now. Events that no longer apply are left out. */
+async function reload(
+  store: Store,
+  conflicts: readonly Pending[],
+  results: (Sent | undefined)[],
+): Promise<readonly Pending[]> {
+  if (conflicts.length === 0) return [];
+  const records = await store.loadJobs(conflicts.map(({ sending }) => sending.record));
   const byKey = new Map(records.map((record) => [keyText(record), record]));
-  return lost.flatMap(({ sending, now }) => {
-    const record = byKey.get(keyText(now.record));
-    if (record === undefined || !isSameJob(record, now.record)) return [];
-    return [{ sending, now: { record, state: readJob(record), event: now.event } }];
+  return conflicts.flatMap(({ sending, index }) => {
+    const record = byKey.get(keyText(sending.record));
+    if (record === undefined || !isSameJob(record, sending.record)) return [];
+    const state = readJob(record);
+    const { reservedUntil, worker } = sending.record;
+    if (reservedUntil !== undefined && worker && isStartedAnew(sending.state, state)) {
+      results[index] = { record, state, wasIgnored: true };
+      return [];
+    }
+    return [{ sending: { ...sending, record, state }, index }];
   });
 }

@@ -92,6 +92,20 @@ function transitionKeepingFailure(state: WorkState, event: JobEvent): Transition
   return { ...kept, state: { ...failed, job: { ...failed.job, spec: job.spec } } };
 }
 
+/** The write that `advanceJob` returns for the success of a first attempt, without the state. */
+export function firstSuccess(
+  before: JobRecord,
+  { ttlSecondsAfterFinished }: WorkSpec,
+  { jobSeconds }: Retention,
+  at: Instant,
+): JobWrite {
+  const endedAt = Math.max(at, before.claimedAt ?? at, before.createdAt);
+  const wakeAt = endedAt + (ttlSecondsAfterFinished ?? jobSeconds) * 1000;
+  const version = before.version + 1;
+  const next = { ...before, version, status: "succeeded", dueAt: undefined, endedAt, wakeAt };
+  return { before, next, endsRun: true };
+}
+
 /** The removal of a Job that is no longer kept. */
 export function removal(record: JobRecord): JobWrite {
   return { before: record, ...finalOf(record, readJob(record)) };

@@ -1,63 +1,63 @@
 import { isStoreError } from "../stores/errors.ts";
 import { inNeutralContext } from "./neutral-context.ts";
 
-/** The most that one statement takes. */
-const MOST = 1000;
-/** One that takes longer, as behind somebody's lock, holds up no other. */
+const MAX_BATCH = 1000;
+/** A batch that takes longer, for example on a lock, no longer delays the next. */
 const SLOW_MS = 100;
 
 /**
- * Lets calls share a statement: a lone call goes at once, and while it is under way the next ones
- * gather and go together. `send` answers for each item, in their order.
+ * Lets concurrent calls share a statement. A lone call is sent at once, and calls that arrive
+ * meanwhile form the next batch. Up to `parallel` batches are in flight if they are at least half
+ * full. `send` returns one result per item, in order.
  */
-export function gather<Item, Answer>(
-  send: (items: readonly Item[]) => Promise<readonly Answer[]>,
-): (item: Item) => Promise<Answer> {
-  interface Waiting {
+export function batched<Item, Result>(
+  send: (items: readonly Item[]) => Promise<readonly Result[]>,
+  parallel = 1,
+): (item: Item) => Promise<Result> {
+  interface Call {
     readonly item: Item;
-    readonly done: (answer: Answer) => void;
-    readonly failed: (error: unknown) => void;
+    readonly resolve: (result: Result) => void;
+    readonly reject: (error: unknown) => void;
   }
-  let waiting: Waiting[] = [];
-  let isBusy = false;
-  const sendAlone = ({ item, done, failed }: Waiting): void => {
-    send([item]).then(([answer]) => done(answer as Answer), failed);
+  const waiting: Call[] = [];
+  let inFlight = 0;
+  const sendAlone = ({ item, resolve, reject }: Call): void => {
+    send([item]).then(([result]) => resolve(result as Result), reject);
   };
-  const start = (): void => {
-    const batch = waiting.slice(0, MOST);
-    waiting = waiting.slice(MOST);
-    let hasGoneOn = false;
-    const goOn = (): void => {
-      if (hasGoneOn) return;
-      hasGoneOn = true;
-      clearTimeout(slow);
-      if (waiting.length > 0) start();
-      else isBusy = false;
+  const sendNext = (): void => {
+    if (waiting.length < (inFlight === 1 ? 1 : MAX_BATCH / 2)) {
+      inFlight -= 1;
+      return;
+    }
+    const batch = waiting.splice(0, MAX_BATCH);
+    let hasContinued = false;
+    const proceed = (): void => {
+      if (hasContinued) return;
+      hasContinued = true;
+      clearTimeout(timer);
+      sendNext();
     };
-    const slow = setTimeout(goOn, SLOW_MS);
+    const timer = setTimeout(proceed, SLOW_MS);
     send(batch.map(({ item }) => item))
       .then(
-        (answers) => {
-          for (const [i, { done }] of batch.entries()) done(answers[i] as Answer);
-        },
+        (results) => batch.forEach(({ resolve }, i) => void resolve(results[i] as Result)),
         (error: unknown) => {
-          // What the database refuses for one is no fault of the others.
-          const isShared = batch.length > 1 && !isStoreError(error);
-          for (const one of batch) {
-            if (isShared) sendAlone(one);
-            else one.failed(error);
+          // One item that the database refuses must not fail the others.
+          const isRetried = batch.length > 1 && !isStoreError(error);
+          for (const call of batch) {
+            if (isRetried) sendAlone(call);
+            else call.reject(error);
           }
         },
       )
-      .finally(goOn);
+      .finally(proceed);
   };
   return (item) =>
-    new Promise((done, failed) => {
-      waiting.push({ item, done, failed });
-      if (isBusy) return;
-      isBusy = true;
-      // What is asked for in the same turn goes together, too, so it runs in no caller's context.
-      // Fake timers replace queueMicrotask, but not promises.
-      void inNeutralContext(() => Promise.resolve().then(start));
+    new Promise((resolve, reject) => {
+      waiting.push({ item, resolve, reject });
+      if (inFlight >= (waiting.length < MAX_BATCH / 2 ? 1 : parallel)) return;
+      inFlight += 1;
+      // A batch runs in no caller's context. Fake timers replace queueMicrotask, but not promises.
+      void inNeutralContext(() => Promise.resolve().then(sendNext));
     });
 }

@@ -9,7 +9,7 @@ import { inNeutralContext } from "./neutral-context.ts";
 /** A repeated pass, never run twice at a time. */
 export interface Loop {
   /** Runs a pass soon; several calls before it starts are one. */
-  look(): void;
+  wake(): void;
   /** No pass begins any more; settles when the last one is over. */
   stop(): Promise<void>;
 }
@@ -54,17 +54,17 @@ export function startLoop(
       const idle = IDLE_MS * (1 - Math.random() / 4);
       const wait = next === undefined ? idle : Math.min(Math.max(0, next - now()), idle);
       if (wait === 0) isWanted = true;
-      else timer = setTimeout(look, wait);
+      else timer = setTimeout(wake, wait);
     }
     running = undefined;
   };
-  const look = (): void => {
+  const wake = (): void => {
     isWanted = true;
     if (!isStopped) running ??= inNeutralContext(run);
   };
-  look();
+  wake();
   return {
-    look,
+    wake,
     async stop() {
       isStopped = true;
       clearTimeout(timer);

@@ -36,14 +36,24 @@ async function loadApi(): Promise<Api | undefined> {
   }
 }
 
+/** Where every 1.x version of the API registers the providers of an SDK. */
+const REGISTRY = Symbol.for("opentelemetry.js.api.1");
 const NAME = "@mesh/scheduler";
 /** The SDK's default boundaries are meant for milliseconds. */
 const BUCKETS_SECONDS = [
   0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1800, 3600,
 ];
 
-function telemetryOf({ trace, metrics, SpanKind, SpanStatusCode }: Api): Telemetry {
+function telemetryOf({
+  trace,
+  metrics,
+  SpanKind,
+  SpanStatusCode,
+  createNoopMeter,
+}: Api): Telemetry {
   const meters = metersOf(() => metrics.getMeterProvider());
+  const hasMetrics = (): boolean => meters().meter !== createNoopMeter();
+  const hasTraces = (): boolean => Reflect.get(globalThis, REGISTRY)?.trace !== undefined;
   return {
     trace() {
       const span = trace.getActiveSpan()?.spanContext();
@@ -52,6 +62,7 @@ function telemetryOf({ trace, metrics, SpanKind, SpanStatusCode }: Api): Telemet
       return `00-${span.traceId}-${span.spanId}-${flags}`;
     },
     around(context, record, attempt) {
+      if (!hasTraces() && !hasMetrics()) return attempt();
       const options = {
         kind: SpanKind.CONSUMER,
         // The active span only woke the worker: this work is no part of it.
@@ -78,6 +89,7 @@ function telemetryOf({ trace, metrics, SpanKind, SpanStatusCode }: Api): Telemet
       });
     },
     count({ type, work }) {
+      if (!hasMetrics()) return;
       meters().events.add(1, { "mesh.event": type, ...(work && { "mesh.work": work }) });
     },
   };
@@ -95,6 +107,7 @@ function metersOf(current: () => MeterProvider) {
     };
     return {
       provider,
+      meter,
       events: meter.createCounter("mesh.events", events),
       duration: meter.createHistogram("mesh.attempt.duration", duration),
     };

@@ -135,7 +135,7 @@ function judgeLease(runtime: Runtime, before: JobRecord, now: Instant): Judged {
   if (worker === undefined || dueAt === undefined || dueAt > now) return run;
   // Its worker may be alive, and about to renew the lease or store a result.
   if (isRecovering(runtime)) return run;
-  return advance(runtime, run, endOf({ record: before, state }, LOST, now).event);
+  return advance(runtime, run, endOf({ record: before }, LOST, now).event);
 }
 
 function advance(

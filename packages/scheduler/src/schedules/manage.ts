@@ -13,6 +13,7 @@ import {
 } from "@mesh/concurrency";
 import type { Diagnostic, Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
+import { FOREVER } from "@mesh/views";
 import { rangeError } from "../errors.ts";
 import { passedOverEvent } from "../events.ts";
 import type { WorkSpec } from "../jobs/record.ts";
@@ -239,9 +240,6 @@ export function removeSchedule(runtime: Runtime, key: ScheduleKey): Promise<void
   });
 }
 
-/** The latest instant that there is: until somebody resumes them. */
-const FOR_EVER = 8.64e15;
-
 /** The options of `suspendAll`. */
 export interface SuspendAll {
   /** When the schedules resume automatically; by default only `resumeAll` resumes them. */
@@ -260,7 +258,7 @@ export async function suspendAll(
   if (because !== undefined && because !== reason)
     throw rangeError("invalidArgument", "reason and its alias because differ: pass only reason");
   const since = store.now();
-  const end = until === undefined ? FOR_EVER : instantOf(until, "until", since);
+  const end = until === undefined ? FOREVER : instantOf(until, "until", since);
   if (end <= since) throw rangeError("invalidArgument", "until must be in the future");
   if (String(reason ?? "").length > 200)
     throw rangeError(
@@ -280,7 +278,7 @@ export async function resumeAll({ store, emit }: Runtime): Promise<void> {
 
 /** Until when, and why. */
 export function pauseText({ until, because }: Pick<Pause, "until" | "because">): string {
-  const end = until === FOR_EVER ? "until resumed" : `until ${minuteText(until)}`;
+  const end = until === FOREVER ? "until resumed" : `until ${minuteText(until)}`;
   return because === undefined ? end : `${end}: ${because}`;
 }
 

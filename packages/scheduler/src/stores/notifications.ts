@@ -7,11 +7,11 @@ export type News = "jobs" | "schedules" | "changes" | "events" | "output";
 
 /** Whom changes concern: there is a Job to claim, or one that somebody has may have to stop. */
 export function newsOf(writes: readonly JobWrite[]): readonly News[] {
-  const next = writes.flatMap((write) => write.next ?? []);
-  return [
-    ...(next.some(isFree) ? ["jobs" as const] : []),
-    ...(next.some(isHeld) ? ["changes" as const] : []),
-  ];
+  const news: News[] = [];
+  if (writes.some(({ next }) => next && isFree(next))) news.push("jobs");
+  if (writes.some(({ before, next }) => before.worker && next && isHeld(next)))
+    news.push("changes");
+  return news;
 }
 
 /** Whether somebody works on the Job who should look at it. */

@@ -39,6 +39,8 @@ export interface JobRecord extends JobKey {
   /** The schedule that created it, and the facts of this run as JSON. */
   readonly scheduleUid?: string | undefined;
   readonly run?: string | undefined;
+  /** Until then a worker has prefetched the waiting Job. Any write ends the reservation. */
+  readonly reservedUntil?: Instant | undefined;
 }
 
 /** Whether somebody can claim the Job, now or later. */

@@ -50,15 +50,22 @@ export interface Store {
   onWarning?(listener: (warning: StoreWarning) => void): () => void;
 
   /** Stores new Jobs, in the caller's transaction if there is one. Returns which were new. */
-  insertJobs(jobs: readonly JobRecord[], transaction?: unknown): Promise<readonly JobKey[]>;
+  insertJobs(
+    jobs: readonly JobRecord[],
+    transaction?: unknown,
+    options?: InsertOptions,
+  ): Promise<readonly JobKey[]>;
   loadJobs(keys: readonly JobKey[], transaction?: unknown): Promise<readonly JobRecord[]>;
   /** Claims due Jobs, round-robin across handlers and oldest first for each. */
-  claimJobs(request: {
-    readonly works: readonly string[];
-    readonly worker: string;
-    readonly limit: number;
-    readonly leaseMs: number;
-  }): Promise<readonly JobRecord[]>;
+  claimJobs(request: ClaimRequest): Promise<readonly JobRecord[]>;
+  /**
+   * Reserves Jobs in the order of `claimJobs`, until it is the turn of a handler that is not short.
+   * They stay pending, and others skip them for `leaseMs`. `keepJobs` turns that into a lease.
+   */
+  reserveJobs?(
+    request: ClaimRequest,
+    isShort: (work: string) => boolean,
+  ): Promise<readonly ReservedJob[]>;
   /** Returns claimed Jobs whose lease has expired. */
   lapsedJobs(works: readonly string[], limit: number): Promise<readonly JobRecord[]>;
   /** When the next Job of these kinds of work is due, or the next lease of one ends. */
@@ -137,4 +144,29 @@ export interface Store {
       readonly newest?: number | undefined;
     },
   ): Promise<readonly string[]>;
+}
+
+/** What a worker asks for. */
+export interface ClaimRequest {
+  /** Pass the same array each time: a store keeps its cursors by it. */
+  readonly works: readonly string[];
+  readonly worker: string;
+  readonly limit: number;
+  readonly leaseMs: number;
+  /** Skips expired reservations too, because an outage may have kept their holders from writing. */
+  readonly keepsReservations?: boolean | undefined;
+}
+
+/** A Job that a worker has prefetched. */
+export interface ReservedJob {
+  readonly record: JobRecord;
+  /** An earlier reservation expired, so the Job may have crashed that worker. */
+  readonly wasAbandoned: boolean;
+}
+
+export interface InsertOptions {
+  /** All Jobs belong to one call, which waits for locks like that of a single Job. */
+  readonly isOneCall?: boolean | undefined;
+  /** All ids were just generated, so the store need not check for conflicts. */
+  readonly hasNewIds?: boolean | undefined;
 }

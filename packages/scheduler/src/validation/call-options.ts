@@ -14,6 +14,7 @@ const span = { namespace, from: whatever, to: whatever, only: whatever };
 const OPTIONS = {
   apply: { namespace, transaction: whatever },
   enqueue: { namespace, transaction: whatever },
+  enqueueMany: { namespace, transaction: whatever },
   why: { namespace, at: whatever },
   schedules: { namespace, after: string, limit: whatever },
   runs: {
@@ -55,7 +56,7 @@ export function checkCallOptions(call: Call, options: unknown): void {
   if (options === undefined) return;
   const { transaction } = Object(options);
   if (transaction !== undefined && !("transaction" in OPTIONS[call])) {
-    const fix = "only enqueue and apply do; call it after the commit";
+    const fix = "only enqueue, enqueueMany and apply do; call it after the commit";
     throw typeError("invalidArgument", `${call} does not support a transaction: ${fix}`);
   }
   check(options, mapOf({}, OPTIONS[call]), `${call} received invalid options`);

@@ -1,33 +1,34 @@
 import { crashIsolationMs, currentTask } from "@mesh/jobs";
 import type { WorkState } from "../jobs/record.ts";
-import { isSameJob, sendEvents } from "../jobs/transitions.ts";
+import { readJob } from "../jobs/record.ts";
+import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/timers.ts";
 import { stateOf } from "../schedules/decide.ts";
 import type { JobRecord } from "../stores/records.ts";
-import { type AttemptEnding, attemptWork, endOf, LOST } from "./execute.ts";
+import { type AttemptEnding, endOf, LOST, runHandler } from "./execute.ts";
 import type { Handler } from "./handler.ts";
+import { recordAttempt } from "./pace.ts";
 import { giveBack, report, reportLate } from "./report.ts";
-import type { ClaimedJob, Running, WorkerState } from "./state.ts";
+import type { Running, WorkerState } from "./state.ts";
+import { isFirstSuccess } from "./successes.ts";
 
-/** Takes a slot and starts the handler of a claimed Job. */
-export function begin(worker: WorkerState, { record, state }: ClaimedJob): void {
-  const startedAt = performance.now();
-  let markStored = (): void => undefined;
-  const stored = new Promise<void>((resolve) => {
-    markStored = resolve;
-  });
+/** Starts the handler of a claimed Job, in a slot that it has occupied `since` a monotonic time. */
+export function startAttempt(
+  worker: WorkerState,
+  { record, spec }: Pick<Running, "record" | "spec">,
+  { since: startedAt, isRecorded }: { readonly since: number; readonly isRecorded: boolean },
+): void {
   const attempt: Running = {
     record,
-    state,
+    spec,
     controller: undefined,
     abortReason: undefined,
     startedAt,
     leaseEndsAt: startedAt + (record.dueAt ?? 0) - worker.runtime.store.now(),
-    isolatedUntil: startedAt + crashIsolationMs(state),
+    isolatedUntil: startedAt + (record.history ? crashIsolationMs(readJob(record)) : 0),
     ending: undefined,
-    stored,
-    markStored,
+    isRecorded,
     deadlineTimer: undefined,
     graceTimer: undefined,
     abandonFor: undefined,
@@ -41,24 +42,46 @@ export function begin(worker: WorkerState, { record, state }: ClaimedJob): void 
   const handler = worker.handlers.get(record.work) as Handler;
   const signal = (): AbortSignal => signalOf(attempt);
   const around = worker.runtime.telemetry?.around;
-  void attemptWork(handler, { record, state, signal, around }).then((ending) => {
-    if (attempt.ending === undefined) void finish(worker, attempt, ending);
+  runHandler(handler, { record, spec, signal, around }, (ending) => {
+    if (attempt.ending === undefined) finish(worker, attempt, ending);
     // It was abandoned. If its result cannot be stored, the retry does the work.
     else reportLate(worker, attempt, ending).catch(() => undefined);
   });
 }
 
 /** Frees the slot and stores the ending. */
-async function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): Promise<void> {
+function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
   attempt.ending = ending;
   clearTimers(attempt);
   worker.busy -= 1;
+  recordAttempt(worker.pace, attempt.record, performance.now() - attempt.startedAt);
+  if (!isFirstSuccess(attempt, ending)) void storeEnding(worker, attempt, ending);
+  else {
+    void worker
+      .succeed(attempt)
+      .then((isStored) =>
+        isStored ? forget(worker, attempt) : storeEnding(worker, attempt, ending),
+      );
+  }
   // The next attempt can start while this ending is stored.
-  if (worker.isBehind) worker.look();
+  worker.onFreeSlot();
+}
+
+async function storeEnding(
+  worker: WorkerState,
+  attempt: Running,
+  ending: AttemptEnding,
+): Promise<void> {
   if (!isCutShort(attempt)) await report(worker, attempt, ending);
   else if (!attempt.isReleased) await release(worker, attempt);
+  forget(worker, attempt);
+}
+
+function forget(worker: WorkerState, attempt: Running): void {
   worker.running.delete(attempt);
-  attempt.markStored();
+  if (worker.running.size === 0) for (const listener of worker.idleListeners.splice(0)) listener();
+  // Claims pause while too many results wait.
+  if (worker.isBehind) worker.wake();
 }
 
 /** Undoes the claim of an interrupted attempt, or else records it as lost. */
@@ -119,7 +142,7 @@ async function endGrace(worker: WorkerState, attempt: Running, reason: string): 
   if (abandonFor === "cancelled" && (await mustAwaitEnd(worker, attempt))) return;
   if (attempt.ending !== undefined || attempt.isReleased) return;
   const graceSeconds = worker.graceMs / 1000;
-  await finish(worker, attempt, {
+  finish(worker, attempt, {
     status: "failed",
     reason: abandonFor === "deadline" ? "deadlineExceeded" : "unknown",
     message: `abandoned: ${reason}, and the handler ignored its signal for ${graceSeconds} s`,
@@ -141,13 +164,13 @@ async function mustAwaitEnd({ runtime }: WorkerState, attempt: Running): Promise
 
 /** A deadline that falls while the handler runs; the store has it too, should this process die. */
 function watchDeadline(worker: WorkerState, attempt: Running): void {
-  const { job } = attempt.state;
-  const { activeDeadlineSeconds, attemptDeadlineSeconds } = job.spec;
+  const { activeDeadlineSeconds, attemptDeadlineSeconds } = attempt.spec;
   if (!activeDeadlineSeconds && !attemptDeadlineSeconds) return;
   const { now } = worker.runtime.store;
-  const started = currentTask(attempt.state).startedAt ?? now();
+  const first = readJob(attempt.record);
+  const started = currentTask(first).startedAt ?? now();
   const end = Math.min(
-    job.createdAt + (activeDeadlineSeconds ?? Infinity) * 1000,
+    first.job.createdAt + (activeDeadlineSeconds ?? Infinity) * 1000,
     started + (attemptDeadlineSeconds ?? Infinity) * 1000,
   );
   const wait = (): void => {
@@ -156,13 +179,13 @@ function watchDeadline(worker: WorkerState, attempt: Running): void {
     attempt.deadlineTimer = setTimeout(next, Math.min(left, MAX_TIMER_MS));
   };
   const expire = async (): Promise<void> => {
-    const { record, state } = attempt;
+    const { record } = attempt;
+    const state = readJob(record);
     const event = { type: "timeReached", at: Math.max(now(), end) } as const;
     const sent = await worker.send({ record, state, event }).catch(() => undefined);
     const isTakenOver = sent?.record !== undefined && !isSameAttempt(worker, attempt, sent);
     if (sent?.record !== undefined && !isTakenOver) {
       attempt.record = sent.record;
-      attempt.state = sent.state;
     }
     abort(worker, attempt, isTakenOver ? "takenOver" : "deadline");
   };
@@ -172,19 +195,21 @@ function watchDeadline(worker: WorkerState, attempt: Running): void {
 /** Whether this process still has the attempt, when its Job has become `now`. */
 export function isSameAttempt(
   worker: WorkerState,
-  { record, state }: Running,
+  { record }: Running,
   now: { readonly record?: JobRecord | undefined; readonly state: WorkState },
 ): boolean {
+  const state = readJob(record);
   return (
     now.record?.worker === worker.id &&
     isSameJob(now.record, record) &&
-    currentTask(now.state).id === currentTask(state).id
+    currentTask(now.state).id === currentTask(state).id &&
+    !isStartedAnew(state, now.state)
   );
 }
 
-/** Resolves when every attempt that runs now has ended and is stored. */
-export function allStored({ running }: WorkerState): Promise<unknown> {
-  return Promise.all(Array.from(running, ({ stored }) => stored));
+/** Resolves when every attempt has ended and is stored. */
+export function allStored({ running, idleListeners }: WorkerState): Promise<void> {
+  return new Promise((resolve) => (running.size === 0 ? resolve() : idleListeners.push(resolve)));
 }
 
 /** Aborts all handlers, and gives back the Jobs of those that outlast the grace period. */

@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
 import type { Instant } from "@mesh/input";
 import { currentTask, type JobEvent, type TaskEnding } from "@mesh/jobs";
-import { factsOf, type WorkState } from "../jobs/record.ts";
+import type { WorkSpec } from "../jobs/record.ts";
+import { factsOf, readJob } from "../jobs/record.ts";
 import type { Sending } from "../jobs/transitions.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
 import type { JobRecord } from "../stores/records.ts";
@@ -20,60 +21,89 @@ export const LOST = {
   message: "its lease expired: the process died, blocked its event loop or lost the database",
 } as const satisfies TaskEnding;
 
-/** Runs the handler once, and answers how that ended. */
-export async function attemptWork(
+const SUCCESS = { status: "stopped", exitCode: 0 } as const;
+
+/** What an attempt's context is made of. */
+interface AttemptSource {
+  readonly record: JobRecord;
+  readonly spec: WorkSpec;
+  readonly signal: () => AbortSignal;
+  readonly around?: Around | undefined;
+}
+
+/** Runs the handler once, and calls `onEnd` asynchronously with how it ended. */
+export function runHandler(
   handler: Handler,
-  options: {
-    readonly record: JobRecord;
-    readonly state: WorkState;
-    readonly signal: () => AbortSignal;
-    readonly around?: Around | undefined;
-  },
-): Promise<AttemptEnding> {
-  const { record, state, signal, around } = options;
-  const context = contextOf(record, state, signal);
-  try {
-    const run = () => (handler as Handler<unknown>)(context);
-    // The async function also starts a lazy thenable, such as an ORM query, in the neutral context.
-    await inNeutralContext(async () => await (around ? around(context, record, run) : run()));
-    return { status: "stopped", exitCode: 0 };
-  } catch (error) {
-    return { status: "failed", exitCode: exitCodeOf(error), message: messageOf(error), error };
-  }
+  source: AttemptSource,
+  onEnd: (ending: AttemptEnding) => void,
+): void {
+  const { record, around } = source;
+  const context = contextOf(source);
+  const run = (): unknown => (handler as Handler<unknown>)(context);
+  const result = inNeutralContext(() => {
+    try {
+      // This also starts a lazy thenable, such as an ORM query, in the neutral context.
+      return Promise.resolve(around ? around(context, record, run) : run());
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  });
+  void result.then(
+    () => onEnd(SUCCESS),
+    (error: unknown) =>
+      onEnd({ status: "failed", exitCode: exitCodeOf(error), message: messageOf(error), error }),
+  );
 }
 
 /** The end of the current attempt, as an event of its Job. */
 export function endOf(
-  { record, state }: { readonly record: JobRecord; readonly state: WorkState },
+  { record }: { readonly record: JobRecord },
   { error, ...ending }: AttemptEnding,
   at: Instant,
 ): Sending {
+  const state = readJob(record);
   const event: JobEvent = { type: "taskReported", taskId: currentTask(state).id, at, ...ending };
   return { record, state, event, error };
 }
 
-function contextOf(record: JobRecord, state: WorkState, signalOf: () => AbortSignal): JobContext {
-  const { job } = state;
+const SOURCE = Symbol("source");
+type WithSource = { readonly [SOURCE]: AttemptSource };
+
+// Each of these costs more than the rest of an attempt, so it is computed on first use. They are own
+// properties, to survive `{ ...context }`, and share their getters, to keep contexts cheap.
+const SIGNAL: PropertyDescriptor = {
+  enumerable: true,
+  configurable: true,
+  get(this: WithSource): AbortSignal {
+    return this[SOURCE].signal();
+  },
+};
+const IDEMPOTENCY_KEY: PropertyDescriptor = {
+  enumerable: true,
+  configurable: true,
+  get(this: WithSource): string {
+    return idempotencyKeyOf(this[SOURCE].record);
+  },
+};
+
+function contextOf(source: AttemptSource): JobContext {
+  const { record, spec } = source;
   const { scheduledAt, standsFor } = factsOf(record);
-  return {
-    input: job.spec.input,
-    runId: runIdOf(job),
-    get idempotencyKey() {
-      return idempotencyKeyOf(record);
-    },
-    namespace: job.namespace,
-    attempt: currentTask(state).restartCount + 1,
-    // Made when it is asked for: it costs more than the rest of an attempt.
-    get signal() {
-      return signalOf();
-    },
+  const context = {
+    input: spec.input,
+    runId: runIdOf(record),
+    namespace: record.namespace,
+    attempt: record.history === undefined ? 1 : currentTask(readJob(record)).restartCount + 1,
     scheduledAt: scheduledAt === undefined ? undefined : new Date(scheduledAt),
     missed: standsFor && { since: new Date(standsFor.firstAt), count: standsFor.count },
   };
+  Object.defineProperty(context, SOURCE, { value: source });
+  Object.defineProperty(context, "idempotencyKey", IDEMPOTENCY_KEY);
+  return Object.defineProperty(context, "signal", SIGNAL) as JobContext;
 }
 
 /** An id is one Job's within its namespace only, and may itself look like one with a namespace. */
-function runIdOf({ namespace, id }: WorkState["job"]): string {
+function runIdOf({ namespace, id }: JobRecord): string {
   return namespace === DEFAULT_NAMESPACE && !id.includes("/") ? id : `${namespace}/${id}`;
 }
 

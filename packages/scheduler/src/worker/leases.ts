@@ -7,7 +7,7 @@ import { keyText } from "../stores/records.ts";
 import { abort, isSameAttempt } from "./active-jobs.ts";
 import { endOf, LOST } from "./execute.ts";
 import { givenBack } from "./report.ts";
-import type { WorkerState } from "./state.ts";
+import type { Running, WorkerState } from "./state.ts";
 
 /** A suspended machine looks like a blocked event loop, and must not get leases of hours. */
 const MAX_EXTENSION_MS = 30 * 60_000;
@@ -28,6 +28,7 @@ function detectBlocking(worker: WorkerState): number {
   worker.tickAt = now;
   // Up to a third of a lease has passed when its heartbeat is due.
   if (blockedMs <= (2 * leaseMs) / 3 || running.size === 0) return now;
+  worker.outageAt = now;
   const previousMs = now < extension.until ? extension.ms : 0;
   const ms = Math.max(previousMs, Math.min(2 * blockedMs, MAX_EXTENSION_MS));
   worker.extension = { ms, until: now + EXTENSION_LASTS_MS };
@@ -48,7 +49,7 @@ function detectBlocking(worker: WorkerState): number {
 /** Renews the leases, and aborts attempts that were cancelled, timed out or taken over. */
 export async function renewLeases(worker: WorkerState): Promise<undefined> {
   const { store } = worker.runtime;
-  const attempts = [...worker.running].filter(({ abandonFor }) => abandonFor !== "takenOver");
+  const attempts = [...worker.running].filter((attempt) => needsRenewal(worker, attempt));
   if (attempts.length === 0) return;
   const leaseMs = currentLeaseMs(worker);
   const dueAt = store.now() + leaseMs;
@@ -62,6 +63,7 @@ export async function renewLeases(worker: WorkerState): Promise<undefined> {
     attempt.record = { ...attempt.record, dueAt };
     attempt.leaseEndsAt = leaseEndsAt;
   }
+  for (const attempt of attempts) attempt.isRecorded = true;
   const changed = attempts.filter((attempt) => !renewed.has(attempt) && !attempt.ending);
   if (changed.length === 0) return;
   const found = await store.loadJobs(changed.map(({ record }) => record));
@@ -70,17 +72,33 @@ export async function renewLeases(worker: WorkerState): Promise<undefined> {
     const record = byKey.get(keyText(attempt.record));
     const state = record?.worker === worker.id ? readJob(record) : undefined;
     if (record === undefined || !state || !isSameAttempt(worker, attempt, { record, state })) {
-      abort(worker, attempt, "takenOver");
+      const isCancelled = record?.status === "cancelled" && attempt.record.reservedUntil;
+      abort(worker, attempt, isCancelled ? "cancelled" : "takenOver");
       continue;
     }
     const task = currentTask(state);
     // Its end is stored, although the response has not arrived yet.
     if (isTerminalTask(task.actualStatus)) continue;
     attempt.record = record;
-    attempt.state = state;
     if (task.desiredStatus === "running") continue;
     abort(worker, attempt, state.job.status === "cancelled" ? "cancelled" : "deadline");
   }
+}
+
+/** A result is normally stored long before the lease of its attempt matters. */
+function needsRenewal(
+  { leaseMs }: WorkerState,
+  { abandonFor, ending, leaseEndsAt }: Running,
+): boolean {
+  if (abandonFor === "takenOver") return false;
+  return ending === undefined || leaseEndsAt - performance.now() < leaseMs * 0.9;
+}
+
+/** Whether workers may not yet have stored what they did during a recent outage. */
+export function followsOutage(worker: WorkerState): boolean {
+  const now = performance.now();
+  if (worker.runtime.failing.size > 0) worker.outageAt = now;
+  return now - worker.outageAt < worker.leaseMs / 2;
 }
 
 /** Aborts attempts whose lease could not be renewed in time: another process may claim them. */
@@ -107,8 +125,9 @@ export function reclaimer(worker: WorkerState): () => Promise<Instant | undefine
     const records = await store.lapsedJobs(works, 200);
     hasFailed = false;
     // An outage kept the others from renewing, too: give them time for one heartbeat.
-    const followsOutage = followsFailure || performance.now() - startedAt > leaseMs / 3;
-    hasWaited = followsOutage && records.length > 0 && !hasWaited;
+    const wasDelayed = followsFailure || performance.now() - startedAt > leaseMs / 3;
+    if (wasDelayed) worker.outageAt = performance.now();
+    hasWaited = wasDelayed && records.length > 0 && !hasWaited;
     if (hasWaited) return store.now() + leaseMs / 2;
     const expired = await readJobs(runtime, records, givenBack);
     const at = store.now();

@@ -1,6 +1,6 @@
 import { currentTask, lateSuccess } from "@mesh/jobs";
 import { readJob } from "../jobs/record.ts";
-import { isSameJob } from "../jobs/transitions.ts";
+import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { isStoreError } from "../stores/errors.ts";
 import type { JobRecord } from "../stores/records.ts";
@@ -48,13 +48,14 @@ export async function reportLate(
   // A handler that saw its signal aborted may have returned without doing the work.
   if (ending.status !== "stopped" || attempt.controller?.signal.aborted) return;
   const { store } = worker.runtime;
-  const { id: taskId, restartCount } = currentTask(attempt.state);
+  const { id: taskId, restartCount } = currentTask(readJob(attempt.record));
   // Repeats only if yet another attempt started in between, which the retry limit bounds.
   while (!worker.isStopped || worker.running.has(attempt)) {
     const [record] = await store.loadJobs([attempt.record]);
     if (record === undefined || !isSameJob(record, attempt.record)) return;
     const state = readJob(record);
-    const event = lateSuccess(state, { taskId, at: store.now() });
+    const isUnrecorded = isStartedAnew(readJob(attempt.record), state);
+    const event = lateSuccess(state, { taskId, at: store.now(), isUnrecorded });
     if (event === undefined) {
       if (
         state.job.status === "failed" &&

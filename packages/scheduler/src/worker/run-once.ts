@@ -4,7 +4,8 @@ import { readJob } from "../jobs/record.ts";
 import { sendEvents } from "../jobs/transitions.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
-import { attemptWork, endOf } from "./execute.ts";
+import type { AttemptEnding } from "./execute.ts";
+import { endOf, runHandler } from "./execute.ts";
 import type { Handler } from "./handler.ts";
 
 /**
@@ -21,12 +22,14 @@ export async function passOnce(
   const times = await passTime(runtime);
   const claimed = await store.claimJobs({ works, worker: "test", limit: 100, leaseMs: 3_600_000 });
   for (const record of claimed) {
-    const state = readJob(record);
+    const { spec } = readJob(record).job;
     const controller = new AbortController();
     const handler = handlers.get(record.work) as Handler;
     const signal = () => controller.signal;
-    const ending = await attemptWork(handler, { record, state, signal });
-    await sendEvents(runtime, [endOf({ record, state }, ending, store.now())]);
+    const ending = await new Promise<AttemptEnding>((end) =>
+      runHandler(handler, { record, spec, signal }, end),
+    );
+    await sendEvents(runtime, [endOf({ record }, ending, store.now())]);
   }
   if (claimed.length > 0) return store.now();
   const next = [decisions, times, await store.nextDueAt(works, "waiting")].filter(

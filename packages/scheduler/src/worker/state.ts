@@ -1,9 +1,10 @@
-import type { WorkState } from "../jobs/record.ts";
+import type { WorkSpec } from "../jobs/record.ts";
 import type { Sending, Sent } from "../jobs/transitions.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobRecord } from "../stores/records.ts";
 import type { AttemptEnding } from "./execute.ts";
 import type { Handler } from "./handler.ts";
+import type { Pace } from "./pace.ts";
 
 export interface WorkerOptions {
   readonly handlers: ReadonlyMap<string, Handler>;
@@ -20,7 +21,7 @@ export type ClaimedJob = Pick<Sending, "record" | "state">;
 /** An attempt that runs in this process. Its times are on the monotonic clock. */
 export interface Running {
   record: JobRecord;
-  state: WorkState;
+  readonly spec: WorkSpec;
   /** Created when the handler first reads `signal`. */
   controller: AbortController | undefined;
   abortReason: Error | undefined;
@@ -30,9 +31,8 @@ export interface Running {
   readonly isolatedUntil: number;
   /** Set when the handler has ended or is abandoned. */
   ending: AttemptEnding | undefined;
-  /** Resolves when the ending is stored. */
-  readonly stored: Promise<void>;
-  readonly markStored: () => void;
+  /** False while it runs under a reservation, and the store shows its Job as pending. */
+  isRecorded: boolean;
   deadlineTimer: ReturnType<typeof setTimeout> | undefined;
   graceTimer: ReturnType<typeof setTimeout> | undefined;
   /** Why the handler is abandoned if it outlasts the grace period. */
@@ -52,7 +52,15 @@ export interface WorkerState extends WorkerOptions {
   readonly running: Set<Running>;
   /** Sends events in one batch with those of other attempts that end at the same time. */
   readonly send: (sending: Sending) => Promise<Sent | undefined>;
-  readonly look: () => void;
+  /** Stores the success of a first attempt, also in a batch. False if it must be sent instead. */
+  readonly succeed: (attempt: Running) => Promise<boolean>;
+  readonly wake: () => void;
+  readonly onFreeSlot: () => void;
+  /** Called once, when no attempt is running or waiting to be stored. */
+  readonly idleListeners: (() => void)[];
+  readonly pace: Pace;
+  /** When the store or the event loop was last unavailable for long enough to endanger leases. */
+  outageAt: number;
   readonly renewSoon: () => void;
   concurrency: number;
   /** Slots in use, including those reserved for a claim in progress. */

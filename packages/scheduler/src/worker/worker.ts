@@ -1,28 +1,32 @@
-import { readJobs } from "../jobs/maintenance.ts";
-import { readJob } from "../jobs/record.ts";
+import type { Instant } from "@mesh/input";
 import { sendEvents } from "../jobs/transitions.ts";
-import { gather } from "../runtime/batcher.ts";
+import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { waitAtMost } from "../runtime/timers.ts";
 import type { JobKey, JobRecord } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
-import { abortAll, allStored, begin } from "./active-jobs.ts";
-import { deferSuspects } from "./crash-isolation.ts";
-import { abortExpired, currentLeaseMs, reclaimer, renewLeases } from "./leases.ts";
-import { giveBack, givenBack } from "./report.ts";
-import type { ClaimedJob, WorkerOptions, WorkerState } from "./state.ts";
+import type { ClaimRequest, InsertOptions } from "../stores/store.ts";
+import { abortAll, allStored } from "./active-jobs.ts";
+import { abortExpired, currentLeaseMs, followsOutage, reclaimer, renewLeases } from "./leases.ts";
+import { isShort, MAX_PREFETCH, newPace } from "./pace.ts";
+import type { Prefetch } from "./prefetch.ts";
+import { createPrefetch } from "./prefetch.ts";
+import { claimAndStart } from "./slots.ts";
+import { stallWatcher } from "./stalls.ts";
+import type { WorkerOptions, WorkerState } from "./state.ts";
+import { storeSuccesses } from "./successes.ts";
 
 /** Runs Jobs in this process. */
 export interface Worker {
-  /** Stores new Jobs; those that there is room for are claimed by that, and begin at once. */
-  insert(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
+  /** Stores new Jobs; those with a free slot start at once. */
+  insert(jobs: readonly JobRecord[], options: InsertOptions): Promise<readonly JobKey[]>;
   /** Changes the number of slots. Running attempts finish. */
   resize(concurrency: number): void;
-  /** Looks for due Jobs now. */
-  look(): void;
-  /** Asks about the Jobs that run here: some may have been cancelled. */
-  check(): void;
+  /** Polls for due Jobs now. */
+  wake(): void;
+  /** Renews the leases now, which also finds cancelled Jobs. */
+  renewSoon(): void;
   /**
    * Claims nothing more, lets handlers run for `drainMs`, then aborts them. Of several calls, the
    * one whose time is up first decides.
@@ -31,15 +35,24 @@ export interface Worker {
 }
 
 export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
+  const { store } = runtime;
   const worker: WorkerState = {
     ...options,
     runtime,
     id: runtime.newId(),
     works: [...options.handlers.keys()],
     running: new Set(),
-    send: gather((sendings) => sendEvents(runtime, sendings)),
-    look: () => loop.look(),
-    renewSoon: () => renewals.look(),
+    send: batched((sendings) => sendEvents(runtime, sendings), store.writers),
+    succeed: batched((attempts) => storeSuccesses(runtime, attempts), store.writers),
+    wake: () => loop.wake(),
+    onFreeSlot() {
+      prefetch.fillSlots();
+      if (worker.isBehind) loop.wake();
+    },
+    idleListeners: [],
+    pace: newPace(),
+    outageAt: -Infinity,
+    renewSoon: () => renewals.wake(),
     busy: 0,
     isBehind: true,
     isStopped: false,
@@ -47,11 +60,12 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     tickAt: performance.now(),
     extension: { ms: 0, until: 0 },
   };
-  const loop = startLoop(runtime, () => claim(worker));
+  const prefetch = createPrefetch(worker);
+  const loop = startLoop(runtime, claimer(worker, prefetch));
   const reclaims = startLoop(runtime, reclaimer(worker));
   const stalls = startLoop(runtime, stallWatcher(worker));
   const renewals = startLoop(runtime, () => renewLeases(worker));
-  const heartbeat = setInterval(renewals.look, options.leaseMs / 3);
+  const heartbeat = setInterval(renewals.wake, options.leaseMs / 3);
   // The store may be so slow that no renewal fails before the lease ends.
   const watch = setInterval(() => abortExpired(worker), options.leaseMs / 20);
   const shutDown = async (): Promise<void> => {
@@ -67,16 +81,21 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     markAborted = resolve;
   });
   return {
-    insert: (jobs) => insert(worker, jobs),
+    insert: (jobs, how) => insert(worker, jobs, how),
     resize(concurrency) {
       worker.concurrency = concurrency;
-      worker.look();
+      worker.wake();
     },
-    look: worker.look,
-    check: renewals.look,
+    wake: worker.wake,
+    renewSoon: renewals.wake,
     async stop(drainMs) {
       worker.isStopped = true;
-      const idle = Promise.all([loop.stop(), reclaims.stop(), stalls.stop()]);
+      const idle = Promise.all([
+        prefetch.stop(),
+        loop.stop().then(prefetch.stop),
+        reclaims.stop(),
+        stalls.stop(),
+      ]);
       if (drainMs > 0) await waitAtMost(Promise.race([allStored(worker), aborted]), drainMs);
       markAborted();
       stopped ??= shutDown();
@@ -85,132 +104,87 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   };
 }
 
-/** When to look again after a claim that found less than there was room for. */
+/** When to poll again after a claim that left slots free. */
 const SOON_MS = 10;
-/** When to look again for a Job that is due, but locked by somebody. */
+/** When to poll again for a Job that is due, but locked. */
 const LOCKED_MS = 50;
-/** How long the store may take while places are kept for what it answers. */
-const LATE_MS = 1_000;
+/** One more poll after a burst finds the Jobs of a producer that exited before it could notify. */
+const FOLLOW_UP_MS = 500;
+/** Claims pause while this many results wait to be stored. */
+const MAX_UNSTORED = 2 * MAX_PREFETCH;
 
-/** Claims as many Jobs as there is room for. Answers when the next is due. */
-async function claim(worker: WorkerState): Promise<number | undefined> {
-  const { runtime, works, concurrency } = worker;
+/** A pass that fills the free slots. It returns when to run again, unless a free slot wakes it. */
+function claimer(worker: WorkerState, prefetch: Prefetch): () => Promise<Instant | undefined> {
+  const { runtime, works, pace } = worker;
   const { store } = runtime;
-  if (works.length === 0 || worker.isStopped) return undefined;
-  const limit = concurrency - worker.busy;
-  // Without room, the next end of a handler looks again.
-  worker.isBehind = true;
-  if (limit <= 0) return undefined;
-  const claimedAt = store.now();
-  const give = take(worker, limit);
-  const request = { works, worker: worker.id, limit, leaseMs: currentLeaseMs(worker) };
-  const claimed = await store.claimJobs(request).finally(give);
-  worker.isBehind = claimed.length === limit;
-  const readable = await readJobs(runtime, claimed, givenBack);
-  await beginAll(worker, await deferSuspects(worker, readable), claimedAt);
-  if (worker.isBehind) return worker.busy < concurrency ? store.now() : undefined;
-  if (claimed.length > 0) return store.now() + SOON_MS;
-  const dueAt = await store.nextDueAt(works, "waiting");
-  return dueAt === undefined ? undefined : Math.max(dueAt, store.now() + LOCKED_MS);
-}
-
-/**
- * Takes places for Jobs that are still to come from the store, and answers how to give them back.
- * A store that takes long, as behind somebody's lock, keeps no place.
- */
-function take(worker: WorkerState, places: number): () => void {
-  let taken = places;
-  worker.busy += places;
-  const give = (): void => {
-    clearTimeout(late);
-    worker.busy -= taken;
-    taken = 0;
+  let hasBacklog = false;
+  let followUpAt = -Infinity;
+  const request = (limit: number): ClaimRequest => ({
+    works,
+    worker: worker.id,
+    limit,
+    leaseMs: currentLeaseMs(worker),
+    keepsReservations: followsOutage(worker),
+  });
+  return async () => {
+    if (works.length === 0 || worker.isStopped) return undefined;
+    worker.isBehind = true;
+    if (worker.running.size - worker.busy >= MAX_UNSTORED) return undefined;
+    const target = hasBacklog ? prefetch.target() : 0;
+    if (target > 0 && store.reserveJobs && prefetch.size() <= target / 2) {
+      const limit = Math.max(0, worker.concurrency - worker.busy) + target - prefetch.size();
+      const reserved = await store.reserveJobs(request(limit), (work) => isShort(pace, work));
+      hasBacklog = reserved.length === limit;
+      prefetch.add(reserved);
+      if (hasBacklog) return store.now();
+    }
+    const limit = worker.concurrency - worker.busy;
+    if (limit <= 0 || prefetch.size() > 0 || worker.isStopped) return undefined;
+    const count = await claimAndStart(worker, limit, async () => {
+      const claimed = await store.claimJobs(request(limit));
+      hasBacklog = claimed.length === limit;
+      worker.isBehind = hasBacklog;
+      return claimed;
+    });
+    if (count > 0) followUpAt = performance.now() + FOLLOW_UP_MS;
+    if (worker.isBehind) return worker.busy < worker.concurrency ? store.now() : undefined;
+    if (count > 0) return store.now() + SOON_MS;
+    const dueAt = (await store.nextDueAt(works, "waiting")) ?? Infinity;
+    const pollAt = performance.now() < followUpAt ? store.now() + FOLLOW_UP_MS : Infinity;
+    return Math.max(Math.min(dueAt, pollAt), store.now() + LOCKED_MS);
   };
-  const late = setTimeout(() => {
-    give();
-    worker.look();
-  }, LATE_MS);
-  return give;
 }
 
-async function insert(worker: WorkerState, jobs: readonly JobRecord[]): Promise<readonly JobKey[]> {
+/** While no older Job waits, the insert itself claims as many Jobs as there are free slots. */
+async function insert(
+  worker: WorkerState,
+  jobs: readonly JobRecord[],
+  options: InsertOptions,
+): Promise<readonly JobKey[]> {
   const { runtime, handlers, id, concurrency } = worker;
   const { store } = runtime;
-  const room = worker.isBehind || worker.isStopped ? 0 : concurrency - worker.busy;
+  const free = worker.isBehind || worker.isStopped ? 0 : concurrency - worker.busy;
   const claimedAt = store.now();
   const dueAt = claimedAt + currentLeaseMs(worker);
-  const mine: JobRecord[] = [];
+  const own: JobRecord[] = [];
   const records = jobs.map((job) => {
-    const canBegin = mine.length < room && handlers.has(job.work) && (job.dueAt ?? 0) <= claimedAt;
-    if (!canBegin) return job;
+    const canStart = own.length < free && handlers.has(job.work) && (job.dueAt ?? 0) <= claimedAt;
+    if (!canStart) return job;
     const claimed = { ...job, status: "running", worker: id, claimedAt, dueAt };
-    mine.push(claimed);
+    own.push(claimed);
     return claimed;
   });
-  const give = take(worker, mine.length);
+  if (own.length === 0) return store.insertJobs(records, undefined, options);
   let added: readonly JobKey[] = [];
   try {
-    added = await store.insertJobs(records);
+    await claimAndStart(worker, own.length, async () => {
+      added = await store.insertJobs(records);
+      if (added.length === records.length) return own;
+      const isNew = new Set(added.map(keyText));
+      return own.filter((record) => isNew.has(keyText(record)));
+    });
   } finally {
-    give();
-    // Places are free again where Jobs were there already, or were refused.
-    if (added.length < records.length && worker.isBehind) worker.look();
+    if (added.length < records.length) worker.onFreeSlot();
   }
-  const isNew = new Set(added.map(keyText));
-  const begun = mine.filter((record) => isNew.has(keyText(record)));
-  const ones = begun.map((record) => ({ record, state: readJob(record) }));
-  await beginAll(worker, ones, claimedAt);
   return added;
-}
-
-/** Begins claimed Jobs; gives back those without a place, and all when the claim is long ago. */
-async function beginAll(
-  worker: WorkerState,
-  ones: readonly ClaimedJob[],
-  claimedAt: number,
-): Promise<void> {
-  const { runtime, concurrency, leaseMs } = worker;
-  const canBegin = (): boolean =>
-    !worker.isStopped &&
-    worker.busy < concurrency &&
-    runtime.store.now() - claimedAt <= leaseMs / 3;
-  // Each handler can keep the process busy for a while before the next one begins.
-  let begun = 0;
-  for (const one of ones) {
-    if (!canBegin()) break;
-    begin(worker, one);
-    begun += 1;
-  }
-  if (begun === ones.length) return;
-  worker.isBehind = true;
-  await giveBack(worker, ones.slice(begun));
-}
-
-/** After how many leases without a free slot a worker counts as stalled. */
-const STALL_LEASES = 10;
-
-/** A pass that reports once when handlers hold every slot for long while Jobs are waiting. */
-function stallWatcher(worker: WorkerState): () => Promise<number> {
-  const { runtime, works, leaseMs } = worker;
-  const { store, emit } = runtime;
-  let reportedFor: number | undefined;
-  return async () => {
-    const { progressAt, busy, running, concurrency } = worker;
-    const at = store.now();
-    const stalledMs = performance.now() - progressAt;
-    const isFull = Math.min(busy, running.size) >= concurrency;
-    if (!isFull || stalledMs < STALL_LEASES * leaseMs || reportedFor === progressAt) {
-      return at + leaseMs;
-    }
-    const ids = Array.from(running, ({ record }) => `${record.id} (${record.work})`).slice(0, 5);
-    if (((await store.nextDueAt(works, "waiting")) ?? Infinity) <= at) {
-      reportedFor = progressAt;
-      const message =
-        `Jobs are waiting, and every slot has been busy for ${Math.round(stalledMs / 1000)} s: ` +
-        `${ids.join(", ")}\nhelp: set attemptDeadlineSeconds on Jobs that can hang, or raise ` +
-        `concurrency (${concurrency})`;
-      emit({ type: "worker.stalled", at, message });
-    }
-    return at + leaseMs;
-  };
 }

@@ -167,7 +167,9 @@ export function overviewContract(name: string, make: () => Promise<StoreUnderTes
         const query = { namespace: "wrong", only, since: noon + 2 * MINUTE, limit: 10 };
         const found = await under.store.listRuns(query);
         return found.map(({ row: { outcome, firstAt, count } }) => [
-          ...[outcome, (firstAt - noon) / MINUTE, count],
+          outcome,
+          (firstAt - noon) / MINUTE,
+          count,
         ]);
       };
       const [first, missed, last] = [

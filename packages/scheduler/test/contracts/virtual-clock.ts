@@ -2,7 +2,6 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import type { JobContext, SchedulerOptions } from "../../src/index.ts";
 import { jobCalls } from "../../src/jobs/client.ts";
 import { passTime } from "../../src/jobs/maintenance.ts";
-import { readJob } from "../../src/jobs/record.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
 import { runtimeOf } from "../../src/scheduler.ts";
 import { scheduleCalls } from "../../src/schedules/client.ts";
@@ -50,13 +49,7 @@ async function worldOf(make: MakeStore) {
       finish: (records: readonly JobRecord[]) =>
         sendEvents(
           runtime,
-          records.map((record) =>
-            endOf(
-              { record, state: readJob(record) },
-              { status: "stopped", exitCode: 0 },
-              clock.now,
-            ),
-          ),
+          records.map((record) => endOf({ record }, { status: "stopped", exitCode: 0 }, clock.now)),
         ),
     };
   };

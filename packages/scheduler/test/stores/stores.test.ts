@@ -6,7 +6,9 @@ import { sqliteStore } from "../../src/sqlite.ts";
 import { memoryStore } from "../../src/stores/memory/store.ts";
 import { placedContract } from "../contracts/assignments.ts";
 import { overviewContract } from "../contracts/attention.ts";
+import { enqueueManyContract } from "../contracts/enqueue-many.ts";
 import { jobContract, type StoreUnderTest } from "../contracts/jobs.ts";
+import { prefetchContract } from "../contracts/prefetch.ts";
 import { scheduleContract } from "../contracts/schedules.ts";
 
 const memory = async (): Promise<StoreUnderTest> => {
@@ -37,7 +39,9 @@ const sqlite = async (): Promise<StoreUnderTest> => {
 
 for (const [name, make] of Object.entries({ memory, sqlite })) {
   jobContract(name, make);
+  enqueueManyContract(name, make);
   scheduleContract(name, make);
   placedContract(name, make);
   overviewContract(name, make);
 }
+prefetchContract("sqlite", sqlite);

@@ -72,6 +72,7 @@ function customQuery(
   const name = pipeline.isPrepared ? nameOf(pipeline.text) : "";
   const rows: Row[] = [];
   let fields: readonly Field[] = [];
+  let emptyRow: Row = {};
   let command: string | undefined;
   return {
     text: pipeline.text,
@@ -80,12 +81,15 @@ function customQuery(
     submit: (wire: Wire): void => write(wire, pipeline, name, prepared.has(name)),
     handleRowDescription(message: { fields: readonly Field[] }): void {
       fields = message.fields;
+      emptyRow = Object.fromEntries(fields.map(({ name }) => [name, null]));
     },
     handleDataRow(message: { fields: readonly (string | null)[] }): void {
-      const row: Record<string, unknown> = {};
-      fields.forEach((field, i) => {
-        row[field.name] = decode(field.dataTypeID, message.fields[i] ?? null);
-      });
+      const row: Record<string, unknown> = { ...emptyRow };
+      for (let i = 0; i < fields.length; i += 1) {
+        const { name, dataTypeID } = fields[i] as Field;
+        const value = message.fields[i] ?? null;
+        if (value !== null) row[name] = decode(dataTypeID, value);
+      }
       rows.push(row);
     },
     handleCommandComplete(message: { text: string }): void {

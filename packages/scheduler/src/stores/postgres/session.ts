@@ -20,6 +20,21 @@ export interface Session {
 const IDLE_TIMEOUT = "set local idle_in_transaction_session_timeout = 10000";
 const ROLLBACK_MS = 1_000;
 
+/**
+ * Ends a statement that must read rows in index order. A queue's statistics are always stale, and
+ * a plan that was chosen for an empty table would sort the whole backlog at each claim.
+ */
+export const INDEX_ORDER = "/* index order */";
+const PIN_PLAN = `select where concat(
+  set_config('enable_seqscan', 'off', true),
+  set_config('enable_bitmapscan', 'off', true),
+  set_config('enable_sort', 'off', true),
+  set_config('enable_incremental_sort', 'off', true),
+  set_config('enable_mergejoin', 'off', true),
+  set_config('enable_hashjoin', 'off', true),
+  set_config('jit', 'off', true),
+  set_config('plan_cache_mode', 'force_generic_plan', true)) is null`;
+
 export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared = false): Session {
   const begin = [
     // Our statements rely on row locks and on seeing what was committed while they waited.
@@ -34,9 +49,12 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
       return noResponse(timeoutMs);
     });
   const between =
-    (before: readonly string[], after: readonly string[]): Run =>
-    async (text, values) =>
-      (await send({ before, text, values: values.map(asParameter), after, isPrepared })).rows;
+    (first: readonly string[], after: readonly string[]): Run =>
+    async (text, values) => {
+      const before = text.endsWith(INDEX_ORDER) ? [...first, PIN_PLAN] : first;
+      return (await send({ before, text, values: values.map(asParameter), after, isPrepared }))
+        .rows;
+    };
   const rollBack = async (error: unknown): Promise<never> => {
     // Closing a client in mid-transaction makes a pooler discard its server connection, too.
     isBroken ||= sqlStateOf(error) === READ_ONLY;

@@ -34,6 +34,16 @@ export function within(transaction: unknown): Run {
   };
 }
 
+/** Runs a statement that returns at most one value of type `text`, in the caller's transaction. */
+export async function selectText(
+  transaction: unknown,
+  text: string,
+  values: readonly unknown[],
+): Promise<string | undefined> {
+  const [row] = rowsOf(await queryOf(Object(transaction) as Client)(text, values.map(storable)));
+  return row && String(Object.values(row)[0]);
+}
+
 /** Refuses a connection that commits each statement by itself, and so cannot hold a row lock. */
 export async function checkOpen(run: Run): Promise<void> {
   const text = "select txid_current()::text as id";

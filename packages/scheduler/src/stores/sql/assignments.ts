@@ -1,104 +1,100 @@
-import {
-  PLACED,
-  type PlacedWork,
-  placementOf,
-  successorOf,
-  TO_STOP,
-} from "../../jobs/remote-assignment.ts";
+import { type PlacedWork, placementOf, successorOf } from "../../jobs/remote-assignment.ts";
 import type { JobRecord } from "../records.ts";
 import { keyText } from "../records.ts";
 import type { Store } from "../store.ts";
-import { type Columns, fewRows, insert, JOB, members, type Row, recordOf } from "./builder.ts";
-import type { Database } from "./database.ts";
-import { type JobStatements, jobStatements, pickedText, writeJobs } from "./jobs.ts";
-import { where } from "./lists.ts";
+import type { Columns, Rows } from "./builder.ts";
+import type { Database, Run } from "./database.ts";
+import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { jobStatements } from "./job-statements.ts";
+import { insertRows, writeJobs } from "./jobs.ts";
+import { interleave } from "./queue.ts";
 
+const WORK: Columns = [["work", "work", "text"]];
 const WORKER: Columns = [["worker", "worker", "text"]];
 
-/** As the indexes say it that are only of these. */
-const ONLY = {
-  failed: "j.status = 'failed'",
-  active: "j.due_at is not null and j.worker is not null",
-};
-
-/** Each kind of work is a subquery, and SQLite allows 500 of those in a statement. */
-const WORKS_PER_QUERY = 100;
-
-const jobsOf = (rows: readonly Row[]) => rows.map((row) => recordOf<JobRecord>(JOB, row));
-
-function placeStatements(database: Database, { jobs }: JobStatements) {
-  const workers = database.rows(WORKER);
-  const ofWorkers = `${workers} i join ${jobs} j on j.worker = i."worker"`;
+function assignmentStatements({ table, rows, isPostgres }: Database) {
+  const jobs = table("jobs");
+  const ofWorkers = `${rows(WORKER)} i join ${jobs} j on j.worker = i."worker"`;
+  const oldest = `select ${JOB_COLUMNS} from ${jobs} j
+    where j.work = i."work" and j.lane = 'fifo' and j.due_at <= $2 and j.worker is null
+      and (j.reserved_until is null or j.reserved_until <= $2)
+    order by j.due_at
+    limit $3`;
   return {
-    placed: `select ${members(JOB, "j")} from ${ofWorkers}
-      where j.due_at in (${PLACED}, ${TO_STOP})`,
-    toStop: `select ${members(JOB, "j")} from ${ofWorkers} where j.due_at = ${TO_STOP}`,
-    works: `select j.worker as "worker", j.work as "work", count(*) as "count" from ${ofWorkers}
-      where j.due_at in (${PLACED}, ${TO_STOP}) group by j.worker, j.work`,
-    /** Only what has ended can have another id. */
-    rename: `update ${jobs} set id = $1, version = version + 1
-      where namespace = $2 and id = $3 and version = $4 returning id`,
-    insert: `${insert(database, jobs, JOB)} on conflict do nothing returning id`,
+    /** Locks up to $3 Jobs of each kind of work that are due at $2. */
+    lockDue: isPostgres
+      ? `select due.* from ${rows(WORK)} i, lateral (${oldest} for update skip locked) due`
+      : oldest,
+
+    assigned: `select ${JOB_COLUMNS} from ${ofWorkers} where j.remote_state is not null`,
+
+    toStop: `select ${JOB_COLUMNS} from ${ofWorkers} where j.remote_state = 'stop'`,
+
+    countAssigned: `select j.worker as "worker", j.work as "work", count(*) as "count"
+      from ${ofWorkers}
+      where j.remote_state is not null
+      group by j.worker, j.work`,
+
+    rename: `update ${jobs}
+      set id = $1, version = version + 1
+      where namespace = $2 and id = $3 and version = $4
+      returning id`,
   };
 }
 
-/** The calls of a store about Jobs that are done elsewhere. */
-export function placeCalls(database: Database) {
+/** The store's methods for Jobs that run on remote workers. */
+export function assignmentMethods(database: Database) {
   const { run, now } = database;
-  const sql = jobStatements(database);
-  const own = placeStatements(database, sql);
-  const waitingText = (works: number): string => `${pickedText(sql, works, 3)}
-    select ${members(JOB, "j")} from picked p
-    join ${sql.jobs} j on j.namespace = p.namespace and j.id = p.id where ${fewRows("j.id")}`;
-  const ofWorkers = (workers: readonly string[]) => [
+  const ofJobs = jobStatements(database);
+  const sql = assignmentStatements(database);
+  const ofWorkers = (workers: readonly string[]): readonly Rows[] => [
     { columns: WORKER, items: workers.map((worker) => ({ worker })) },
   ];
+  /** Kinds of work take turns. The share of those with a backlog grows until `limit` is reached. */
+  const lockDue = async (
+    send: Run,
+    works: readonly string[],
+    limit: number,
+  ): Promise<readonly JobRecord[]> => {
+    const found = new Map<string, JobRecord[]>();
+    let open = works;
+    for (let share = 0, count = 0; open.length > 0 && count < limit; ) {
+      share += Math.ceil((limit - count) / open.length);
+      const items = open.map((work) => ({ work }));
+      const rows = await send(sql.lockDue, [{ columns: WORK, items }, now(), share]);
+      for (const work of open) found.set(work, []);
+      for (const job of rows.map(jobOf)) found.get(job.work)?.push(job);
+      open = open.filter((work) => found.get(work)?.length === share);
+      count = [...found.values()].flat().length;
+    }
+    return interleave([...found.values()]).slice(0, limit);
+  };
   return {
     async placeJobs({ works, limit }, choose) {
       if (works.length === 0) return [];
       return database.transact(async (send) => {
-        let waiting: readonly JobRecord[] = [];
-        for (let i = 0; i < works.length && waiting.length < limit; i += WORKS_PER_QUERY) {
-          const batch = works.slice(i, i + WORKS_PER_QUERY);
-          const room = limit - waiting.length;
-          // A batch takes only its share, so that its backlog does not crowd out later kinds.
-          const fair = Math.floor((room * batch.length) / (works.length - i));
-          const share = Math.min(room, Math.max(batch.length, fair));
-          const rows = await send(waitingText(batch.length), [now(), share, ...batch]);
-          waiting = waiting.concat(jobsOf(rows));
-        }
-        const writes = choose(waiting).map((one) => placementOf(one, now()));
+        const due = await lockDue(send, [...new Set(works)], limit);
+        const writes = choose(due).map((one) => placementOf(one, now()));
         if (writes.length === 0) return [];
-        const written = new Set((await writeJobs(send, sql, writes)).map(keyText));
+        const written = new Set((await writeJobs(send, ofJobs, writes)).map(keyText));
         return writes.flatMap(({ next }) => (written.has(keyText(next)) ? [next] : []));
       });
     },
     async placedJobs(workers, { isToStop = false } = {}) {
       if (workers.length === 0) return [];
-      return jobsOf(await run(isToStop ? own.toStop : own.placed, ofWorkers(workers)));
+      return (await run(isToStop ? sql.toStop : sql.assigned, ofWorkers(workers))).map(jobOf);
     },
     async placedWorks(workers) {
       if (workers.length === 0) return [];
-      return (await run(own.works, ofWorkers(workers))) as unknown as readonly PlacedWork[];
+      return (await run(sql.countAssigned, ofWorkers(workers))) as unknown as readonly PlacedWork[];
     },
     replaceJob: (before, id, job) =>
       database.transact(async (send) => {
-        const { namespace, version } = before;
-        const renamed = await send(own.rename, [id, namespace, before.id, version]);
+        const renamed = await send(sql.rename, [id, before.namespace, before.id, before.version]);
         if (renamed.length === 0) return false;
-        await send(own.insert, [{ columns: JOB, items: [successorOf(before, job)] }]);
+        await send(ofJobs.insert, [insertRows([successorOf(before, job)])]);
         await database.notify("jobs", send);
         return true;
       }),
-    async listJobs({ namespace, only, since, after, limit }) {
-      const query = where(only === undefined ? "true" : ONLY[only], [
-        ["j.namespace = ?", namespace],
-        ["j.created_at >= ?", since],
-        ["(j.created_at, j.id) < (?, ?)", after?.createdAt, after?.id],
-      ]);
-      const text = `select ${members(JOB, "j")} from ${sql.jobs} j ${query.text}
-        order by created_at desc, id desc limit $${query.values.length + 1}`;
-      return jobsOf(await run(text, [...query.values, limit]));
-    },
   } satisfies Partial<Store>;
 }

@@ -13,29 +13,6 @@ export type Columns = readonly (readonly [
   type: "text" | "bigint" | "int" | "boolean",
 ])[];
 
-export const JOB_KEY: Columns = [
-  ["namespace", "namespace", "text"],
-  ["id", "id", "text"],
-];
-export const JOB_CHANGES: Columns = [
-  ["version", "version", "int"],
-  ["status", "status", "text"],
-  ["dueAt", "due_at", "bigint"],
-  ["wakeAt", "wake_at", "bigint"],
-  ["worker", "worker", "text"],
-  ["claimedAt", "claimed_at", "bigint"],
-  ["endedAt", "ended_at", "bigint"],
-  ["history", "history", "text"],
-];
-export const JOB: Columns = [
-  ...JOB_KEY,
-  ["work", "work", "text"],
-  ["spec", "spec", "text"],
-  ["createdAt", "created_at", "bigint"],
-  ["scheduleUid", "schedule_uid", "text"],
-  ["run", "run", "text"],
-  ...JOB_CHANGES,
-];
 export const SCHEDULE_KEY: Columns = [["uid", "uid", "text"]];
 /** What a decision changes of a schedule. */
 export const SCHEDULE_DECIDED: Columns = [

@@ -47,21 +47,22 @@ function jobStatements({ table, rows, isPostgres }: Database) {
     /** $1 workers. */
     anyJobOfWorkers: `select i."value" as worker,
         (select j.id from ${jobs} j
-          where j.worker = i."value" and j.due_at is not null limit 1) as id
+          where j.worker = i."value" and j.remote_state is not null limit 1) as id
       from ${rows(VALUE)} i`,
 
     /** $1 work, $2 due by, $3 limit. */
     dueJobs: `select j.namespace, j.id, j.due_at as since, s.name as schedule
       from ${jobs} j
       left join ${table("schedules")} s on s.uid = j.schedule_uid and s.deleted_at is null
-      where j.work = $1 and j.due_at <= $2 and j.worker is null
+      where j.work = $1 and j.lane = 'fifo' and j.due_at <= $2 and j.worker is null
       order by j.due_at limit $3`,
 
     /** $1 works, $2 due by, $3 limit for each work. */
     countDueJobs: `select i."value" as work,
         (select count(*) from (
           select 1 from ${jobs} j
-          where j.work = i."value" and j.due_at <= $2 and j.worker is null limit $3) w) as count
+          where j.work = i."value" and j.lane = 'fifo' and j.due_at <= $2 and j.worker is null
+          limit $3) w) as count
       from ${rows(VALUE)} i`,
   };
 }

@@ -1,16 +1,9 @@
 import type { ListedRun, RunCount, RunFilter, ScheduleFilter, Trouble } from "../filters.ts";
-import type { JobRecord, LedgerRecord, ScheduleRecord } from "../records.ts";
+import type { LedgerRecord, ScheduleRecord } from "../records.ts";
 import type { Store } from "../store.ts";
-import {
-  type Dialect,
-  JOB,
-  LEDGER,
-  type Row,
-  recordOf,
-  SCHEDULE,
-  SCHEDULE_KEY,
-} from "./builder.ts";
+import { type Dialect, LEDGER, type Row, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
 import type { Database, Statement } from "./database.ts";
+import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { LEDGER_FIELDS, SCHEDULE_FIELDS } from "./schedule-statements.ts";
 
 /** The read-only store calls for schedules and their runs. */
@@ -106,8 +99,8 @@ function listRuns({ table }: Dialect, filter: RunFilter): Statement {
   ]);
   const values = [...conditions.values, filter.limit];
   const tieBreak = after === undefined ? "" : ", l.schedule_uid desc, l.origin desc";
-  const text = `select ${LEDGER_FIELDS}, s.namespace, s.name as schedule,
-      ${JOB.map(([field, column]) => `j.${column} as "job_${field}"`).join(", ")}
+  const text = `select ${LEDGER_FIELDS}, s.namespace as schedule_namespace, s.name as schedule,
+      ${JOB_COLUMNS}
     from ${table("ledger")} l
     join ${table("schedules")} s on s.uid = l.schedule_uid
     left join ${table("jobs")} j on j.namespace = s.namespace and j.id = l.job_id
@@ -130,12 +123,12 @@ function partialIndexCondition({ only, outcome = "create" }: RunFilter): string 
 }
 
 function listedRunOf(row: Row): ListedRun {
-  const job = recordOf<JobRecord>(JOB, row, "job_");
+  const job = row.id === null ? undefined : jobOf(row);
   return {
     row: recordOf<LedgerRecord>(LEDGER, row),
-    namespace: row.namespace as string,
+    namespace: row.schedule_namespace as string,
     schedule: row.schedule as string,
-    ...(job.id === undefined ? {} : { job }),
+    ...(job === undefined ? {} : { job }),
   };
 }
 

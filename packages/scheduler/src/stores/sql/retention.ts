@@ -1,7 +1,7 @@
-import type { JobRecord } from "../records.ts";
 import type { Store } from "../store.ts";
-import { type Dialect, JOB, members, recordOf } from "./builder.ts";
+import type { Dialect } from "./builder.ts";
 import type { Database } from "./database.ts";
+import { IS_HELD, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 
 /** The store calls that apply retention settings to existing rows. */
 export function retentionCalls(database: Database): Pick<Store, "longKeptJobs" | "pruneHistory"> {
@@ -12,7 +12,7 @@ export function retentionCalls(database: Database): Pick<Store, "longKeptJobs" |
       const { createdAt = Number.MIN_SAFE_INTEGER, namespace = "", id = "" } = after ?? {};
       const values = [now() - keepMs, keepMs, createdAt, namespace, id, limit];
       const rows = await run(sql.listJobsPastRetention, values);
-      return rows.map((row) => recordOf<JobRecord>(JOB, row));
+      return rows.map(jobOf);
     },
     async pruneHistory({ ledgerMs, evidenceMs }, limit) {
       if ((await run(sql.pruneLedger, [now() - ledgerMs, limit])).length === limit) return true;
@@ -30,10 +30,10 @@ function retentionStatements({ table, skipLocked }: Dialect) {
   const decisions = table("decisions");
   return {
     /** $1 is the newest creation time, $2 the retention, $3 to $5 the cursor, $6 the limit. */
-    listJobsPastRetention: `select ${members(JOB, "j")}
+    listJobsPastRetention: `select ${JOB_COLUMNS}
       from ${jobs} j
       where created_at <= $1 and created_at >= $3 and (created_at, namespace, id) > ($3, $4, $5)
-        and due_at is null and status in ('succeeded', 'failed', 'cancelled')
+        and not ${IS_HELD} and status in ('succeeded', 'failed', 'cancelled')
         and wake_at > coalesce(ended_at, created_at) + $2
       order by created_at, namespace, id
       limit $6`,

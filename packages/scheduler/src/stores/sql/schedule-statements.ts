@@ -4,14 +4,14 @@ import {
   type Columns,
   type Dialect,
   EVIDENCE,
-  JOB_KEY,
   LEDGER,
   SCHEDULE,
   SCHEDULE_DECIDED,
   SCHEDULE_EDITED,
   SCHEDULE_KEY,
 } from "./builder.ts";
-import { jobStatements } from "./jobs.ts";
+import { JOB_KEY } from "./job-rows.ts";
+import { jobStatements } from "./job-statements.ts";
 
 /** A schedule, and the times before which its ledger rows and its evidence expire. */
 export const CUTOFFS: Columns = [
@@ -81,7 +81,8 @@ function readStatements({ table, rows, locked, skipLocked, isPostgres }: Dialect
 
     listUnfinishedRuns: `select id
       from ${jobs}
-      where schedule_uid = $1 and due_at is not null
+      where schedule_uid = $1
+        and (due_at is not null or lease_expires_at is not null or remote_state is not null)
       order by created_at, id`,
 
     listExistingJobKeys: `select j.namespace, j.id

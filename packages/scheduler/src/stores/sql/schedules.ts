@@ -20,8 +20,6 @@ import {
   type Columns,
   EVIDENCE,
   instantOf,
-  JOB,
-  JOB_KEY,
   LEDGER,
   type Row,
   recordOf,
@@ -29,6 +27,7 @@ import {
   SCHEDULE_KEY,
 } from "./builder.ts";
 import type { Database, Run, Statement } from "./database.ts";
+import { insertOf, JOB_INSERT, JOB_KEY } from "./job-rows.ts";
 import { loadJobs, writeJobs } from "./jobs.ts";
 import {
   CUTOFFS,
@@ -223,7 +222,7 @@ async function writeChanges(
   const batch = (text: string, columns: Columns, items: readonly object[]): readonly Statement[] =>
     items.length === 0 ? [] : [[text, [{ columns, items }]]];
   const statements = [
-    ...batch(sql.ofJobs.insert, JOB, jobs),
+    ...batch(sql.ofJobs.insert, JOB_INSERT, jobs.map(insertOf)),
     ...batch(sql.upsertLedger, LEDGER, ledger),
     ...batch(sql.appendEvidence, EVIDENCE, evidence),
     ...batch(update, SCHEDULE, kept),

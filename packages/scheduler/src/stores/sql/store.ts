@@ -1,15 +1,16 @@
 import type { Instant } from "@mesh/input";
 import type { Store } from "../store.ts";
-import { placeCalls } from "./assignments.ts";
+import { assignmentMethods } from "./assignments.ts";
 import type { Database } from "./database.ts";
-import { jobCalls } from "./jobs.ts";
+import type { JobDriver } from "./jobs.ts";
+import { jobMethods } from "./jobs.ts";
 import { listCalls } from "./lists.ts";
 import { pauseCalls } from "./pauses.ts";
 import { retentionCalls } from "./retention.ts";
 import { scheduleCalls } from "./schedules.ts";
 
 /** The store over a database that speaks SQL. Several schedulers of one process can share it. */
-export function sqlStore(given: Database): Store {
+export function sqlStore(given: Database, driver: JobDriver): Store {
   const { now, wentBack } = watchedClock(given.now);
   const database: Database = { ...given, now };
   let users = 0;
@@ -46,8 +47,8 @@ export function sqlStore(given: Database): Store {
     onNews: database.onNews,
     onWarning: (listener) => database.onWarning?.(listener) ?? (() => undefined),
     writers: database.writers,
-    ...jobCalls(database),
-    ...placeCalls(database),
+    ...jobMethods(database, driver),
+    ...assignmentMethods(database),
     ...retentionCalls(database),
     ...schedules,
     ...listCalls(database),

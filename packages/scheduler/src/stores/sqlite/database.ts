@@ -2,6 +2,7 @@ import type { Instant } from "@mesh/input";
 import { LostRaceError, StoreError } from "../errors.ts";
 import type { News, StoreWarning } from "../notifications.ts";
 import type { Dialect } from "../sql/builder.ts";
+import { isRows } from "../sql/builder.ts";
 import type { Database, Run } from "../sql/database.ts";
 import { realTimers } from "./commits.ts";
 import {
@@ -17,7 +18,7 @@ import { realPath } from "./inodes.ts";
 import { IN_MEMORY, usedByThisProcess } from "./lock.ts";
 import { makeTables } from "./migrate.ts";
 import { ONE_ROW, prepare, type SqliteDatabase } from "./statement.ts";
-import { checkConnection, connectionOf } from "./transaction.ts";
+import { atomically, checkConnection, connectionOf } from "./transaction.ts";
 
 /** When to poll for what a caller's transaction has written: nothing says when it commits. */
 const POLLS_MS = [0, 5, 20, 100, 500];
@@ -76,7 +77,9 @@ export function sqliteDatabase(
     within(transaction) {
       const own = connectionOf(transaction);
       return async (text, values) => {
-        const rows = prepare(await checked(own), text, values)(values);
+        const send = prepare(await checked(own), text, values);
+        const isBatch = isRows(values[0]) && values[0].items.length > 1;
+        const rows = isBatch ? atomically(own, () => send(values)) : send(values);
         current()?.verify();
         return rows;
       };

@@ -1,4 +1,3 @@
-import { TO_STOP } from "../../jobs/remote-assignment.ts";
 import { StoreError } from "../errors.ts";
 import type { News, StoreWarning } from "../notifications.ts";
 import type { Run } from "../sql/database.ts";
@@ -34,12 +33,13 @@ export interface OpenFile {
 }
 
 /** The number changes with `OpenFile` or the schema: other releases may be in the process. */
-const REGISTRY = /* @__PURE__ */ Symbol.for("@mesh/scheduler/sqlite-files/1");
+const REGISTRY = /* @__PURE__ */ Symbol.for("@mesh/scheduler/sqlite-files/2");
 /** How often an idle store checks its lock and its log. */
 const CHECK_MS = 1_000;
-/** Workers elsewhere do not die with a process here. */
-const FREE_CLAIMED = `update mesh_jobs set due_at = 0
-  where due_at < ${TO_STOP} and worker is not null`;
+/** Leases and reservations ended with the process that had the file. Remote assignments did not. */
+const FREE_CLAIMED = `
+  update mesh_jobs set lease_expires_at = 0 where lease_expires_at is not null;
+  update mesh_jobs set reserved_until = 0 where reserved_until is not null`;
 const ONE_DRIVER = "pass the driver that your service uses: sqliteStore(file, { driver })";
 
 /** The open files by real path. They are global, so that they survive a reload of this module. */

@@ -2,6 +2,7 @@ import type { Migration } from "../sql/migrate.ts";
 import { createTables } from "./migrations/001-create-tables.ts";
 import { listsAndPauses } from "./migrations/002-lists-and-pauses.ts";
 import { failedRuns } from "./migrations/003-failed-runs.ts";
+import { queue } from "./migrations/004-queue.ts";
 
 /** Append only: a released migration never changes. */
-export const MIGRATIONS: readonly Migration[] = [createTables, listsAndPauses, failedRuns];
+export const MIGRATIONS: readonly Migration[] = [createTables, listsAndPauses, failedRuns, queue];

@@ -37,6 +37,23 @@ export function checkConnection(own: SqliteDatabase, driver: SqliteDriver, path:
   }
 }
 
+/** Undoes all writes of `work` if it throws, whether or not a transaction is open. */
+export function atomically<T>(own: SqliteDatabase, work: () => T): T {
+  own.exec("savepoint mesh_batch");
+  try {
+    const result = work();
+    own.exec("release mesh_batch");
+    return result;
+  } catch (error) {
+    try {
+      own.exec("rollback to mesh_batch; release mesh_batch");
+    } catch {
+      // SQLite has rolled back the whole transaction, as it does when the disk is full.
+    }
+    throw error;
+  }
+}
+
 /** SQLite resolves a table name to the first attached database that has it. */
 function hasTables(own: SqliteDatabase, database: string): boolean {
   const schema = `"${database.replaceAll('"', '""')}".sqlite_master`;

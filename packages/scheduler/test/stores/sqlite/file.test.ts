@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
@@ -9,6 +9,7 @@ import { afterAll, expect, it, onTestFinished } from "vitest";
 import { createScheduler, isStoreError } from "../../../src/index.ts";
 import { sqliteStore } from "../../../src/sqlite.ts";
 import { settled } from "../../contracts/jobs.ts";
+import { fixture } from "../../contracts/released-store.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "mesh-scheduler-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -115,28 +116,17 @@ it("a transaction of the caller's that takes its time stops nobody but writers",
 });
 
 it("a run that failed before the ledger knew of failures is found after an upgrade", async () => {
-  const file = newFile();
-  const work = { a: () => Promise.reject(new Error("no")) };
-  const start = async () => {
-    const scheduler = createScheduler({
-      store: sqliteStore(file),
-      work,
-      onEvent: () => undefined,
-    });
-    onTestFinished(() => scheduler.stop());
-    await scheduler.start();
-    return scheduler;
-  };
-  const before = await start();
-  await before.apply({ name: "each", schedule: "0 0 1 1 *", jobTemplate: { work: "a" } });
-  const jobId = await before.trigger("each");
-  const failed = () => before.runs({ only: ["failed"] });
-  await expect.poll(failed, { timeout: 5_000 }).toMatchObject([{ jobId }]);
-  await before.stop();
+  const folder = mkdtempSync(join(tmpdir(), "mesh-upgrade-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, "jobs.db");
+  copyFileSync(fixture("sqlite.db"), file);
   const own = new DatabaseSync(file);
   own.exec(`drop index mesh_ledger_trouble; alter table mesh_pauses drop column began_at;
+    update mesh_jobs set status = 'failed' where id = 'allow-202603020900';
     update mesh_ledger set final_status = null; delete from mesh_steps where step = 3`);
   own.close();
-  const after = await start();
-  expect(await after.runs({ only: ["failed"] })).toMatchObject([{ jobId, status: "failed" }]);
+  const after = createScheduler({ store: sqliteStore(file) });
+  onTestFinished(() => after.stop());
+  const failed = await after.runs({ schedule: "allow", only: ["failed"] });
+  expect(failed).toMatchObject([{ jobId: "allow-202603020900" }]);
 });

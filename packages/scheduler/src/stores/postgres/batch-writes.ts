@@ -1,0 +1,98 @@
+import type { JobKey, JobRecord } from "../records.ts";
+import type { Database } from "../sql/database.ts";
+import type { JobDriver } from "../sql/jobs.ts";
+import { INDEX_ORDER } from "./session.ts";
+
+// The two writes that every Job makes. Their parameters are one list per column, separated by
+// newlines, which costs both sides a fraction of JSON. No valid name contains a newline, and JSON
+// escapes it; batches with other values take the general statements.
+
+const texts = (parameter: string): string => `string_to_array(${parameter}, e'\\n', '-')`;
+const numbers = (parameter: string): string => `${texts(parameter)}::bigint[]`;
+
+/** PostgreSQL's statements for the usual batches. */
+export function batchWrites({ run, table }: Database): Pick<JobDriver, "insertNew" | "complete"> {
+  const insert = `insert into ${table("jobs")} (
+      namespace, id, work, spec, run, created_at, due_at, wake_at, version, status)
+    select *, 1, 'pending'
+    from unnest(${texts("$1")}, ${texts("$2")}, ${texts("$3")}, ${texts("$4")}, ${texts("$5")},
+      ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")})`;
+
+  /** Returns the positions of the updated Jobs. */
+  const complete = `with completed as (
+      update ${table("jobs")} j
+      set version = i.version,
+        status = 'succeeded',
+        worker = $1,
+        claimed_at = i.claimed_at,
+        ended_at = i.ended_at,
+        wake_at = i.wake_at,
+        due_at = null,
+        lease_expires_at = null,
+        remote_state = null,
+        reserved_until = null
+      from unnest(${texts("$2")}, ${texts("$3")}, ${numbers("$4")}, ${numbers("$5")},
+          ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")})
+        with ordinality as i(namespace, id, created_at, version, claimed_at, ended_at, wake_at, n)
+      where j.namespace = i.namespace and j.id = i.id
+        and j.created_at + 0 = i.created_at and j.version = i.version - 1
+      returning i.n - 1 as position)
+    select coalesce(json_agg(position), '[]') as positions from completed
+    ${INDEX_ORDER}`;
+
+  return {
+    insertNew(jobs) {
+      if (!jobs.every((job) => isFresh(job) && hasPlainKey(job) && isPlain(job.work)))
+        return undefined;
+      const fields = [
+        "namespace",
+        "id",
+        "work",
+        "spec",
+        "run",
+        "createdAt",
+        "dueAt",
+        "wakeAt",
+      ] as const;
+      return run(insert, columnsOf(jobs, fields));
+    },
+    complete(jobs) {
+      const worker = jobs[0]?.worker;
+      const isUsual = (job: JobRecord): boolean =>
+        job.status === "succeeded" &&
+        job.history === undefined &&
+        job.worker === worker &&
+        hasPlainKey(job);
+      if (!jobs.every(isUsual)) return undefined;
+      const fields = [
+        "namespace",
+        "id",
+        "createdAt",
+        "version",
+        "claimedAt",
+        "endedAt",
+        "wakeAt",
+      ] as const;
+      return run(complete, [worker, ...columnsOf(jobs, fields)]).then(([row]) =>
+        (JSON.parse(row?.positions as string) as readonly number[]).map(
+          (i) => jobs[i] as JobRecord,
+        ),
+      );
+    },
+  };
+}
+
+/** Whether the Job is as `enqueue` creates it. */
+export const isFresh = ({ version, status, worker, history, scheduleUid }: JobRecord): boolean =>
+  version === 1 && status === "pending" && (worker ?? history ?? scheduleUid) === undefined;
+
+const isPlain = (name: string): boolean => name !== "-" && name !== "" && !name.includes("\n");
+const hasPlainKey = ({ namespace, id }: JobKey): boolean => isPlain(namespace) && isPlain(id);
+
+/** A hyphen stands for null. */
+function columnsOf(
+  jobs: readonly JobRecord[],
+  fields: readonly (keyof JobRecord)[],
+): readonly string[] {
+  return fields.map((field) => jobs.map((job) => job[field] ?? "-").join("\n"));
+}

@@ -1,0 +1,122 @@
+import { type Dialect, nameWithin, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
+import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, JOB_UPDATE } from "./job-rows.ts";
+
+export type JobStatements = ReturnType<typeof jobStatements>;
+
+/**
+ * The statements that write and read Jobs by key; `i` is the batch of rows in $1. Versions restart
+ * when an id is reused, so a guarded write also compares the creation time. Its `+ 0` keeps the
+ * planner on the primary key, because many Jobs can share a creation time.
+ */
+export function jobStatements({ table, rows, isPostgres, impatient }: Dialect) {
+  const jobs = table("jobs");
+  // SQLite does not accept an alias in `returning`.
+  const job = nameWithin(jobs);
+  const handlers = isPostgres ? "json_array_elements_text($1::json)" : "json_each($1)";
+  const insert = (lockTimeout: string): string => `insert into ${jobs} (
+      namespace, id, version, work, status, spec, run, history, schedule_uid,
+      created_at, due_at, wake_at, worker, claimed_at, ended_at, lease_expires_at, remote_state)
+    select
+      i."namespace", i."id", i."version", i."work", i."status", i."spec", i."run", i."history",
+      i."scheduleUid", i."createdAt", i."dueAt", i."wakeAt", i."worker", i."claimedAt",
+      i."endedAt", i."leaseExpiresAt", i."remoteState"
+    from ${rows(JOB_INSERT)} i${lockTimeout} where true
+    on conflict do nothing
+    returning namespace, id`;
+  return {
+    insert: insert(""),
+
+    /** For Jobs of several callers: gives up early if an open transaction has one of the ids. */
+    insertShared: insert(impatient),
+
+    load: `select ${JOB_COLUMNS}
+      from ${rows(JOB_KEY)} i
+      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
+
+    update: `update ${jobs}
+      set version = i."version",
+        status = i."status",
+        due_at = i."dueAt",
+        lease_expires_at = i."leaseExpiresAt",
+        remote_state = i."remoteState",
+        reserved_until = null,
+        wake_at = i."wakeAt",
+        worker = i."worker",
+        claimed_at = i."claimedAt",
+        ended_at = i."endedAt",
+        history = i."history"
+      from ${rows(JOB_UPDATE)} i
+      where ${job}.namespace = i."namespace" and ${job}.id = i."id"
+        and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version" - 1
+      returning ${job}.namespace, ${job}.id`,
+
+    remove: `delete from ${jobs}
+      where (namespace, id, version, created_at + 0) in (
+        select i."namespace", i."id", i."version", i."createdAt" from ${rows(JOB_UPDATE)} i)
+      returning ${job}.namespace, ${job}.id`,
+
+    /** $2 is the end of the lease. Also records an attempt that started under a reservation. */
+    renewLeases: `update ${jobs}
+      set lease_expires_at = $2,
+        due_at = null,
+        reserved_until = null,
+        status = i."status",
+        worker = i."worker",
+        claimed_at = i."claimedAt"
+      from ${rows(JOB_UPDATE)} i
+      where ${job}.namespace = i."namespace" and ${job}.id = i."id"
+        and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version"
+        and coalesce(${job}.lease_expires_at, ${job}.reserved_until) is not null
+      returning ${job}.namespace, ${job}.id`,
+
+    /** $1 is the handlers as a JSON array, $2 is now, $3 the limit. */
+    expiredLeases: `select ${JOB_COLUMNS}
+      from ${jobs} j
+      where work in (select value from ${handlers}) and lease_expires_at <= $2
+      order by lease_expires_at
+      limit $3`,
+
+    /** $1 is the handlers as a JSON array. */
+    nextLeaseEnd: `select min((
+        select min(lease_expires_at) from ${jobs}
+        where work = handler.value and lease_expires_at is not null)) as at
+      from ${handlers} handler`,
+
+    /** $1 is now, $2 the limit. */
+    waking: `select ${JOB_COLUMNS} from ${jobs} j where wake_at <= $1 order by wake_at limit $2`,
+
+    nextWake: `select min(wake_at) as at from ${jobs} where wake_at is not null`,
+
+    /** Seeks from one handler to the next, so that it never reads a backlog. */
+    waitingHandlers: `with recursive w(work) as (
+        select min(work) from ${jobs} where due_at is not null and worker is null
+        union all
+        select (select min(j.work) from ${jobs} j
+          where j.work > w.work and j.due_at is not null and j.worker is null)
+        from w where w.work is not null)
+      select w.work as "work",
+        (select min(j.due_at) from ${jobs} j
+          where j.work = w.work and j.lane = 'fifo'
+            and j.due_at is not null and j.worker is null) as "since"
+      from w where w.work is not null`,
+
+    recordFinalResults: `update ${table("ledger")} as l
+      set final_status = i."finalStatus", final_exit_code = i."finalExitCode"
+      from ${rows([...RUN_KEY, ...RUN_RESULT])} i
+      where l.schedule_uid = i."scheduleUid" and l.last_at = i."lastAt" and l.origin = i."origin"`,
+
+    /** Waits for a decision, but not for an edit in a caller's open transaction. */
+    lockSchedules: `select uid from ${table("schedules")}
+      where uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)
+      order by uid ${isPostgres ? "for key share" : ""}`,
+
+    /** $2 is now. Schedules that wait for the end of a run are decided again. */
+    wakeSchedules: `update ${table("schedules")}
+      set wake_at = $2, waits_for_run = false
+      where uid in (
+        select uid from ${table("schedules")}
+        where waits_for_run and uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)
+        ${isPostgres ? "for no key update skip locked" : ""})
+      returning uid`,
+  };
+}

@@ -1,0 +1,155 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { createScheduler, type EnqueuedJob } from "../../src/index.ts";
+import type { Store } from "../../src/stores/store.ts";
+import { gate, started } from "../support/started.ts";
+import { type StoreUnderTest, settled } from "./jobs.ts";
+
+/** How workers claim ahead, on every store that has reservations. */
+export function prefetchContract(name: string, make: () => Promise<StoreUnderTest>): void {
+  /** A store with waiting Jobs, which records what is reserved. */
+  async function backlog(count: number, fields: Partial<EnqueuedJob> = {}) {
+    const under = await make();
+    onTestFinished(() => under.end());
+    const reserved: string[] = [];
+    const store: Store = {
+      ...under.store,
+      async reserveJobs(request, isShort) {
+        const jobs = (await under.store.reserveJobs?.(request, isShort)) ?? [];
+        reserved.push(...jobs.map(({ record }) => record.id));
+        return jobs;
+      },
+    };
+    const client = createScheduler({ store });
+    onTestFinished(() => client.stop());
+    const jobs = Array.from({ length: count }, (_, i) => ({ work: "a", id: `j${i}`, ...fields }));
+    await client.enqueueMany(jobs);
+    const all = () => store.listJobs({ limit: 10_000 });
+    const allSucceed = () =>
+      settled(async () => (await all()).every(({ status }) => status === "succeeded"));
+    return { store, client, reserved, all, allSucceed };
+  }
+
+  /** A worker with one slot, whose handler hangs in a Job that has prefetched ones behind it. */
+  async function stuckWorker(store: Store, reserved: string[], end = () => {}) {
+    const { open, opened } = gate();
+    const stuck = gate();
+    const ran: string[] = [];
+    let id = "";
+    const a = ({ runId }: { runId: string }) => {
+      ran.push(runId);
+      if (id !== "" || !reserved.slice(0, -1).includes(runId)) return undefined;
+      id = runId;
+      stuck.open();
+      return opened.then(end);
+    };
+    const worker = await started({ a }, { store, concurrency: 1 });
+    await stuck.opened;
+    return { ...worker, id, ran, open };
+  }
+
+  describe(`prefetch on ${name}`, () => {
+    it("runs a backlog of short Jobs once each, within the concurrency", async () => {
+      const { store, client, reserved, allSucceed } = await backlog(2_000);
+      const ran: string[] = [];
+      let active = 0;
+      let most = 0;
+      const a = async ({ runId }: { runId: string }) => {
+        most = Math.max(most, ++active);
+        ran.push(await Promise.resolve(runId));
+        active -= 1;
+      };
+      await Promise.all([1, 2].map(() => started({ a }, { store, concurrency: 3 })));
+      await allSucceed();
+      expect([ran.length, new Set(ran).size]).toEqual([2_000, 2_000]);
+      expect(most).toBeLessThanOrEqual(6);
+      expect(await client.job(reserved[0] as string)).toMatchObject({ attempts: 1 });
+    });
+
+    it("never reserves a slow handler's Jobs, also beside a backlog of short ones", async () => {
+      const { store, client, reserved, allSucceed } = await backlog(1_000);
+      await client.enqueueMany(Array.from({ length: 40 }, (_, i) => ({ work: "b", id: `s${i}` })));
+      await started({ a: () => {}, b: () => sleep(30) }, { store });
+      await allSucceed();
+      expect(new Set(reserved.map((id) => id[0]))).toEqual(new Set(["j"]));
+    });
+
+    it("releases prefetched Jobs behind a slow one, which is then shown as running", async () => {
+      const { store, reserved, all } = await backlog(300);
+      const { id, reaches } = await stuckWorker(store, reserved);
+      await reaches(id, "running");
+      const attempts = new Set<number>();
+      await started({ a: ({ attempt }) => attempts.add(attempt) }, { store });
+      await settled(async () => (await all()).filter((job) => !job.endedAt).length === 1);
+      expect([...attempts]).toEqual([1]);
+    });
+
+    it("releases prefetched Jobs when it stops", async () => {
+      const { store, reserved, all } = await backlog(300);
+      const { scheduler, open } = await stuckWorker(store, reserved);
+      const stopped = scheduler.stop({ drainSeconds: 10 });
+      open();
+      await stopped;
+      expect((await all()).filter((job) => job.reservedUntil ?? job.history)).toEqual([]);
+    });
+
+    it("cancels a prefetched Job only if it has not run", async () => {
+      const { store, client, reserved, all } = await backlog(300);
+      const { ran, open } = await stuckWorker(store, reserved);
+      const id = reserved.at(-1) as string;
+      expect(await client.cancel(id)).toBe(true);
+      open();
+      await settled(async () => (await all()).filter((job) => !job.endedAt).length === 1);
+      expect(ran).not.toContain(id);
+    });
+
+    it("charges nothing for the reservations of a dead worker", async () => {
+      const { store, allSucceed } = await backlog(100, { countsLost: true });
+      await store.reserveJobs?.(
+        { works: ["a"], worker: "dead", limit: 100, leaseMs: 300 },
+        () => true,
+      );
+      const attempts = new Set<number>();
+      await started({ a: ({ attempt }) => attempts.add(attempt) }, { store });
+      await allSucceed();
+      expect([...attempts]).toEqual([1]);
+    });
+
+    it.each([
+      ["counts lost attempts", { countsLost: true }],
+      ["has a failure policy", { failurePolicy: { rules: [] } }],
+      ["has a deadline", { activeDeadlineSeconds: 600 }],
+      ["may have crashed a worker", undefined],
+    ])("stores the start of a Job that %s before its handler runs", async (_, fields) => {
+      const { store, client, reserved, allSucceed } = await backlog(300, fields);
+      const dead = { works: ["a"], worker: "dead", limit: 300, leaseMs: -1 };
+      if (fields === undefined) await store.reserveJobs?.(dead, () => true);
+      reserved.length = 0;
+      const statuses = new Set<unknown>();
+      const a = async ({ runId }: { runId: string }) => {
+        if (reserved.includes(runId)) statuses.add((await client.job(runId))?.status);
+      };
+      await started({ a }, { store });
+      await allSucceed();
+      expect([...statuses]).toEqual(["running"]);
+    });
+
+    it.each([
+      ["failure is ignored", () => Promise.reject(new Error("late")), "running"],
+      ["success completes the Job", () => {}, "succeeded"],
+    ])("after another worker took over an unrecorded attempt, its %s", async (_, end, status) => {
+      const { store, client, reserved, all } = await backlog(100);
+      const silent: Store = { ...store, keepJobs: async (jobs) => jobs };
+      const { id, open, scheduler } = await stuckWorker(silent, reserved, end);
+      const writes = (await all()).flatMap((before) => {
+        const claim = { status: "running", worker: "other", claimedAt: store.now() };
+        const next = { ...before, ...claim, version: before.version + 1, dueAt: 8e12 };
+        return before.id === id ? [{ before, next }] : [];
+      });
+      expect(await store.saveJobs(writes)).toHaveLength(1);
+      open();
+      await scheduler.stop({ drainSeconds: 10 });
+      expect(await client.job(id)).toMatchObject({ status });
+    });
+  });
+}

@@ -1,0 +1,33 @@
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import { firstSuccessEvent, jobEvents } from "../../src/events.ts";
+import { recordOfJob } from "../../src/jobs/enqueue.ts";
+import { advanceJob, firstSuccess } from "../../src/jobs/writes.ts";
+import { runtimeOf } from "../../src/scheduler.ts";
+import { memoryStore } from "../../src/testing.ts";
+import { endOf } from "../../src/worker/execute.ts";
+
+const optional = (min: number) => fc.option(fc.integer({ min, max: 5 }), { nil: undefined });
+const policy = fc.record({
+  backoffLimit: optional(0),
+  ttlSecondsAfterFinished: optional(0),
+  activeDeadlineSeconds: optional(1),
+  attemptDeadlineSeconds: optional(1),
+  countsLost: fc.boolean(),
+});
+const instant = fc.integer({ min: 1, max: 10_000 });
+
+it("a first success is stored and announced exactly as the state machine would", () => {
+  fc.assert(
+    fc.property(policy, instant, instant, instant, (fields, createdAt, claimedAt, at) => {
+      const runtime = runtimeOf({ store: memoryStore(() => createdAt) });
+      const created = recordOfJob(runtime, { work: "a", ...fields }, "default");
+      const record = { ...created, status: "running", worker: "w", claimedAt };
+      const { state, event } = endOf({ record }, { status: "stopped", exitCode: 0 }, at);
+      const { step, write } = advanceJob(record, state, event, runtime.retention);
+      expect(firstSuccess(record, state.job.spec, runtime.retention, at)).toEqual(write);
+      expect([firstSuccessEvent(record, at)]).toEqual(jobEvents(state, step, at));
+    }),
+    { numRuns: 1_000 },
+  );
+});
