@@ -20,7 +20,7 @@ const sections: readonly Section[] = [
   {
     text: "Library",
     folders: ["library", "examples/embed"],
-    order: `quickstart jobs schedules transactions workers postgres sqlite dashboard observability
+    order: `quickstart jobs schedules transactions workers postgres sqlite sql dashboard observability
       retention testing bundlers-and-tests production migrating`,
   },
   {

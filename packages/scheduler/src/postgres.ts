@@ -6,7 +6,7 @@ import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
 import { pooledCalls } from "./stores/postgres/calls.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
-import { grantStatements, migrationStatement } from "./stores/postgres/migration-sql.ts";
+import { grantStatements, lockTable, migrationStatement } from "./stores/postgres/migration-sql.ts";
 import { dropPreviousRelease } from "./stores/postgres/migrations/004-queue.ts";
 import { schedulerMigrations } from "./stores/postgres/migrations.ts";
 import { checkRole, checkSchema, quote } from "./stores/postgres/names.ts";
@@ -83,7 +83,7 @@ export function migrationSql(options: { readonly schema?: string | undefined } =
 export function finishUpgradeSql(options: { readonly schema?: string | undefined } = {}): string {
   checkNames("finishUpgradeSql", options, ["schema"]);
   const schema = quote(checkSchema(options.schema));
-  const statements = ["set local lock_timeout = 1000", ...dropPreviousRelease(schema)];
+  const statements = [...lockTable(`${schema}.jobs`, 1_000), ...dropPreviousRelease(schema)];
   return `do $$ begin\n  ${statements.join(";\n  ")};\nend $$;\n`;
 }
 

@@ -3,6 +3,8 @@ import { once } from "node:events";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../src/index.ts";
 import { grantsSql, migrate, migrationSql, postgresStore } from "../src/postgres.ts";
+import { migrationStatement } from "../src/stores/postgres/migration-sql.ts";
+import { schedulerMigrations } from "../src/stores/postgres/migrations.ts";
 import { quoteIfReserved } from "../src/stores/postgres/names.ts";
 import { settled } from "../test/contracts/jobs.ts";
 import { freshDatabase } from "./fresh-database.ts";
@@ -13,16 +15,16 @@ type Fixture = ReturnType<typeof postgresFixture>;
 async function atStepTwo() {
   const fixture = postgresFixture();
   const { admin, schema } = fixture;
-  await migrate(admin, { schema });
-  await admin.query(`drop index ${schema}.ledger_trouble;
-    alter table ${schema}.pauses drop column began_at; delete from ${schema}.steps where step = 3`);
+  const all = schedulerMigrations(schema);
+  await admin.query(migrationStatement({ ...all, migrations: all.migrations.slice(0, 2) }));
   return fixture;
 }
 
-async function expectMigrated({ admin, schema }: Fixture) {
-  await admin.query(`select began_at from ${schema}.pauses`);
+/** Step 4 is recorded only in a new schema, which no earlier release can be using. */
+async function expectMigrated({ admin, schema }: Fixture, steps = [1, 2, 3]) {
+  await admin.query(`select began_at, attempts from ${schema}.pauses, ${schema}.job_view`);
   const { rows } = await admin.query(`select step from ${schema}.steps order by step`);
-  expect(rows.map(({ step }) => step)).toEqual([1, 2, 3]);
+  expect(rows.map(({ step }) => step)).toEqual(steps);
 }
 
 it("replicas wait for pg_dump with a warning, and the tables stay usable", async () => {
@@ -40,6 +42,22 @@ it("replicas wait for pg_dump with a warning, and the tables stay usable", async
   expect(await once(dump, "close")).toEqual([0, null]);
   await Promise.all(starts);
   expect(codes("store.warning")).toEqual(starts.map(() => "migrationWaiting"));
+  await expectMigrated(fixture);
+});
+
+it("a migration waits long enough for autovacuum to yield, and blocks no Jobs meanwhile", async () => {
+  const fixture = await atStepTwo();
+  const { admin, schema, newPool, lock } = fixture;
+  const endVacuum = await lock("jobs", "share update exclusive");
+  const migrated = migrate(newPool(), { schema, onWarning: () => undefined });
+  const longWaits = `select mode from pg_locks join pg_stat_activity using (pid)
+    where relation = '${schema}.jobs'::regclass and not granted
+      and now() - query_start > current_setting('deadlock_timeout')::interval`;
+  await expect
+    .poll(async () => (await admin.query(longWaits)).rows, { timeout: 30_000 })
+    .toEqual([{ mode: "ShareUpdateExclusiveLock" }]);
+  await endVacuum();
+  await migrated;
   await expectMigrated(fixture);
 });
 
@@ -77,7 +95,7 @@ it.each([postgresFixture, atStepTwo])("psql runs the SQL, also twice (%#)", asyn
   const fixture = await setUp();
   const input = migrationSql({ schema: fixture.schema }).repeat(2);
   execFileSync("psql", ["-X", "-v", "ON_ERROR_STOP=1", serverUrl], { input, stdio: "pipe" });
-  await expectMigrated(fixture);
+  await expectMigrated(fixture, setUp === atStepTwo ? [1, 2, 3] : [1, 2, 3, 4]);
 });
 
 it("serializable transactions of callers migrate at once and keep their settings", async () => {
@@ -94,7 +112,7 @@ it("serializable transactions of callers migrate at once and keep their settings
     await client.query("commit");
   });
   await Promise.all(opened);
-  await expectMigrated(fixture);
+  await expectMigrated(fixture, [1, 2, 3, 4]);
 });
 
 it("a restricted role is told of missing grants and due migrations, then works", async () => {
@@ -116,6 +134,11 @@ it("a restricted role is told of missing grants and due migrations, then works",
   await scheduler.trigger("tick");
   await settled(() => codes("job.succeeded").length > 0);
   expect(codes("store.unreachable")).toEqual([]);
+  await admin.query(grantsSql({ schema, role }));
+  const viewed = await newPool({ connectionString: url.href }).query(
+    `select schedule from ${schema}.job_view`,
+  );
+  expect(viewed.rows).toEqual([{ schedule: "tick" }]);
 });
 
 it("a schema may be named by any key word", async () => {

@@ -1,8 +1,13 @@
 import { readFileSync } from "node:fs";
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
-import { postgresStore } from "../src/postgres.ts";
-import { fixture, releasedStoreContract } from "../test/contracts/released-store.ts";
+import { finishUpgradeSql, postgresStore } from "../src/postgres.ts";
+import { jobViewContract } from "../test/contracts/job-view.ts";
+import {
+  fixture,
+  releasedStoreContract,
+  type TestDatabase,
+} from "../test/contracts/released-store.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
 const SCHEMA = `
@@ -27,14 +32,19 @@ async function loadDump(connectionString: string) {
 }
 
 describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)("a dump written by release e67ec33", () => {
-  releasedStoreContract("postgres", async (contents) => {
+  const create = async (contents: "released" | "empty"): Promise<TestDatabase> => {
     const connectionString = await freshDatabase();
     if (contents === "released") await loadDump(connectionString);
     const pool = new pg.Pool({ connectionString });
     onTestFinished(() => pool.end());
     return {
       store: (now) => postgresStore(pool, { now }),
-      schema: async () => (await pool.query(SCHEMA)).rows,
+      async schema() {
+        if (contents === "released") await pool.query(finishUpgradeSql());
+        return (await pool.query(SCHEMA)).rows;
+      },
     };
-  });
+  };
+  releasedStoreContract("postgres", create);
+  jobViewContract("postgres", create);
 });

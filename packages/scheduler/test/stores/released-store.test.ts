@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { describe, onTestFinished } from "vitest";
 import { sqliteStore } from "../../src/sqlite.ts";
-import { fixture, releasedStoreContract } from "../contracts/released-store.ts";
+import { jobViewContract } from "../contracts/job-view.ts";
+import { fixture, releasedStoreContract, type TestDatabase } from "../contracts/released-store.ts";
 
 const SCHEMA = `
   select sql from sqlite_master where sql is not null and name not like 'sqlite_%'
@@ -19,11 +20,13 @@ function schemaOf(file: string) {
 }
 
 describe("a SQLite file written by release e67ec33", () => {
-  releasedStoreContract("sqlite", async (contents) => {
+  const create = async (contents: "released" | "empty"): Promise<TestDatabase> => {
     const folder = mkdtempSync(join(tmpdir(), "mesh-released-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const file = join(folder, "store.db");
     if (contents === "released") copyFileSync(fixture("sqlite.db"), file);
     return { store: (now) => sqliteStore(file, { now }), schema: async () => schemaOf(file) };
-  });
+  };
+  releasedStoreContract("sqlite", create);
+  jobViewContract("sqlite", create);
 });

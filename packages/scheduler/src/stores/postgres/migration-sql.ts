@@ -90,11 +90,28 @@ export function grantStatements(set: PostgresMigrations, role: string): readonly
   };
   return [
     `grant usage on schema ${schema} to ${quote(role)}`,
-    ...grant("select on", [set.stepsTable, ...declared("views")]),
+    ...grant("select on", [set.stepsTable]),
+    ...declared("views").flatMap((view) => grant("select on", [view]).map(ifExists)),
     ...grant("select, insert, update, delete on", declared("tables")),
     ...grant("usage on sequence", declared("sequences")),
   ];
 }
+
+/**
+ * PL/pgSQL that locks a table exclusively. Autovacuum yields only to a session that has waited for
+ * `deadlock_timeout`, so that wait is spent on a weaker lock, which blocks no reads or writes.
+ */
+export const lockTable = (table: string, timeoutMs = LOCK_MS): readonly string[] => [
+  `perform set_config('lock_timeout', (setting::int + 1000)::text, true)
+      from pg_settings where name = 'deadlock_timeout'`,
+  `lock table ${table} in share update exclusive mode`,
+  `perform set_config('lock_timeout', '${timeoutMs}', true)`,
+  `lock table ${table}`,
+];
+
+/** Grants may run before an upgrade, when the objects that it adds do not exist yet. */
+const ifExists = (grant: string): string =>
+  `do 'begin ${grant.replaceAll("'", "''")}; exception when undefined_table then null; end'`;
 
 function applyIfPending(
   set: PostgresMigrations,
@@ -102,7 +119,9 @@ function applyIfPending(
   step: number,
 ): string {
   const schema = quote(set.schema);
-  const locks = (migration.locks ?? []).map((table) => `lock table ${schema}.${table}`);
+  const locks = (migration.locks ?? []).flatMap((table) =>
+    lockTable(`${schema}.${table}`, set.lockTimeoutMs),
+  );
   const statements = [...locks, ...migration.statements];
   const conditions = [`applied_step < ${step}`];
   if (migration.isCompatible) {

@@ -1,4 +1,5 @@
 import type { PostgresMigration } from "../migration-sql.ts";
+import { createJobView } from "./004-job-view.ts";
 
 /**
  * Gives leases, remote assignments and reservations columns of their own, and indexes waiting Jobs
@@ -8,6 +9,7 @@ export const queue = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "jobs_queue",
   locks: ["jobs"],
+  views: ["job_view"],
   statements: [
     // Pages keep room for a second version of each row, so that a reservation writes no index.
     `alter table ${schema}.jobs
@@ -34,8 +36,13 @@ export const queue = (schema: string): PostgresMigration => ({
     `create index jobs_leases on ${schema}.jobs (work, lease_expires_at)
       where lease_expires_at is not null`,
     `create index jobs_remote on ${schema}.jobs (worker) where remote_state is not null`,
+    // Without statistics the planner takes the new columns for non-null, and ignores these indexes.
+    `if exists (select from ${schema}.jobs) then
+      analyze ${schema}.jobs (lane, lease_expires_at, remote_state, reserved_until);
+    end if`,
     // No earlier release can be using a new schema.
     `if applied_step = 0 then ${dropPreviousRelease(schema).join(";\n")}; end if`,
+    createJobView(schema),
   ],
 });
 
@@ -56,7 +63,8 @@ export const dropPreviousRelease = (schema: string): readonly string[] => [
 
 /**
  * Lets release e67ec33 run beside this one. It keeps lease ends and remote states in `due_at`, and
- * knows nothing of reservations. Its own leases and all remote assignments are kept in both forms.
+ * knows nothing of reservations. Leases and remote assignments are kept in both forms, so either
+ * release takes over the Jobs of a dead process of the other.
  */
 const previousRelease = (schema: string): readonly string[] => [
   `create function ${schema}.translate_due_at() returns trigger language plpgsql as $$
@@ -83,12 +91,11 @@ const previousRelease = (schema: string): readonly string[] => [
       return new;
     end $$`,
   `create trigger translate_insert before insert on ${schema}.jobs for each row
-    when (new.worker is not null and new.lease_expires_at is null)
+    when (new.worker is not null)
     execute function ${schema}.translate_due_at()`,
   `create trigger translate_update before update of due_at on ${schema}.jobs for each row
-    when (new.remote_state is not null
-      or new.worker is not null and new.due_at is not null
-      or old.worker is not null and old.due_at is not null
-      or new.lease_expires_at is not null and (new.worker is null or new.ended_at is not null))
+    when (new.lease_expires_at is not null
+      or new.remote_state is not null
+      or new.worker is not null and new.due_at is not null)
     execute function ${schema}.translate_due_at()`,
 ];

@@ -1,4 +1,5 @@
 import type { Migration } from "../../sql/migrate.ts";
+import { CREATE_JOB_VIEW } from "./004-job-view.ts";
 
 /**
  * Gives leases, remote assignments and reservations columns of their own, and indexes waiting Jobs
@@ -28,5 +29,6 @@ export const queue: Migration = {
     `create index mesh_jobs_reserved on mesh_jobs (reserved_until)
       where reserved_until is not null`,
     "create index mesh_jobs_remote on mesh_jobs (worker) where remote_state is not null",
+    CREATE_JOB_VIEW,
   ],
 };
