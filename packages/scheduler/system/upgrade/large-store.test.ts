@@ -1,0 +1,170 @@
+import { createHash, randomUUID } from "node:crypto";
+import { copyFileSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import pg from "pg";
+import { expect, it, onTestFinished } from "vitest";
+import type { Store } from "../../src/index.ts";
+import { PLACED, TO_STOP } from "../../src/jobs/remote-assignment.ts";
+import { defaultDriver } from "../../src/stores/sqlite/driver.ts";
+import { query } from "../../src/stores/sqlite/statement.ts";
+import { fixture } from "../../test/contracts/released-store.ts";
+import { WRITTEN_AT } from "../../test/fixtures/e67ec33/read.ts";
+import { freshDatabase } from "../fresh-database.ts";
+import { buildReleases, type Release } from "./releases.ts";
+
+const { previous, current, scratch } = await buildReleases();
+const JOBS = 1_000_000;
+/** Each Job of the fixture is copied this often. Waiting and succeeded Jobs make up the rest. */
+const COPIES = 1_000;
+const now = () => WRITTEN_AT;
+
+const COLUMNS = `namespace, id, version, work, status, spec, created_at, wake_at, worker,
+  claimed_at, ended_at, history, schedule_uid, run`;
+/** The meanings of the old `due_at`, and the columns that have them now. */
+const BEFORE = `${COLUMNS}, case when worker is null then due_at end,
+  case when worker is not null and due_at < ${TO_STOP} then due_at end,
+  case due_at when ${PLACED} then 'run' when ${TO_STOP} then 'stop' end`;
+const AFTER = `${COLUMNS}, case when worker is null then due_at end, lease_expires_at, remote_state`;
+
+async function postgres() {
+  const location = await freshDatabase();
+  const pool = new pg.Pool({ connectionString: location });
+  onTestFinished(() => pool.end());
+  await pool.query(`${readFileSync(fixture("postgres.sql"), "utf8")}; reset all`);
+  const run = async (sql: string) => (await pool.query(sql)).rows;
+  const indexBuilds =
+    "select from pg_stat_progress_create_index where datname = current_database()";
+  return {
+    location,
+    jobs: "mesh.jobs",
+    run,
+    store: (release: Release) => release.postgresStore(pool, { now }),
+    checksum: (columns: string) =>
+      run(`select sum(hashtextextended(row(${columns})::text, 0)) from mesh.jobs`),
+    isHalfway: async () => (await run(indexBuilds)).length > 0,
+  };
+}
+
+async function sqlite() {
+  const location = join(scratch, `${randomUUID()}.db`);
+  copyFileSync(fixture("sqlite.db"), location);
+  const Driver = await defaultDriver();
+  async function run(sql: string) {
+    const connection = new Driver(location);
+    try {
+      connection.exec("pragma synchronous = off; pragma cache_size = -200000");
+      return query(connection, sql);
+    } finally {
+      connection.close();
+    }
+  }
+  return {
+    location,
+    Driver,
+    jobs: "mesh_jobs",
+    run,
+    store: (release: Release) => release.sqliteStore(location, { now }),
+    async checksum(columns: string) {
+      const hash = createHash("sha1");
+      for (let after = 0; ; after += 20_000) {
+        const [chunk] =
+          await run(`select cast(group_concat(json_array(${columns})) as blob) as bytes
+          from mesh_jobs where rowid > ${after} and rowid <= ${after + 20_000}`);
+        if (!chunk?.bytes) return { after, digest: hash.digest("hex") };
+        hash.update(chunk.bytes as Uint8Array);
+      }
+    },
+    // Uncommitted pages have spilled into the write-ahead log.
+    isHalfway: async () =>
+      (statSync(`${location}-wal`, { throwIfNoEntry: false })?.size ?? 0) > 1e5,
+  };
+}
+
+async function withStore<T>(store: Store, use: (store: Store) => Promise<T>): Promise<T> {
+  await store.open();
+  return use(store).finally(() => store.close());
+}
+
+/** Adds the two states that the fixture lacks, and returns all Jobs. */
+async function addAssignments(store: Store) {
+  const scheduler = previous.createScheduler({ store });
+  for (const id of ["assigned", "stopping"]) await scheduler.enqueue({ id, work: "container" });
+  await store.placeJobs({ works: ["container"], limit: 2 }, (jobs) =>
+    jobs.map((job) => ({ job, worker: "node" })),
+  );
+  await scheduler.cancel("stopping");
+  await scheduler.stop();
+  return store.listJobs({ limit: 1000 });
+}
+
+/** Copies Jobs into numbered namespaces. */
+const copySql = (jobs: string, prefix: string, copies: number, condition: string) => `
+  with recursive numbers (n) as (select 1 union all select n + 1 from numbers where n < ${copies}),
+    originals as materialized (select * from ${jobs} where namespace = 'default' and ${condition})
+  insert into ${jobs} (${COLUMNS}, due_at)
+  select '${prefix}' || (n + ${JOBS}), id, version, work, status, spec, created_at, wake_at, worker,
+    claimed_at, ended_at,
+    replace(history, '"namespace":"default"', '"namespace":"${prefix}' || (n + ${JOBS}) || '"'),
+    schedule_uid, run, due_at
+  from numbers cross join originals`;
+
+it.each([
+  ["PostgreSQL", postgres],
+  ["SQLite", sqlite],
+] as const)(
+  "1 000 000 Jobs on %s migrate whole after a migration was killed",
+  async (name, create) => {
+    const { location, jobs, run, store, checksum, isHalfway } = await create();
+    const count = async () => Number((await run(`select count(*) as n from ${jobs}`))[0]?.n);
+    const originals = await withStore(store(previous), addAssignments);
+    await run(copySql(jobs, "every", COPIES, "true"));
+    await run(copySql(jobs, "queued", 300_000, "id = 'pending'"));
+    await run(copySql(jobs, "succeeded", JOBS - (await count()), "id = 'succeeded'"));
+    const before = await checksum(BEFORE);
+
+    const killed = current.spawn("open-store", location);
+    await expect.poll(isHalfway, { timeout: 120_000, interval: 5 }).toBe(true);
+    expect(await killed.kill("SIGKILL")).toBe("SIGKILL");
+    await expect(run(`select remote_state from ${jobs} limit 1`)).rejects.toThrow(
+      /column.*remote_state/,
+    );
+    expect(await withStore(store(previous), (old) => old.loadJobs(originals))).toEqual(
+      expect.arrayContaining([...originals]),
+    );
+
+    const startedAt = performance.now();
+    expect(await current.spawn("open-store", location).exited).toBe(0);
+    console.info(`${name}: migrated in ${Math.round(performance.now() - startedAt)} ms`);
+    expect(await count()).toBe(JOBS);
+    expect(await checksum(AFTER)).toEqual(before);
+
+    await withStore(store(current), async (migrated) => {
+      for (const job of originals) expect(await migrated.loadJobs([job])).toEqual([job]);
+      expect(await migrated.placedJobs(["node"], { isToStop: true })).toHaveLength(COPIES + 1);
+      // Thousands of Jobs share each due time, and no claim may step over one of them.
+      const claim = { works: ["remote"], worker: "new", limit: 500, leaseMs: 1_000 };
+      const oldest = `select count(*) as n from ${jobs} where work = 'remote' and worker is null
+      and due_at = ${originals.find(({ id }) => id === "pending")?.dueAt}`;
+      const waiting = async () => Number((await migrated.database?.run(oldest, []))?.[0]?.n);
+      const backlog = await waiting();
+      for (let i = 0; i < 4; i += 1) await migrated.claimJobs(claim);
+      expect(await waiting()).toBe(backlog - 4 * claim.limit);
+    });
+  },
+);
+
+it("the manual's rollback returns a SQLite file to e67ec33, and it upgrades again", async () => {
+  const { location, Driver, store } = await sqlite();
+  const listJobs = (release: Release) =>
+    withStore(store(release), (open) => open.listJobs({ limit: 1000 }));
+  const jobs = await withStore(store(previous), addAssignments);
+  expect(await listJobs(current)).toEqual(jobs);
+  await expect(listJobs(previous)).rejects.toMatchObject({ code: "newer" });
+
+  const page = readFileSync(new URL("../../../../docs/library/sqlite.md", import.meta.url), "utf8");
+  const connection = new Driver(location);
+  connection.exec(/^begin immediate;.*?^commit;/ms.exec(page)?.[0] as string);
+  connection.close();
+  expect(await listJobs(previous)).toEqual(jobs);
+  expect(await listJobs(current)).toEqual(jobs);
+});

@@ -1,0 +1,10 @@
+// open-store LOCATION: migrates the store at a PostgreSQL URL or in a SQLite file, and exits.
+import pg from "pg";
+import { postgresStore, sqliteStore } from "./library.ts";
+
+const location = process.argv[2] as string;
+const store = location.startsWith("postgres://")
+  ? postgresStore(new pg.Pool({ connectionString: location, allowExitOnIdle: true }))
+  : sqliteStore(location);
+await store.open();
+await store.close();

@@ -1,0 +1,74 @@
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { build, type Plugin } from "esbuild";
+import { afterAll, onTestFinished } from "vitest";
+
+const root = fileURLToPath(new URL("../../../..", import.meta.url));
+const PROGRAMS = ["library", "open-store", "service"];
+
+export type Release = Awaited<ReturnType<typeof bundle>>;
+
+/** Builds release e67ec33 from the Git history, which a shallow clone lacks, and the work tree. */
+export async function buildReleases() {
+  const scratch = mkdtempSync(join(tmpdir(), "mesh-upgrade-"));
+  afterAll(() => rmSync(scratch, { recursive: true }));
+  const archive = join(scratch, "release.tar");
+  execFileSync("git", ["archive", "-o", archive, "e67ec33", "packages/*/src/*"], { cwd: root });
+  execFileSync("tar", ["-xf", archive, "-C", scratch]);
+  symlinkSync(join(root, "node_modules"), join(scratch, "node_modules"));
+  return {
+    scratch,
+    previous: await bundle(scratch, join(scratch, "previous")),
+    current: await bundle(root, join(scratch, "current")),
+  };
+}
+
+async function bundle(checkout: string, outdir: string) {
+  await build({
+    entryPoints: PROGRAMS.map((name) => fileURLToPath(new URL(`${name}.ts`, import.meta.url))),
+    outdir,
+    outExtension: { ".js": ".mjs" },
+    bundle: true,
+    format: "esm",
+    platform: "node",
+    target: "node20",
+    packages: "external",
+    plugins: [workspacesOf(checkout)],
+  });
+  // Unlike an import, this is not transformed by Vitest.
+  const library: typeof import("./library.ts") = createRequire(import.meta.url)(
+    join(outdir, "library.mjs"),
+  );
+  return {
+    ...library,
+    /** Starts a process that ends with the test. `exited` gives its exit code or signal. */
+    spawn(program: "open-store" | "service", ...args: string[]) {
+      const child = spawn(process.execPath, [join(outdir, `${program}.mjs`), ...args], {
+        stdio: "inherit",
+      });
+      const exited = once(child, "exit").then(([code, signal]) => code ?? signal);
+      const kill = (signal: NodeJS.Signals) => {
+        child.kill(signal);
+        return exited;
+      };
+      onTestFinished(() => kill("SIGKILL"));
+      return { exited, kill };
+    },
+  };
+}
+
+/** Resolves `@mesh/*` to the sources in `checkout`. The dashboard is never loaded. */
+const workspacesOf = (checkout: string): Plugin => ({
+  name: "workspaces",
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /^@mesh\// }, ({ path }) => {
+      const [, name, entry = "index"] = path.split("/");
+      if (name === "page") return { external: true };
+      return { path: join(checkout, `packages/${name}/src/${entry}.ts`) };
+    }),
+});
