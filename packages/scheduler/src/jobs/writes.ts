@@ -95,12 +95,10 @@ function transitionKeepingFailure(state: WorkState, event: JobEvent): Transition
 /** The write that `advanceJob` returns for the success of a first attempt, without the state. */
 export function firstSuccess(
   before: JobRecord,
-  { ttlSecondsAfterFinished }: WorkSpec,
-  { jobSeconds }: Retention,
-  at: Instant,
+  { at, keepSeconds }: { readonly at: Instant; readonly keepSeconds: number },
 ): JobWrite {
   const endedAt = Math.max(at, before.claimedAt ?? at, before.createdAt);
-  const wakeAt = endedAt + (ttlSecondsAfterFinished ?? jobSeconds) * 1000;
+  const wakeAt = endedAt + keepSeconds * 1000;
   const version = before.version + 1;
   const next = { ...before, version, status: "succeeded", dueAt: undefined, endedAt, wakeAt };
   return { before, next, endsRun: true };

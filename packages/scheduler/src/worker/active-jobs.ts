@@ -10,23 +10,23 @@ import { type AttemptEnding, endOf, LOST, runHandler } from "./execute.ts";
 import type { Handler } from "./handler.ts";
 import { recordAttempt } from "./pace.ts";
 import { giveBack, report, reportLate } from "./report.ts";
-import type { Running, WorkerState } from "./state.ts";
+import type { Running, StartingJob, WorkerState } from "./state.ts";
 import { isFirstSuccess } from "./successes.ts";
 
 /** Starts the handler of a claimed Job, in a slot that it has occupied `since` a monotonic time. */
 export function startAttempt(
   worker: WorkerState,
-  { record, spec }: Pick<Running, "record" | "spec">,
+  { record, spec }: StartingJob,
   { since: startedAt, isRecorded }: { readonly since: number; readonly isRecorded: boolean },
 ): void {
   const attempt: Running = {
     record,
-    spec,
+    ttlSeconds: spec.ttlSecondsAfterFinished,
     controller: undefined,
     abortReason: undefined,
     startedAt,
     leaseEndsAt: startedAt + (record.dueAt ?? 0) - worker.runtime.store.now(),
-    isolatedUntil: startedAt + (record.history ? crashIsolationMs(readJob(record)) : 0),
+    isolatedUntil: record.history ? startedAt + crashIsolationMs(readJob(record)) : 0,
     ending: undefined,
     isRecorded,
     deadlineTimer: undefined,
@@ -38,7 +38,7 @@ export function startAttempt(
   worker.running.add(attempt);
   worker.busy += 1;
   worker.progressAt = startedAt;
-  watchDeadline(worker, attempt);
+  if (spec.activeDeadlineSeconds || spec.attemptDeadlineSeconds) watchDeadline(worker, attempt);
   const handler = worker.handlers.get(record.work) as Handler;
   const signal = (): AbortSignal => signalOf(attempt);
   const around = worker.runtime.telemetry?.around;
@@ -55,16 +55,16 @@ function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
   clearTimers(attempt);
   worker.busy -= 1;
   recordAttempt(worker.pace, attempt.record, performance.now() - attempt.startedAt);
-  if (!isFirstSuccess(attempt, ending)) void storeEnding(worker, attempt, ending);
-  else {
-    void worker
-      .succeed(attempt)
-      .then((isStored) =>
-        isStored ? forget(worker, attempt) : storeEnding(worker, attempt, ending),
-      );
-  }
+  if (isFirstSuccess(attempt, ending)) worker.succeed(attempt);
+  else void storeEnding(worker, attempt, ending);
   // The next attempt can start while this ending is stored.
   worker.onFreeSlot();
+}
+
+/** Follows the write of a first success. */
+export function afterSuccess(worker: WorkerState, attempt: Running, isStored: boolean): void {
+  if (isStored) forget(worker, attempt);
+  else void storeEnding(worker, attempt, attempt.ending as AttemptEnding);
 }
 
 async function storeEnding(
@@ -164,10 +164,9 @@ async function mustAwaitEnd({ runtime }: WorkerState, attempt: Running): Promise
 
 /** A deadline that falls while the handler runs; the store has it too, should this process die. */
 function watchDeadline(worker: WorkerState, attempt: Running): void {
-  const { activeDeadlineSeconds, attemptDeadlineSeconds } = attempt.spec;
-  if (!activeDeadlineSeconds && !attemptDeadlineSeconds) return;
   const { now } = worker.runtime.store;
   const first = readJob(attempt.record);
+  const { activeDeadlineSeconds, attemptDeadlineSeconds } = first.job.spec;
   const started = currentTask(first).startedAt ?? now();
   const end = Math.min(
     first.job.createdAt + (activeDeadlineSeconds ?? Infinity) * 1000,

@@ -6,7 +6,7 @@ import type { ReservedJob } from "../stores/store.ts";
 import { startAttempt } from "./active-jobs.ts";
 import { prefetchCount } from "./pace.ts";
 import { claimAndStart } from "./slots.ts";
-import type { Running, WorkerState } from "./state.ts";
+import type { StartingJob, WorkerState } from "./state.ts";
 
 // On a backlog of short Jobs a worker reserves some ahead of its free slots. A reserved Job stays
 // pending in the store, so one that never starts is charged nothing, even after a crash. Most run
@@ -118,7 +118,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
 function unrecordedStart(
   worker: WorkerState,
   { record: reserved, wasAbandoned }: ReservedJob,
-): Pick<Running, "record" | "spec"> | undefined {
+): StartingJob | undefined {
   const { history, scheduleUid, wakeAt } = reserved;
   if (wasAbandoned || (history ?? scheduleUid ?? wakeAt) !== undefined) return undefined;
   const record = claimedRecord(worker, reserved, reserved.version);

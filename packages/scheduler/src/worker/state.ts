@@ -18,10 +18,16 @@ export interface WorkerOptions {
 /** A Job that this process has claimed. */
 export type ClaimedJob = Pick<Sending, "record" | "state">;
 
+/** A Job that is about to start. */
+export interface StartingJob {
+  readonly record: JobRecord;
+  readonly spec: WorkSpec;
+}
+
 /** An attempt that runs in this process. Its times are on the monotonic clock. */
 export interface Running {
   record: JobRecord;
-  readonly spec: WorkSpec;
+  readonly ttlSeconds: number | undefined;
   /** Created when the handler first reads `signal`. */
   controller: AbortController | undefined;
   abortReason: Error | undefined;
@@ -52,8 +58,8 @@ export interface WorkerState extends WorkerOptions {
   readonly running: Set<Running>;
   /** Sends events in one batch with those of other attempts that end at the same time. */
   readonly send: (sending: Sending) => Promise<Sent | undefined>;
-  /** Stores the success of a first attempt, also in a batch. False if it must be sent instead. */
-  readonly succeed: (attempt: Running) => Promise<boolean>;
+  /** Stores the success of a first attempt, also in a batch. */
+  readonly succeed: (attempt: Running) => void;
   readonly wake: () => void;
   readonly onFreeSlot: () => void;
   /** Called once, when no attempt is running or waiting to be stored. */

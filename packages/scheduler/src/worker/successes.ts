@@ -1,5 +1,6 @@
 import { firstSuccessEvent } from "../events.ts";
 import { firstSuccess } from "../jobs/writes.ts";
+import { inBatches } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { keyText } from "../stores/records.ts";
 import type { AttemptEnding } from "./execute.ts";
@@ -8,7 +9,7 @@ import type { Running } from "./state.ts";
 // Most attempts are the first of their Job, and succeed. Such a Job is stored as columns, from which
 // `replayJob` derives its state, so these attempts are written without building that state at all.
 
-/** Whether `storeSuccesses` can store this ending. */
+/** Whether `successWriter` can store this ending. */
 export function isFirstSuccess(
   { record, isReleased }: Running,
   { status }: AttemptEnding,
@@ -19,20 +20,24 @@ export function isFirstSuccess(
 }
 
 /**
- * Completes the Jobs in one statement, and returns for each whether that worked. After a conflict
- * or an error, the caller reports the attempt like any other.
+ * Returns a function that completes Jobs in shared statements. `onWritten` gets false after a
+ * conflict or an error, and must then report the attempt like any other.
  */
-export async function storeSuccesses(
+export function successWriter(
   { store, retention, emit }: Runtime,
-  attempts: readonly Pick<Running, "record" | "spec">[],
-): Promise<readonly boolean[]> {
-  const at = store.now();
-  const writes = attempts.map(({ record, spec }) => firstSuccess(record, spec, retention, at));
-  const keys = await store.saveJobs(writes).catch(() => []);
-  const written = keys.length === writes.length ? undefined : new Set(keys.map(keyText));
-  return attempts.map(({ record }) => {
-    if (written?.delete(keyText(record)) === false) return false;
-    emit(firstSuccessEvent(record, at));
-    return true;
-  });
+  onWritten: (attempt: Running, isStored: boolean) => void,
+): (attempt: Running) => void {
+  return inBatches(async (attempts: readonly Running[]) => {
+    const at = store.now();
+    const writes = attempts.map(({ record, ttlSeconds }) =>
+      firstSuccess(record, { at, keepSeconds: ttlSeconds ?? retention.jobSeconds }),
+    );
+    const keys = await store.saveJobs(writes).catch(() => []);
+    const written = keys.length === writes.length ? undefined : new Set(keys.map(keyText));
+    for (const attempt of attempts) {
+      const isStored = written?.delete(keyText(attempt.record)) ?? true;
+      if (isStored) emit(firstSuccessEvent(attempt.record, at));
+      onWritten(attempt, isStored);
+    }
+  }, store.writers);
 }

@@ -7,7 +7,7 @@ import { waitAtMost } from "../runtime/timers.ts";
 import type { JobKey, JobRecord } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 import type { ClaimRequest, InsertOptions } from "../stores/store.ts";
-import { abortAll, allStored } from "./active-jobs.ts";
+import { abortAll, afterSuccess, allStored } from "./active-jobs.ts";
 import { abortExpired, currentLeaseMs, followsOutage, reclaimer, renewLeases } from "./leases.ts";
 import { isShort, MAX_PREFETCH, newPace } from "./pace.ts";
 import type { Prefetch } from "./prefetch.ts";
@@ -15,7 +15,7 @@ import { createPrefetch } from "./prefetch.ts";
 import { claimAndStart } from "./slots.ts";
 import { stallWatcher } from "./stalls.ts";
 import type { WorkerOptions, WorkerState } from "./state.ts";
-import { storeSuccesses } from "./successes.ts";
+import { successWriter } from "./successes.ts";
 
 /** Runs Jobs in this process. */
 export interface Worker {
@@ -35,15 +35,14 @@ export interface Worker {
 }
 
 export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
-  const { store } = runtime;
   const worker: WorkerState = {
     ...options,
     runtime,
     id: runtime.newId(),
     works: [...options.handlers.keys()],
     running: new Set(),
-    send: batched((sendings) => sendEvents(runtime, sendings), store.writers),
-    succeed: batched((attempts) => storeSuccesses(runtime, attempts), store.writers),
+    send: batched((sendings) => sendEvents(runtime, sendings)),
+    succeed: successWriter(runtime, (attempt, isStored) => afterSuccess(worker, attempt, isStored)),
     wake: () => loop.wake(),
     onFreeSlot() {
       prefetch.fillSlots();

@@ -25,7 +25,8 @@ it("a first success is stored and announced exactly as the state machine would",
       const record = { ...created, status: "running", worker: "w", claimedAt };
       const { state, event } = endOf({ record }, { status: "stopped", exitCode: 0 }, at);
       const { step, write } = advanceJob(record, state, event, runtime.retention);
-      expect(firstSuccess(record, state.job.spec, runtime.retention, at)).toEqual(write);
+      const keepSeconds = fields.ttlSecondsAfterFinished ?? runtime.retention.jobSeconds;
+      expect(firstSuccess(record, { at, keepSeconds })).toEqual(write);
       expect([firstSuccessEvent(record, at)]).toEqual(jobEvents(state, step, at));
     }),
     { numRuns: 1_000 },

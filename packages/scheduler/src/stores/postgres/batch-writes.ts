@@ -94,5 +94,16 @@ function columnsOf(
   jobs: readonly JobRecord[],
   fields: readonly (keyof JobRecord)[],
 ): readonly string[] {
-  return fields.map((field) => jobs.map((job) => job[field] ?? "-").join("\n"));
+  return fields.map((field) => {
+    // Neighbours mostly share their instants, and formatting one is slow.
+    let previous: unknown;
+    let text = "-";
+    const values = jobs.map((job) => {
+      const value = job[field];
+      if (value !== previous) text = String(value ?? "-");
+      previous = value;
+      return text;
+    });
+    return values.join("\n");
+  });
 }

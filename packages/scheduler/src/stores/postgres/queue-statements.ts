@@ -47,13 +47,11 @@ export function queueStatements(jobs: string): QueueStatements {
       ${INDEX_ORDER}`,
 
     /** Changes no indexed column, so that PostgreSQL updates the row within its page (HOT). */
-    reserve: `with picked as materialized (${picked})
-      update ${jobs} j
+    reserve: `update ${jobs} j
       set version = version + 1,
         reserved_until = $4,
         was_abandoned = was_abandoned or reserved_until is not null
-      from picked
-      where j.ctid = picked.ctid
+      where ctid = any(array(select ctid from (${picked}) picked))
       returning namespace, id, version, work, spec, run, history, schedule_uid, created_at,
         wake_at, nullif(was_abandoned, false) as was_abandoned, j.due_at, seq
       ${INDEX_ORDER}`,

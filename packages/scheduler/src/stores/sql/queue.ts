@@ -48,7 +48,7 @@ interface Lanes {
 
 const START = Number.MIN_SAFE_INTEGER;
 /** How long a backlog can hide a new Job of another handler. */
-const SCAN_MS = 20;
+const SCAN_MS = 50;
 /** A slower scan is walking dead rows, which an open snapshot keeps from being vacuumed. */
 const SLOW_SCAN_MS = 10;
 /** Slow scans get one part in this many of the time. */
