@@ -69,7 +69,7 @@ export function endOf(
 const SOURCE = Symbol("source");
 type WithSource = { readonly [SOURCE]: AttemptSource };
 
-// Each of these costs more than the rest of an attempt, so it is computed on first use. They are own
+// Each costs more than the rest of an attempt, so it is computed on first use. They are own
 // properties, to survive `{ ...context }`, and share their getters, to keep contexts cheap.
 const SIGNAL: PropertyDescriptor = {
   enumerable: true,

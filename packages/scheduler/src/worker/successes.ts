@@ -6,7 +6,7 @@ import { keyText } from "../stores/records.ts";
 import type { AttemptEnding } from "./execute.ts";
 import type { Running } from "./state.ts";
 
-// Most attempts are the first of their Job, and succeed. Such a Job is stored as columns, from which
+// Most attempts are the first of their Job, and succeed. That is stored as columns, from which
 // `replayJob` derives its state, so these attempts are written without building that state at all.
 
 /** Whether `successWriter` can store this ending. */

@@ -39,7 +39,7 @@ export function jobOf(row: Row): JobRecord {
   } as JobRecord;
 }
 
-/** A row that was just claimed by `worker`, or else reserved. It lacks the columns that this set. */
+/** A row that was just claimed by `worker`, or else reserved. It omits the columns just set. */
 export function takenJob(
   row: Row,
   {

@@ -76,7 +76,7 @@ export function queue({ run, now }: Database, sql: QueueStatements): Queue {
     moveCursors(lanes, await run(sql.heads, [{ columns: LANE, items }, expiredBy]), { at, isFull });
   }
 
-  /** Repeats until `limit` is reached or no lane is left, since lanes may hold less than a share. */
+  /** Repeats until `limit` is reached or no lane is left: a lane may hold less than a share. */
   async function take(
     { works, limit, leaseMs, worker, keepsReservations }: ClaimRequest,
     statement: "claim" | "reserve",
