@@ -23,6 +23,23 @@ export {
   explainWait,
   type RunTimes,
 } from "./explain.ts";
+export { checkFlowLimits, type FlowLimits } from "./flow-limits.ts";
+export {
+  compareQueued,
+  type Debounce,
+  debouncedDueAt,
+  decideWait,
+  type QueuePosition,
+  type WaitFacts,
+  type WaitReason,
+} from "./flow-queue.ts";
+export {
+  dealStarts,
+  decideStarts,
+  type FlowFacts,
+  type FlowUsage,
+  type StartDecision,
+} from "./flow-starts.ts";
 export { backfillName, occurrenceName, rerunName, scheduleOfRun, triggerName } from "./names.ts";
 export { policyBesideRequestedRun, startableRuns } from "./requested-runs.ts";
 export type {

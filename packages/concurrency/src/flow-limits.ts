@@ -1,0 +1,67 @@
+import {
+  type Check,
+  type Diagnostic,
+  flag,
+  mapOf,
+  numberFrom,
+  problem,
+  wholeNumber,
+} from "@mesh/input";
+
+/** The limits on one handler's Jobs. Those per group do not apply to Jobs without a group. */
+export interface FlowLimits {
+  /** The most attempts at a time. */
+  readonly concurrency?:
+    | {
+        readonly global?: number | undefined;
+        readonly perProcess?: number | undefined;
+        readonly perGroup?: number | undefined;
+      }
+    | undefined;
+  /** At most `starts` attempts start in any window of `perSeconds`. */
+  readonly rateLimit?:
+    | {
+        readonly starts: number;
+        readonly perSeconds: number;
+        readonly perGroup?: boolean | undefined;
+      }
+    | undefined;
+  /** Runs the Jobs of a group one at a time in enqueue order, across retries. */
+  readonly ordered?: boolean | undefined;
+}
+
+/** The problems of limits from untyped data, with JSON pointers below `pointer`; none if valid. */
+export function checkFlowLimits(value: unknown, pointer = ""): readonly Diagnostic[] {
+  const problems: Diagnostic[] = [];
+  limitsShape()(value, pointer, problems);
+  if (problems.length > 0) return problems;
+  const { concurrency = {}, ordered } = value as FlowLimits;
+  const contradict = (field: string, message: string, help: string): void => {
+    problems.push(problem("limit.range", `${pointer}/concurrency/${field}`, message, { help }));
+  };
+  if (ordered && (concurrency.perGroup ?? 1) > 1) {
+    contradict(
+      "perGroup",
+      "contradicts ordered, which runs one Job per group",
+      "remove one of them",
+    );
+  }
+  for (const field of ["perProcess", "perGroup"] as const) {
+    if ((concurrency[field] ?? 0) <= (concurrency.global ?? Infinity)) continue;
+    contradict(field, `exceeds global (${concurrency.global})`, "lower it, or raise global");
+  }
+  return problems;
+}
+
+function limitsShape(): Check {
+  const count = wholeNumber(1, 100_000);
+  const perSeconds = numberFrom(0.001, 31 * 86_400);
+  return mapOf(
+    {},
+    {
+      concurrency: mapOf({}, { global: count, perProcess: count, perGroup: count }),
+      rateLimit: mapOf({ starts: count, perSeconds }, { perGroup: flag }),
+      ordered: flag,
+    },
+  );
+}
