@@ -11,7 +11,7 @@ import { dropPreviousRelease } from "./stores/postgres/migrations/004-queue.ts";
 import { schedulerMigrations } from "./stores/postgres/migrations.ts";
 import { checkRole, checkSchema, quote } from "./stores/postgres/names.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
-import { queueStatements } from "./stores/postgres/queue-statements.ts";
+import { LOCK_HANDLER, queueStatements } from "./stores/postgres/queue-statements.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import type { Store } from "./stores/store.ts";
 import { checkNames } from "./validation/input.ts";
@@ -41,8 +41,11 @@ export function postgresStore(
   return sqlStore(
     { ...database, now: now ?? database.now, close: () => database.close().then(caller.close) },
     {
-      queue: queueStatements(database.table("jobs")),
+      queue: queueStatements(database),
       insertWithin: caller.insertWithin,
+      notifyAfter: caller.notifyAfter,
+      tryLock: async (run, work) =>
+        (await run(LOCK_HANDLER, [`mesh:${schema}:${work}`]))[0]?.is_locked === true,
       ...batchWrites(database),
     },
   );

@@ -1,5 +1,8 @@
 import type { ZoneSource } from "@mesh/cron";
 import type { SchedulerEvent } from "./events.ts";
+import type { FlowCalls } from "./flow/client.ts";
+import { flowCalls } from "./flow/client.ts";
+import { definitionsOf } from "./flow/definitions.ts";
 import { pageHandler } from "./http/handler.ts";
 import type { Authorize } from "./http/routes.ts";
 import type { BatchCalls } from "./jobs/client.ts";
@@ -16,9 +19,12 @@ import type { ScheduleCalls } from "./schedules/client.ts";
 import { scheduleCalls } from "./schedules/client.ts";
 import { scheduleDecider } from "./schedules/tick.ts";
 import type { Store } from "./stores/store.ts";
-import { checkOptions, checkStart } from "./validation/input.ts";
+import { checkOptions, checkRunDue, checkStart } from "./validation/input.ts";
 import { drainMsOf, type StopOptions } from "./validation/stop-options.ts";
 import type { Handler, JobHandlers } from "./worker/handler.ts";
+import type { RunDueOptions, RunDueResult } from "./worker/run-due.ts";
+import { runUntilIdle } from "./worker/run-due.ts";
+import type { WorkerOptions } from "./worker/state.ts";
 import { startWorker, type Worker } from "./worker/worker.ts";
 
 export interface SchedulerOptions<W extends JobHandlers = Handlers> {
@@ -51,9 +57,12 @@ export interface SchedulerOptions<W extends JobHandlers = Handlers> {
 export interface Scheduler<W extends JobHandlers = Handlers>
   extends ScheduleCalls,
     JobCalls<W>,
-    BatchCalls<W> {
+    BatchCalls<W>,
+    FlowCalls<W> {
   /** Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. */
   start(options?: { readonly concurrency?: number | undefined }): Promise<void>;
+  /** Decides due schedules and runs Jobs until none may start. For scripts, instead of `start`. */
+  runDue(options?: RunDueOptions): Promise<RunDueResult>;
   /** Claims no more Jobs, lets running handlers finish within `drainSeconds`, and then stops. */
   stop(options: StopOptions | undefined): Promise<void>;
   /** Aborts the signals at once, waits for handlers up to `graceSeconds`, and closes the store. */
@@ -75,15 +84,19 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
   options: SchedulerOptions<W>,
 ): Scheduler<W> {
   checkOptions(options);
-  const handlers = new Map(Object.entries(options.work ?? {}) as [string, Handler][]);
+  const definitions = definitionsOf(options.store, options.work);
+  const { handlers } = definitions;
   let running: Running | undefined;
   let stops = 0;
+  /** The workers of `runDue` calls in progress. */
+  const temporary = new Set<Worker>();
 
   const inTurn = turns();
 
-  const { open, close } = storeOpener(runtimeOf(options));
+  const { open, close } = storeOpener({ ...runtimeOf(options), definitions });
   const calls = {
     ...scheduleCalls(open, [...handlers.keys()]),
+    ...flowCalls<W>(open),
     ...jobCalls<W>(open, () => running?.worker),
   };
   const about = { title: options.title ?? "Mesh", parts: [] };
@@ -99,16 +112,39 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
         if (settings.concurrency !== undefined) running?.worker.resize(concurrency);
         const before = stops;
         const ready = await open();
+        if (running === undefined) await definitions.declare(ready.emit);
         // Whoever stops does not wait for ever for a store that does not open.
         if (stops === before) {
           running ??= inNeutralContext(() => run(ready, handlers, { concurrency, ...options }));
         }
       });
+      await running?.worker.listed;
+    },
+    async runDue(settings = {}) {
+      checkRunDue(settings);
+      const { concurrency = 10, maxSeconds } = settings;
+      const ready = await open();
+      await definitions.declare(ready.emit);
+      const worker = inNeutralContext(() =>
+        startWorker(ready, workerOptions(handlers, { concurrency, ...options })),
+      );
+      temporary.add(worker);
+      try {
+        return await runUntilIdle(ready, worker, maxSeconds);
+      } finally {
+        await soon(worker.stop(0), options.graceSeconds);
+        temporary.delete(worker);
+      }
     },
     async stop(settings: StopOptions = {}) {
       const drainMs = drainMsOf(settings);
       // Not in turn, so that a later call can cut the drain of an earlier one short.
-      const stopping = running?.stop(drainMs);
+      const stopping = Promise.all([
+        running?.stop(drainMs),
+        ...Array.from(temporary, (worker) =>
+          soon(worker.stop(drainMs), (options.graceSeconds ?? GRACE_SECONDS) + drainMs / 1000),
+        ),
+      ]);
       await inTurn(
         async () => {
           stops += 1;
@@ -242,16 +278,28 @@ interface Running {
   stop(drainMs: number): Promise<void>;
 }
 
+type RunOptions = Pick<SchedulerOptions, "leaseSeconds" | "graceSeconds"> & {
+  readonly concurrency: number;
+};
+
+function workerOptions(
+  handlers: ReadonlyMap<string, Handler>,
+  { concurrency, leaseSeconds = 30, graceSeconds = GRACE_SECONDS }: RunOptions,
+): WorkerOptions {
+  return {
+    handlers,
+    concurrency,
+    leaseMs: Math.round(leaseSeconds * 1000),
+    graceMs: graceSeconds * 1000,
+  };
+}
+
 function run(
   runtime: Runtime,
   handlers: ReadonlyMap<string, Handler>,
-  options: {
-    readonly concurrency: number;
-    readonly leaseSeconds?: number | undefined;
-    readonly graceSeconds?: number | undefined;
-  },
+  options: RunOptions,
 ): Running {
-  const { concurrency, leaseSeconds = 30, graceSeconds = GRACE_SECONDS } = options;
+  const { graceSeconds = GRACE_SECONDS } = options;
   const { store } = runtime;
   // First, for a pool may be too small for it.
   let endNews: (() => void) | undefined = store.onNews((news) => {
@@ -259,12 +307,7 @@ function run(
     if (news === "changes") worker.renewSoon();
     if (news === "schedules") for (const decider of deciders) decider.wake();
   });
-  const worker = startWorker(runtime, {
-    handlers,
-    concurrency,
-    leaseMs: Math.round(leaseSeconds * 1000),
-    graceMs: graceSeconds * 1000,
-  });
+  const worker = startWorker(runtime, workerOptions(handlers, options));
   const deciders = Array.from({ length: store.writers }, () =>
     startLoop(runtime, scheduleDecider(runtime)),
   );

@@ -47,6 +47,7 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
   const { insert } = jobStatements(database);
   return sqlStore(database, {
     queue: QUEUE_STATEMENTS,
+    notifyAfter: (transaction) => database.notify("jobs", database.within(transaction)),
     async insertWithin(transaction, jobs) {
       const run = database.within(transaction);
       const added = await run(insert, [insertRows(jobs)]);

@@ -1,6 +1,9 @@
 import type { Instant } from "@mesh/input";
 import { rangeError } from "./errors.ts";
 import type { SchedulerEvent } from "./events.ts";
+import type { FlowCalls } from "./flow/client.ts";
+import { flowCalls } from "./flow/client.ts";
+import { definitionsOf } from "./flow/definitions.ts";
 import type { BatchCalls } from "./jobs/client.ts";
 import { type JobCalls, jobCalls } from "./jobs/client.ts";
 import type { Runtime } from "./runtime/context.ts";
@@ -8,9 +11,11 @@ import { runtimeOf, type SchedulerOptions } from "./scheduler.ts";
 import type { ScheduleCalls } from "./schedules/client.ts";
 import { scheduleCalls } from "./schedules/client.ts";
 import { memoryStore } from "./stores/memory/store.ts";
-import { checkNames, checkOptions } from "./validation/input.ts";
+import { checkNames, checkOptions, checkRunDue } from "./validation/input.ts";
 import { clockStartOf, instantOf, type When } from "./validation/instants.ts";
-import type { Handler, JobHandlers } from "./worker/handler.ts";
+import type { JobHandlers } from "./worker/handler.ts";
+import { presenceOf } from "./worker/presence.ts";
+import type { RunDueOptions, RunDueResult } from "./worker/run-due.ts";
 import { passOnce } from "./worker/run-once.ts";
 
 export { memoryStore } from "./stores/memory/store.ts";
@@ -22,7 +27,8 @@ const SERVICE_OPTIONS = ["store", "authorize", "title", "leaseSeconds", "graceSe
 export interface TestScheduler<W extends JobHandlers>
   extends ScheduleCalls,
     JobCalls<W>,
-    BatchCalls<W> {
+    BatchCalls<W>,
+    FlowCalls<W> {
   readonly now: Date;
   /** All emitted events, oldest first. */
   readonly events: readonly SchedulerEvent[];
@@ -31,6 +37,8 @@ export interface TestScheduler<W extends JobHandlers>
    * order. The clock stands still while a handler runs.
    */
   runUntil(at: When): Promise<void>;
+  /** Does what is due without advancing the clock, so it never times out. */
+  runDue(options?: Pick<RunDueOptions, "maxSeconds">): Promise<RunDueResult>;
 }
 
 /**
@@ -67,7 +75,8 @@ export function createTestScheduler<W extends JobHandlers>(
   const store = memoryStore(() => now);
   const { now: _, ...rest } = options;
   checkOptions({ ...rest, store });
-  const runtime = runtimeOf({
+  const definitions = definitionsOf(store, options.work);
+  const base = runtimeOf({
     ...options,
     store,
     onEvent(event) {
@@ -75,10 +84,26 @@ export function createTestScheduler<W extends JobHandlers>(
       return options.onEvent?.(event);
     },
   });
-  const handlers = new Map(Object.entries(options.work ?? {}) as [string, Handler][]);
-  const ready = async (): Promise<Runtime> => runtime;
+  const runtime: Runtime = { ...base, definitions };
+  const { handlers } = definitions;
+  const worker = { id: "test", works: [...handlers.keys()], concurrency: 100, leaseMs: Infinity };
+  const declared = Promise.all([
+    definitions.declare(runtime.emit),
+    presenceOf(store, worker).beat(),
+  ]);
+  const ready = (): Promise<Runtime> => declared.then(() => runtime);
+  const runUntil = async (end: Instant): Promise<number> => {
+    let count = 0;
+    for (let next: Instant | undefined = now; next !== undefined && next <= end; ) {
+      now = Math.max(now, next);
+      next = await passOnce(await ready(), handlers, () => count++);
+    }
+    now = end;
+    return count;
+  };
   return {
     ...scheduleCalls(ready, [...handlers.keys()]),
+    ...flowCalls<W>(ready),
     ...jobCalls<W>(ready, () => undefined),
     events,
     get now() {
@@ -87,11 +112,11 @@ export function createTestScheduler<W extends JobHandlers>(
     async runUntil(at) {
       const end = instantOf(at, "at", now);
       if (end < now) throw rangeError("invalidArgument", "the clock of a test only goes forward");
-      for (let next: Instant | undefined = now; next !== undefined && next <= end; ) {
-        now = Math.max(now, next);
-        next = await passOnce(runtime, handlers);
-      }
-      now = end;
+      await runUntil(end);
+    },
+    async runDue(settings = {}) {
+      checkRunDue(settings);
+      return { count: await runUntil(now), timedOut: false };
     },
   };
 }

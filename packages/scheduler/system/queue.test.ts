@@ -70,3 +70,21 @@ it("a caller's transaction without a NOTIFY still wakes other processes", async 
   }
   expect(notifies).toBeLessThan(15);
 });
+
+it.each(["id", "unique"])(
+  "batches with the same %s values in opposite orders do not deadlock",
+  async (field) => {
+    const { scheduler, transaction, admin } = await setUp();
+    const other = await admin.connect();
+    onTestFinished(() => other.release(true));
+    const jobs = Array.from({ length: 5_000 }, (_, i) => ({
+      work: "mail" as const,
+      [field]: `k${i}`,
+    }));
+    const results = await Promise.all([
+      scheduler.enqueueMany(jobs, { transaction }),
+      scheduler.enqueueMany([...jobs].reverse(), { transaction: other }),
+    ]);
+    expect(results.flat().filter(({ isNew }) => isNew)).toHaveLength(5_000);
+  },
+);

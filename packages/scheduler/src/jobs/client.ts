@@ -1,9 +1,9 @@
-import { setTimeout } from "node:timers/promises";
 import { rangeError } from "../errors.ts";
+import { requireFlow } from "../flow/definitions.ts";
 import { type JobDetails, jobDetails } from "../queries/why.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobKey, JobRecord } from "../stores/records.ts";
+import type { JobRecord } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
 import type { InNamespace } from "../validation/call-options.ts";
 import { checkCallOptions, jobKey } from "../validation/call-options.ts";
@@ -19,17 +19,19 @@ import {
 } from "./enqueue.ts";
 import { readJob } from "./record.ts";
 import { checkNoOwner, possibleOwner } from "./reserved-ids.ts";
-import { sendEvents } from "./transitions.ts";
+import { loadUnreserved, sendEvents } from "./transitions.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: what a handler takes is its own to say
 export type Handlers = Readonly<Record<string, Handler<any>>>;
 
-/** What a handler takes as its input. */
+/** What a handler or a definition takes as its input. */
 type InputOf<H> = H extends (context: infer C) => unknown
   ? C extends { readonly input: infer I }
     ? I
     : unknown
-  : never;
+  : H extends { readonly handler: infer F }
+    ? InputOf<F>
+    : never;
 
 /** `input` must be there where the handler reads one. */
 type InputMember<I> = undefined extends I ? { readonly input?: I } : { readonly input: I };
@@ -81,6 +83,7 @@ export function jobCalls<W extends JobHandlers>(
       const transaction = options?.transaction;
       const runtime = await ready(transaction);
       const { store } = runtime;
+      await runtime.definitions?.refresh([job?.work], transaction);
       const record = newJob(runtime, job, namespaceOf(options));
       if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
       if (transaction !== undefined)
@@ -89,6 +92,7 @@ export function jobCalls<W extends JobHandlers>(
         insertRecords(records, {
           insert: worker()?.insert ?? ((jobs, how) => store.insertJobs(jobs, undefined, how)),
           load: (keys) => store.loadJobs(keys),
+          transact: (work) => requireFlow(store).transact(work),
         }),
       );
       return insertShared(record);
@@ -98,6 +102,8 @@ export function jobCalls<W extends JobHandlers>(
       const transaction = options?.transaction;
       const namespace = namespaceOf(options);
       const runtime = await ready(transaction);
+      const works = Array.isArray(jobs) ? new Set(jobs.map((job) => job?.work)) : [];
+      await runtime.definitions?.refresh([...works], transaction);
       const records = recordsOfJobs(jobs, (job) => newJob(runtime, job, namespace));
       for (const record of records) {
         if (possibleOwner(record.id)) await checkNoOwner(runtime.store, record, transaction);
@@ -112,7 +118,7 @@ export function jobCalls<W extends JobHandlers>(
     async cancel(id, options) {
       const { namespace } = jobKey("cancel", id, options);
       const runtime = await ready();
-      const record = await loadUnreserved(runtime.store, { namespace, id });
+      const [record] = await loadUnreserved(runtime.store, [{ namespace, id }]);
       if (record === undefined)
         throw rangeError("notFound", `there is no Job ${id} in ${namespace}`);
       const event = { type: "cancelRequested", at: runtime.store.now() } as const;
@@ -125,7 +131,14 @@ export function jobCalls<W extends JobHandlers>(
 
 /** A caller's id can be reused once its Job is removed, so such a Job also gets a uid. */
 function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecord {
-  return recordOfJob(runtime, job, namespace, job?.id === undefined ? undefined : runtime.newId());
+  const record = recordOfJob(
+    runtime,
+    job,
+    namespace,
+    job?.id === undefined ? undefined : runtime.newId(),
+  );
+  if (record.flow !== undefined) requireFlow(runtime.store);
+  return record;
 }
 
 function insertAll(
@@ -136,19 +149,6 @@ function insertAll(
   return insertRecords(records, {
     insert: (jobs, how) => store.insertJobs(jobs, transaction, { ...how, isOneCall: true }),
     load: (keys) => store.loadJobs(keys, transaction),
+    transact: (work) => requireFlow(store).transact(work, transaction),
   });
-}
-
-/** Together well beyond the time in which a live worker starts or releases a prefetched Job. */
-const RESERVATION_POLLS_MS = [5, 10, 20, 40, 80, 160, 320, 365];
-
-/** Loads a Job once it is known whether the worker that prefetched it has started it. */
-async function loadUnreserved(store: Store, key: JobKey): Promise<JobRecord | undefined> {
-  let [record] = await store.loadJobs([key]);
-  for (const delayMs of RESERVATION_POLLS_MS) {
-    if ((record?.reservedUntil ?? -Infinity) <= store.now()) break;
-    await setTimeout(delayMs);
-    [record] = await store.loadJobs([key]);
-  }
-  return record;
 }

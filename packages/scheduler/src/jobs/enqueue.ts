@@ -1,12 +1,16 @@
+import type { Debounce } from "@mesh/concurrency";
+import { debouncedDueAt } from "@mesh/concurrency";
 import { type Instant, quote } from "@mesh/input";
 import { createJob, type JobPolicy } from "@mesh/jobs";
 import { rangeError, typeError } from "../errors.ts";
+import { enqueueKeyed } from "../flow/keyed-enqueue.ts";
 import type { Runtime } from "../runtime/context.ts";
+import type { FlowStore } from "../stores/flow.ts";
 import type { JobKey, JobRecord } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 import type { InsertOptions } from "../stores/store.ts";
 import { checkJob, checkSize } from "../validation/input.ts";
-import { instantOf, type When } from "../validation/instants.ts";
+import { optionalInstantOf, type When } from "../validation/instants.ts";
 import { newRecord, type WorkSpec, type WorkState } from "./record.ts";
 import { checkIdIsFree } from "./reserved-ids.ts";
 
@@ -24,6 +28,14 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   readonly startAt?: When | undefined;
   /** Whether an attempt lost with its worker counts against `backoffLimit`. */
   readonly countsLost?: boolean | undefined;
+  /** Higher starts first, among the due Jobs of its handler and group. 0 by default. */
+  readonly priority?: number | undefined;
+  /** Typically a tenant. The groups of a handler take turns, and can have limits. */
+  readonly group?: string | undefined;
+  /** While a Job of this handler with this key is waiting or running, that Job is returned. */
+  readonly unique?: string | undefined;
+  /** Replaces the waiting Job of this handler with the same key, and postpones it. */
+  readonly debounce?: Debounce | undefined;
 }
 
 /** The result of `enqueue`. */
@@ -32,7 +44,7 @@ export interface JobView {
   readonly namespace: string;
   readonly work: string;
   readonly status: WorkState["job"]["status"];
-  /** False if a Job with this id already existed. */
+  /** False if a Job with this id or key already existed. */
   readonly isNew: boolean;
 }
 
@@ -44,16 +56,30 @@ export function recordOfJob(
   uid?: string,
 ): JobRecord {
   checkJob(job);
-  const { id = runtime.newId(), startAt, ...rest } = job;
+  const {
+    id = runtime.newId(),
+    startAt,
+    unique,
+    debounce,
+    ...rest
+  } = runtime.definitions?.withDefaults(job) ?? job;
   const now = runtime.store.now();
-  const at = startAt === undefined ? undefined : instantOf(startAt, "startAt", now);
+  const at = debounce
+    ? debouncedDueAt(debounce, { firstAt: now, lastAt: now })
+    : optionalInstantOf(startAt, "startAt", now);
   checkIdIsFree(id);
   const spec: WorkSpec = Object.assign(rest, deadlineFrom(rest, now, at), {
     name: nameOf(rest.work),
   });
   const created = createJob(spec, { jobId: id, namespace, now });
-  const record = newRecord(created, { startAt: at, uid, trace: runtime.telemetry?.trace() });
-  checkSize(record.spec, id);
+  const record = newRecord(created, {
+    startAt: at,
+    uid,
+    unique,
+    debounce,
+    trace: runtime.telemetry?.trace(),
+  });
+  checkSize(record.spec, job.id ?? `a Job for ${job.work}`);
   return record;
 }
 
@@ -116,9 +142,14 @@ export async function insertRecords(
   store: {
     insert(records: readonly JobRecord[], options: InsertOptions): Promise<readonly JobKey[]>;
     load(keys: readonly JobKey[]): Promise<readonly JobRecord[]>;
+    transact: FlowStore["transact"];
   },
 ): Promise<readonly JobView[]> {
   if (records.length === 0) return [];
+  if (records.some(({ flow }) => flow?.uniqueKey !== undefined)) {
+    const results = await store.transact((tx) => enqueueKeyed(tx, records));
+    return results.map(({ record, isNew }) => viewOf(record, isNew));
+  }
   // Only a Job with an id of the caller's has a uid.
   if (!records.some(({ run }) => run?.includes('"uid"'))) {
     await store.insert(records, { hasNewIds: true });

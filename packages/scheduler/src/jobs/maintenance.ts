@@ -86,8 +86,9 @@ export function unknownWork(
   const said = new Set<string>();
   return async () => {
     const at = store.now();
+    const served = new Set((await store.flow?.workers())?.flatMap(({ works }) => works));
     for (const { work, since } of await store.waitingWorks()) {
-      const isLate = !handlers.has(work) && since <= at - UNCLAIMED_MS;
+      const isLate = !handlers.has(work) && !served.has(work) && since <= at - UNCLAIMED_MS;
       if (!isLate) said.delete(work);
       if (!isLate || said.has(work)) continue;
       said.add(work);

@@ -1,4 +1,4 @@
-import type { Interval, ScheduleState } from "@mesh/concurrency";
+import type { Debounce, Interval, ScheduleState } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import {
   currentTask,
@@ -10,7 +10,8 @@ import {
   type Transition,
   transitionJob,
 } from "@mesh/jobs";
-import type { JobRecord } from "../stores/records.ts";
+import { flowColumns, NO_GROUP } from "../flow/keys.ts";
+import type { FlowColumns, JobRecord } from "../stores/records.ts";
 
 /** A Job's spec: how it is tried, what is to be done, and with what. */
 export interface WorkSpec extends JobPolicy {
@@ -18,6 +19,10 @@ export interface WorkSpec extends JobPolicy {
   readonly input?: unknown;
   /** The loss of whoever does the work counts as a failure of it. */
   readonly countsLost?: boolean | undefined;
+  /** Higher starts first, among the due Jobs of its handler and group. 0 by default. */
+  readonly priority?: number | undefined;
+  /** Typically a tenant. The groups of a handler take turns, and can have limits. */
+  readonly group?: string | undefined;
 }
 
 export type WorkState = JobState<WorkSpec>;
@@ -36,6 +41,8 @@ export interface RunFacts {
   readonly uid?: string | undefined;
   /** How many ended runs of its schedule are kept. */
   readonly history?: RunHistory | undefined;
+  readonly unique?: string | undefined;
+  readonly debounce?: Debounce | undefined;
 }
 
 export interface RunHistory {
@@ -98,7 +105,15 @@ export function newRecord(
     endedAt: undefined,
     scheduleUid,
     run: run === "{}" ? undefined : run,
+    flow: flowColumns(namespace, spec, facts),
   };
+}
+
+/** The flow-control columns with which the Job was enqueued. */
+export function flowOf(record: JobRecord): FlowColumns {
+  const flow =
+    record.flow ?? flowColumns(record.namespace, JSON.parse(record.spec), factsOf(record));
+  return flow ?? { groupKey: NO_GROUP, priority: 0 };
 }
 
 /** The state of a record, computed once. */

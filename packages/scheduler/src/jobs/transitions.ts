@@ -1,10 +1,12 @@
+import { setTimeout } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
 import type { JobEvent } from "@mesh/jobs";
 import { currentTask } from "@mesh/jobs";
 import { jobEvents, withError } from "../events.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { groupBy } from "../runtime/lists.ts";
 import { releaseDuringPause } from "../schedules/held-runs.ts";
-import type { JobRecord, JobWrite } from "../stores/records.ts";
+import type { JobKey, JobRecord, JobWrite } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
 import { factsOf, historyOf, readJob, type WorkState } from "./record.ts";
@@ -38,7 +40,8 @@ export async function sendEvents(
   const results = new Array<Sent | undefined>(sendings.length).fill(undefined);
   let pending: readonly Pending[] = sendings.map((sending, index) => ({ sending, index }));
   while (pending.length > 0) {
-    const jobs = byJob(pending).map((items) => advance(items, retention));
+    const byJob = groupBy(pending, ({ sending }) => keyText(sending.record));
+    const jobs = Array.from(byJob.values(), (items) => advance(items, retention));
     const writes = jobs.map(({ write }) => write).filter((write) => write !== undefined);
     const keys = writes.length === 0 ? [] : await store.saveJobs(writes);
     const written = keys.length === writes.length ? undefined : new Set(keys.map(keyText));
@@ -70,17 +73,6 @@ interface Advanced {
   readonly write: JobWrite | undefined;
 }
 
-function byJob(pending: readonly Pending[]): readonly (readonly Pending[])[] {
-  const jobs = new Map<string, Pending[]>();
-  for (const item of pending) {
-    const key = keyText(item.sending.record);
-    const known = jobs.get(key);
-    if (known === undefined) jobs.set(key, [item]);
-    else known.push(item);
-  }
-  return [...jobs.values()];
-}
-
 function advance(items: readonly Pending[], retention: Retention): Advanced {
   const { record, state } = (items[0] as Pending).sending;
   const events = items.map(({ sending }) => sending.event);
@@ -109,7 +101,7 @@ function publish(
   });
 }
 
-/** How many runs more than are kept one look finds. */
+/** How many runs beyond the limits one pass removes. */
 const MORE = 200;
 
 /** Removes the oldest ended runs of schedules that limit how many are kept. */
@@ -157,7 +149,9 @@ async function reload(
   results: (Sent | undefined)[],
 ): Promise<readonly Pending[]> {
   if (conflicts.length === 0) return [];
-  const records = await store.loadJobs(conflicts.map(({ sending }) => sending.record));
+  const keys = conflicts.map(({ sending }) => sending.record);
+  const cancels = conflicts.some(({ sending }) => sending.event.type === "cancelRequested");
+  const records = await (cancels ? loadUnreserved(store, keys) : store.loadJobs(keys));
   const byKey = new Map(records.map((record) => [keyText(record), record]));
   return conflicts.flatMap(({ sending, index }) => {
     const record = byKey.get(keyText(sending.record));
@@ -170,4 +164,21 @@ async function reload(
     }
     return [{ sending: { ...sending, record, state }, index }];
   });
+}
+
+/** Together well beyond the time in which a live worker starts or releases a prefetched Job. */
+const RESERVATION_POLLS_MS = [5, 10, 20, 40, 80, 160, 320, 365];
+
+/** Loads Jobs once it is known whether the workers that prefetched them have started them. */
+export async function loadUnreserved(
+  store: Store,
+  keys: readonly JobKey[],
+): Promise<readonly JobRecord[]> {
+  let records = await store.loadJobs(keys);
+  for (const delayMs of RESERVATION_POLLS_MS) {
+    if (records.every(({ reservedUntil = -Infinity }) => reservedUntil <= store.now())) break;
+    await setTimeout(delayMs);
+    records = await store.loadJobs(keys);
+  }
+  return records;
 }

@@ -1,5 +1,6 @@
 import type { ZoneSource } from "@mesh/cron";
 import type { SchedulerEvent } from "../events.ts";
+import type { Definitions } from "../flow/definitions.ts";
 import type { Retention } from "../jobs/writes.ts";
 import type { KeptRecords } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
@@ -10,6 +11,8 @@ export interface Runtime {
   readonly store: Store;
   /** Where time zones are looked up; the data of the JavaScript engine if absent. */
   readonly zones?: ZoneSource | undefined;
+  /** Absent in a control plane, whose Jobs have no handlers. */
+  readonly definitions?: Definitions | undefined;
   readonly retention: Retention;
   readonly keep: KeptRecords;
   readonly emit: (event: SchedulerEvent) => void;

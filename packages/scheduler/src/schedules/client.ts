@@ -1,5 +1,6 @@
 import type { Interval } from "@mesh/concurrency";
-import type { Instant } from "@mesh/input";
+import type { Diagnostic, Instant } from "@mesh/input";
+import { nearestName, problem, quote } from "@mesh/input";
 import { typeError } from "../errors.ts";
 import type { RunView, ScheduleView } from "../queries/why.ts";
 import { explainWhy, runView, scheduleView } from "../queries/why.ts";
@@ -104,6 +105,11 @@ export function scheduleCalls(
   ready: (transaction?: unknown) => Promise<Runtime>,
   works?: readonly string[],
 ): ScheduleCalls {
+  const withDefaults = async (): Promise<Runtime> => {
+    const runtime = await ready();
+    await runtime.definitions?.refresh();
+    return runtime;
+  };
   return {
     ...listCalls(ready),
     async apply(cronJob, options) {
@@ -112,7 +118,11 @@ export function scheduleCalls(
       const runtime = await ready(transaction);
       const mode = { mustBeNew: false, dryRun: false, transaction };
       const edited = await applySchedule(runtime, cronJob, namespaceOf(options), mode);
-      return appliedOf(edited as Edited);
+      const applied = appliedOf(edited as Edited);
+      const { work } = cronJob.jobTemplate;
+      await runtime.definitions?.refresh([work], transaction);
+      const unknown = unknownHandler(work, runtime.definitions?.names() ?? []);
+      return { ...applied, warnings: [...applied.warnings, ...unknown] };
     },
     async why(schedule, options) {
       const key = scheduleKey("why", schedule, options);
@@ -122,11 +132,11 @@ export function scheduleCalls(
     },
     async trigger(schedule, options) {
       const key = scheduleKey("trigger", schedule, options);
-      return trigger(await ready(), key, randomId(8));
+      return trigger(await withDefaults(), key, randomId(8));
     },
     async rerun(runId, options) {
       const key = jobKey("rerun", runId, options);
-      return doAgain(await ready(), key);
+      return doAgain(await withDefaults(), key);
     },
     async withoutRun(schedule, options) {
       const key = scheduleKey("withoutRun", schedule, options);
@@ -136,7 +146,7 @@ export function scheduleCalls(
     },
     async backfill(schedule, options) {
       const key = scheduleKey("backfill", schedule, options);
-      const runtime = await ready();
+      const runtime = await withDefaults();
       return backfill(runtime, key, spanOf(options, runtime.store.now()), randomId(8));
     },
     async suspend(schedule, options) {
@@ -160,6 +170,18 @@ export function scheduleCalls(
       return removeSchedule(await ready(), key);
     },
   };
+}
+
+/** A warning unless some process has the handler, or no handler is known at all. */
+function unknownHandler(work: string, known: readonly string[]): readonly Diagnostic[] {
+  if (known.length === 0 || known.includes(work)) return [];
+  const nearest = nearestName(work, known);
+  const help =
+    nearest === undefined ? "start a worker that has it" : `did you mean ${quote(nearest)}?`;
+  const message = `no worker has declared the handler ${quote(work)}`;
+  return [
+    { ...problem("work.unknown", "/jobTemplate/work", message, { help }), severity: "warning" },
+  ];
 }
 
 function spanOf(query: BackfillQuery | undefined, now: Instant) {

@@ -78,7 +78,7 @@ export function decideFacts(
   const decide = runs.some(isActiveRequestedRun) ? decideBesideRequestedRun : decideSchedule;
   const decision = decide(schedule, active, { now, zones, decided, namesInUse });
   const created = decision.outcomes.flatMap((outcome) =>
-    outcome.outcome === "create" ? [runRecord(record, outcome, schedule, now)] : [],
+    outcome.outcome === "create" ? [runRecord(runtime, record, outcome, schedule, now)] : [],
   );
   const stops = new Set(decision.stopRunIds);
   const runsNow = judged.map((run) =>
@@ -174,14 +174,21 @@ function nextRecord(
   return { ...record, state, baseAt, wakeAt, waitsForRun, problem: undefined };
 }
 
+/** A stored template with the defaults of its handler. */
+export function templateOf({ definitions }: Runtime, json: string): JobTemplate {
+  const template = JSON.parse(json) as JobTemplate;
+  return definitions?.withDefaults(template) ?? template;
+}
+
 /** The Job of a run that a decision creates. */
 function runRecord(
+  runtime: Runtime,
   { uid, namespace, template }: ScheduleRecord,
   { at, runName, standsFor }: Extract<Outcome, { outcome: "create" }>,
   schedule: ScheduleState,
   now: Instant,
 ): JobRecord {
-  const spec: WorkSpec = { ...(JSON.parse(template) as JobTemplate), name: runName };
+  const spec: WorkSpec = { ...templateOf(runtime, template), name: runName };
   const created = createJob(spec, { jobId: runName, namespace, now });
   const facts = { origin: "schedule", scheduledAt: at, standsFor, history: historyOf(schedule) };
   return newRecord(created, facts, uid);

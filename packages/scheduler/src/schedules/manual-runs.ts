@@ -17,7 +17,7 @@ import type {
   ScheduleKey,
   ScheduleRecord,
 } from "../stores/records.ts";
-import { type JobTemplate, stateOf } from "./decide.ts";
+import { stateOf, templateOf } from "./decide.ts";
 import { holdRuns } from "./held-runs.ts";
 import { editSchedule, unknownSchedule } from "./manage.ts";
 
@@ -35,7 +35,7 @@ export function trigger(runtime: Runtime, key: ScheduleKey, id: string): Promise
   const trace = runtime.telemetry?.trace();
   return editSchedule(runtime, key, (facts, now) => {
     const run = { jobId: triggerName(key.name, id), origin: `trigger:${id}`, at: now };
-    return { answer: run.jobId, change: extraRuns(facts, [run], now, trace) };
+    return { answer: run.jobId, change: extraRuns(runtime, facts, [run], now, trace) };
   });
 }
 
@@ -44,7 +44,10 @@ function rerun(runtime: Runtime, key: ScheduleKey, at: Instant, id: string): Pro
   const trace = runtime.telemetry?.trace();
   return editSchedule(runtime, key, (facts, now) => {
     const run = { jobId: rerunName(key.name, id, at), origin: `rerun:${id}`, at };
-    return { answer: run.jobId, change: underPolicy(facts, extraRuns(facts, [run], now, trace)) };
+    return {
+      answer: run.jobId,
+      change: underPolicy(facts, extraRuns(runtime, facts, [run], now, trace)),
+    };
   });
 }
 
@@ -147,7 +150,7 @@ export async function backfill(
     const left = missed.filter((at) => !begun.has(at));
     if (left.length === 0) return { answer: [] };
     const runs = left.map((at) => ({ jobId: backfillName(key.name, id, at), origin, at }));
-    const change = underPolicy(facts, extraRuns(facts, runs, now, trace));
+    const change = underPolicy(facts, extraRuns(runtime, facts, runs, now, trace));
     return { answer: runs.map(({ jobId }) => jobId), change };
   });
 }
@@ -177,6 +180,7 @@ function underPolicy({ record, runs }: ScheduleFacts, change: ScheduleChange): S
 }
 
 function extraRuns(
+  runtime: Runtime,
   { record }: ScheduleFacts,
   extra: readonly ExtraRun[],
   now: Instant,
@@ -184,7 +188,7 @@ function extraRuns(
 ): ScheduleChange {
   const { uid, namespace } = record;
   const history = historyOf(stateOf(record));
-  const template = JSON.parse(record.template) as JobTemplate;
+  const template = templateOf(runtime, record.template);
   const ids = extra.map(({ jobId }) => jobId);
   const runs = JSON.stringify([...(JSON.parse(record.runs) as string[]), ...ids]);
   return {

@@ -24,7 +24,7 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
   const { store, emit, keep } = runtime;
   let limit = PAGE;
   return async () => {
-    await store.wakeAhead();
+    await Promise.all([store.wakeAhead(), runtime.definitions?.refresh()]);
     let events: SchedulerEvent[] = [];
     const { count, nextAt } = await store.decideSchedules({ limit, keep }, (due) => {
       // After a lost race this is called again: the events of the first call are not true.

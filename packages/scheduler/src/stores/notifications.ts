@@ -8,7 +8,11 @@ export type News = "jobs" | "schedules" | "changes" | "events" | "output";
 /** Whom changes concern: there is a Job to claim, or one that somebody has may have to stop. */
 export function newsOf(writes: readonly JobWrite[]): readonly News[] {
   const news: News[] = [];
-  if (writes.some(({ next }) => next && isFree(next))) news.push("jobs");
+  // A waiting Job that ends may have been the first of an ordered group.
+  if (
+    writes.some(({ before, next }) => (next && isFree(next)) || (isFree(before) && !next?.worker))
+  )
+    news.push("jobs");
   if (writes.some(({ before, next }) => before.worker && next && isHeld(next)))
     news.push("changes");
   return news;

@@ -41,6 +41,18 @@ export interface JobRecord extends JobKey {
   readonly run?: string | undefined;
   /** Until then a worker has prefetched the waiting Job. Any write ends the reservation. */
   readonly reservedUntil?: Instant | undefined;
+  /** Set on a new Job that uses flow control. For a loaded one, `flowOf` derives it. */
+  readonly flow?: FlowColumns | undefined;
+}
+
+/** What flow control finds a Job by. Keys include the namespace, and are unique per handler. */
+export interface FlowColumns {
+  readonly groupKey: string;
+  readonly priority: number;
+  /** While the Job holds this key, an enqueue with the same key resolves to it. */
+  readonly uniqueKey?: string | undefined;
+  /** Jobs with the same key run one after the other. */
+  readonly debounceKey?: string | undefined;
 }
 
 /** Whether somebody can claim the Job, now or later. */

@@ -8,6 +8,7 @@ import type {
   ScheduleFilter,
   Steps,
 } from "./filters.ts";
+import type { FlowStore } from "./flow.ts";
 import type { News, StoreWarning } from "./notifications.ts";
 import type {
   EditResult,
@@ -32,6 +33,7 @@ import type { Database } from "./sql/database.ts";
 export interface Store {
   /** For tables of your own, which share the commits; absent where there is no database. */
   readonly database?: Database | undefined;
+  readonly flow?: FlowStore | undefined;
   /** Creates or migrates the tables. Refuses those of a newer release. */
   open(): Promise<void>;
   /**
@@ -49,7 +51,10 @@ export interface Store {
   /** Calls back when the store works with a limitation that an operator should know of. */
   onWarning?(listener: (warning: StoreWarning) => void): () => void;
 
-  /** Stores new Jobs, in the caller's transaction if there is one. Returns which were new. */
+  /**
+   * Stores new Jobs, in the caller's transaction if there is one, and returns which were new. It
+   * leaves out a Job with a lease if its handler has limits or pauses.
+   */
   insertJobs(
     jobs: readonly JobRecord[],
     transaction?: unknown,
@@ -155,6 +160,12 @@ export interface ClaimRequest {
   readonly leaseMs: number;
   /** Skips expired reservations too, because an outage may have kept their holders from writing. */
   readonly keepsReservations?: boolean | undefined;
+  /** The attempts of a handler in this process, for its limit per process. */
+  readonly countRunning?: ((work: string) => number) | undefined;
+  /** Called for a handler under flow control, where the end of one Job can free another. */
+  readonly onControlled?: ((work: string) => void) | undefined;
+  /** No time passes between the claim and the start, as on a virtual clock. */
+  readonly startsAtOnce?: boolean | undefined;
 }
 
 /** A Job that a worker has prefetched. */

@@ -1,7 +1,7 @@
 import { type Check, flag, isLabel, isPlainMap, mapOf, oneOf, quote } from "@mesh/input";
 import { typeError } from "../errors.ts";
 import type { JobKey, ScheduleKey } from "../stores/records.ts";
-import { being, check, namespaceOf, whatever } from "./input.ts";
+import { being, check, keyName, namespaceOf, nameUpTo, whatever } from "./input.ts";
 
 /** PostgreSQL cannot store or compare a NUL character. */
 const isString = (value: unknown): boolean => typeof value === "string" && !value.includes("\0");
@@ -34,6 +34,9 @@ const OPTIONS = {
   resume: { namespace, catchUp: flag },
   suspendAll: { until: whatever, reason: string, because: string },
   remove: { namespace },
+  pauseWork: { namespace, group: keyName, until: whatever, reason: nameUpTo(200) },
+  resumeWork: { namespace, group: keyName },
+  whyJob: { namespace },
   job: { namespace },
   cancel: { namespace },
 } satisfies Record<string, Record<string, Check>>;

@@ -1,9 +1,12 @@
+import type { Debounce } from "@mesh/concurrency";
+import { checkFlowLimits } from "@mesh/concurrency";
 import {
   type Check,
   type Diagnostic,
   describeProblems,
   flag,
   isLabel,
+  isPlainMap,
   mapOf,
   numberFrom,
   oneOf,
@@ -12,9 +15,11 @@ import {
   utf8Length,
   wholeNumber,
 } from "@mesh/input";
+import { createJob, type JobSpecError } from "@mesh/jobs";
 import { rangeError, typeError } from "../errors.ts";
 import type { JobTemplate } from "../schedules/decide.ts";
 import { DEFAULT_NAMESPACE } from "../worker/execute.ts";
+import type { WorkDefinition } from "../worker/handler.ts";
 
 export type { When } from "./instants.ts";
 
@@ -43,20 +48,21 @@ const hasCall = (name: string) => (value: unknown) =>
   typeof (value as Record<string, unknown> | null)?.[name] === "function";
 
 /** A name that every database keeps: PostgreSQL has no NUL, and half a character is none. */
-const nameUpTo = (most: number) =>
+export const nameUpTo = (most: number) =>
   being(
     (value) =>
       typeof value === "string" && value.length <= most && /^[^\p{Cc}\p{Cs}]+$/u.test(value),
     `a string of 1 to ${most} characters, without control characters`,
   );
 
-const workName = nameUpTo(500);
+export const workName = nameUpTo(500);
+export const keyName = nameUpTo(200);
 
 const handlers: Check = (value, pointer, problems) => {
   mapOf({}, {}, { open: true })(value, pointer, problems);
   for (const [name, handler] of Object.entries(value ?? {})) {
     workName(name, pointer, problems);
-    callable(handler, `${pointer}/${name}`, problems);
+    (isPlainMap(handler) ? definition : callable)(handler, `${pointer}/${name}`, problems);
   }
 };
 
@@ -93,6 +99,11 @@ export function checkOptions(options: unknown): void {
   check(options, optionsShape, "invalid scheduler options");
 }
 
+export function checkRunDue(options: unknown): void {
+  const shape = mapOf({}, { maxSeconds: seconds, concurrency: wholeNumber(1, 100_000) });
+  check(options, shape, "runDue received invalid options");
+}
+
 const startShape = mapOf({}, { concurrency: wholeNumber(1, 100_000) });
 
 export function checkStart(options: unknown): void {
@@ -109,9 +120,56 @@ const TEMPLATE = {
   ttlSecondsAfterFinished: whatever,
   failurePolicy: whatever,
   countsLost: flag,
+  priority: wholeNumber(-(2 ** 31), 2 ** 31 - 1),
+  group: keyName,
 } satisfies Record<Exclude<keyof JobTemplate, "work">, Check>;
 
-const jobShape = mapOf({ work: workName }, { ...TEMPLATE, id: nameUpTo(200), startAt: whatever });
+function definition(value: unknown, pointer: string, problems: Diagnostic[]): void {
+  const { input: _, group: __, ...defaultFields } = TEMPLATE;
+  const { defaults, concurrency, rateLimit, ordered } = value as WorkDefinition;
+  const limitFields = { concurrency: whatever, rateLimit: whatever, ordered: whatever };
+  const before = problems.length;
+  mapOf({ handler: callable }, { ...limitFields, defaults: mapOf({}, defaultFields) })(
+    value,
+    pointer,
+    problems,
+  );
+  problems.push(...checkFlowLimits({ concurrency, rateLimit, ordered }, pointer));
+  if (problems.length > before) return;
+  try {
+    createJob({ ...defaults, name: "defaults" }, { jobId: "check", namespace: "check", now: 0 });
+  } catch (error) {
+    for (const found of (error as JobSpecError).diagnostics) {
+      problems.push({ ...found, pointer: `${pointer}/defaults${found.pointer}` });
+    }
+  }
+}
+
+const delaySeconds = numberFrom(0, 366 * 86_400);
+const jobFields = mapOf(
+  { work: workName },
+  {
+    ...TEMPLATE,
+    id: keyName,
+    startAt: whatever,
+    unique: keyName,
+    debounce: mapOf({ key: keyName, seconds: delaySeconds }, { maxSeconds: delaySeconds }),
+  },
+);
+
+const jobShape: Check = (value, pointer, problems) => {
+  jobFields(value, pointer, problems);
+  const job = value as { readonly debounce?: Debounce; readonly [field: string]: unknown };
+  if (problems.length > 0 || job.debounce === undefined) return;
+  for (const field of ["id", "unique", "startAt"].filter((name) => job[name] !== undefined)) {
+    const help = "remove one of them: debounce decides which Job runs, and when";
+    problems.push(problem("shape.type", `/${field}`, "cannot be combined with debounce", { help }));
+  }
+  if ((job.debounce.maxSeconds ?? Infinity) < job.debounce.seconds) {
+    const help = "raise maxSeconds, or lower seconds";
+    problems.push(problem("limit.range", "/debounce/maxSeconds", "is less than seconds", { help }));
+  }
+};
 
 export function checkJob(job: unknown): void {
   check(job, jobShape, "this Job cannot be enqueued");

@@ -37,6 +37,7 @@ export function startAttempt(
   };
   worker.running.add(attempt);
   worker.busy += 1;
+  worker.countStarted += 1;
   worker.progressAt = startedAt;
   if (spec.activeDeadlineSeconds || spec.attemptDeadlineSeconds) watchDeadline(worker, attempt);
   const handler = worker.handlers.get(record.work) as Handler;
@@ -80,8 +81,8 @@ async function storeEnding(
 function forget(worker: WorkerState, attempt: Running): void {
   worker.running.delete(attempt);
   if (worker.running.size === 0) for (const listener of worker.idleListeners.splice(0)) listener();
-  // Claims pause while too many results wait.
-  if (worker.isBehind) worker.wake();
+  // Claims pause while too many results wait, and a limit's slot is free only now.
+  if (worker.isBehind || worker.controlled.has(attempt.record.work)) worker.wake();
 }
 
 /** Undoes the claim of an interrupted attempt, or else records it as lost. */

@@ -1,3 +1,5 @@
+import type { FlowLimits } from "@mesh/concurrency";
+import type { WorkSpec } from "../jobs/record.ts";
 import type { JobRecord } from "../stores/records.ts";
 
 /** The argument of a handler. */
@@ -27,9 +29,27 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
   readonly idempotencyKey: string;
 }
 
-/** Handlers by name. */
+/** Values for the fields that a Job or a schedule's template leaves out. */
+export type JobDefaults = Omit<WorkSpec, "name" | "work" | "input" | "group">;
+
+/** A handler with its limits and the defaults of its Jobs. */
+export interface WorkDefinition<Input = unknown> extends FlowLimits {
+  readonly handler: (context: JobContext<Input>) => unknown;
+  readonly defaults?: JobDefaults | undefined;
+}
+
+/** Returns its argument, with the type of the input inferred from the handler. */
+export function defineWork<Input = unknown>(
+  definition: WorkDefinition<Input>,
+): WorkDefinition<Input> {
+  return definition;
+}
+
 // biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
-export type JobHandlers = Readonly<Record<string, (context: JobContext<any>) => unknown>>;
+type AnyDefinition = WorkDefinition<any>;
+
+/** Handlers by name, as functions or definitions. */
+export type JobHandlers = Readonly<Record<string, AnyDefinition["handler"] | AnyDefinition>>;
 
 /** Runs one kind of Job. The Job succeeds when the promise resolves; its value is discarded. */
 export type Handler<Input = never> = (context: WorkContext<Input>) => unknown;

@@ -95,10 +95,24 @@ function needsRenewal(
 }
 
 /** Whether workers may not yet have stored what they did during a recent outage. */
-export function followsOutage(worker: WorkerState): boolean {
-  const now = performance.now();
-  if (worker.runtime.failing.size > 0) worker.outageAt = now;
-  return now - worker.outageAt < worker.leaseMs / 2;
+export function followsOutage({ outageAt, leaseMs }: WorkerState): boolean {
+  return performance.now() - outageAt < leaseMs / 2;
+}
+
+/** Runs a claim, and counts it as an outage if it fails or takes longer than a heartbeat. */
+export async function watchingForOutage<T>(
+  worker: WorkerState,
+  claim: () => Promise<T>,
+): Promise<T> {
+  let expectedBy = performance.now() + worker.leaseMs / 3;
+  try {
+    return await claim();
+  } catch (error) {
+    expectedBy = -Infinity;
+    throw error;
+  } finally {
+    if (performance.now() > expectedBy) worker.outageAt = performance.now();
+  }
 }
 
 /** Aborts attempts whose lease could not be renewed in time: another process may claim them. */

@@ -46,9 +46,17 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   let sliceEndsAt: number | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;
 
-  /** After a failed write the reservations expire by themselves. */
+  const warn = (error: Error): void => {
+    const message = `prefetched Jobs wait for their lease to end, because ${error.message}`;
+    worker.runtime.emit({
+      type: "store.warning",
+      at: store.now(),
+      code: "prefetchFailed",
+      message,
+    });
+  };
   const track = (write: Promise<unknown>): void => {
-    const settled = write.catch(() => undefined).finally(() => writes.delete(settled));
+    const settled = write.catch(warn).finally(() => writes.delete(settled));
     writes.add(settled);
   };
   const releaseAll = (): void => {
@@ -67,7 +75,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   const startSlice = (now: number): number => {
     void setImmediate().then(() => {
       sliceEndsAt = undefined;
-      fillSlots();
+      worker.onFreeSlot();
     });
     return now + SLICE_MS;
   };

@@ -9,19 +9,28 @@ import { endOf, runHandler } from "./execute.ts";
 import type { Handler } from "./handler.ts";
 
 /**
- * Does all that is due now, once and without a timer: for tests, whose time is their own. Answers
+ * Does all that is due now, once and without a timer: for tests, whose time is their own. Returns
  * when something is due next.
  */
 export async function passOnce(
   runtime: Runtime,
   handlers: ReadonlyMap<string, Handler>,
+  onStart?: () => void,
 ): Promise<Instant | undefined> {
   const { store } = runtime;
   const works = [...handlers.keys()];
+  await store.flow?.prune();
   const decisions = await decideDue(runtime);
   const times = await passTime(runtime);
-  const claimed = await store.claimJobs({ works, worker: "test", limit: 100, leaseMs: 3_600_000 });
+  const claimed = await store.claimJobs({
+    works,
+    worker: "test",
+    limit: 100,
+    startsAtOnce: true,
+    leaseMs: 3_600_000,
+  });
   for (const record of claimed) {
+    onStart?.();
     const { spec } = readJob(record).job;
     const controller = new AbortController();
     const handler = handlers.get(record.work) as Handler;

@@ -65,6 +65,10 @@ export interface WorkerState extends WorkerOptions {
   /** Called once, when no attempt is running or waiting to be stored. */
   readonly idleListeners: (() => void)[];
   readonly pace: Pace;
+  /** The handlers that were claimed through flow control. */
+  readonly controlled: Set<string>;
+  countStarted: number;
+  notifiedAt: number;
   /** When the store or the event loop was last unavailable for long enough to endanger leases. */
   outageAt: number;
   readonly renewSoon: () => void;

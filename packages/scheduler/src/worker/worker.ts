@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
 import { sendEvents } from "../jobs/transitions.ts";
 import { batched } from "../runtime/batcher.ts";
@@ -8,10 +9,18 @@ import type { JobKey, JobRecord } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 import type { ClaimRequest, InsertOptions } from "../stores/store.ts";
 import { abortAll, afterSuccess, allStored } from "./active-jobs.ts";
-import { abortExpired, currentLeaseMs, followsOutage, reclaimer, renewLeases } from "./leases.ts";
+import {
+  abortExpired,
+  currentLeaseMs,
+  followsOutage,
+  reclaimer,
+  renewLeases,
+  watchingForOutage,
+} from "./leases.ts";
 import { isShort, MAX_PREFETCH, newPace } from "./pace.ts";
 import type { Prefetch } from "./prefetch.ts";
 import { createPrefetch } from "./prefetch.ts";
+import { presenceOf } from "./presence.ts";
 import { claimAndStart } from "./slots.ts";
 import { stallWatcher } from "./stalls.ts";
 import type { WorkerOptions, WorkerState } from "./state.ts";
@@ -27,6 +36,12 @@ export interface Worker {
   wake(): void;
   /** Renews the leases now, which also finds cancelled Jobs. */
   renewSoon(): void;
+  /** Resolves when `workers()` lists this one, or the first attempt to store that has failed. */
+  readonly listed: Promise<unknown>;
+  /** Resolves when nothing runs here and no Job may start. Rejects if a claim fails. */
+  idle(): Promise<void>;
+  countStarted(): number;
+  isStopped(): boolean;
   /**
    * Claims nothing more, lets handlers run for `drainMs`, then aborts them. Of several calls, the
    * one whose time is up first decides.
@@ -49,8 +64,11 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       if (worker.isBehind) loop.wake();
     },
     idleListeners: [],
+    controlled: new Set(),
+    countStarted: 0,
     pace: newPace(),
     outageAt: -Infinity,
+    notifiedAt: -Infinity,
     renewSoon: () => renewals.wake(),
     busy: 0,
     isBehind: true,
@@ -60,7 +78,16 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     extension: { ms: 0, until: 0 },
   };
   const prefetch = createPrefetch(worker);
-  const loop = startLoop(runtime, claimer(worker, prefetch));
+  const claim = claimer(worker, prefetch);
+  const observers: ((pass: Promise<Instant | undefined>) => void)[] = [];
+  const loop = startLoop(runtime, () => {
+    const pass = watchingForOutage(worker, claim);
+    for (const observe of observers.splice(0)) observe(pass);
+    return pass;
+  });
+  const presence = presenceOf(runtime.store, worker);
+  const listed = presence.beat().catch(() => undefined);
+  const beats = startLoop(runtime, () => listed.then(presence.beat));
   const reclaims = startLoop(runtime, reclaimer(worker));
   const stalls = startLoop(runtime, stallWatcher(worker));
   const renewals = startLoop(runtime, () => renewLeases(worker));
@@ -72,7 +99,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       clearInterval(heartbeat);
       clearInterval(watch);
     });
-    await renewals.stop();
+    await Promise.all([renewals.stop(), beats.stop().then(presence.leave)]);
   };
   let stopped: Promise<void> | undefined;
   let markAborted = (): void => undefined;
@@ -84,8 +111,29 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     resize(concurrency) {
       worker.concurrency = concurrency;
       worker.wake();
+      beats.wake();
     },
-    wake: worker.wake,
+    listed,
+    async idle() {
+      await reclaimer(worker)();
+      while (!worker.isStopped) {
+        await allStored(worker);
+        const before = worker.countStarted;
+        loop.wake();
+        await Promise.race([new Promise((resolve) => observers.push(resolve)), aborted]);
+        if (worker.isStopped) return;
+        if (worker.countStarted > before || prefetch.size() > 0 || worker.busy > 0) continue;
+        const { store } = runtime;
+        if (((await store.nextDueAt(worker.works, "waiting")) ?? Infinity) > store.now()) return;
+        await sleep(SOON_MS);
+      }
+    },
+    isStopped: () => worker.isStopped,
+    countStarted: () => worker.countStarted,
+    wake() {
+      worker.notifiedAt = performance.now();
+      worker.wake();
+    },
     renewSoon: renewals.wake,
     async stop(drainMs) {
       worker.isStopped = true;
@@ -107,7 +155,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
 const SOON_MS = 10;
 /** When to poll again for a Job that is due, but locked. */
 const LOCKED_MS = 50;
-/** One more poll after a burst finds the Jobs of a producer that exited before it could notify. */
+/** One more poll after a notification finds the Jobs of a producer that exited before its next. */
 const FOLLOW_UP_MS = 500;
 /** Claims pause while this many results wait to be stored. */
 const MAX_UNSTORED = 2 * MAX_PREFETCH;
@@ -117,13 +165,15 @@ function claimer(worker: WorkerState, prefetch: Prefetch): () => Promise<Instant
   const { runtime, works, pace } = worker;
   const { store } = runtime;
   let hasBacklog = false;
-  let followUpAt = -Infinity;
   const request = (limit: number): ClaimRequest => ({
     works,
     worker: worker.id,
     limit,
     leaseMs: currentLeaseMs(worker),
     keepsReservations: followsOutage(worker),
+    countRunning: (work) =>
+      [...worker.running].filter(({ record, ending }) => record.work === work && !ending).length,
+    onControlled: (work) => worker.controlled.add(work),
   });
   return async () => {
     if (works.length === 0 || worker.isStopped) return undefined;
@@ -145,11 +195,11 @@ function claimer(worker: WorkerState, prefetch: Prefetch): () => Promise<Instant
       worker.isBehind = hasBacklog;
       return claimed;
     });
-    if (count > 0) followUpAt = performance.now() + FOLLOW_UP_MS;
     if (worker.isBehind) return worker.busy < worker.concurrency ? store.now() : undefined;
     if (count > 0) return store.now() + SOON_MS;
     const dueAt = (await store.nextDueAt(works, "waiting")) ?? Infinity;
-    const pollAt = performance.now() < followUpAt ? store.now() + FOLLOW_UP_MS : Infinity;
+    const pollAt =
+      performance.now() < worker.notifiedAt + FOLLOW_UP_MS ? store.now() + FOLLOW_UP_MS : Infinity;
     return Math.max(Math.min(dueAt, pollAt), store.now() + LOCKED_MS);
   };
 }
@@ -168,7 +218,7 @@ async function insert(
   const own: JobRecord[] = [];
   const records = jobs.map((job) => {
     const canStart = own.length < free && handlers.has(job.work) && (job.dueAt ?? 0) <= claimedAt;
-    if (!canStart) return job;
+    if (!canStart || job.flow !== undefined || worker.controlled.has(job.work)) return job;
     const claimed = { ...job, status: "running", worker: id, claimedAt, dueAt };
     own.push(claimed);
     return claimed;
@@ -185,5 +235,9 @@ async function insert(
   } finally {
     if (added.length < records.length) worker.onFreeSlot();
   }
-  return added;
+  if (added.length === records.length) return added;
+  // The store also leaves out a leased Job whose handler has limits or pauses.
+  const isStored = new Set(added.map(keyText));
+  const refused = jobs.filter((job, i) => job !== records[i] && !isStored.has(keyText(job)));
+  return refused.length === 0 ? added : added.concat(await store.insertJobs(refused));
 }

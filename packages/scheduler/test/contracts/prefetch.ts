@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type EnqueuedJob } from "../../src/index.ts";
+import { firstSuccess } from "../../src/jobs/writes.ts";
 import type { Store } from "../../src/stores/store.ts";
 import { gate, started } from "../support/started.ts";
 import { type StoreUnderTest, settled } from "./jobs.ts";
@@ -27,7 +28,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
     const all = () => store.listJobs({ limit: 10_000 });
     const allSucceed = () =>
       settled(async () => (await all()).every(({ status }) => status === "succeeded"));
-    return { store, client, reserved, all, allSucceed };
+    return { original: under.store, store, client, reserved, all, allSucceed };
   }
 
   /** A worker with one slot, whose handler hangs in a Job that has prefetched ones behind it. */
@@ -43,7 +44,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       stuck.open();
       return opened.then(end);
     };
-    const worker = await started({ a }, { store, concurrency: 1 });
+    const worker = await started({ a }, { store, concurrency: 1, leaseSeconds: 3_600 });
     await stuck.opened;
     return { ...worker, id, ran, open };
   }
@@ -103,6 +104,97 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       expect(ran).not.toContain(id);
     });
 
+    it("waits with a cancellation for a reservation that is made after its read", async () => {
+      const { store } = await backlog(1);
+      let work: Promise<unknown> | undefined;
+      const saveJobs: Store["saveJobs"] = async (writes) => {
+        const request = { works: ["a"], worker: "w", limit: 1, leaseMs: 60_000 };
+        for (const { record } of (await store.reserveJobs?.(request, () => true)) ?? []) {
+          const claimed = { ...record, worker: "w", claimedAt: store.now() };
+          const success = firstSuccess(claimed, { at: store.now(), keepSeconds: 60 });
+          work = sleep(100).then(() => store.saveJobs([success]));
+        }
+        return store.saveJobs(writes);
+      };
+      const client = createScheduler({ store: { ...store, saveJobs } });
+      onTestFinished(() => client.stop());
+      expect(await client.cancel("j0")).toBe(false);
+      await work;
+    });
+
+    it.each([
+      ["its start cannot be stored", { countsLost: true }, 0],
+      ["its reservation arrived late", {}, 500],
+    ])("does not start a Job that is gone when %s", async (_, fields, delayMs) => {
+      const { store, allSucceed } = await backlog(200, fields);
+      let removed: string[] = [];
+      const reserveJobs: Store["reserveJobs"] = async (request, isShort) => {
+        const jobs = (await store.reserveJobs?.(request, isShort)) ?? [];
+        if (removed.length > 0) return jobs;
+        removed = jobs.map(({ record }) => record.id);
+        await store.saveJobs(jobs.map(({ record }) => ({ before: record })));
+        return sleep(delayMs, jobs);
+      };
+      const ran: string[] = [];
+      await started(
+        { a: ({ runId }) => ran.push(runId) },
+        { store: { ...store, reserveJobs }, leaseSeconds: 1.2 },
+      );
+      await allSucceed();
+      expect(removed.length).toBeGreaterThan(0);
+      expect(ran.filter((id) => removed.includes(id))).toEqual([]);
+    });
+
+    it("stops claiming while results cannot be stored", async () => {
+      const { store } = await backlog(5_000);
+      const { open, opened } = gate();
+      const saveJobs: Store["saveJobs"] = async (writes) => {
+        if (writes[0]?.endsRun) await opened;
+        return store.saveJobs(writes);
+      };
+      let count = 0;
+      await started({ a: () => count++ }, { store: { ...store, saveJobs } });
+      await settled(() => count >= 2_000);
+      await sleep(500);
+      expect(count).toBeLessThan(4_000);
+      open();
+      await settled(() => count === 5_000);
+    });
+
+    it("leaves expired reservations alone after a failed claim, but not after other errors", async () => {
+      const { store } = await backlog(1);
+      await store.reserveJobs?.(
+        { works: ["a"], worker: "dead", limit: 1, leaseMs: -1 },
+        () => true,
+      );
+      const fail = () => Promise.reject(new Error("down"));
+      const found: number[] = [];
+      let calls = 0;
+      const claimJobs: Store["claimJobs"] = async (request) => {
+        const jobs = await (calls++ === 0 ? fail() : store.claimJobs(request));
+        found.push(jobs.length);
+        return jobs;
+      };
+      const options = { store: { ...store, claimJobs, wakingJobs: fail }, leaseSeconds: 5 };
+      await (await started({ a: () => {} }, options)).reaches("j0", "succeeded");
+      expect(found[0]).toBe(0);
+    });
+
+    it("is off for a store whose claimJobs the caller has replaced", async () => {
+      const { original } = await backlog(300);
+      let count = 0;
+      const claimJobs: Store["claimJobs"] = async (request) => {
+        const jobs = await original.claimJobs(request);
+        count += jobs.length;
+        return jobs;
+      };
+      await (await started({ a: () => {} }, { store: { ...original, claimJobs } })).reaches(
+        "j299",
+        "succeeded",
+      );
+      expect(count).toBe(300);
+    });
+
     it("charges nothing for the reservations of a dead worker", async () => {
       const { store, allSucceed } = await backlog(100, { countsLost: true });
       await store.reserveJobs?.(
@@ -119,6 +211,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       ["counts lost attempts", { countsLost: true }],
       ["has a failure policy", { failurePolicy: { rules: [] } }],
       ["has a deadline", { activeDeadlineSeconds: 600 }],
+      ["is retried", { backoffLimit: 1 }],
       ["may have crashed a worker", undefined],
     ])("stores the start of a Job that %s before its handler runs", async (_, fields) => {
       const { store, client, reserved, allSucceed } = await backlog(300, fields);
@@ -126,7 +219,8 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       if (fields === undefined) await store.reserveJobs?.(dead, () => true);
       reserved.length = 0;
       const statuses = new Set<unknown>();
-      const a = async ({ runId }: { runId: string }) => {
+      const a = async ({ runId, attempt }: { runId: string; attempt: number }) => {
+        if (fields && "backoffLimit" in fields && attempt === 1) throw new Error("failed");
         if (reserved.includes(runId)) statuses.add((await client.job(runId))?.status);
       };
       await started({ a }, { store });

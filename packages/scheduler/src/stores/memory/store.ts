@@ -15,7 +15,8 @@ import type {
 } from "../records.ts";
 import { isFree, KEPT_RUNS, keyText } from "../records.ts";
 import type { Store } from "../store.ts";
-import { dueBy, dueInTurn, placeCalls } from "./assignments.ts";
+import { dueBy, placeCalls } from "./assignments.ts";
+import { memoryFlow } from "./flow.ts";
 import { listCalls } from "./lists.ts";
 import type { Tables } from "./tables.ts";
 
@@ -57,26 +58,12 @@ const earliest = (instants: Iterable<Instant | undefined>): Instant | undefined 
 
 function jobCalls({ jobs, ...tables }: Tables, now: () => Instant, notify: (news: News) => void) {
   const keyOf = ({ namespace, id }: JobRecord) => ({ namespace, id });
-  let first = -1;
+  const { flow, insertJobs, claimJobs, nextDueAt } = memoryFlow({ jobs, ...tables }, now, notify);
   return {
-    async insertJobs(records) {
-      const added = records.filter((record) => !jobs.has(keyText(record)));
-      for (const record of added) jobs.set(keyText(record), record);
-      if (added.some(isFree)) notify("jobs");
-      return added.map(keyOf);
-    },
+    flow,
+    insertJobs,
+    claimJobs,
     loadJobs: async (keys) => keys.flatMap((key) => jobs.get(keyText(key)) ?? []),
-    async claimJobs({ works, worker, limit, leaseMs }) {
-      const claimedAt = now();
-      first = (first + 1) % works.length;
-      const inTurn = [...works.slice(first), ...works.slice(0, first)];
-      return dueInTurn([...jobs.values()].filter(isFree), inTurn, claimedAt, limit).map((job) => {
-        const dueAt = claimedAt + leaseMs;
-        const next = { ...job, worker, claimedAt, dueAt, version: job.version + 1 };
-        jobs.set(keyText(job), { ...next, status: "running" });
-        return { ...next, status: "running" };
-      });
-    },
     async lapsedJobs(works, limit) {
       const claimed = [...jobs.values()].filter(
         ({ work, worker }) => worker !== undefined && works.includes(work),
@@ -84,8 +71,9 @@ function jobCalls({ jobs, ...tables }: Tables, now: () => Instant, notify: (news
       return dueBy(claimed, now(), limit, ({ dueAt }) => dueAt);
     },
     async nextDueAt(works, of) {
+      if (of === "waiting") return nextDueAt(works);
       const all = [...jobs.values()].filter(
-        ({ work, worker }) => works.includes(work) && (worker === undefined) === (of === "waiting"),
+        ({ work, worker }) => works.includes(work) && worker !== undefined,
       );
       return earliest(all.map(({ dueAt }) => dueAt));
     },
@@ -99,6 +87,8 @@ function jobCalls({ jobs, ...tables }: Tables, now: () => Instant, notify: (news
         tables.schedules.set(record.uid, { ...record, wakeAt: now(), waitsForRun: false });
         notify("schedules");
       }
+      // The end of an attempt can free a Job that waits for a limit.
+      if (written.some(({ endsRun }) => endsRun)) notify("jobs");
       for (const news of newsOf(written)) notify(news);
       return written.map(({ before }) => keyOf(before));
     },

@@ -83,8 +83,15 @@ export function batchWrites({ run, table }: Database): Pick<JobDriver, "insertNe
 }
 
 /** Whether the Job is as `enqueue` creates it. */
-export const isFresh = ({ version, status, worker, history, scheduleUid }: JobRecord): boolean =>
-  version === 1 && status === "pending" && (worker ?? history ?? scheduleUid) === undefined;
+export const isFresh = ({
+  version,
+  status,
+  worker,
+  history,
+  scheduleUid,
+  flow,
+}: JobRecord): boolean =>
+  version === 1 && status === "pending" && (worker ?? history ?? scheduleUid ?? flow) === undefined;
 
 const isPlain = (name: string): boolean => name !== "-" && name !== "" && !name.includes("\n");
 const hasPlainKey = ({ namespace, id }: JobKey): boolean => isPlain(namespace) && isPlain(id);

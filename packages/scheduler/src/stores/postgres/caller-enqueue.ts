@@ -21,11 +21,12 @@ const MAX_POLL_MS = 250;
 /** Beyond this, as during an outage, workers find the Jobs at their next poll. */
 const MAX_WATCHED = 10_000;
 
+const CURRENT_XID = "select pg_current_xact_id()::text";
 /** $1 is an array of transaction ids. */
 const STILL_OPEN = `select id::text from unnest($1::xid8[]) id
   where not pg_visible_in_snapshot(id, pg_current_snapshot())`;
 
-export interface CallerEnqueue extends Pick<JobDriver, "insertWithin"> {
+export interface CallerEnqueue extends Pick<JobDriver, "insertWithin" | "notifyAfter"> {
   /** Stops watching, after a last notification if one may be due. */
   close(): Promise<void>;
 }
@@ -54,16 +55,19 @@ export function callerEnqueue(database: Database): CallerEnqueue {
     return xid === undefined ? [] : [{ namespace, id, xid }];
   };
   let lastAt = -Infinity;
+  const notifyAfter = async (transaction: unknown, xid?: string): Promise<void> => {
+    const wasQuiet = performance.now() - lastAt > QUIET_MS;
+    lastAt = performance.now();
+    if (wasQuiet) await database.notify("jobs", within(transaction));
+    else watcher.add(xid ?? ((await selectText(transaction, CURRENT_XID, [])) as string));
+  };
   return {
     async insertWithin(transaction, jobs) {
       const added = await insert(transaction, jobs);
-      if (added[0] === undefined) return added;
-      const wasQuiet = performance.now() - lastAt > QUIET_MS;
-      lastAt = performance.now();
-      if (wasQuiet) await database.notify("jobs", within(transaction));
-      else watcher.add(added[0].xid as string);
+      if (added[0] !== undefined) await notifyAfter(transaction, added[0].xid as string);
       return added;
     },
+    notifyAfter,
     close: watcher.close,
   };
 }
@@ -83,9 +87,9 @@ function commitWatcher(database: Database): { add(xid: string): void; close(): P
   const poll = async (): Promise<void> => {
     const xids = [...open];
     isPolling = true;
-    const rows = await database.run(STILL_OPEN, [`{${xids}}`]).catch(() => []);
+    const rows = await database.run(STILL_OPEN, [`{${xids}}`]).catch(() => undefined);
     isPolling = false;
-    const stillOpen = new Set(rows.map(({ id }) => id));
+    const stillOpen = new Set(rows?.map(({ id }) => id) ?? xids);
     const ended = xids.filter((xid) => !stillOpen.has(xid) && open.delete(xid));
     if (ended.length > 0) void database.notify("jobs");
     const idleMs = performance.now() - addedAt;

@@ -1,8 +1,14 @@
+import type { Dialect } from "../sql/builder.ts";
+import { hasControls } from "../sql/job-statements.ts";
 import type { QueueStatements } from "../sql/queue.ts";
 import { INDEX_ORDER } from "./session.ts";
 
-/** The statements on lanes for the table `jobs`; `QueueStatements` explains the parameters. */
-export function queueStatements(jobs: string): QueueStatements {
+/** The statements on lanes; `QueueStatements` explains the parameters. */
+export function queueStatements({ table }: Dialect): QueueStatements {
+  const jobs = table("jobs");
+  const firstDue = (lane: string): string => `(select due_at from ${jobs}
+    where work = i.work and lane = '${lane}' and due_at >= i."dueAt" and worker is null
+    order by due_at, seq limit 1)`;
   const lanes = `json_to_recordset($1::json)
     as i(work text, "dueAt" bigint, seq bigint, quota int)`;
   const inLane = "work = i.work and worker is null and lane = 'fifo'";
@@ -13,9 +19,13 @@ export function queueStatements(jobs: string): QueueStatements {
         and (reserved_until is null or reserved_until <= $2)
       order by due_at, seq
       limit i.quota
-      for update skip locked) next`;
+      for update skip locked) next
+    where not ${hasControls(table)} and ${firstDue("sorted")} is null`;
   return {
     heads: `select i.work, head.due_at, head.seq, first.reserved_until,
+        ${hasControls(table)} as has_controls,
+        ${firstDue("sorted")} as sorted_at,
+        ${firstDue("delayed")} as delayed_at,
         extract(epoch from clock_timestamp() - statement_timestamp()) * 1000 as elapsed_ms
       from ${lanes}
       left join lateral (
@@ -57,3 +67,7 @@ export function queueStatements(jobs: string): QueueStatements {
       ${INDEX_ORDER}`,
   };
 }
+
+/** Takes the lock named $1 until commit. Its pinned plans hold for the rest of the transaction. */
+export const LOCK_HANDLER = `select pg_try_advisory_xact_lock(hashtextextended($1, 0)) as is_locked
+  ${INDEX_ORDER}`;

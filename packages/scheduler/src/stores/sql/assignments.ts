@@ -1,4 +1,5 @@
 import { type PlacedWork, placementOf, successorOf } from "../../jobs/remote-assignment.ts";
+import { interleave } from "../../runtime/lists.ts";
 import type { JobRecord } from "../records.ts";
 import { keyText } from "../records.ts";
 import type { Store } from "../store.ts";
@@ -7,7 +8,6 @@ import type { Database, Run } from "./database.ts";
 import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { insertRows, writeJobs } from "./jobs.ts";
-import { interleave } from "./queue.ts";
 
 const WORK: Columns = [["work", "work", "text"]];
 const WORKER: Columns = [["worker", "worker", "text"]];

@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import { isSorted } from "../../flow/keys.ts";
 import { PLACED, TO_STOP } from "../../jobs/remote-assignment.ts";
 import type { JobRecord } from "../records.ts";
 import type { ReservedJob } from "../store.ts";
@@ -98,6 +99,11 @@ export const JOB_INSERT: Columns = [
   ["spec", "spec", "text"],
   ["scheduleUid", "schedule_uid", "text"],
   ["run", "run", "text"],
+  ["lane", "lane", "text"],
+  ["groupKey", "group_key", "text"],
+  ["priority", "priority", "int"],
+  ["uniqueKey", "unique_key", "text"],
+  ["debounceKey", "debounce_key", "text"],
 ];
 
 /** The identity of a Job, and every column that can change. */
@@ -129,5 +135,6 @@ export function insertOf(job: JobRecord): Row {
   row.spec = job.spec;
   row.scheduleUid = job.scheduleUid;
   row.run = job.run;
-  return row;
+  if (isSorted(job.flow)) row.lane = job.dueAt === job.createdAt ? "sorted" : "delayed";
+  return Object.assign(row, job.flow);
 }

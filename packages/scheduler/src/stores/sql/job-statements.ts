@@ -3,6 +3,11 @@ import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, JOB_UPDATE } from "./job-rows.ts";
 
 export type JobStatements = ReturnType<typeof jobStatements>;
 
+/** Whether the handler of the row `i` has limits or pauses. Expired pauses count until pruned. */
+export const hasControls = (table: Dialect["table"]): string => `(
+  (select h.limits from ${table("handlers")} h where h.work = i."work") is not null
+  or (select 1 from ${table("work_pauses")} p where p.work = i."work" limit 1) is not null)`;
+
 /**
  * The statements that write and read Jobs by key; `i` is the batch of rows in $1. Versions restart
  * when an id is reused, so a guarded write also compares the creation time. Its `+ 0` keeps the
@@ -13,14 +18,28 @@ export function jobStatements({ table, rows, isPostgres, impatient }: Dialect) {
   // SQLite does not accept an alias in `returning`.
   const job = nameWithin(jobs);
   const handlers = isPostgres ? "json_array_elements_text($1::json)" : "json_each($1)";
+  // PostgreSQL numbers the Jobs in the caller's order, and inserts them in the order of their keys,
+  // so that overlapping batches cannot deadlock.
+  const [seq, batch, lockOrder] = isPostgres
+    ? [
+        ", seq",
+        `(select *, nextval('${jobs}_seq_seq') as seq from ${rows(JOB_INSERT)} r)`,
+        `order by coalesce(i."uniqueKey", i."id") collate "C", seq`,
+      ]
+    : ["", rows(JOB_INSERT), ""];
   const insert = (lockTimeout: string): string => `insert into ${jobs} (
       namespace, id, version, work, status, spec, run, history, schedule_uid,
-      created_at, due_at, wake_at, worker, claimed_at, ended_at, lease_expires_at, remote_state)
+      created_at, due_at, wake_at, worker, claimed_at, ended_at, lease_expires_at, remote_state,
+      lane, group_key, priority, unique_key, debounce_key${seq})
     select
       i."namespace", i."id", i."version", i."work", i."status", i."spec", i."run", i."history",
       i."scheduleUid", i."createdAt", i."dueAt", i."wakeAt", i."worker", i."claimedAt",
-      i."endedAt", i."leaseExpiresAt", i."remoteState"
-    from ${rows(JOB_INSERT)} i${lockTimeout} where true
+      i."endedAt", i."leaseExpiresAt", i."remoteState",
+      coalesce(i."lane", 'fifo'), coalesce(i."groupKey", ''), coalesce(i."priority", 0),
+      i."uniqueKey", i."debounceKey"${seq}
+    from ${batch} i${lockTimeout}
+    where i."leaseExpiresAt" is null or not ${hasControls(table)}
+    ${lockOrder}
     on conflict do nothing
     returning namespace, id`;
   return {
@@ -40,6 +59,7 @@ export function jobStatements({ table, rows, isPostgres, impatient }: Dialect) {
         lease_expires_at = i."leaseExpiresAt",
         remote_state = i."remoteState",
         reserved_until = null,
+        lane = case lane when 'sorted' then 'delayed' else lane end,
         wake_at = i."wakeAt",
         worker = i."worker",
         claimed_at = i."claimedAt",
@@ -95,10 +115,12 @@ export function jobStatements({ table, rows, isPostgres, impatient }: Dialect) {
           where j.work > w.work and j.due_at is not null and j.worker is null)
         from w where w.work is not null)
       select w.work as "work",
-        (select min(j.due_at) from ${jobs} j
-          where j.work = w.work and j.lane = 'fifo'
-            and j.due_at is not null and j.worker is null) as "since"
-      from w where w.work is not null`,
+        min((select min(j.due_at) from ${jobs} j
+          where j.work = w.work and j.lane = l.lane
+            and j.due_at is not null and j.worker is null)) as "since"
+      from w, (select 'fifo' as lane union all select 'sorted' union all select 'delayed') l
+      where w.work is not null
+      group by w.work`,
 
     recordFinalResults: `update ${table("ledger")} as l
       set final_status = i."finalStatus", final_exit_code = i."finalExitCode"

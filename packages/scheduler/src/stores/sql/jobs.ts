@@ -1,3 +1,4 @@
+import type { FlowStore } from "../flow.ts";
 import { newsOf } from "../notifications.ts";
 import {
   isFree,
@@ -11,7 +12,6 @@ import type { Store } from "../store.ts";
 import { instantOf, type Row, type Rows, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
 import type { Database, Run } from "./database.ts";
 import {
-  IS_HELD,
   insertOf,
   JOB_COLUMNS,
   JOB_INSERT,
@@ -29,19 +29,21 @@ export interface JobDriver {
   readonly queue: QueueStatements;
   /** Inserts all Jobs or none in a caller's transaction, and wakes workers after its commit. */
   insertWithin(transaction: unknown, jobs: readonly JobRecord[]): Promise<readonly Row[]>;
+  /** Wakes workers once a caller's transaction has committed. */
+  notifyAfter(transaction: unknown): Promise<void>;
+  /** Excludes other transactions that claim for a handler; absent where only one runs at a time. */
+  tryLock?(run: Run, work: string): Promise<boolean>;
   /** A faster insert for Jobs whose ids cannot exist yet. Undefined if it does not apply. */
   insertNew?(jobs: readonly JobRecord[]): Promise<unknown> | undefined;
   /** A faster update for first-attempt successes. Undefined if it does not apply. */
   complete?(jobs: readonly JobRecord[]): Promise<readonly JobKey[]> | undefined;
 }
 
-const ONLY = { failed: "j.status = 'failed'", active: IS_HELD };
-
 /** The store's methods for Jobs that run in the scheduler's own processes. */
-export function jobMethods(database: Database, driver: JobDriver) {
+export function jobMethods(database: Database, driver: JobDriver, flow: FlowStore) {
   const sql = jobStatements(database);
   const { run, now } = database;
-  const { claimJobs, reserveJobs, nextDueAt } = queue(database, driver.queue);
+  const { claimJobs, reserveJobs, nextDueAt } = queue(database, driver.queue, flow);
   return {
     async insertJobs(jobs, transaction, options) {
       const isShared = jobs.length > 1 && !options?.isOneCall;
@@ -58,7 +60,10 @@ export function jobMethods(database: Database, driver: JobDriver) {
     loadJobs: (keys, transaction) =>
       loadJobs(transaction === undefined ? run : database.within(transaction), sql, keys),
     claimJobs,
-    reserveJobs,
+    // A caller's `{ ...store, claimJobs }` must see every Job, so it turns prefetch off.
+    async reserveJobs(this: Store, request, isShort) {
+      return this.claimJobs === claimJobs ? reserveJobs(request, isShort) : [];
+    },
     async saveJobs(writes) {
       const written = await saveJobs(database, sql, driver, writes);
       for (const news of newsOf(writes)) void database.notify(news);
@@ -76,12 +81,16 @@ export function jobMethods(database: Database, driver: JobDriver) {
         : instantOf(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
     wakingJobs: async (limit) => (await run(sql.waking, [now(), limit])).map(jobOf),
     async listJobs({ namespace, only, since, after, limit }) {
-      const query = where(only === undefined ? "true" : ONLY[only], [
+      const jobs = database.table("jobs");
+      // Each part has an index, and the limit keeps planners from reading by creation time instead.
+      const held = `(select * from ${jobs} where lease_expires_at is not null
+        union all select * from ${jobs} where remote_state is not null limit 1000000000)`;
+      const query = where(only === "failed" ? "j.status = 'failed'" : "true", [
         ["j.namespace = ?", namespace],
         ["j.created_at >= ?", since],
         ["(j.created_at, j.id) < (?, ?)", after?.createdAt, after?.id],
       ]);
-      const text = `select ${JOB_COLUMNS} from ${database.table("jobs")} j ${query.text}
+      const text = `select ${JOB_COLUMNS} from ${only === "active" ? held : jobs} j ${query.text}
         order by created_at desc, id desc limit $${query.values.length + 1}`;
       return (await run(text, [...query.values, limit])).map(jobOf);
     },

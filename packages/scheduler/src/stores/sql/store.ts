@@ -2,6 +2,7 @@ import type { Instant } from "@mesh/input";
 import type { Store } from "../store.ts";
 import { assignmentMethods } from "./assignments.ts";
 import type { Database } from "./database.ts";
+import { sqlFlow } from "./flow.ts";
 import type { JobDriver } from "./jobs.ts";
 import { jobMethods } from "./jobs.ts";
 import { listCalls } from "./lists.ts";
@@ -25,6 +26,7 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     closed = database.close();
     await closed;
   };
+  const flow = sqlFlow(database, driver);
   const schedules = scheduleCalls(database);
   /** What a wrong clock has put off is still to be woken. */
   let isAhead = false;
@@ -47,7 +49,8 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     onNews: database.onNews,
     onWarning: (listener) => database.onWarning?.(listener) ?? (() => undefined),
     writers: database.writers,
-    ...jobMethods(database, driver),
+    ...jobMethods(database, driver, flow),
+    flow,
     ...assignmentMethods(database),
     ...retentionCalls(database),
     ...schedules,

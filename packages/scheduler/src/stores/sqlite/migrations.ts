@@ -3,6 +3,13 @@ import { createTables } from "./migrations/001-create-tables.ts";
 import { listsAndPauses } from "./migrations/002-lists-and-pauses.ts";
 import { failedRuns } from "./migrations/003-failed-runs.ts";
 import { queue } from "./migrations/004-queue.ts";
+import { flowControl } from "./migrations/005-flow-control.ts";
 
 /** Append only: a released migration never changes. */
-export const MIGRATIONS: readonly Migration[] = [createTables, listsAndPauses, failedRuns, queue];
+export const MIGRATIONS: readonly Migration[] = [
+  createTables,
+  listsAndPauses,
+  failedRuns,
+  queue,
+  flowControl,
+];

@@ -1,3 +1,4 @@
+import { hasControls } from "../sql/job-statements.ts";
 import type { QueueStatements } from "../sql/queue.ts";
 
 // SQLite has no dead rows, so these statements ignore the cursor. The rowid is the enqueue order.
@@ -5,14 +6,23 @@ import type { QueueStatements } from "../sql/queue.ts";
 const LANE = `mesh_jobs indexed by mesh_jobs_queue
   where work = i."work" and due_at is not null and worker is null and lane = 'fifo'`;
 
+const HAS_CONTROLS = hasControls((name) => `mesh_${name}`);
+
+const firstDue = (lane: string): string => `(
+  select min(due_at) from mesh_jobs indexed by mesh_jobs_queue
+  where work = i."work" and due_at is not null and worker is null and lane = '${lane}')`;
+
 const PICKED = `select rowid from ${LANE}
     and due_at <= $3 and (reserved_until is null or reserved_until <= $2)
   order by due_at, rowid
-  limit i."quota"`;
+  limit case when ${HAS_CONTROLS} or ${firstDue("sorted")} is not null then 0 else i."quota" end`;
 
 /** Each statement runs once per lane; `QueueStatements` explains the parameters. */
 export const QUEUE_STATEMENTS: QueueStatements = {
   heads: `select i."work" as work, 0 as seq,
+    ${HAS_CONTROLS} as has_controls,
+    ${firstDue("sorted")} as sorted_at,
+    ${firstDue("delayed")} as delayed_at,
     (select reserved_until from ${LANE} order by due_at, rowid limit 1) as reserved_until,
     (select due_at from ${LANE} and (reserved_until is null or reserved_until <= $2)
       order by due_at limit 1) as due_at`,

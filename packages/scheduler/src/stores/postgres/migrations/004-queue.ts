@@ -9,6 +9,7 @@ export const queue = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "jobs_queue",
   locks: ["jobs"],
+  sequences: ["jobs_seq_seq"],
   views: ["job_view"],
   statements: [
     // Pages keep room for a second version of each row, so that a reservation writes no index.

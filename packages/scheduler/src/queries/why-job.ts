@@ -1,0 +1,141 @@
+import type { FlowLimits, WaitReason } from "@mesh/concurrency";
+import { decideWait } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import { readUsage } from "../flow/claim.ts";
+import { requireFlow } from "../flow/definitions.ts";
+import { NO_GROUP } from "../flow/keys.ts";
+import { flowOf, readJob } from "../jobs/record.ts";
+import { groupBy } from "../runtime/lists.ts";
+import type { WorkPause } from "../stores/flow.ts";
+import type { JobKey, JobRecord } from "../stores/records.ts";
+import { keyText } from "../stores/records.ts";
+import type { Store } from "../stores/store.ts";
+
+/** The result of `whyJob`. */
+export interface JobWait {
+  readonly reason: WaitReason;
+  readonly message: string;
+  /** When this reason ends by itself. Another may follow. */
+  readonly until?: Date;
+  /** Up to 20 Jobs that must finish first: ids, or `namespace/id` for another namespace. */
+  readonly blockedBy?: readonly string[];
+}
+
+const MAX_BLOCKERS = 20;
+
+/** Reads what a claim would read, and asks the same rules. Undefined unless the Job waits. */
+export async function explainJobWait(
+  store: Store,
+  record: JobRecord,
+): Promise<JobWait | undefined> {
+  const { id, work, dueAt } = record;
+  if (record.status !== "pending" || record.worker !== undefined) return undefined;
+  if (dueAt === undefined) {
+    return { reason: "ordered", message: `${id} waits for an earlier run of its schedule` };
+  }
+  const flow = requireFlow(store);
+  const { groupKey, debounceKey } = flowOf(record);
+  const { limits, handler, group, ahead, pauses } = await flow.transact(async (tx) => {
+    const usage = await readUsage(tx, work, await tx.handler(work));
+    const [group] = await usage.groups([groupKey]);
+    const pauses = await tx.pauses(work, [NO_GROUP, groupKey]);
+    return { ...usage, group, pauses, ahead: await tx.predecessors(record) };
+  });
+  const leases = await flow.leases();
+  const workers = (await flow.workers()).filter(({ works }) => works.includes(work));
+  const byWorker = groupBy(leases, ({ worker }) => worker);
+  const { tasks, job } = readJob(record);
+  const now = store.now();
+  const { reason, until } = decideWait({
+    limits,
+    handler,
+    group,
+    now,
+    dueAt,
+    delay: tasks.length > 1 ? "backoff" : debounceKey === undefined ? "delayed" : "debounced",
+    isBehindInGroup: ahead.inGroup !== undefined,
+    isBehindSameKey: ahead.sameKey !== undefined,
+    workers: workers.map(({ id, concurrency }) => {
+      const held = byWorker.get(id) ?? [];
+      const running = held.filter((lease) => lease.work === work).length;
+      return { freeSlots: concurrency - held.length, running };
+    }),
+  });
+  if (reason === "ready" && (record.reservedUntil ?? now) > now) {
+    const message = `${id} was prefetched; if that worker has died, it waits for the lease to end`;
+    return { reason: "workersBusy", message, until: new Date(record.reservedUntil as Instant) };
+  }
+
+  const idsOf = (jobs: readonly JobKey[]): readonly string[] =>
+    jobs.map((other) => (other.namespace === record.namespace ? other.id : keyText(other))).sort();
+  const ofHandler = leases.filter((lease) => lease.work === work);
+  const ofGroup = idsOf(ofHandler.filter((lease) => lease.groupKey === groupKey));
+  const blockers: Partial<Record<WaitReason, readonly (string | undefined)[]>> = {
+    globalLimit: idsOf(ofHandler),
+    groupLimit: ofGroup,
+    ordered: ofGroup.length > 0 ? ofGroup : [ahead.inGroup],
+    debounced: [ahead.sameKey],
+    workersBusy: idsOf(workers.flatMap((worker) => byWorker.get(worker.id) ?? [])),
+  };
+  const blockedBy = (blockers[reason] ?? [])
+    .filter((other) => other !== undefined)
+    .slice(0, MAX_BLOCKERS);
+  const cause = describeWait(reason, {
+    work,
+    group: job.spec.group,
+    limits,
+    pauses,
+    isDue: dueAt <= now,
+  });
+  const end = until === undefined ? "" : `, until ${new Date(until).toISOString()}`;
+  return {
+    reason,
+    message: `${id} ${cause}${end}`,
+    ...(until !== undefined && { until: new Date(until) }),
+    ...(blockedBy.length > 0 && { blockedBy }),
+  };
+}
+
+interface Circumstances {
+  readonly work: string;
+  readonly group: string | undefined;
+  readonly limits: FlowLimits;
+  readonly pauses: ReadonlyMap<string, WorkPause>;
+  readonly isDue: boolean;
+}
+
+function describeWait(
+  reason: WaitReason,
+  { work, group, limits, pauses, isDue }: Circumstances,
+): string {
+  const { concurrency, rateLimit } = limits;
+  const inGroup = `${work} in the group ${group}`;
+  switch (reason) {
+    case "delayed":
+      return "is delayed";
+    case "backoff":
+      return "waits for its next attempt";
+    case "debounced":
+      return isDue ? "waits for the previous Job with its debounce key" : "is debounced";
+    case "paused": {
+      const note = (pauses.get(NO_GROUP) ?? [...pauses.values()][0])?.reason;
+      return `waits because ${pauses.has(NO_GROUP) ? work : inGroup} is paused${note ? ` (${note})` : ""}`;
+    }
+    case "ordered":
+      return `waits for an earlier Job of ${inGroup}`;
+    case "groupLimit":
+      return `waits because ${inGroup} is at its limit of ${concurrency?.perGroup} at a time`;
+    case "globalLimit":
+      return `waits because ${work} is at its limit of ${concurrency?.global} at a time`;
+    case "rateLimit": {
+      const rate = `${rateLimit?.starts} per ${rateLimit?.perSeconds} s`;
+      return `waits because ${rateLimit?.perGroup ? inGroup : work} is at its rate limit of ${rate}`;
+    }
+    case "noWorker":
+      return `waits because no running worker has the handler ${work}`;
+    case "workersBusy":
+      return `waits because no worker has a free slot for ${work}`;
+    case "ready":
+      return "is ready, and starts when it is its turn";
+  }
+}

@@ -1,0 +1,115 @@
+import type { Instant } from "@mesh/input";
+import type { JobKey, JobRecord } from "./records.ts";
+
+// The part of a store that flow control needs. It only reads and writes: `flow/` decides.
+
+/** What the latest worker to start declared for a handler, as JSON. */
+export interface HandlerRecord {
+  readonly work: string;
+  readonly limits?: string | undefined;
+  readonly defaults?: string | undefined;
+}
+
+/** A started scheduler. */
+export interface WorkerRecord {
+  readonly id: string;
+  readonly host: string;
+  readonly pid: number;
+  readonly works: readonly string[];
+  readonly concurrency: number;
+  readonly startedAt: Instant;
+  readonly seenAt: Instant;
+  readonly expiresAt: Instant;
+}
+
+/** A group of a handler, or with an empty `groupKey` the whole handler. */
+export interface Scope {
+  readonly work: string;
+  readonly groupKey: string;
+}
+
+export interface WorkPause {
+  readonly until: Instant;
+  readonly reason?: string | undefined;
+}
+
+/** Starts that count against a rate limit until `expiresAt`. */
+export interface RateStarts {
+  readonly groupKey: string;
+  readonly count: number;
+  readonly expiresAt: Instant;
+}
+
+/** What a claim needs to know about a handler before it reads groups. */
+export interface HandlerState extends Pick<HandlerRecord, "limits"> {
+  readonly hasPauses: boolean;
+  readonly hasUngroupedJobs: boolean;
+  /** The earliest due time among Jobs that `promote` has yet to add to their groups. */
+  readonly nextDelayedAt?: Instant | undefined;
+  /** A recent position of the turn among the groups. */
+  readonly lastGroup?: string | undefined;
+}
+
+/** A Job's group and worker, while it holds a lease. */
+export interface LeasedJob extends JobKey, Scope {
+  readonly worker: string;
+}
+
+/** Reads and writes that commit together. */
+export interface FlowTransaction {
+  /** Excludes other claims for the handler. False if one is in progress. */
+  tryLock(work: string): Promise<boolean>;
+  handler(work: string): Promise<HandlerState>;
+  /** Adds delayed Jobs that are now due to their groups. */
+  promote(work: string, limit: number): Promise<void>;
+  /** The keys of groups with waiting Jobs, ascending. */
+  groups(work: string, after: string, limit: number): Promise<readonly string[]>;
+  /** The number of leases by group key. */
+  countLeases(work: string): Promise<ReadonlyMap<string, number>>;
+  pauses(work: string, groupKeys: readonly string[]): Promise<ReadonlyMap<string, WorkPause>>;
+  starts(work: string, groupKeys: readonly string[]): Promise<readonly RateStarts[]>;
+  /**
+   * Leases up to a quota of Jobs from each group, and returns them by group in start order. It
+   * skips Jobs that have a predecessor, as `predecessors` finds them.
+   */
+  claim(request: GroupClaim): Promise<ReadonlyMap<string, readonly JobRecord[]>>;
+  addStarts(work: string, starts: readonly RateStarts[]): Promise<void>;
+  saveTurn(scope: Scope): Promise<void>;
+  /** The ids of the group's first waiting Job and of a blocker with the same debounce key. */
+  predecessors(
+    job: JobKey,
+  ): Promise<{ readonly inGroup?: string | undefined; readonly sameKey?: string | undefined }>;
+
+  /** Returns the Jobs that were stored: those whose id and unique key were both free. */
+  insert(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
+  load(keys: readonly JobKey[]): Promise<readonly JobRecord[]>;
+  /** The unfinished Jobs that hold these keys. With `locks`, no worker claims them until commit. */
+  findByKey(
+    keys: readonly { readonly work: string; readonly uniqueKey: string }[],
+    options?: { readonly locks: boolean },
+  ): Promise<readonly JobRecord[]>;
+  /** Gives waiting Jobs another spec and due time. Returns those without a version conflict. */
+  replace(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
+}
+
+export interface GroupClaim {
+  readonly work: string;
+  readonly quotas: ReadonlyMap<string, number>;
+  readonly isOrdered: boolean;
+  readonly worker: string;
+  readonly leaseMs: number;
+}
+
+export interface FlowStore {
+  /** Runs `work` in the caller's transaction if there is one, or else in a new one. */
+  transact<T>(work: (tx: FlowTransaction) => Promise<T>, transaction?: unknown): Promise<T>;
+  handlers(transaction?: unknown): Promise<readonly HandlerRecord[]>;
+  saveHandlers(handlers: readonly HandlerRecord[]): Promise<void>;
+  setPause(scope: Scope, pause: WorkPause | undefined): Promise<void>;
+  leases(): Promise<readonly LeasedJob[]>;
+  /** The workers whose heartbeat has not expired, the oldest first. */
+  workers(): Promise<readonly WorkerRecord[]>;
+  saveWorker(worker: WorkerRecord): Promise<void>;
+  /** Deletes expired workers, pauses and starts. */
+  prune(): Promise<void>;
+}

@@ -1,0 +1,255 @@
+import { compareQueued } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import type { Turn } from "../../flow/claim.ts";
+import { claimWithinLimits, newTurn } from "../../flow/claim.ts";
+import { NO_GROUP } from "../../flow/keys.ts";
+import { TO_STOP } from "../../jobs/remote-assignment.ts";
+import { groupBy, interleave } from "../../runtime/lists.ts";
+import type {
+  FlowStore,
+  FlowTransaction,
+  HandlerRecord,
+  LeasedJob,
+  RateStarts,
+  Scope,
+  WorkerRecord,
+  WorkPause,
+} from "../flow.ts";
+import type { News } from "../notifications.ts";
+import type { JobKey, JobRecord } from "../records.ts";
+import { isFree, keyText } from "../records.ts";
+import type { Store } from "../store.ts";
+import type { Tables } from "./tables.ts";
+
+/** Flow control in memory, and the claims that it governs. */
+export interface MemoryFlow extends Pick<Store, "claimJobs" | "insertJobs"> {
+  readonly flow: FlowStore;
+  nextDueAt(works: readonly string[]): Instant | undefined;
+}
+
+interface FlowTables {
+  readonly jobs: Tables["jobs"];
+  readonly handlers: Map<string, HandlerRecord>;
+  readonly pauses: Map<string, Scope & WorkPause>;
+  readonly starts: Set<Scope & RateStarts>;
+}
+
+export function memoryFlow(
+  { jobs }: Tables,
+  now: () => Instant,
+  notify: (news: News) => void,
+): MemoryFlow {
+  const tables: FlowTables = { jobs, handlers: new Map(), pauses: new Map(), starts: new Set() };
+  const { handlers, pauses, starts } = tables;
+  const workers = new Map<string, WorkerRecord>();
+  const tx = { ...claimOperations(tables, now), ...enqueueOperations(tables, now, notify) };
+  const turns = new Map<string, Turn>();
+  /** By handler: when its last claim expected the next Job to become claimable. */
+  const blockedUntil = new Map<string, Instant>();
+  let lastServed = "";
+  let last: Promise<unknown> = Promise.resolve();
+  const transact: FlowStore["transact"] = (work) => {
+    const result = last.then(() => work(tx));
+    last = result.catch(() => undefined);
+    return result;
+  };
+  const claimInTurn: Store["claimJobs"] = async ({ works, ...request }) => {
+    const claimed = new Map<string, readonly JobRecord[]>();
+    const first = works.indexOf(lastServed) + 1;
+    const due = new Set([...jobs.values()].flatMap((job) => (isDue(job, now()) ? job.work : [])));
+    const open = [...works.slice(first), ...works.slice(0, first)].filter((work) => due.has(work));
+    for (const work of works) blockedUntil.delete(work);
+    for (let left = request.limit; left > 0 && open.length > 0; ) {
+      const limit = Math.ceil(left / open.length);
+      const work = open.shift() as string;
+      const before = claimed.get(work) ?? [];
+      const turn = turns.get(work) ?? newTurn();
+      turns.set(work, turn);
+      const countRunning = (): number => (request.countRunning?.(work) ?? 0) + before.length;
+      const result = await claimWithinLimits(tx, {
+        ...request,
+        work,
+        limit,
+        turn,
+        now,
+        countRunning,
+      });
+      blockedUntil.set(work, result.nextAt);
+      claimed.set(work, before.concat(result.jobs));
+      left -= result.jobs.length;
+      if (result.jobs.length > 0) lastServed = work;
+      if (result.jobs.length === limit) open.push(work);
+    }
+    return interleave([...claimed.values()]);
+  };
+  return {
+    insertJobs: tx.insert,
+    claimJobs: (request) => transact(() => claimInTurn(request)),
+    nextDueAt(works) {
+      const next = [...jobs.values()]
+        .filter((job) => isFree(job) && works.includes(job.work))
+        .reduce(
+          (min, { work, dueAt = min }) =>
+            Math.min(min, Math.max(dueAt, blockedUntil.get(work) ?? dueAt)),
+          Infinity,
+        );
+      return next === Infinity ? undefined : next;
+    },
+    flow: {
+      transact,
+      handlers: async () => [...handlers.values()],
+      async saveHandlers(records) {
+        for (const record of records) handlers.set(record.work, record);
+        notify("jobs");
+      },
+      async setPause(scope, pause) {
+        const key = `${scope.work}\n${scope.groupKey}`;
+        if (pause === undefined) pauses.delete(key);
+        else pauses.set(key, { ...scope, ...pause });
+        notify("jobs");
+      },
+      leases: async () =>
+        [...jobs.values()]
+          .filter(isLeased)
+          .map((job) => ({ ...job, groupKey: groupOf(job) }) as LeasedJob),
+      workers: async () => [...workers.values()].filter(({ expiresAt }) => expiresAt > now()),
+      saveWorker: async (worker) => void workers.set(worker.id, worker),
+      async prune() {
+        for (const [id, { expiresAt }] of workers) if (expiresAt <= now()) workers.delete(id);
+        for (const [key, { until }] of pauses) if (until <= now()) pauses.delete(key);
+        for (const entry of starts) if (entry.expiresAt <= now()) starts.delete(entry);
+      },
+    },
+  };
+}
+
+const groupOf = ({ flow }: JobRecord): string => flow?.groupKey ?? NO_GROUP;
+const isDue = (job: JobRecord, at: Instant): boolean => isFree(job) && (job.dueAt as Instant) <= at;
+const isLeased = ({ worker, dueAt = TO_STOP }: JobRecord): boolean =>
+  worker !== undefined && dueAt < TO_STOP;
+
+function pausesOf(
+  { pauses }: FlowTables,
+  work: string,
+  at: Instant,
+): readonly (Scope & WorkPause)[] {
+  return [...pauses.values()].filter((pause) => pause.work === work && pause.until > at);
+}
+
+function claimOperations(tables: FlowTables, now: () => Instant) {
+  const { jobs, handlers, starts } = tables;
+  /** In enqueue order, which a Map keeps. */
+  const unfinished = (work: string): readonly JobRecord[] =>
+    [...jobs.values()].filter((job) => job.work === work && job.dueAt !== undefined);
+  const sameKeyAhead = (job: JobRecord): JobRecord | undefined => {
+    const key = job.flow?.debounceKey;
+    const same = key ? unfinished(job.work).filter(({ flow }) => flow?.debounceKey === key) : [];
+    return same.find((other, i) => other !== job && (i === 0 || isLeased(other)));
+  };
+  return {
+    tryLock: async () => true,
+    promote: async () => undefined,
+    saveTurn: async () => undefined,
+    handler: async (work) => ({
+      limits: handlers.get(work)?.limits,
+      hasPauses: pausesOf(tables, work, now()).length > 0,
+      hasUngroupedJobs: true,
+      nextDelayedAt: unfinished(work)
+        .filter((job) => isFree(job) && !isDue(job, now()))
+        .reduce((min, { dueAt = min }) => Math.min(min, dueAt), Infinity),
+    }),
+    async groups(work, after, limit) {
+      const keys = new Set(
+        unfinished(work)
+          .filter((job) => isDue(job, now()))
+          .map(groupOf),
+      );
+      return [...keys]
+        .filter((key) => key > after)
+        .sort()
+        .slice(0, limit);
+    },
+    async countLeases(work) {
+      const byGroup = groupBy(unfinished(work).filter(isLeased), groupOf);
+      return new Map(Array.from(byGroup, ([key, { length }]) => [key, length]));
+    },
+    async pauses(work, keys) {
+      const found = pausesOf(tables, work, now()).filter(({ groupKey }) => keys.includes(groupKey));
+      return new Map(found.map((pause) => [pause.groupKey, pause]));
+    },
+    starts: async (work, keys) =>
+      [...starts].filter((entry) => entry.work === work && keys.includes(entry.groupKey)),
+    async addStarts(work, added) {
+      for (const entry of added) starts.add({ ...entry, work });
+    },
+    async claim({ work, quotas, isOrdered, worker, leaseMs }) {
+      const claimedAt = now();
+      const waiting = groupBy(unfinished(work).filter(isFree), groupOf);
+      const lease = (job: JobRecord): JobRecord => {
+        const flow = job.flow?.debounceKey ? { ...job.flow, uniqueKey: undefined } : job.flow;
+        const claim = { status: "running", worker, claimedAt, dueAt: claimedAt + leaseMs };
+        const next = { ...job, ...claim, flow, version: job.version + 1 };
+        jobs.set(keyText(job), next);
+        return next;
+      };
+      const pick = (key: string, quota: number): readonly JobRecord[] =>
+        (waiting.get(key) ?? [])
+          .slice(0, isOrdered && key !== NO_GROUP ? 1 : undefined)
+          .filter((job) => isDue(job, claimedAt) && sameKeyAhead(job) === undefined)
+          .map((job, seq) => ({
+            job,
+            seq,
+            dueAt: job.dueAt as Instant,
+            priority: job.flow?.priority ?? 0,
+          }))
+          .sort(compareQueued)
+          .slice(0, quota)
+          .map(({ job }) => lease(job));
+      return new Map(Array.from(quotas, ([key, quota]) => [key, pick(key, quota)]));
+    },
+    async predecessors(key) {
+      const job = jobs.get(keyText(key));
+      if (job === undefined) return {};
+      const first = unfinished(job.work).find(
+        (other) => isFree(other) && groupOf(other) === groupOf(job),
+      );
+      return { inGroup: first === job ? undefined : first?.id, sameKey: sameKeyAhead(job)?.id };
+    },
+  } satisfies Partial<FlowTransaction>;
+}
+
+function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (news: News) => void) {
+  const { jobs, handlers } = tables;
+  const holderOf = (work: string, uniqueKey: string): JobRecord | undefined =>
+    [...jobs.values()].find(
+      (job) =>
+        job.work === work &&
+        job.flow?.uniqueKey === uniqueKey &&
+        /^(pending|running)$/.test(job.status),
+    );
+  const isControlled = (work: string): boolean =>
+    handlers.get(work)?.limits !== undefined || pausesOf(tables, work, now()).length > 0;
+  const writeEach = async (
+    records: readonly JobRecord[],
+    accepts: (job: JobRecord) => boolean,
+  ): Promise<readonly JobKey[]> => {
+    const written = records.filter((job) => accepts(job) && jobs.set(keyText(job), job));
+    if (written.some(isFree)) notify("jobs");
+    return written.map(({ namespace, id }) => ({ namespace, id }));
+  };
+  return {
+    insert: (records) =>
+      writeEach(
+        records,
+        (job) =>
+          !jobs.has(keyText(job)) &&
+          !(job.flow?.uniqueKey && holderOf(job.work, job.flow.uniqueKey)) &&
+          !(isLeased(job) && isControlled(job.work)),
+      ),
+    replace: (records) =>
+      writeEach(records, (job) => jobs.get(keyText(job))?.version === job.version - 1),
+    load: async (keys) => keys.flatMap((key) => jobs.get(keyText(key)) ?? []),
+    findByKey: async (keys) =>
+      keys.flatMap(({ work, uniqueKey }) => holderOf(work, uniqueKey) ?? []),
+  } satisfies Partial<FlowTransaction>;
+}

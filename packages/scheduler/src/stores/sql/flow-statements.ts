@@ -1,0 +1,193 @@
+import { type Columns, type Dialect, nameWithin } from "./builder.ts";
+import { JOB_COLUMNS, JOB_INSERT } from "./job-rows.ts";
+
+export const GROUP: Columns = [
+  ["groupKey", "group_key", "text"],
+  ["count", "count", "int"],
+  ["expiresAt", "expires_at", "bigint"],
+];
+export const UNIQUE_KEY: Columns = [
+  ["work", "work", "text"],
+  ["uniqueKey", "unique_key", "text"],
+];
+export const HANDLER: Columns = [
+  ["work", "work", "text"],
+  ["limits", "limits", "text"],
+  ["defaults", "defaults", "text"],
+];
+
+/** The statements of `FlowStore` and `FlowTransaction`, by the names of their methods. */
+export function flowStatements(dialect: Dialect) {
+  const { table, rows, isPostgres, skipLocked, locked } = dialect;
+  const jobs = table("jobs");
+  const job = nameWithin(jobs);
+  const [address, seq] = isPostgres ? ["ctid", "seq"] : ["rowid", "rowid"];
+  const among = (query: string): string =>
+    isPostgres ? `= any(array(${query}))` : `in (${query})`;
+  const waiting = "due_at is not null and worker is null";
+  /** Of the Job `c`: one with its debounce key that runs, or is earlier and unfinished. */
+  const sameKeyAhead = `select o.id from ${jobs} o
+    where o.work = c.work and o.debounce_key = c.debounce_key and o.id <> c.id
+      and coalesce(o.due_at, o.lease_expires_at) is not null
+      and (o.${seq} < c.${seq} or o.lease_expires_at is not null)
+    limit 1`;
+  const firstOfGroup = (column: string, work: string, groupKey: string): string =>
+    `select ${column} from ${jobs}
+      where work = ${work} and group_key = ${groupKey} and group_key <> '' and ${waiting}
+      order by ${seq} limit 1`;
+  const nextGroup = (after: string): string => `select group_key from ${jobs}
+    where work = $1 and lane = 'sorted' and group_key > ${after} and ${waiting}
+    order by group_key limit 1`;
+
+  // In a claim, $1 is the groups with their quotas, $2 the handler, $3 now, $4 the end of the lease
+  // and $5 the worker.
+  const startable = `due_at <= $3 and worker is null
+    and (debounce_key is null or (${sameKeyAhead}) is null)`;
+  const candidate = `select ${address} as address, priority, due_at, ${seq} as seq from ${jobs} c`;
+  const byPriority = `${candidate}
+    where work = $2 and lane = 'sorted' and group_key = i."groupKey" and ${startable}
+    order by priority desc, due_at, ${seq}
+    limit i."count"${skipLocked}`;
+  const claim = (picked: string): string => `update ${jobs}
+    set version = version + 1,
+      status = 'running',
+      worker = $5,
+      claimed_at = $3,
+      lease_expires_at = $4,
+      due_at = null,
+      reserved_until = null,
+      unique_key = case when debounce_key is null then unique_key end
+    where ${address} ${among(
+      `select address from ${isPostgres ? `${rows(GROUP)} i, lateral` : ""} (${picked}) picked`,
+    )}
+    returning namespace, id, version, work, spec, run, history, schedule_uid, created_at, wake_at,
+      group_key, priority, ${seq} as "seq"`;
+  const findByKey = `select ${JOB_COLUMNS}
+    from ${rows(UNIQUE_KEY)} i
+    join ${jobs} j on j.work = i."work" and j.unique_key = i."uniqueKey"
+    where j.status in ('pending', 'running')`;
+
+  return {
+    /** $1 is the handler, $2 now. */
+    handler: `select
+      (select limits from ${table("handlers")} where work = $1) as limits,
+      (select last_group from ${table("handlers")} where work = $1) as last_group,
+      exists (select 1 from ${table("work_pauses")} where work = $1 and until_at > $2) as has_pauses,
+      (select min(due_at) from ${jobs} where work = $1 and lane = 'fifo' and ${waiting}) as fifo_at,
+      (select group_key from ${jobs} where work = $1 and lane = 'sorted' and ${waiting}
+        order by group_key limit 1) as first_group,
+      (select min(due_at) from ${jobs}
+        where work = $1 and lane = 'delayed' and ${waiting}) as delayed_at`,
+
+    /** $1 is the handler, $2 now, $3 the limit. */
+    promote: `update ${jobs} set lane = 'sorted'
+      where ${address} ${among(`select ${address} from ${jobs}
+        where work = $1 and lane = 'delayed' and due_at <= $2 and worker is null
+        order by due_at, ${seq} limit $3${skipLocked}`)}`,
+
+    /** One seek per group. $1 is the handler, $2 the previous group, $3 the limit. */
+    groups: `with recursive g(found, n) as (
+        select (${nextGroup("$2")}), 1
+        union all
+        select (${nextGroup("g.found")}), n + 1 from g where found is not null and n < $3)
+      select found from g where found is not null`,
+
+    countLeases: `select group_key, count(*) as count from ${jobs}
+      where work = $1 and lease_expires_at is not null
+      group by group_key`,
+
+    /** $2 is the handler, $3 now. */
+    pauses: `select p.group_key, p.until_at, p.reason
+      from ${rows(GROUP)} i
+      join ${table("work_pauses")} p on p.work = $2 and p.group_key = i."groupKey"
+      where p.until_at > $3`,
+
+    /** $2 is the handler, $3 now. A group's starts are summed, and dated by the first to expire. */
+    starts: `select s.group_key as "groupKey", sum(s.count) as count, min(s.expires_at) as "expiresAt"
+      from ${rows(GROUP)} i
+      join ${table("rate_starts")} s on s.work = $2 and s.group_key = i."groupKey"
+      where s.expires_at > $3
+      group by s.group_key`,
+
+    claimByPriority: claim(byPriority),
+
+    claimInOrder: claim(`${candidate}
+      where ${address} = (${firstOfGroup(address, "$2", 'i."groupKey"')}) and ${startable}
+      ${skipLocked}`),
+
+    /** Merges the Jobs that have a priority or a debounce key with the plain ones. */
+    claimUngrouped: claim(`select * from (${byPriority}) sorted
+      union all
+      select * from (${candidate}
+        where work = $2 and lane = 'fifo' and due_at <= $3 and worker is null
+          and (reserved_until is null or reserved_until <= $3)
+        order by due_at, ${seq}
+        limit i."count"${skipLocked}) fifo
+      order by priority desc, due_at, seq
+      limit i."count"`),
+
+    addStarts: `insert into ${table("rate_starts")} as s (work, group_key, expires_at, count)
+      select $2, i."groupKey", i."expiresAt", i."count" from ${rows(GROUP)} i where true
+      on conflict (work, group_key, expires_at) do update set count = s.count + excluded.count`,
+
+    saveTurn: `update ${table("handlers")} set last_group = $2
+      where work = $1 and (last_group is null or last_group <> $2)`,
+
+    predecessors: `select (${sameKeyAhead}) as same_key,
+        nullif((${firstOfGroup("id", "c.work", "c.group_key")}), c.id) as in_group
+      from ${jobs} c where c.namespace = $1 and c.id = $2`,
+
+    findByKey,
+
+    lockByKey: `${findByKey}${locked && `${locked} of j`}`,
+
+    replace: `update ${jobs}
+      set version = i."version",
+        spec = i."spec",
+        due_at = i."dueAt",
+        wake_at = i."wakeAt",
+        lane = 'delayed',
+        group_key = i."groupKey",
+        priority = i."priority"
+      from ${rows(JOB_INSERT)} i
+      where ${job}.namespace = i."namespace" and ${job}.id = i."id"
+        and ${job}.version = i."version" - 1 and ${job}.worker is null
+      returning ${job}.namespace, ${job}.id`,
+
+    handlers: `select work, limits, defaults from ${table("handlers")}`,
+
+    saveHandlers: `insert into ${table("handlers")} (work, limits, defaults)
+      select i."work", i."limits", i."defaults" from ${rows(HANDLER)} i where true
+      on conflict (work) do update set limits = excluded.limits, defaults = excluded.defaults`,
+
+    pause: `insert into ${table("work_pauses")} (work, group_key, until_at, reason)
+      values ($1, $2, $3, $4)
+      on conflict (work, group_key)
+      do update set until_at = excluded.until_at, reason = excluded.reason`,
+
+    resume: `delete from ${table("work_pauses")} where work = $1 and group_key = $2`,
+
+    leases: `select namespace, id, work, group_key as "groupKey", worker from ${jobs}
+      where lease_expires_at is not null
+      order by work, lease_expires_at`,
+
+    workers: `select id, host, pid, works, concurrency,
+        started_at as "startedAt", seen_at as "seenAt", expires_at as "expiresAt"
+      from ${table("workers")} where expires_at > $1
+      order by started_at, id`,
+
+    saveWorker: `insert into ${table("workers")} (
+        id, host, pid, works, concurrency, started_at, seen_at, expires_at)
+      values ($1, $2, $3, $4, $5, $6, $7, $8)
+      on conflict (id) do update
+      set concurrency = excluded.concurrency,
+        seen_at = excluded.seen_at,
+        expires_at = excluded.expires_at`,
+
+    prune: [
+      `delete from ${table("workers")} where expires_at <= $1`,
+      `delete from ${table("work_pauses")} where until_at <= $1`,
+      `delete from ${table("rate_starts")} where expires_at <= $1`,
+    ],
+  };
+}

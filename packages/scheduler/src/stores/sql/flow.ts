@@ -1,0 +1,172 @@
+import type { Instant } from "@mesh/input";
+import { NO_GROUP } from "../../flow/keys.ts";
+import { groupBy } from "../../runtime/lists.ts";
+import type {
+  FlowStore,
+  FlowTransaction,
+  HandlerRecord,
+  LeasedJob,
+  RateStarts,
+  WorkerRecord,
+  WorkPause,
+} from "../flow.ts";
+import type { JobKey, JobRecord } from "../records.ts";
+import type { Row, Rows } from "./builder.ts";
+import { recordOf } from "./builder.ts";
+import type { Database, Run } from "./database.ts";
+import { flowStatements, GROUP, HANDLER, UNIQUE_KEY } from "./flow-statements.ts";
+import { jobOf, takenJob } from "./job-rows.ts";
+import { jobStatements } from "./job-statements.ts";
+import type { JobDriver } from "./jobs.ts";
+import { insertRows, loadJobs } from "./jobs.ts";
+
+type FlowStatements = ReturnType<typeof flowStatements>;
+
+/** Flow control on a SQL database. */
+export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
+  const { run, now } = database;
+  const sql = flowStatements(database);
+  const ofJobs = jobStatements(database);
+  return {
+    async transact(work, transaction) {
+      let hasWritten = false;
+      const write = async (
+        send: Run,
+        text: string,
+        jobs: readonly JobRecord[],
+      ): Promise<readonly JobKey[]> => {
+        const keys = await send(text, [insertRows(jobs)]);
+        hasWritten ||= keys.length > 0;
+        database.grew(keys.length);
+        return keys as unknown as readonly JobKey[];
+      };
+      const on = (send: Run): ReturnType<typeof work> =>
+        work({
+          ...claimOperations(send, sql, now),
+          tryLock: async (name) => (await driver.tryLock?.(send, name)) ?? true,
+          insert: (jobs) => write(send, ofJobs.insert, jobs),
+          replace: (jobs) => write(send, sql.replace, jobs),
+          load: (keys) => loadJobs(send, ofJobs, keys),
+          async findByKey(items, options) {
+            const text = options?.locks ? sql.lockByKey : sql.findByKey;
+            return (await send(text, [{ columns: UNIQUE_KEY, items }])).map(jobOf);
+          },
+        });
+      const isOwn = transaction === undefined;
+      const result = await (isOwn ? database.transact(on) : on(database.within(transaction)));
+      if (hasWritten) await (isOwn ? database.notify("jobs") : driver.notifyAfter(transaction));
+      return result;
+    },
+    async handlers(transaction) {
+      const send = transaction === undefined ? run : database.within(transaction);
+      return (await send(sql.handlers, [])).map((row) => recordOf<HandlerRecord>(HANDLER, row));
+    },
+    async saveHandlers(handlers) {
+      const items = [...handlers].sort((a, b) => (a.work < b.work ? -1 : 1));
+      await run(sql.saveHandlers, [{ columns: HANDLER, items }]);
+      await database.notify("jobs");
+    },
+    async setPause({ work, groupKey }, pause) {
+      if (pause === undefined) await run(sql.resume, [work, groupKey]);
+      else await run(sql.pause, [work, groupKey, pause.until, pause.reason ?? null]);
+      await database.notify("jobs");
+    },
+    leases: async () => (await run(sql.leases, [])) as unknown as readonly LeasedJob[],
+    workers: async () =>
+      (await run(sql.workers, [now()])).map(
+        (row) => ({ ...row, works: JSON.parse(row.works as string) }) as WorkerRecord,
+      ),
+    async saveWorker({ id, host, pid, works, concurrency, startedAt, seenAt, expiresAt }) {
+      const handlers = JSON.stringify(works);
+      await run(sql.saveWorker, [
+        id,
+        host,
+        pid,
+        handlers,
+        concurrency,
+        startedAt,
+        seenAt,
+        expiresAt,
+      ]);
+    },
+    prune: () =>
+      database.sendAll(
+        run,
+        sql.prune.map((text) => [text, [now()]]),
+        [],
+      ),
+  };
+}
+
+const groupRows = (keys: readonly string[]): Rows => ({
+  columns: GROUP,
+  items: keys.map((groupKey) => ({ groupKey })),
+});
+
+function claimOperations(send: Run, sql: FlowStatements, now: () => Instant) {
+  return {
+    async handler(work) {
+      const at = now();
+      const [row = {}] = await send(sql.handler, [work, at]);
+      const fifoAt = (row.fifo_at ?? Infinity) as Instant;
+      const delayedAt = (row.delayed_at ?? Infinity) as Instant;
+      return {
+        limits: (row.limits ?? undefined) as string | undefined,
+        lastGroup: (row.last_group ?? undefined) as string | undefined,
+        hasPauses: Boolean(row.has_pauses),
+        hasUngroupedJobs: fifoAt <= at || row.first_group === NO_GROUP,
+        nextDelayedAt: Math.min(delayedAt, fifoAt > at ? fifoAt : Infinity),
+      };
+    },
+    promote: async (work, limit) => void (await send(sql.promote, [work, now(), limit])),
+    groups: async (work, after, limit) =>
+      (await send(sql.groups, [work, after, limit])).map(({ found }) => found as string),
+    async countLeases(work) {
+      const rows = await send(sql.countLeases, [work]);
+      return new Map(rows.map((row) => [row.group_key as string, row.count as number]));
+    },
+    async pauses(work, keys) {
+      const rows = await send(sql.pauses, [groupRows(keys), work, now()]);
+      const pauseOf = (row: Row) =>
+        ({ until: row.until_at, reason: row.reason ?? undefined }) as WorkPause;
+      return new Map(rows.map((row) => [row.group_key as string, pauseOf(row)]));
+    },
+    starts: async (work, keys) =>
+      (await send(sql.starts, [groupRows(keys), work, now()])) as unknown as readonly RateStarts[],
+    async claim({ work, quotas, isOrdered, worker, leaseMs }) {
+      const at = now();
+      const hold = { worker, at, until: at + leaseMs };
+      const byStatement = groupBy(
+        Array.from(quotas, ([groupKey, count]) => ({ groupKey, count })),
+        ({ groupKey }) =>
+          groupKey === NO_GROUP
+            ? sql.claimUngrouped
+            : isOrdered
+              ? sql.claimInOrder
+              : sql.claimByPriority,
+      );
+      let rows: Row[] = [];
+      for (const [text, items] of byStatement) {
+        rows = rows.concat(
+          await send(text, [{ columns: GROUP, items }, work, at, hold.until, worker]),
+        );
+      }
+      // They start in the same tick, so their due times, which the claim has cleared, do not matter.
+      rows.sort((a, b) => Number(b.priority) - Number(a.priority) || Number(a.seq) - Number(b.seq));
+      const byGroup = groupBy(rows, (row) => row.group_key as string);
+      return new Map(
+        Array.from(byGroup, ([key, own]) => [key, own.map((row) => takenJob(row, hold).record)]),
+      );
+    },
+    addStarts: async (work, items) =>
+      void (await send(sql.addStarts, [{ columns: GROUP, items }, work])),
+    saveTurn: async ({ work, groupKey }) => void (await send(sql.saveTurn, [work, groupKey])),
+    async predecessors({ namespace, id }) {
+      const [row] = await send(sql.predecessors, [namespace, id]);
+      return {
+        inGroup: (row?.in_group ?? undefined) as string | undefined,
+        sameKey: (row?.same_key ?? undefined) as string | undefined,
+      };
+    },
+  } satisfies Partial<FlowTransaction>;
+}

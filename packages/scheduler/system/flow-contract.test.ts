@@ -1,0 +1,12 @@
+import { postgresStore } from "../src/postgres.ts";
+import { flowContract, type StoreAt } from "../test/contracts/flow.ts";
+import { flowLaws } from "../test/contracts/flow-laws.ts";
+import { postgresFixture } from "./postgres-fixture.ts";
+
+const postgres: StoreAt = (now) => {
+  const { newPool, schema } = postgresFixture();
+  return postgresStore(newPool(), { schema, now });
+};
+
+flowContract("PostgreSQL", postgres);
+flowLaws("PostgreSQL", postgres, 25);

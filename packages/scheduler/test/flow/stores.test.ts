@@ -1,0 +1,12 @@
+import { sqliteStore } from "../../src/sqlite.ts";
+import { memoryStore } from "../../src/testing.ts";
+import { flowContract, type StoreAt } from "../contracts/flow.ts";
+import { flowLaws } from "../contracts/flow-laws.ts";
+
+const sqlite: StoreAt = (now) => sqliteStore(":memory:", { now });
+
+flowContract("the test scheduler");
+flowContract("memory", memoryStore);
+flowContract("SQLite", sqlite);
+flowLaws("memory", memoryStore, 60);
+flowLaws("SQLite", sqlite, 60);
