@@ -20,7 +20,8 @@ const sections: readonly Section[] = [
   {
     text: "Library",
     folders: ["library", "examples/embed"],
-    order: `quickstart jobs schedules transactions workers postgres sqlite sql dashboard
+    order: `quickstart jobs handlers flow-control managing-jobs schedules transactions
+      workers postgres sqlite sql dashboard
       observability retention testing bundlers-and-tests production migrating`,
   },
   {

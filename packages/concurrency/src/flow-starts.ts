@@ -22,7 +22,7 @@ export interface FlowFacts {
   readonly now: Instant;
 }
 
-/** How many Jobs may start. If none may, `reason` says why, and `until` when that ends by itself. */
+/** How many Jobs may start. If none may, `reason` says why, and `until` when that ends. */
 export interface StartDecision {
   /** `Infinity` if nothing limits it. */
   readonly count: number;
@@ -41,7 +41,8 @@ export interface StartDecision {
  * first in the order of its type.
  *
  * @example
- * decideStarts({ limits: { concurrency: { global: 3 } }, handler: { running: 1 }, now: 0 }).count; // 2
+ * const limits = { concurrency: { global: 3 } };
+ * decideStarts({ limits, handler: { running: 1 }, now: 0 }).count; // 2
  */
 export function decideStarts(facts: FlowFacts): StartDecision {
   const { limits, handler, group, runningInProcess = 0, now } = facts;

@@ -11,7 +11,11 @@ import type { JobPolicy } from "./spec.ts";
  */
 export function lateSuccess(
   state: JobState<JobPolicy>,
-  { taskId, at, isUnrecorded = false }: {
+  {
+    taskId,
+    at,
+    isUnrecorded = false,
+  }: {
     readonly taskId: string;
     readonly at: Instant;
     /** The attempt was never stored, so it could not be declared lost either. */

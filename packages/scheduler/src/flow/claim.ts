@@ -9,9 +9,9 @@ import type { JobRecord } from "../stores/records.ts";
 import type { ClaimRequest } from "../stores/store.ts";
 import { NO_GROUP } from "./keys.ts";
 
-// Claims for a handler with limits, pauses, groups or priorities. Under the handler's lock it counts
-// the leases, lets `@mesh/concurrency` decide, and only then reads Jobs. No counter exists that could
-// leak a slot, and a blocked group costs one index seek however many Jobs it has.
+// Claims for a handler with limits, pauses, groups or priorities. Under the handler's lock it
+// counts the leases, lets `@mesh/concurrency` decide, and only then reads Jobs. No counter exists
+// that could leak a slot, and a blocked group costs one index seek however many Jobs it has.
 
 /** Groups read beyond the free slots, since some are blocked. */
 const SPARE_GROUPS = 8;
@@ -20,7 +20,9 @@ const SEARCH_GROUPS = 2_000;
 const PROMOTED_JOBS = 1_000;
 /** Other processes only need a rough position, and each write leaves a dead row. */
 const SAVE_TURN_MS = 1_000;
-/** A handler starts a little after its claim, so a start counts this much longer than its window. */
+/**
+ * A handler starts a little after its claim, so a start counts this much longer than its window.
+ */
 const RATE_MARGIN = { fraction: 0.05, maxMs: 50 };
 
 /** One process's position among the groups of a handler. */

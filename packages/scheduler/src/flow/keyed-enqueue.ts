@@ -69,7 +69,9 @@ async function byDebounceKey(
   return matches.filter(([, waiting]) => written.has(keyText(waiting)));
 }
 
-/** The waiting Job with the spec of a newer request, and a deadline that counts from its due time. */
+/**
+ * The waiting Job with the spec of a newer request, and a deadline that counts from its due time.
+ */
 function merge(waiting: JobRecord, request: JobRecord): JobRecord {
   const times = { firstAt: waiting.createdAt, lastAt: request.createdAt };
   const dueAt = debouncedDueAt(factsOf(request).debounce as Debounce, times);

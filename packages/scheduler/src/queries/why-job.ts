@@ -119,7 +119,8 @@ function describeWait(
       return isDue ? "waits for the previous Job with its debounce key" : "is debounced";
     case "paused": {
       const note = (pauses.get(NO_GROUP) ?? [...pauses.values()][0])?.reason;
-      return `waits because ${pauses.has(NO_GROUP) ? work : inGroup} is paused${note ? ` (${note})` : ""}`;
+      const scope = pauses.has(NO_GROUP) ? work : inGroup;
+      return `waits because ${scope} is paused${note ? ` (${note})` : ""}`;
     }
     case "ordered":
       return `waits for an earlier Job of ${inGroup}`;
@@ -129,7 +130,7 @@ function describeWait(
       return `waits because ${work} is at its limit of ${concurrency?.global} at a time`;
     case "rateLimit": {
       const rate = `${rateLimit?.starts} per ${rateLimit?.perSeconds} s`;
-      return `waits because ${rateLimit?.perGroup ? inGroup : work} is at its rate limit of ${rate}`;
+      return `waits because ${rateLimit?.perGroup ? inGroup : work} is limited to ${rate}`;
     }
     case "noWorker":
       return `waits because no running worker has the handler ${work}`;

@@ -72,7 +72,8 @@ export function flowStatements(dialect: Dialect) {
     handler: `select
       (select limits from ${table("handlers")} where work = $1) as limits,
       (select last_group from ${table("handlers")} where work = $1) as last_group,
-      exists (select 1 from ${table("work_pauses")} where work = $1 and until_at > $2) as has_pauses,
+      exists (select 1 from ${table("work_pauses")}
+        where work = $1 and until_at > $2) as has_pauses,
       (select min(due_at) from ${jobs} where work = $1 and lane = 'fifo' and ${waiting}) as fifo_at,
       (select group_key from ${jobs} where work = $1 and lane = 'sorted' and ${waiting}
         order by group_key limit 1) as first_group,
@@ -103,7 +104,8 @@ export function flowStatements(dialect: Dialect) {
       where p.until_at > $3`,
 
     /** $2 is the handler, $3 now. A group's starts are summed, and dated by the first to expire. */
-    starts: `select s.group_key as "groupKey", sum(s.count) as count, min(s.expires_at) as "expiresAt"
+    starts: `select s.group_key as "groupKey", sum(s.count) as count,
+        min(s.expires_at) as "expiresAt"
       from ${rows(GROUP)} i
       join ${table("rate_starts")} s on s.work = $2 and s.group_key = i."groupKey"
       where s.expires_at > $3

@@ -151,7 +151,8 @@ function claimOperations(send: Run, sql: FlowStatements, now: () => Instant) {
           await send(text, [{ columns: GROUP, items }, work, at, hold.until, worker]),
         );
       }
-      // They start in the same tick, so their due times, which the claim has cleared, do not matter.
+      // They start in the same tick, so their due times, which the claim has cleared, do not
+      // matter.
       rows.sort((a, b) => Number(b.priority) - Number(a.priority) || Number(a.seq) - Number(b.seq));
       const byGroup = groupBy(rows, (row) => row.group_key as string);
       return new Map(
