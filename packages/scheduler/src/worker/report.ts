@@ -1,5 +1,5 @@
 import { currentTask, lateSuccess } from "@mesh/jobs";
-import { readJob } from "../jobs/record.ts";
+import { flowOf, readJob } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { isStoreError } from "../stores/errors.ts";
@@ -53,6 +53,8 @@ export async function reportLate(
   while (!worker.isStopped || worker.running.has(attempt)) {
     const [record] = await store.loadJobs([attempt.record]);
     if (record === undefined || !isSameJob(record, attempt.record)) return;
+    // Completing the Job would free the slot of a retry that is still running.
+    if (record.status === "running" && (await holdsOthersBack(worker, record))) return;
     const state = readJob(record);
     const isUnrecorded = isStartedAnew(readJob(attempt.record), state);
     const event = lateSuccess(state, { taskId, at: store.now(), isUnrecorded });
@@ -71,6 +73,12 @@ export async function reportLate(
     }
     if (!(await worker.send({ record, state, event }))?.wasIgnored) return;
   }
+}
+
+async function holdsOthersBack({ runtime }: WorkerState, record: JobRecord): Promise<boolean> {
+  if (flowOf(record).debounceKey !== undefined) return true;
+  const handlers = (await runtime.store.flow?.handlers()) ?? [];
+  return handlers.some(({ work, limits }) => work === record.work && limits !== undefined);
 }
 
 function emitProblem({ runtime }: WorkerState, { record }: Running, problem: string): void {
