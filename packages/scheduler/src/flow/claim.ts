@@ -61,9 +61,10 @@ export async function claimWithinLimits(
     await tx.promote(work, PROMOTED_JOBS);
     state = await tx.handler(work);
   }
-  const { limits, handler, groups } = await readUsage(tx, work, state);
+  const at = now();
+  const { limits, handler, groups } = await readUsage(tx, work, state, at);
   const runningInProcess = request.countRunning?.(work);
-  const whole = decideStarts({ limits, handler, runningInProcess, now: now() });
+  const whole = decideStarts({ limits, handler, runningInProcess, now: at });
   const total = Math.min(request.limit, whole.count);
   if (total === 0)
     return { jobs: [], nextAt: whole.until ?? Infinity, hasLeases: handler.running > 0 };
@@ -76,7 +77,6 @@ export async function claimWithinLimits(
     total + (turn.search ? SEARCH_GROUPS : SPARE_GROUPS),
   );
   const usages = await groups(page.keys);
-  const at = now();
   const decisions = usages.map((group) => decideStarts({ limits, handler, group, now: at }));
   const allowed = decisions.map(({ count }) => count);
   const claimed = await claimInTurns(tx, request, { keys: page.keys, allowed, total, limits });
@@ -99,11 +99,12 @@ interface Usage {
   groups(keys: readonly string[]): Promise<readonly (FlowUsage | undefined)[]>;
 }
 
-/** The facts for `decideStarts`, which a claim and `whyJob` share. */
+/** The facts for `decideStarts` at the instant `at`, which a claim and `whyJob` share. */
 export async function readUsage(
   tx: FlowTransaction,
   work: string,
   state: HandlerState,
+  at: Instant,
 ): Promise<Usage> {
   const limits = JSON.parse(state.limits ?? "{}") as FlowLimits;
   const { rateLimit } = limits;
@@ -114,7 +115,7 @@ export async function readUsage(
   ): Promise<readonly FlowUsage[]> => {
     const pauses = state.hasPauses ? await tx.pauses(work, keys) : undefined;
     const starts = groupBy(
-      isMetered ? await tx.starts(work, keys) : [],
+      isMetered ? await tx.starts(work, keys, at) : [],
       ({ groupKey }) => groupKey,
     );
     return keys.map((key) => {

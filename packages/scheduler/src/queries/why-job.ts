@@ -35,8 +35,9 @@ export async function explainJobWait(
   }
   const flow = requireFlow(store);
   const { groupKey, debounceKey } = flowOf(record);
+  const now = store.now();
   const { limits, handler, group, ahead, pauses } = await flow.transact(async (tx) => {
-    const usage = await readUsage(tx, work, await tx.handler(work));
+    const usage = await readUsage(tx, work, await tx.handler(work), now);
     const [group] = await usage.groups([groupKey]);
     const pauses = await tx.pauses(work, [NO_GROUP, groupKey]);
     return { ...usage, group, pauses, ahead: await tx.predecessors(record) };
@@ -45,7 +46,6 @@ export async function explainJobWait(
   const workers = (await flow.workers()).filter(({ works }) => works.includes(work));
   const byWorker = groupBy(leases, ({ worker }) => worker);
   const { tasks, job } = readJob(record);
-  const now = store.now();
   const { reason, until } = decideWait({
     limits,
     handler,

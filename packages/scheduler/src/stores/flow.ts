@@ -67,7 +67,8 @@ export interface FlowTransaction {
   /** The number of leases by group key. */
   countLeases(work: string): Promise<ReadonlyMap<string, number>>;
   pauses(work: string, groupKeys: readonly string[]): Promise<ReadonlyMap<string, WorkPause>>;
-  starts(work: string, groupKeys: readonly string[]): Promise<readonly RateStarts[]>;
+  /** Starts may be summed under their earliest expiry, so the result holds only at `at`. */
+  starts(work: string, groupKeys: readonly string[], at: Instant): Promise<readonly RateStarts[]>;
   /**
    * Leases up to a quota of Jobs from each group, and returns them by group in start order. It
    * skips Jobs that have a predecessor, as `predecessors` finds them.

@@ -131,8 +131,8 @@ function claimOperations(send: Run, sql: FlowStatements, now: () => Instant) {
         ({ until: row.until_at, reason: row.reason ?? undefined }) as WorkPause;
       return new Map(rows.map((row) => [row.group_key as string, pauseOf(row)]));
     },
-    starts: async (work, keys) =>
-      (await send(sql.starts, [groupRows(keys), work, now()])) as unknown as readonly RateStarts[],
+    starts: async (work, keys, at) =>
+      (await send(sql.starts, [groupRows(keys), work, at])) as unknown as readonly RateStarts[],
     async claim({ work, quotas, isOrdered, worker, leaseMs }) {
       const at = now();
       const hold = { worker, at, until: at + leaseMs };
