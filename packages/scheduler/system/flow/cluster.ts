@@ -1,0 +1,113 @@
+import type { FlowLimits } from "@mesh/concurrency";
+import { expect, onTestFinished } from "vitest";
+import {
+  createScheduler,
+  defineWork,
+  type EnqueuedJob,
+  type JobContext,
+  type JobHandlers,
+  type SchedulerOptions,
+} from "../../src/index.ts";
+import { postgresStore } from "../../src/postgres.ts";
+import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
+
+export const WAIT = { timeout: 20_000, interval: 20 };
+
+type Job = Omit<EnqueuedJob, "work">;
+type Options = Partial<Pick<SchedulerOptions, "leaseSeconds">>;
+
+/** Jobs of one group with the ids and inputs `group-0`, `group-1` and so on. */
+export const jobsOf = (group: string, length: number): Job[] =>
+  Array.from({ length }, (_, i) => ({ group, id: `${group}-${i}`, input: `${group}-${i}` }));
+
+/**
+ * Schedulers with a pool and a store each, and one handler, `task`. An attempt is named by its
+ * input, and runs until the test ends it.
+ */
+export function cluster(limits: FlowLimits, connectionString = serverUrl) {
+  const { schema, admin, newPool } = postgresFixture();
+  const started: string[] = [];
+  const running: { name: string; end(error?: Error): void }[] = [];
+  let isHeld = (_name: string) => true;
+  const handler = ({ input: name }: JobContext<string>) =>
+    new Promise<void>((resolve, reject) => {
+      started.push(name);
+      if (!isHeld(name)) resolve();
+      else running.push({ name, end: (error) => (error ? reject(error) : resolve()) });
+    });
+  const finishAll = () => {
+    isHeld = () => false;
+    for (const { end } of running.splice(0)) end();
+  };
+  const newScheduler = (options: Omit<SchedulerOptions<JobHandlers>, "store">) => {
+    const store = postgresStore(newPool({ connectionString }), { schema });
+    const scheduler = createScheduler({ store, onEvent() {}, ...options });
+    onTestFinished(() => {
+      finishAll();
+      return scheduler.stop();
+    });
+    return scheduler;
+  };
+  const client = newScheduler({});
+  const count = async (source: string): Promise<number> =>
+    (await admin.query(`select count(*)::int from ${schema}.${source}`)).rows[0].count;
+  const enqueue = (jobs: readonly Job[], transaction?: unknown) =>
+    client.enqueueMany(
+      jobs.map((job) => ({ ...job, work: "task" })),
+      { transaction },
+    );
+  const names = () => running.map(({ name }) => name).sort();
+  return {
+    schema,
+    admin,
+    client,
+    started,
+    count,
+    enqueue,
+    finishAll,
+    running: names,
+    /** Lets the other attempts succeed as soon as they start. */
+    holdOnly(pattern: RegExp) {
+      isHeld = (name) => pattern.test(name);
+    },
+    /** Ends the oldest attempt with this name. */
+    finish(name: string, error?: Error) {
+      expect(names()).toContain(name);
+      const index = running.findIndex((attempt) => attempt.name === name);
+      running.splice(index, 1)[0]?.end(error);
+    },
+    async start(length: number, { leaseSeconds, ...changed }: Options & FlowLimits = {}) {
+      const work = { task: defineWork({ ...limits, ...changed, handler }) };
+      const workers = Array.from({ length }, () => newScheduler({ work, leaseSeconds }));
+      await Promise.all(workers.map((worker) => worker.start()));
+    },
+    /** Waits for exactly these attempts, and gives the workers time to start one too many. */
+    async expectRunning(...expected: string[]) {
+      await expect.poll(names, WAIT).toEqual(expected);
+      await new Promise((resolve) => setTimeout(resolve, 150));
+      expect(names()).toEqual(expected);
+    },
+    succeeded: (total: number) =>
+      expect.poll(() => count("jobs where status = 'succeeded'"), WAIT).toBe(total),
+    /** Opens a caller's transaction. */
+    async begin() {
+      await client.workers();
+      const transaction = await newPool({ connectionString }).connect();
+      onTestFinished(() => transaction.release(true));
+      await transaction.query("begin");
+      return transaction;
+    },
+  };
+}
+
+/** The most first attempts that started within `ms` of each other, by the database clock. */
+export async function busiestWindow(
+  { admin, schema }: Pick<ReturnType<typeof postgresFixture>, "admin" | "schema">,
+  ms: number,
+): Promise<number> {
+  const text = `select started_at from ${schema}.job_view`;
+  const times = (await admin.query(text)).rows.map((row) => row.started_at.getTime());
+  return Math.max(
+    ...times.map((from) => times.filter((at) => at >= from && at < from + ms).length),
+  );
+}
