@@ -60,6 +60,17 @@ export type JobEvent = { readonly at: Instant } & (
     }
 );
 
+/**
+ * Reopens a failed Job. It is the only event that undoes an end, so it is not a `JobEvent`, and
+ * `parseJobEvent` does not accept it from a worker.
+ */
+export interface RetryEvent {
+  readonly type: "retryRequested";
+  readonly at: Instant;
+  /** Whole seconds from `at` to the new deadline; the spec's `activeDeadlineSeconds` by default. */
+  readonly deadlineSeconds?: number | undefined;
+}
+
 const eventShape: Check = /* @__PURE__ */ shapeOfEvent();
 
 function shapeOfEvent(): Check {
@@ -85,7 +96,7 @@ function shapeOfEvent(): Check {
 }
 
 /** Whether this is a valid event. The check runs before each transition, so it must be cheap. */
-export function isJobEvent(event: JobEvent): boolean {
+export function isJobEvent(event: JobEvent | RetryEvent): boolean {
   if (typeof event !== "object" || event === null) return false;
   if (!isInstant(event.at)) return false;
   switch (event.type) {
@@ -93,6 +104,10 @@ export function isJobEvent(event: JobEvent): boolean {
       return isText(event.taskId) && isText(event.nodeId);
     case "taskReported":
       return isText(event.taskId) && isReport(event);
+    case "retryRequested": {
+      const { deadlineSeconds = 1 } = event;
+      return Number.isSafeInteger(deadlineSeconds) && deadlineSeconds >= 1;
+    }
     case "cancelRequested":
     case "deleteRequested":
     case "suspendRequested":

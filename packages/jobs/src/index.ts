@@ -17,6 +17,7 @@ export {
 export {
   type JobEvent,
   parseJobEvent,
+  type RetryEvent,
   type TaskBeginning,
   type TaskEnding,
   type TaskReport,
@@ -31,13 +32,14 @@ export {
   type JobReason,
   type JobState,
   type JobStatus,
+  type RetryBudget,
   type Task,
   type TaskStatus,
 } from "./job.ts";
 export { crashIsolationMs, lateSuccess } from "./lost-attempts.ts";
 export type { Transition } from "./outcome.ts";
 export { explainJobReason, type IgnoredReason } from "./reason.ts";
-export { retryDelaySeconds } from "./retry.ts";
+export { deadlineOf, retryDelaySeconds } from "./retry.ts";
 export type {
   Backoff,
   FailurePolicy,

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { JobPolicy, JobSpec } from "./spec.ts";
 
-/** The status of a Job. `succeeded`, `failed` and `cancelled` are final. */
+/** The status of a Job. `succeeded` and `cancelled` are final, and `failed` unless it is retried. */
 export type JobStatus = "pending" | "running" | "succeeded" | "failed" | "cancelled";
 
 /** The status of a task. `stopped`, `failed` and `removed` are final. */
@@ -36,8 +36,10 @@ export interface Job<S extends JobPolicy = JobSpec> {
   readonly attempts: number;
   /** Number of failures that the failure policy ignored: at most its `maxIgnored`. */
   readonly ignoredFailures: number;
-  /** The ids of all tasks, oldest first. Their number is `attempts + ignoredFailures`. */
+  /** The ids of all tasks, oldest first. The current budget has `attempts + ignoredFailures`. */
   readonly taskIds: readonly string[];
+  /** Set by `retryRequested`, which restarts `attempts`, `ignoredFailures` and the deadline. */
+  readonly budget?: RetryBudget;
   readonly lastExitCode?: number;
   readonly reason?: JobReason;
   readonly suspendedAt?: Instant;
@@ -45,6 +47,15 @@ export interface Job<S extends JobPolicy = JobSpec> {
   readonly createdAt: Instant;
   readonly updatedAt: Instant;
   readonly completedAt?: Instant;
+}
+
+/** Where the current retry budget of a reopened Job begins. */
+export interface RetryBudget {
+  readonly startedAt: Instant;
+  /** Number of tasks that belong to earlier budgets. */
+  readonly earlierTasks: number;
+  /** Replaces the spec's `activeDeadlineSeconds`. */
+  readonly deadlineSeconds?: number;
 }
 
 /** One attempt at a Job's work. It never changes after it has ended. */
@@ -78,7 +89,7 @@ export interface JobState<S extends JobPolicy = JobSpec> {
   readonly tasks: readonly Task[];
 }
 
-/** True if a Job with this status has ended. Its status then never changes again. */
+/** True if a Job with this status has ended. Only `retryRequested` can then change it. */
 export function isTerminalJob(status: JobStatus): boolean {
   return status === "succeeded" || status === "failed" || status === "cancelled";
 }
@@ -112,6 +123,7 @@ export function copyJob<S extends JobPolicy>(job: Job<S>): Mutable<Job<S>> {
     updatedAt: job.updatedAt,
   };
   if (job.lastExitCode !== undefined) copy.lastExitCode = job.lastExitCode;
+  if (job.budget !== undefined) copy.budget = job.budget;
   if (job.reason !== undefined) copy.reason = job.reason;
   if (job.suspendedAt !== undefined) copy.suspendedAt = job.suspendedAt;
   if (job.deletedAt !== undefined) copy.deletedAt = job.deletedAt;

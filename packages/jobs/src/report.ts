@@ -112,7 +112,7 @@ function readEnding(task: Task, report: TaskEnding): Exclude<TaskEnding, { statu
 }
 
 /** The task for the next attempt. */
-function retryTask(
+export function retryTask(
   { job, tasks }: JobState<JobPolicy>,
   isCounted: boolean,
   at: Instant,

@@ -35,10 +35,12 @@ export function retryDelaySeconds(
   return Math.round(seconds * (1 - shortening) * 1000) / 1000;
 }
 
-/** The instant of the Job's deadline, if it has one. */
+/** The instant of the Job's deadline, if it has one. Each retry budget has its own. */
 export function deadlineOf(job: Job<JobPolicy>): Instant | undefined {
-  const seconds = job.spec.activeDeadlineSeconds;
-  return seconds === undefined ? undefined : job.createdAt + seconds * 1000;
+  const seconds = job.budget?.deadlineSeconds ?? job.spec.activeDeadlineSeconds;
+  return seconds === undefined
+    ? undefined
+    : (job.budget?.startedAt ?? job.createdAt) + seconds * 1000;
 }
 
 /**

@@ -30,6 +30,7 @@ function shapeOfState(): Check {
 function any(): void {}
 
 function shapeOfJob(): Check {
+  const positive = wholeNumber(1, Number.MAX_SAFE_INTEGER);
   const count = wholeNumber(0, Number.MAX_SAFE_INTEGER);
   return mapOf(
     {
@@ -44,6 +45,7 @@ function shapeOfJob(): Check {
       updatedAt: instant,
     },
     {
+      budget: mapOf({ startedAt: instant, earlierTasks: positive }, { deadlineSeconds: positive }),
       lastExitCode: exitCode,
       reason: oneOf(["backoffLimit", "failurePolicy", "deadlineExceeded"]),
       suspendedAt: instant,
@@ -112,7 +114,7 @@ function checkInvariants({ job, tasks }: JobState<JobPolicy>, problems: Diagnost
   check(job.attempts >= 1 && job.attempts <= limit, "/job/attempts", `must be from 1 to ${limit}`);
   check(job.ignoredFailures <= maxIgnored, "/job/ignoredFailures", `must be at most ${maxIgnored}`);
   check(
-    job.taskIds.length === job.attempts + job.ignoredFailures,
+    job.taskIds.length === (job.budget?.earlierTasks ?? 0) + job.attempts + job.ignoredFailures,
     "/job/taskIds",
     "must have one id for each attempt and each ignored failure",
   );

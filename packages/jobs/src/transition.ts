@@ -2,7 +2,7 @@ import { type Instant, problem } from "@mesh/input";
 import { startEffect } from "./effect.ts";
 import { cancel, passTime, remove } from "./ending.ts";
 import { StateError, TransitionError } from "./errors.ts";
-import { isJobEvent, type JobEvent } from "./event.ts";
+import { isJobEvent, type JobEvent, type RetryEvent } from "./event.ts";
 import {
   copyJob,
   copyLiveTask,
@@ -15,6 +15,7 @@ import {
 } from "./job.ts";
 import { advanced, ignored, type Transition } from "./outcome.ts";
 import type { IgnoredReason } from "./reason.ts";
+import { reopen } from "./reopen.ts";
 import { receive } from "./report.ts";
 import type { JobPolicy } from "./spec.ts";
 
@@ -28,7 +29,7 @@ import type { JobPolicy } from "./spec.ts";
  */
 export function transitionJob<S extends JobPolicy>(
   state: JobState<S>,
-  event: JobEvent,
+  event: JobEvent | RetryEvent,
   options: { readonly nextTaskId?: string | undefined } = {},
 ): Transition<S> {
   if (!isJobEvent(event)) throw notAnEvent();
@@ -45,6 +46,8 @@ export function transitionJob<S extends JobPolicy>(
         ? assign(state, event.nodeId, at)
         : receive(state, event, at, options.nextTaskId);
     }
+    case "retryRequested":
+      return reopen(state, event, at, options.nextTaskId);
     case "cancelRequested":
       return cancel(state, at);
     case "deleteRequested":
