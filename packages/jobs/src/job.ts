@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { JobPolicy, JobSpec } from "./spec.ts";
 
-/** The status of a Job. `succeeded` and `cancelled` are final, and `failed` unless it is retried. */
+/** The status of a Job. `succeeded` and `cancelled` are final, and `failed` unless retried. */
 export type JobStatus = "pending" | "running" | "succeeded" | "failed" | "cancelled";
 
 /** The status of a task. `stopped`, `failed` and `removed` are final. */

@@ -3,7 +3,12 @@ import { hasBrand, setBrand } from "@mesh/input";
 const BRAND = /* @__PURE__ */ Symbol.for("@mesh/scheduler/CallError");
 
 /** Why a call was refused. Codes are stable; messages are not. */
-export type CallErrorCode = "invalidArgument" | "invalidTransaction" | "limitExceeded" | "notFound";
+export type CallErrorCode =
+  | "conflict"
+  | "invalidArgument"
+  | "invalidTransaction"
+  | "limitExceeded"
+  | "notFound";
 
 /** A `TypeError` or `RangeError` with which the scheduler refused a call. Nothing was stored. */
 export interface CallError extends Error {

@@ -16,6 +16,7 @@ export interface SchedulerEvent {
   readonly type:
     | "job.succeeded"
     | "job.retried"
+    | "job.reopened"
     | "job.failed"
     | "job.cancelled"
     | "job.notStopping"

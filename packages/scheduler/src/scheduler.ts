@@ -4,10 +4,12 @@ import type { FlowCalls } from "./flow/client.ts";
 import { flowCalls } from "./flow/client.ts";
 import { definitionsOf } from "./flow/definitions.ts";
 import { pageHandler } from "./http/handler.ts";
+import { queueRoutes } from "./http/queue-routes.ts";
 import type { Authorize } from "./http/routes.ts";
 import type { BatchCalls } from "./jobs/client.ts";
 import { type Handlers, type JobCalls, jobCalls } from "./jobs/client.ts";
 import { passTime, unknownWork } from "./jobs/maintenance.ts";
+import { type ManageCalls, manageCalls } from "./manage/client.ts";
 import { PLAIN } from "./queries/jobs.ts";
 import type { Runtime } from "./runtime/context.ts";
 import { timedId } from "./runtime/ids.ts";
@@ -57,6 +59,7 @@ export interface SchedulerOptions<W extends JobHandlers = Handlers> {
 export interface Scheduler<W extends JobHandlers = Handlers>
   extends ScheduleCalls,
     JobCalls<W>,
+    ManageCalls,
     BatchCalls<W>,
     FlowCalls<W> {
   /** Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. */
@@ -96,11 +99,12 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
   const { open, close } = storeOpener({ ...runtimeOf(options), definitions });
   const calls = {
     ...scheduleCalls(open, [...handlers.keys()]),
+    ...manageCalls(open, () => running?.worker.renewSoon()),
     ...flowCalls<W>(open),
     ...jobCalls<W>(open, () => running?.worker),
   };
   const about = { title: options.title ?? "Mesh", parts: [] };
-  const page = { calls, ready: open, naming: PLAIN, about };
+  const page = { calls, ready: open, naming: PLAIN, about, more: queueRoutes(calls) };
   const handler = pageHandler(page, options.authorize);
   return {
     ...calls,

@@ -6,6 +6,7 @@ import { flowCalls } from "./flow/client.ts";
 import { definitionsOf } from "./flow/definitions.ts";
 import type { BatchCalls } from "./jobs/client.ts";
 import { type JobCalls, jobCalls } from "./jobs/client.ts";
+import { type ManageCalls, manageCalls } from "./manage/client.ts";
 import type { Runtime } from "./runtime/context.ts";
 import { runtimeOf, type SchedulerOptions } from "./scheduler.ts";
 import type { ScheduleCalls } from "./schedules/client.ts";
@@ -27,6 +28,7 @@ const SERVICE_OPTIONS = ["store", "authorize", "title", "leaseSeconds", "graceSe
 export interface TestScheduler<W extends JobHandlers>
   extends ScheduleCalls,
     JobCalls<W>,
+    ManageCalls,
     BatchCalls<W>,
     FlowCalls<W> {
   readonly now: Date;
@@ -103,6 +105,7 @@ export function createTestScheduler<W extends JobHandlers>(
   };
   return {
     ...scheduleCalls(ready, [...handlers.keys()]),
+    ...manageCalls(ready),
     ...flowCalls<W>(ready),
     ...jobCalls<W>(ready, () => undefined),
     events,

@@ -4,6 +4,7 @@ import { placedContract } from "../test/contracts/assignments.ts";
 import { overviewContract } from "../test/contracts/attention.ts";
 import { enqueueManyContract } from "../test/contracts/enqueue-many.ts";
 import { jobContract, type StoreUnderTest } from "../test/contracts/jobs.ts";
+import { manageContract } from "../test/contracts/manage.ts";
 import { prefetchContract } from "../test/contracts/prefetch.ts";
 import { scheduleContract } from "../test/contracts/schedules.ts";
 
@@ -39,6 +40,7 @@ const make = async (): Promise<StoreUnderTest> => {
 };
 
 jobContract("PostgreSQL", make);
+manageContract("PostgreSQL", make);
 placedContract("PostgreSQL", make);
 overviewContract("PostgreSQL", make);
 scheduleContract("PostgreSQL", make);

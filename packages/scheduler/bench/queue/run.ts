@@ -1,6 +1,7 @@
 // The scheduler's benchmark. A section (sections/) interleaves its cases; a case runs tasks
 // (tasks/) in fresh processes, against one library (libraries/). To add a figure, add a row to a
 // section, or a section to the list below.
+
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
@@ -9,6 +10,7 @@ import type { Bench, Section } from "./measure.ts";
 import { parseOptions, ROOT, USAGE } from "./options.ts";
 import { findNode } from "./peers.ts";
 import { replaceSection } from "./report.ts";
+import { manage } from "./sections/manage.ts";
 import { operations } from "./sections/operations.ts";
 import { scale } from "./sections/scale.ts";
 import { sqlite } from "./sections/sqlite.ts";
@@ -16,7 +18,7 @@ import { throughput } from "./sections/throughput.ts";
 import { transactions } from "./sections/transactions.ts";
 import { checkPostgres } from "./storage.ts";
 
-const SECTIONS: readonly Section[] = [throughput, transactions, scale, sqlite, operations];
+const SECTIONS: readonly Section[] = [throughput, transactions, scale, manage, sqlite, operations];
 const PAGE = join(ROOT, "docs/reference/benchmarks/scheduler.md");
 
 async function main(args: string[], signal: AbortSignal): Promise<void> {

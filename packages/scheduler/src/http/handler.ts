@@ -8,6 +8,7 @@ import {
   type Authorize,
   answerApi,
   type Permission,
+  pathsIn,
   ROUTES,
   refusalOf,
   refuse,
@@ -82,7 +83,11 @@ export function pageHandler(parts: ApiParts, authorize?: Authorize): PageHandler
     if (pathname.endsWith("/api/live")) return live.open().catch(refusalOf);
     if (pathname.includes("/api/")) {
       const { headers, body } = request;
-      const url = await withoutCredentials(request, authorize, permission);
+      const paths = pathsIn(new URL(request.url));
+      const own = parts.more?.find(({ path }) => paths.some((one) => path.test(one)))?.parameters;
+      const url = await (own === undefined
+        ? withoutCredentials(request, authorize, permission)
+        : withoutEachCredential(request, authorize, permission, own));
       return answerApi(parts, { method, url, headers, body }, permission);
     }
     return refuse(404, `no route matches ${pathname}`);
@@ -116,6 +121,25 @@ async function withoutCredentials(
   for (const name of unknown) bare.searchParams.delete(name);
   const without = await permissionOf(new Request(bare, { method, headers }), authorize);
   return without === permission ? url : bare.href;
+}
+
+/** Asks about each parameter alone: dropping a misspelled filter would select every Job. */
+async function withoutEachCredential(
+  { url, method, headers }: Request,
+  authorize: Authorize,
+  permission: Permission,
+  parameters: readonly string[],
+): Promise<string> {
+  const bare = new URL(url);
+  for (const name of new Set(bare.searchParams.keys())) {
+    if (parameters.includes(name) || NOT_FOR_ROUTES.includes(name)) continue;
+    const probe = new URL(url);
+    probe.searchParams.delete(name);
+    const without = await permissionOf(new Request(probe, { method, headers }), authorize);
+    if (without === permission) break;
+    bare.searchParams.delete(name);
+  }
+  return bare.href;
 }
 
 /** What cannot be decided is not allowed. */

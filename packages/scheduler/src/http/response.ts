@@ -10,6 +10,8 @@ const CODE_OF_STATUS: Readonly<Record<number, string>> = {
   415: "unsupportedMediaType",
 };
 
+const STATUS_OF_CODE: Readonly<Record<string, number>> = { notFound: 404, conflict: 409 };
+
 export function respond(status: number, body: unknown): Response {
   const headers = {
     "content-type": "application/json; charset=utf-8",
@@ -30,6 +32,6 @@ export function refuse(
 export function refusalOf(error: unknown): Response {
   if (isStoreError(error)) return refuse(503, error.message, error.code);
   if (isCallError(error))
-    return refuse(error.code === "notFound" ? 404 : 400, error.message, error.code);
+    return refuse(STATUS_OF_CODE[error.code] ?? 400, error.message, error.code);
   return refuse(500, String((error as Error | undefined)?.message ?? error));
 }

@@ -60,8 +60,8 @@ const routeFor =
     parameters,
     answer,
   });
-const get = routeFor("GET");
-const post = routeFor("POST");
+export const get = routeFor("GET");
+export const post = routeFor("POST");
 
 const NAMESPACE = ["namespace"];
 const SPAN = ["namespace", "from", "to", "only"];
@@ -118,7 +118,7 @@ export const ROUTES: readonly Route[] = [
     return {};
   }),
   post(/^schedules\/([^/]+)\/resume$/, RESUME, async ({ calls }, name, query) => {
-    const catchUp = catchUpOf(query);
+    const catchUp = flagOf(query, "catchUp");
     return { passedOver: await calls.resume(name, { ...query, catchUp }) };
   }),
   post(/^schedules\/([^/]+)\/remove$/, NAMESPACE, async ({ calls }, name, query) => {
@@ -143,15 +143,16 @@ export const ROUTES: readonly Route[] = [
 
 const MAX_LIMIT = 1000;
 
-function limitOf({ limit = "100" }: Query): { readonly limit: number } {
+export function limitOf({ limit = "100" }: Query): { readonly limit: number } {
   const most = Number(limit);
   if (Number.isInteger(most) && most >= 1 && most <= MAX_LIMIT) return { limit: most };
   throw rangeError("invalidArgument", `limit must be a whole number from 1 to ${MAX_LIMIT}`);
 }
 
-function catchUpOf({ catchUp = "false" }: Query): boolean {
-  if (catchUp === "true" || catchUp === "false") return catchUp === "true";
-  throw typeError("invalidArgument", `catchUp must be true or false, found ${quote(catchUp)}`);
+export function flagOf(query: Query, name: string): boolean {
+  const value = query[name] ?? "false";
+  if (value === "true" || value === "false") return value === "true";
+  throw typeError("invalidArgument", `${name} must be true or false, found ${quote(value)}`);
 }
 
 const spanOf = ({ from, to, ...query }: Query): BackfillQuery => ({
@@ -231,7 +232,7 @@ export async function answerApi(
  * What is after each `/api/`, the longest first: a service may have its page below one, and a
  * schedule may have that name. No route may end like another that has a name before its end.
  */
-function pathsIn({ pathname }: URL): readonly string[] {
+export function pathsIn({ pathname }: URL): readonly string[] {
   const parts = pathname.split("/api/");
   return parts.slice(1).map((_, i) => parts.slice(i + 1).join("/api/"));
 }

@@ -30,11 +30,13 @@ export interface Sent {
 
 /**
  * Applies an event to each Job and stores the results in one statement. After a version conflict
- * the Job is reloaded and the event applied again. The result is undefined for a Job that is gone.
+ * the Job is reloaded and the event applied again. The result is undefined for a Job that is gone,
+ * and with `skipsConflicts` for one that has changed.
  */
 export async function sendEvents(
   runtime: Runtime,
   sendings: readonly Sending[],
+  options?: { readonly skipsConflicts: boolean },
 ): Promise<readonly (Sent | undefined)[]> {
   const { store, retention } = runtime;
   const results = new Array<Sent | undefined>(sendings.length).fill(undefined);
@@ -55,7 +57,7 @@ export async function sendEvents(
     const ofSchedules = writes.filter(({ before }) => before.scheduleUid !== undefined);
     await keepHistories(runtime, ofSchedules);
     await releaseDuringPause(store, ofSchedules);
-    pending = await reload(store, conflicts, results);
+    pending = options?.skipsConflicts ? [] : await reload(store, conflicts, results);
   }
   return results;
 }

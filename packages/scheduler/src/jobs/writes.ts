@@ -5,6 +5,7 @@ import {
   isTerminalJob,
   isTerminalTask,
   type JobEvent,
+  type RetryEvent,
   type Transition,
   transitionJob,
 } from "@mesh/jobs";
@@ -102,6 +103,23 @@ export function firstSuccess(
   const version = before.version + 1;
   const next = { ...before, version, status: "succeeded", dueAt: undefined, endedAt, wakeAt };
   return { before, next, endsRun: true };
+}
+
+/** The write that reopens a failed Job and replaces its result in the ledger, if it may reopen. */
+export function retryWrite(
+  before: JobRecord,
+  event: RetryEvent,
+  retention: Retention,
+): JobWrite | undefined {
+  const step = transitionJob(readJob(before), event);
+  if (step.outcome === "ignored" || step.state === undefined) return undefined;
+  const next = nextRecord(before, step.state, { step, isPlain: false, retention, now: event.at });
+  const { final } = finalOf(before, step.state);
+  return {
+    before,
+    next,
+    final: final && { ...final, finalStatus: "pending", finalExitCode: undefined },
+  };
 }
 
 /** The removal of a Job that is no longer kept. */

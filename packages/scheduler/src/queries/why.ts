@@ -109,6 +109,8 @@ export interface JobDetails {
   readonly id: string;
   readonly work: string;
   readonly input?: unknown;
+  readonly group?: string | undefined;
+  readonly priority?: number | undefined;
   readonly status: WorkState["job"]["status"];
   readonly attempts: number;
   readonly createdAt: Date;
@@ -122,7 +124,7 @@ export interface JobDetails {
 export function jobDetails(record: JobRecord): JobDetails {
   const { namespace, id, work, createdAt } = record;
   const { status, attempts, startedAt, endedAt, message } = resultOf(record);
-  const { input } = readJob(record).job.spec;
+  const { input, group, priority } = readJob(record).job.spec;
   return {
     namespace,
     id,
@@ -130,7 +132,7 @@ export function jobDetails(record: JobRecord): JobDetails {
     status,
     attempts,
     createdAt: new Date(createdAt),
-    ...present({ input, startedAt, endedAt, message }),
+    ...present({ input, group, priority, startedAt, endedAt, message }),
   };
 }
 

@@ -13,14 +13,17 @@ import { historyText } from "../jobs/writes.ts";
 import type { JobRecord, JobWrite, ScheduleFacts } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
 
-// A backfill or rerun that may not overlap is stored at once, but without a due time, so no worker
+// A backfill, rerun or retry that may not overlap is stored without a due time, so no worker
 // claims it. Each decision of its schedule releases as many as the policy allows.
 
 export const isHeldRun = ({ status, dueAt }: JobRecord): boolean =>
   status === "pending" && dueAt === undefined;
 
 export const isActiveRequestedRun = (run: JobRecord): boolean =>
-  run.dueAt !== undefined && /^(backfill|rerun):/.test(factsOf(run).origin ?? "");
+  run.dueAt !== undefined &&
+  (/^(backfill|rerun):/.test(factsOf(run).origin ?? "") || wasReopened(run));
+
+const wasReopened = ({ history = "" }: JobRecord): boolean => history.includes('"budget":');
 
 /** A decision under the policy that holds beside a backfill or rerun. The spec stays as it is. */
 export function decideBesideRequestedRun(
@@ -86,7 +89,9 @@ export function releaseRuns(
 
 /** The state is recreated, so that the time spent held does not count towards a deadline. */
 function release(before: JobRecord, now: Instant): JobWrite {
-  const state = readJob({ ...before, createdAt: now });
+  const held = readJob({ ...before, createdAt: now });
+  const budget = held.job.budget && { ...held.job.budget, startedAt: now };
+  const state = budget === undefined ? held : { ...held, job: { ...held.job, budget } };
   const { wake } = transitionJob(state, { type: "timeReached", at: now });
   const version = before.version + 1;
   const history = historyText(state);

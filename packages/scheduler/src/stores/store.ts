@@ -9,6 +9,7 @@ import type {
   Steps,
 } from "./filters.ts";
 import type { FlowStore } from "./flow.ts";
+import type { ManageStore } from "./manage.ts";
 import type { News, StoreWarning } from "./notifications.ts";
 import type {
   EditResult,
@@ -34,6 +35,8 @@ export interface Store {
   /** For tables of your own, which share the commits; absent where there is no database. */
   readonly database?: Database | undefined;
   readonly flow?: FlowStore | undefined;
+  /** Needed by `jobs`, `counts`, `retryMany` and `cancelMany`. */
+  readonly manage?: ManageStore | undefined;
   /** Creates or migrates the tables. Refuses those of a newer release. */
   open(): Promise<void>;
   /**

@@ -38,6 +38,7 @@ const OPTIONS = {
   resumeWork: { namespace, group: keyName },
   whyJob: { namespace },
   job: { namespace },
+  retry: { namespace },
   cancel: { namespace },
 } satisfies Record<string, Record<string, Check>>;
 

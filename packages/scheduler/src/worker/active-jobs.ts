@@ -1,4 +1,4 @@
-import { crashIsolationMs, currentTask } from "@mesh/jobs";
+import { crashIsolationMs, currentTask, deadlineOf } from "@mesh/jobs";
 import type { WorkState } from "../jobs/record.ts";
 import { readJob } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
@@ -167,10 +167,10 @@ async function mustAwaitEnd({ runtime }: WorkerState, attempt: Running): Promise
 function watchDeadline(worker: WorkerState, attempt: Running): void {
   const { now } = worker.runtime.store;
   const first = readJob(attempt.record);
-  const { activeDeadlineSeconds, attemptDeadlineSeconds } = first.job.spec;
+  const { attemptDeadlineSeconds } = first.job.spec;
   const started = currentTask(first).startedAt ?? now();
   const end = Math.min(
-    first.job.createdAt + (activeDeadlineSeconds ?? Infinity) * 1000,
+    deadlineOf(first.job) ?? Infinity,
     started + (attemptDeadlineSeconds ?? Infinity) * 1000,
   );
   const wait = (): void => {

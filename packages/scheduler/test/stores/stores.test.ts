@@ -8,6 +8,7 @@ import { placedContract } from "../contracts/assignments.ts";
 import { overviewContract } from "../contracts/attention.ts";
 import { enqueueManyContract } from "../contracts/enqueue-many.ts";
 import { jobContract, type StoreUnderTest } from "../contracts/jobs.ts";
+import { manageContract } from "../contracts/manage.ts";
 import { prefetchContract } from "../contracts/prefetch.ts";
 import { scheduleContract } from "../contracts/schedules.ts";
 
@@ -41,6 +42,7 @@ for (const [name, make] of Object.entries({ memory, sqlite })) {
   jobContract(name, make);
   enqueueManyContract(name, make);
   scheduleContract(name, make);
+  manageContract(name, make);
   placedContract(name, make);
   overviewContract(name, make);
 }

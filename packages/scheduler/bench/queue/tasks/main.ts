@@ -1,4 +1,5 @@
 import { enqueueInBulk, produceOnSignal } from "./enqueue.ts";
+import { timeQueries } from "./queries.ts";
 import type { Sample } from "./stopwatch.ts";
 import type { Assignment } from "./task.ts";
 import { commitTransactions } from "./transactions.ts";
@@ -10,6 +11,8 @@ function perform({ task, ...rest }: Assignment): Promise<Sample> {
       return enqueueInBulk({ ...rest, task });
     case "produce":
       return produceOnSignal({ ...rest, task });
+    case "queries":
+      return timeQueries(rest.target);
     case "work":
       return work({ ...rest, task });
     case "transactions":

@@ -17,6 +17,7 @@ export interface Transactions {
 /** What one fresh process does. */
 export type Task =
   | ({ readonly kind: "bulk" | "produce" } & Load)
+  | { readonly kind: "queries" }
   | ({ readonly kind: "work" } & Work)
   | ({ readonly kind: "transactions" } & Transactions);
 

@@ -18,6 +18,7 @@ import type { Store } from "../store.ts";
 import { dueBy, placeCalls } from "./assignments.ts";
 import { memoryFlow } from "./flow.ts";
 import { listCalls } from "./lists.ts";
+import { isKeyTaken, memoryManage } from "./manage.ts";
 import type { Tables } from "./tables.ts";
 
 /** An in-memory store for tests. It ignores a caller's transaction. */
@@ -45,6 +46,7 @@ export function memoryStore(now: () => Instant): Store {
     ...jobCalls(tables, now, tell),
     ...placeCalls(tables, now, tell),
     ...scheduleCalls(tables, now, tell),
+    manage: memoryManage(tables),
     ...listCalls(tables),
     ...retentionCalls(tables, now),
   };
@@ -118,6 +120,8 @@ const isUnchanged = (read: JobRecord, stored: JobRecord | undefined): boolean =>
 function writeJob({ jobs, ledger }: Tables, { before, next, final }: JobWrite): boolean {
   const key = keyText(before);
   if (!isUnchanged(before, jobs.get(key))) return false;
+  if (before.status === "failed" && next?.status === "pending" && isKeyTaken(jobs, next))
+    return false;
   if (next !== undefined) jobs.set(key, next);
   else jobs.delete(key);
   const row = final && ledger.get(rowKey(final));

@@ -4,10 +4,11 @@ import { listsAndPauses } from "./migrations/002-lists-and-pauses.ts";
 import { failedRuns } from "./migrations/003-failed-runs.ts";
 import { queue } from "./migrations/004-queue.ts";
 import { flowControl } from "./migrations/005-flow-control.ts";
+import { jobCounts } from "./migrations/006-job-counts.ts";
 import { quote } from "./names.ts";
 
 /** Append only: a released migration never changes. Each is given the quoted schema name. */
-const MIGRATIONS = [createTables, listsAndPauses, failedRuns, queue, flowControl];
+const MIGRATIONS = [createTables, listsAndPauses, failedRuns, queue, flowControl, jobCounts];
 
 /** The migrations of the scheduler's tables in `schema`. */
 export const schedulerMigrations = (schema: string): PostgresMigrations => ({

@@ -6,6 +6,7 @@ import { sqlFlow } from "./flow.ts";
 import type { JobDriver } from "./jobs.ts";
 import { jobMethods } from "./jobs.ts";
 import { listCalls } from "./lists.ts";
+import { sqlManage } from "./manage.ts";
 import { pauseCalls } from "./pauses.ts";
 import { retentionCalls } from "./retention.ts";
 import { scheduleCalls } from "./schedules.ts";
@@ -54,6 +55,7 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     ...assignmentMethods(database),
     ...retentionCalls(database),
     ...schedules,
+    manage: sqlManage(database),
     ...listCalls(database),
     ...pauseCalls(database),
     async wakeAhead() {

@@ -4,6 +4,7 @@ import { listsAndPauses } from "./migrations/002-lists-and-pauses.ts";
 import { failedRuns } from "./migrations/003-failed-runs.ts";
 import { queue } from "./migrations/004-queue.ts";
 import { flowControl } from "./migrations/005-flow-control.ts";
+import { jobCounts } from "./migrations/006-job-counts.ts";
 
 /** Append only: a released migration never changes. */
 export const MIGRATIONS: readonly Migration[] = [
@@ -12,4 +13,5 @@ export const MIGRATIONS: readonly Migration[] = [
   failedRuns,
   queue,
   flowControl,
+  jobCounts,
 ];

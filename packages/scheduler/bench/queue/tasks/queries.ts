@@ -1,0 +1,28 @@
+import type { Scheduler } from "@mesh/scheduler";
+import type { Target } from "../libraries/library.ts";
+import { openScheduler } from "../libraries/mesh.ts";
+import type { Sample } from "./stopwatch.ts";
+
+/** A filter that matches nothing is the worst case, because no full page ends its scan early. */
+export const QUERIES: Readonly<Record<string, (scheduler: Scheduler) => Promise<unknown>>> = {
+  "`counts()`": (scheduler) => scheduler.counts(),
+  "`jobs()`": (scheduler) => scheduler.jobs(),
+  "failed Jobs": (scheduler) => scheduler.jobs({ status: "failed" }),
+  "a rare status": (scheduler) => scheduler.jobs({ status: "cancelled" }),
+  "a rare handler": (scheduler) => scheduler.jobs({ work: "other" }),
+  "a rare namespace": (scheduler) => scheduler.jobs({ namespace: "other" }),
+  "a rare group": (scheduler) => scheduler.jobs({ group: "other" }),
+  "a bounded search": (scheduler) => scheduler.jobs({ search: "other" }),
+};
+
+/** Returns the milliseconds of each query's first call. */
+export async function timeQueries(target: Target): Promise<Sample> {
+  const scheduler = (await openScheduler(target, {})) as Scheduler;
+  const sample: Record<string, number> = {};
+  for (const [name, call] of Object.entries(QUERIES)) {
+    const startedAt = performance.now();
+    await call(scheduler);
+    sample[name] = Math.ceil(performance.now() - startedAt);
+  }
+  return sample;
+}

@@ -1,0 +1,132 @@
+import {
+  type Check,
+  flag,
+  type Instant,
+  isInstant,
+  mapOf,
+  oneOf,
+  quote,
+  wholeNumber,
+} from "@mesh/input";
+import type { JobStatus } from "@mesh/jobs";
+import { typeError } from "../errors.ts";
+import { groupKeyOf } from "../flow/keys.ts";
+import type { WorkState } from "../jobs/record.ts";
+import type { JobPosition, JobScan } from "../stores/manage.ts";
+import type { JobRecord } from "../stores/records.ts";
+import { being, check, namespaceOf, whatever } from "../validation/input.ts";
+import { checkOrder, optionalInstantOf, type When } from "../validation/instants.ts";
+
+/** Selects the Jobs that match every given field. */
+export interface JobsFilter {
+  /** All namespaces if omitted, or `default` with a `group`. */
+  readonly namespace?: string | undefined;
+  readonly work?: string | undefined;
+  readonly status?: JobStatus | undefined;
+  readonly group?: string | undefined;
+  /** Inclusive bounds on the creation time, or on the failure time if the status is `failed`. */
+  readonly since?: When | undefined;
+  readonly until?: When | undefined;
+  /** A substring of the id, the input or an attempt's error, in any letter case. */
+  readonly search?: string | undefined;
+}
+
+/** A filter, split into what a store's indexes answer and a test for the rest. */
+export interface Selection {
+  readonly scan: Omit<JobScan, "order" | "after" | "limit">;
+  readonly matches: (record: JobRecord) => boolean;
+}
+
+const text = being(
+  (value) => typeof value === "string" && /^[^\0\p{Cs}]{1,1000}$/u.test(value),
+  "a string of 1 to 1000 characters, without NUL characters",
+);
+const namespace: Check = (value) => void namespaceOf({ namespace: value });
+const FILTER = {
+  namespace,
+  work: text,
+  group: text,
+  since: whatever,
+  until: whatever,
+  search: text,
+};
+
+/** The fields that each call accepts. */
+export const FILTER_FIELDS: Readonly<Record<FilterCall, Readonly<Record<string, Check>>>> = {
+  jobs: {
+    ...FILTER,
+    status: oneOf(["pending", "running", "succeeded", "failed", "cancelled"]),
+    cursor: whatever,
+    limit: wholeNumber(1, 1000),
+  },
+  counts: { namespace },
+  retryMany: { ...FILTER, status: oneOf(["failed"]), dryRun: flag },
+  cancelMany: { ...FILTER, status: oneOf(["pending", "running"]), dryRun: flag },
+};
+
+type FilterCall = "jobs" | "counts" | "retryMany" | "cancelMany";
+
+/** `extra` is a second argument: ignoring a `dryRun` there would change Jobs. */
+export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown): void {
+  if (filter === undefined) {
+    throw typeError("invalidArgument", `${call} needs a filter: pass {} to select all Jobs`);
+  }
+  if (extra !== undefined) {
+    throw typeError("invalidArgument", `${call} takes one argument: put dryRun in the filter`);
+  }
+  check(filter, mapOf({}, FILTER_FIELDS[call]), `${call} received an invalid filter`);
+}
+
+export function selectionOf(filter: JobsFilter, now: Instant): Selection {
+  const { work, status, group } = filter;
+  const since = optionalInstantOf(filter.since, "since", now);
+  const until = optionalInstantOf(filter.until, "until", now);
+  checkOrder({ since, until }, "since", "until");
+  const search = filter.search?.toLowerCase();
+  const usesFailureTime = status === "failed" && (since ?? until) !== undefined;
+  const isInSpan = (at: Instant): boolean => at >= (since ?? at) && at <= (until ?? at);
+  return {
+    scan: {
+      // A group's key contains its namespace.
+      namespace: group === undefined ? filter.namespace : undefined,
+      groupKey: group && groupKeyOf(namespaceOf(filter), group),
+      work,
+      status,
+      createdSince: usesFailureTime ? undefined : since,
+      createdUntil: until,
+      hint: filter.search && hintOf(filter.search),
+    },
+    matches: (record) =>
+      (!usesFailureTime || isInSpan(storedState(record).job?.completedAt ?? record.createdAt)) &&
+      (search === undefined || contains(record, search)),
+  };
+}
+
+/** The longest part that JSON does not escape and that every database lowercases alike. */
+function hintOf(search: string): string | undefined {
+  const parts = search.match(/[\w .:@/-]+/g) ?? [];
+  return parts.sort((a, b) => b.length - a.length)[0]?.toLowerCase();
+}
+
+/** Not validated, which is several times faster than `readJob`. */
+const storedState = ({ history = "{}" }: JobRecord): Partial<WorkState> => JSON.parse(history);
+
+function contains(record: JobRecord, search: string): boolean {
+  const input = JSON.stringify(JSON.parse(record.spec).input)?.toLowerCase() ?? "";
+  if (input.includes(search) || input.includes(JSON.stringify(search).slice(1, -1))) return true;
+  const errors = storedState(record).tasks?.map(({ message }) => message) ?? [];
+  return [record.id, ...errors].some((value) => value?.toLowerCase().includes(search));
+}
+
+export function formatCursor({ createdAt, namespace, id }: JobPosition): string {
+  return Buffer.from(`${createdAt}/${namespace}/${id}`).toString("base64url");
+}
+
+export function parseCursor(cursor: unknown): JobPosition {
+  const decoded = typeof cursor === "string" ? Buffer.from(cursor, "base64url").toString() : "";
+  const [, at, namespace = "", id = ""] = /^(-?\d+)\/([^/\0]+)\/([^\0]+)$/.exec(decoded) ?? [];
+  const position = { createdAt: Number(at), namespace, id };
+  if (isInstant(position.createdAt) && formatCursor(position) === cursor) return position;
+  const fix = "pass the cursor of the previous page, or omit it";
+  throw typeError("invalidArgument", `cursor ${quote(cursor)} is not valid: ${fix}`);
+}

@@ -1,0 +1,201 @@
+import { isStateError, type RetryEvent } from "@mesh/jobs";
+import { factsOf, flowOf, readJob } from "../jobs/record.ts";
+import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
+import { retryWrite } from "../jobs/writes.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { stateOf } from "../schedules/decide.ts";
+import { holdRuns } from "../schedules/held-runs.ts";
+import { isStoreError } from "../stores/errors.ts";
+import {
+  type JobKey,
+  type JobRecord,
+  type JobWrite,
+  keyText,
+  type ScheduleRecord,
+} from "../stores/records.ts";
+import type { Store } from "../stores/store.ts";
+
+/** A failed Job that can be reopened. */
+interface Retry {
+  readonly write: JobWrite;
+  readonly schedule: ScheduleRecord | undefined;
+}
+
+interface RetryPlan {
+  readonly retries: readonly Retry[];
+  /** Why each of the other failed Jobs cannot be reopened, and what to do. */
+  readonly refusals: readonly string[];
+}
+
+/** After a version conflict, a Job that still has the same failure is tried this often. */
+const MAX_ROUNDS = 5;
+
+/** Reopens the failed Jobs among `records`. */
+export async function retryJobs(
+  runtime: Runtime,
+  records: readonly JobRecord[],
+): Promise<{ readonly count: number; readonly refusals: readonly string[] }> {
+  const refusals: string[] = [];
+  let count = 0;
+  let left = records;
+  for (let round = 0; round < MAX_ROUNDS && left.length > 0; round += 1) {
+    const plan = await planRetries(runtime, left, new Map());
+    refusals.push(...plan.refusals);
+    const saved = new Set((await saveRetries(runtime.store, plan.retries)).map(keyText));
+    count += saved.size;
+    const conflicts: JobRecord[] = [];
+    for (const { write } of plan.retries) {
+      if (saved.has(keyText(write.before))) announce(runtime, write.before);
+      else conflicts.push(write.before);
+    }
+    const reloaded = await reloadJobs(runtime.store, conflicts);
+    left = reloaded.filter((job) => conflicts.some(({ history }) => history === job.history));
+  }
+  return { count, refusals: [...refusals, ...left.map(() => "it keeps changing; try again")] };
+}
+
+/** Changes no Job. `holders` maps unique keys to Job ids, and gains the keys that the plan uses. */
+export async function planRetries(
+  runtime: Runtime,
+  records: readonly JobRecord[],
+  holders: Map<string, string>,
+): Promise<RetryPlan> {
+  const { store } = runtime;
+  const failed = records.filter(({ status }) => status === "failed");
+  for (const job of await keyHolders(store, failed)) holders.set(keyOf(job) as string, job.id);
+  const schedules = new Map<string | undefined, ScheduleRecord | undefined>();
+  for (const uid of new Set(failed.flatMap(({ scheduleUid }) => scheduleUid ?? []))) {
+    schedules.set(uid, (await store.listSchedules({ uid, limit: 1 }))[0]);
+  }
+  const retries: Retry[] = [];
+  const refusals: string[] = [];
+  for (const record of failed) {
+    const key = keyOf(record);
+    const holder = key && holders.get(key);
+    const schedule = schedules.get(record.scheduleUid);
+    const write = writeOrRefusal(runtime, record);
+    if (typeof write === "string") {
+      refusals.push(write);
+    } else if (holder !== undefined && holder !== record.id) {
+      refusals.push(`its key is in use by the Job ${holder}; wait for that Job or cancel it`);
+    } else if (record.scheduleUid !== undefined && schedule === undefined) {
+      refusals.push("its schedule was removed; enqueue a new Job");
+    } else {
+      if (key !== undefined) holders.set(key, record.id);
+      retries.push({ write, schedule });
+    }
+  }
+  return { retries, refusals };
+}
+
+/** The current records of the Jobs that still exist, once their reservations have ended. */
+export async function reloadJobs(
+  store: Store,
+  records: readonly JobRecord[],
+): Promise<readonly JobRecord[]> {
+  if (records.length === 0) return [];
+  const known = new Map(records.map((record) => [keyText(record), record]));
+  const loaded = await loadUnreserved(store, records);
+  return loaded.filter((record) => isSameJob(record, known.get(keyText(record)) as JobRecord));
+}
+
+function writeOrRefusal({ store, retention }: Runtime, record: JobRecord): JobWrite | string {
+  try {
+    const deadlineSeconds = requestedDeadline(record);
+    const event: RetryEvent = { type: "retryRequested", at: store.now(), deadlineSeconds };
+    return retryWrite(record, event, retention) ?? "its attempt is still stopping; try again later";
+  } catch (error) {
+    if (isStateError(error)) return error.message;
+    throw error;
+  }
+}
+
+/** `enqueue` adds a Job's delay to its stored deadline, but a retry has no delay. */
+function requestedDeadline(record: JobRecord): number | undefined {
+  const { activeDeadlineSeconds } = readJob(record).job.spec;
+  const delayMs = (factsOf(record).startAt ?? record.createdAt) - record.createdAt;
+  if (activeDeadlineSeconds === undefined || delayMs <= 0) return undefined;
+  const seconds = Math.ceil(activeDeadlineSeconds) - Math.ceil(delayMs / 1000);
+  return seconds > 0 ? seconds : undefined;
+}
+
+function keyOf(record: JobRecord): string | undefined {
+  const { uniqueKey } = flowOf(record);
+  return uniqueKey && `${record.work}\n${uniqueKey}`;
+}
+
+async function keyHolders(
+  { flow }: Store,
+  records: readonly JobRecord[],
+): Promise<readonly JobRecord[]> {
+  const keys = records.flatMap((record) => {
+    const { uniqueKey } = flowOf(record);
+    return uniqueKey === undefined ? [] : [{ work: record.work, uniqueKey }];
+  });
+  return flow && keys.length > 0 ? flow.transact((tx) => tx.findByKey(keys)) : [];
+}
+
+async function saveRetries(store: Store, retries: readonly Retry[]): Promise<readonly JobKey[]> {
+  const saved: JobKey[] = [];
+  for (const schedule of new Set(retries.map((retry) => retry.schedule))) {
+    const writes = retries.filter((retry) => retry.schedule === schedule).map(({ write }) => write);
+    saved.push(...(await (schedule ? saveRuns(store, schedule, writes) : saveJobs(store, writes))));
+  }
+  return saved;
+}
+
+/** An enqueue may take a key after the plan was made. The unique index then rejects the batch. */
+async function saveJobs(store: Store, writes: readonly JobWrite[]): Promise<readonly JobKey[]> {
+  try {
+    return await store.saveJobs(writes);
+  } catch (error) {
+    const { code, message } = error as { code?: string; message: string };
+    if (!isStoreError(error) && (code === "23505" || /UNIQUE constraint/.test(message))) return [];
+    throw error;
+  }
+}
+
+/** Makes runs active in their schedule again, held as far as its overlap policy requires. */
+function saveRuns(
+  store: Store,
+  schedule: ScheduleRecord,
+  writes: readonly JobWrite[],
+): Promise<readonly JobKey[]> {
+  let wasTried = false;
+  return store.editSchedule<readonly JobKey[]>(schedule, (facts) => {
+    // The store repeats an edit after a version conflict, but these writes would conflict again.
+    if (wasTried || facts?.record.uid !== schedule.uid) return { answer: [] };
+    wasTried = true;
+    const { record, runs } = facts;
+    const fresh = writes.filter(({ before }) =>
+      runs.every(({ id, version }) => id !== before.id || version === before.version),
+    );
+    const jobs = holdRuns(stateOf(record), {
+      jobs: fresh.map(({ next }) => next as JobRecord),
+      runs,
+    });
+    const ids = new Set([...runs, ...jobs].map(({ id }) => id));
+    return {
+      answer: jobs,
+      change: {
+        record: { ...record, runs: JSON.stringify([...ids]), wakeAt: store.now() },
+        writes: fresh.map((write, i) => ({ ...write, next: jobs[i] })),
+      },
+    };
+  });
+}
+
+function announce({ store, emit }: Runtime, record: JobRecord): void {
+  const { namespace, id: jobId, work } = record;
+  const { uid } = factsOf(record);
+  const message = `${jobId} was reopened with a fresh retry budget`;
+  emit({
+    type: "job.reopened",
+    at: store.now(),
+    namespace,
+    jobId,
+    work,
+    message,
+    ...(uid && { uid }),
+  });
+}

@@ -1,0 +1,111 @@
+import type { JobPosition, JobScan, ManageStore, StatusCount } from "../manage.ts";
+import { INDEX_ORDER } from "../postgres/session.ts";
+import { type ManageSources, SQLITE_SOURCES } from "../sqlite/manage-sources.ts";
+import type { Dialect } from "./builder.ts";
+import type { Database, Statement } from "./database.ts";
+import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { where } from "./lists.ts";
+
+/** No index covers a search, so one scan reads the text of at most this many Jobs. */
+const SEARCHED_JOBS = 20_000;
+
+export function sqlManage(database: Database): ManageStore {
+  const { run } = database;
+  return {
+    count: async (namespace) =>
+      (await run(...countJobs(database, namespace))) as unknown as readonly StatusCount[],
+    async scan(query) {
+      const [row] = query.hint === undefined ? [] : await run(...endOfSearch(database, query));
+      const end = row as JobPosition | undefined;
+      const records = (await run(...listJobs(database, query, end))).map(jobOf);
+      return { records, next: records[query.limit - 1] ?? end };
+    },
+  };
+}
+
+function sourcesOf({ isPostgres, table }: Dialect): ManageSources {
+  if (!isPostgres) return SQLITE_SOURCES;
+  return {
+    // Triggers maintain it; see migration 6.
+    counts: table("job_counts"),
+    jobs: ({ order }, conditions, count) => `(select * from ${table("jobs")} ${conditions}
+      order by created_at ${order}
+      fetch first ${count} rows with ties) j`,
+  };
+}
+
+function countJobs(dialect: Dialect, namespace: string | undefined): Statement {
+  const conditions = where("true", [["namespace = ?", namespace]]);
+  const text = `select work, status, cast(sum(count) as bigint) as count
+    from ${sourcesOf(dialect).counts}
+    ${conditions.text}
+    group by work, status
+    having sum(count) > 0`;
+  return [text, conditions.values];
+}
+
+function listJobs(dialect: Dialect, query: JobScan, end: JobPosition | undefined): Statement {
+  const page = { columns: JOB_COLUMNS, offset: 0, end };
+  return selectInOrder(dialect, query, page);
+}
+
+/** The position of the last Job that a search reads; no row if fewer Jobs are left. */
+function endOfSearch(dialect: Dialect, query: JobScan): Statement {
+  const page = { columns: `created_at as "createdAt", id, namespace`, offset: SEARCHED_JOBS - 1 };
+  return selectInOrder(dialect, { ...query, hint: undefined, limit: 1 }, page);
+}
+
+interface Page {
+  readonly columns: string;
+  readonly offset: number;
+  readonly end?: JobPosition | undefined;
+}
+
+/** Reads an index by creation time, and sorts only the Jobs that it returns, with their ties. */
+function selectInOrder(
+  dialect: Dialect,
+  query: JobScan,
+  { columns, offset, end }: Page,
+): Statement {
+  const { order } = query;
+  const { text, values } = conditionsOf(dialect, query, end);
+  const limit = `cast($${values.length + 1} as int)`;
+  const source = sourcesOf(dialect).jobs(query, text, `(${limit} + ${offset})`);
+  const statement = `select ${columns}
+    from ${source}
+    order by created_at ${order}, id ${bytewise(dialect)} ${order}, namespace ${order}
+    limit ${limit} offset ${offset}
+    ${INDEX_ORDER}`;
+  return [statement, [...values, query.limit]];
+}
+
+function conditionsOf(dialect: Dialect, query: JobScan, end: JobPosition | undefined) {
+  const { after, order, hint } = query;
+  const [later, earlier] = order === "asc" ? [">", "<"] : ["<", ">"];
+  const [oldest, newest] = order === "asc" ? [after, end] : [end, after];
+  const position = `(created_at + 0, id ${bytewise(dialect)}, namespace)`;
+  const text = `(id || spec || coalesce(history, '')) ${bytewise(dialect)}`;
+  return where(indexPredicate(dialect, query), [
+    ["namespace = ?", query.namespace],
+    ["work = ?", query.work],
+    ["status = ?", query.status],
+    ["group_key = ?", query.groupKey],
+    // SQLite seeks by only one bound on each side.
+    ["created_at >= ?", tightest(Math.max, query.createdSince, oldest?.createdAt)],
+    ["created_at <= ?", tightest(Math.min, query.createdUntil, newest?.createdAt)],
+    [`${position} ${later} (?, ?, ?)`, after?.createdAt, after?.id, after?.namespace],
+    [`${position} ${earlier}= (?, ?, ?)`, end?.createdAt, end?.id, end?.namespace],
+    [`lower(${text}) like ?`, hint && `%${hint}%`],
+  ]);
+}
+
+/** A partial index serves only a statement that repeats its predicate. */
+function indexPredicate({ isPostgres }: Dialect, { groupKey, status }: JobScan): string {
+  if (groupKey !== undefined) return "group_key <> ''";
+  return isPostgres && status === "failed" ? "status = 'failed'" : "true";
+}
+
+const bytewise = ({ isPostgres }: Dialect): string => (isPostgres ? `collate "C"` : "");
+
+const tightest = (pick: typeof Math.min, a?: number, b?: number): number | undefined =>
+  a === undefined || b === undefined ? (a ?? b) : pick(a, b);
