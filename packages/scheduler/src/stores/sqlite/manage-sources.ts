@@ -26,10 +26,12 @@ const KINDS = `(with recursive k as (
 
 /** SQLite counts index entries quickly, while its row triggers would slow down every write. */
 export const SQLITE_SOURCES: ManageSources = {
+  // The limit keeps SQLite from inlining the subquery, which would count everything twice.
   counts: `(select status, work, namespace,
       (select count(*) from ${BY_STATUS}
         where status = kind.status and work = kind.work and namespace = kind.namespace) as count
-    from ${KINDS})`,
+    from ${KINDS}
+    limit -1)`,
 
   jobs({ groupKey, status, work, namespace, hint, order }, conditions, count) {
     if (groupKey !== undefined) return `mesh_jobs j indexed by mesh_jobs_by_group ${conditions}`;
