@@ -1,14 +1,21 @@
 import {
   type CronExpression,
+  checkTiming,
   engineZones,
   localTime,
   occurrencesBetween,
   parseCron,
+  timetable,
   type ZoneSource,
 } from "@mesh/cron";
 import { checkInstant, type Diagnostic, type Instant } from "@mesh/input";
 import { MINUTE } from "./instant.ts";
-import { type DaylightSaving, inspectSpec, type ScheduleSpec } from "./schedule-spec.ts";
+import {
+  type DaylightSaving,
+  inspectSpec,
+  type ScheduleInput,
+  type ScheduleSpec,
+} from "./schedule-spec.ts";
 
 const YEAR = 366 * 1440 * MINUTE;
 
@@ -17,20 +24,24 @@ const YEAR = 366 * 1440 * MINUTE;
  * first: `createSchedule` throws for them. An empty list means that there are none.
  * There is a warning if the expression restricts both day fields. With `now` there is also one for
  * each clock change of the next 366 days that affects the schedule. It says when the schedule runs
- * that day with each setting of `dst`.
+ * that day with each setting of `dst`. A schedule without an occurrence after `now` gets a warning
+ * too: it can be updated, but not created.
  *
  * @example
  * checkSchedule({ name: "report", schedule: "0 0 1 * 1" }, { now }).map(({ code }) => code);
  */
 export function checkSchedule(
-  spec: ScheduleSpec,
+  spec: ScheduleInput,
   options: { readonly now?: Instant | undefined; readonly zones?: ZoneSource | undefined } = {},
 ): readonly Diagnostic[] {
   const { now, zones = engineZones() } = options;
   if (now !== undefined) checkInstant(now, "now");
   const { copy, problems, warnings } = inspectSpec(spec, zones);
   if (problems.length > 0 || now === undefined) return [...problems, ...warnings];
-  return [...warnings, ...clockChanges(copy, now, zones)];
+  const ended = checkTiming(copy, { after: now, zones }).map(
+    (found): Diagnostic => ({ ...found, severity: "warning" }),
+  );
+  return [...warnings, ...ended, ...clockChanges(copy, now, zones)];
 }
 
 interface Change {
@@ -40,6 +51,7 @@ interface Change {
 }
 
 function clockChanges(spec: ScheduleSpec, now: Instant, zones: ZoneSource): readonly Diagnostic[] {
+  if (spec.everySeconds !== undefined) return [];
   const timeZone = spec.timezone ?? "UTC";
   const cron = parseCron(spec.schedule);
   // A schedule that runs in every hour, or every few hours, needs no warning.
@@ -51,8 +63,19 @@ function clockChanges(spec: ScheduleSpec, now: Instant, zones: ZoneSource): read
     const local = at + offsetSeconds * 1000;
     // The times on the wall clock that the change skips or repeats.
     const affected = wallTimes(cron, jump > 0 ? local - jump : local, Math.abs(jump));
-    return affected.length === 0 ? [] : [warning(spec, cron, { at, jump }, affected, zones)];
+    if (affected.length === 0 || isLeftOut(spec, { at, jump }, zones)) return [];
+    return [warning(spec, cron, { at, jump }, affected, zones)];
   });
+}
+
+/** Whether bounds, excluded dates or the monthly position rule out a run around a clock change. */
+function isLeftOut(spec: ScheduleSpec, { at, jump }: Change, zones: ZoneSource): boolean {
+  const dayFields = spec.schedule
+    .trim()
+    .split(/[ \t]+/)
+    .slice(2);
+  const allDay = timetable({ ...spec, schedule: `* * ${dayFields.join(" ")}` }, { zones });
+  return allDay.first(at - Math.abs(jump) - 1, at + Math.abs(jump)) === undefined;
 }
 
 /** The matching minutes in a part of the day. The wall clock is read as if it were UTC. */

@@ -3,7 +3,7 @@ import { ScheduleStateError } from "./errors.ts";
 import { type ActiveRun, type DecideOptions, type Evidence, gatherEvidence } from "./evidence.ts";
 import { findContradictions } from "./invariants.ts";
 import { findWrongMembers } from "./members.ts";
-import { occurrenceName } from "./names.ts";
+import { occurrenceName, secondsSuffix } from "./names.ts";
 import type { ScheduleState } from "./schedule-state.ts";
 import type { Interval } from "./window.ts";
 
@@ -42,6 +42,8 @@ export interface Decision {
   readonly v: 1;
   /** Oldest first. All outcomes are final except `hold`: held occurrences stay due. */
   readonly outcomes: readonly Outcome[];
+  /** Occurrences on excluded dates, one interval for each date. They are final, like a `skip`. */
+  readonly excluded?: readonly Interval[];
   /** The ids of the runs to stop. `stopRequest` says how. */
   readonly stopRunIds: readonly string[];
   /** The next state of the schedule. */
@@ -99,7 +101,18 @@ function decideFrom(evidence: Evidence, problems: Diagnostic[]): Decision {
     wake: wakeAfter(evidence, outcomes[firstHeld]?.reason),
     evidence,
   } as const;
+  if (evidence.excluded !== undefined) return withExcluded(decision, outcomes[firstHeld]);
   return baseAt > now && !schedule.spec.suspended ? { ...decision, clockBehind: true } : decision;
+}
+
+/** Moves the checkpoint over the excluded dates that precede the first held occurrence. */
+function withExcluded(decision: Decision, held: Outcome | undefined): Decision {
+  const heldAt = held?.outcome === "hold" ? held.firstAt : Infinity;
+  const excluded = decision.evidence.excluded?.filter(({ lastAt }) => lastAt < heldAt) ?? [];
+  const last = excluded.at(-1);
+  if (last === undefined) return decision;
+  const lastScheduleAt = Math.max(decision.schedule.lastScheduleAt ?? last.lastAt, last.lastAt);
+  return { ...decision, excluded, schedule: { ...decision.schedule, lastScheduleAt } };
 }
 
 /**
@@ -165,7 +178,7 @@ function create(evidence: Evidence, count: number, outcomes: Outcome[]): boolean
   const taken = namesInUse && new Set(namesInUse);
   for (let i = 0; i < count; i++) {
     const at = due[i] as Instant;
-    const runName = occurrenceName(schedule.spec.name, at);
+    const runName = nameOfRun(schedule, at);
     if (taken?.has(runName)) {
       addOutcome(outcomes, "hold", "nameTaken", [at]);
       addOutcome(outcomes, "hold", "afterHeld", due.slice(i + 1));
@@ -180,8 +193,13 @@ function create(evidence: Evidence, count: number, outcomes: Outcome[]): boolean
   return true;
 }
 
+function nameOfRun({ spec }: ScheduleState, at: Instant): string {
+  const name = occurrenceName(spec.name, at);
+  return spec.everySeconds === undefined ? name : name + secondsSuffix(at);
+}
+
 function isNameTaken({ namesInUse, schedule }: Evidence, at: Instant): boolean {
-  return namesInUse?.includes(occurrenceName(schedule.spec.name, at)) ?? false;
+  return namesInUse?.includes(nameOfRun(schedule, at)) ?? false;
 }
 
 /** Adds one outcome for all these occurrences together, or nothing if there are none. */
@@ -200,13 +218,13 @@ function addOutcome<O extends "skip" | "hold">(
 
 /** Adds the outcomes of occurrences that are too old or replaced by a newer one. */
 function addPassedOver(
-  { expired, superseded, schedule, now }: Evidence,
+  { expired, superseded, schedule, now, offsetMs = 0 }: Evidence,
   outcomes: Outcome[],
 ): void {
   if (expired !== undefined) {
     const { startingDeadlineSeconds: deadline } = schedule.spec;
     // The deadline is the reason only if all of them are older than it allows.
-    const tooOld = deadline !== undefined && now - expired.lastAt > deadline * 1000;
+    const tooOld = deadline !== undefined && now - offsetMs - expired.lastAt > deadline * 1000;
     outcomes.push({ outcome: "expire", ...expired, reason: tooOld ? "deadline" : "missed" });
   }
   if (superseded !== undefined) {
@@ -262,10 +280,11 @@ function lastOf(outcome: Outcome): Instant {
 
 /** After a run's end if a run holds an occurrence; at once if the limit left some out. */
 function wakeAfter(
-  { truncated, now, nextAt }: Evidence,
+  { truncated, now, nextAt, nextExcludedAt }: Evidence,
   heldBecause: OutcomeReason | undefined,
 ): Wake {
   if (heldBecause === "activeRun" || heldBecause === "queued") return { kind: "runEnd" };
   if (truncated && heldBecause === undefined) return { kind: "at", at: now };
-  return nextAt === undefined ? { kind: "edit" } : { kind: "at", at: nextAt };
+  const at = nextExcludedAt ?? nextAt;
+  return at === undefined ? { kind: "edit" } : { kind: "at", at };
 }

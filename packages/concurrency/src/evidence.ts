@@ -4,8 +4,10 @@ import { MINUTE } from "./instant.ts";
 import { checkState, copyDecided, copyNames, copyRuns } from "./members.ts";
 import type { MissedRuns } from "./schedule-spec.ts";
 import { baseOf, type ScheduleState } from "./schedule-state.ts";
+import { spreadOffsetMs } from "./spread.ts";
 import {
   earliest,
+  excludedIn,
   following,
   type Interval,
   intervalOf,
@@ -42,8 +44,14 @@ export interface Evidence {
   readonly expired?: Interval;
   /** Occurrences that are not started because a newer one is due. */
   readonly superseded?: Interval;
-  /** The first occurrence after `now`, or after `baseAt` if that is later. */
+  /** The first occurrence after `now`, or after `baseAt` if that is later; plus `offsetMs`. */
   readonly nextAt?: Instant;
+  /** With `spreadSeconds`: how long after an occurrence it comes due. */
+  readonly offsetMs?: number;
+  /** Occurrences on excluded dates since `baseAt`: one interval for each date. */
+  readonly excluded?: readonly Interval[];
+  /** When the next excluded date can be recorded, if that is before `nextAt`. */
+  readonly nextExcludedAt?: Instant;
   readonly namesInUse?: readonly string[];
   readonly decided?: readonly (Instant | Interval)[];
 }
@@ -82,7 +90,7 @@ export function dueSet(
   const baseAt = baseOf(state);
   if (state.spec.suspended) return { baseAt, due: [], truncated: false };
   const window = openWindow(state.spec, options.zones);
-  const due = earliest(window, baseAt, now);
+  const due = earliest(window, baseAt, now - spreadOffsetMs(state));
   return { baseAt, due: due.slice(0, window.limit), truncated: due.length > window.limit };
 }
 
@@ -117,10 +125,25 @@ export function gatherEvidence(
   if (decided.length > 0) facts.decided = decided;
   if (state.spec.suspended) return facts;
   const window = openWindow(state.spec, zones, decided);
-  const nextAt = following(window, Math.max(now, baseAt));
-  if (nextAt !== undefined) facts.nextAt = nextAt;
-  if (baseAt < now) addDue(facts, window);
+  const offsetMs = spreadOffsetMs(state);
+  if (offsetMs > 0) facts.offsetMs = offsetMs;
+  // A spread schedule is decided as if the clock were behind by its offset.
+  const through = now - offsetMs;
+  const nextAt = following(window, Math.max(through, baseAt));
+  if (nextAt !== undefined) facts.nextAt = nextAt + offsetMs;
+  if (baseAt < through) addDue(facts, window, through);
+  if (state.spec.excludedDates !== undefined) addExcluded(facts, window, through);
   return facts;
+}
+
+/** A date is recorded at its last occurrence, so a frequent schedule sleeps through it. */
+function addExcluded(facts: Facts, window: Window, through: Instant): void {
+  const { baseAt, due, truncated, nextAt = Infinity, offsetMs = 0 } = facts;
+  const excluded = excludedIn(window, baseAt, truncated ? (due.at(-1) as Instant) : through);
+  if (excluded.length > 0) facts.excluded = excluded;
+  const [upcoming] = window.times.excluded(Math.max(through, baseAt), nextAt - offsetMs);
+  const lastAt = upcoming?.last(through, nextAt);
+  if (lastAt !== undefined) facts.nextExcludedAt = lastAt + offsetMs;
 }
 
 /**
@@ -128,8 +151,8 @@ export function gatherEvidence(
  * concurrency policy follows later. `Supersede` needs only the newest occurrence, like `Latest`, so
  * both find it directly, however many are due.
  */
-function addDue(facts: Facts, window: Window): void {
-  const { schedule, now, baseAt } = facts;
+function addDue(facts: Facts, window: Window, now: Instant): void {
+  const { schedule, baseAt } = facts;
   const { startingDeadlineSeconds, concurrencyPolicy } = schedule.spec;
   const missed = missedOf(schedule);
   // Occurrences after the base and up to `late` are too old to be started.

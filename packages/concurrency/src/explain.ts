@@ -1,11 +1,12 @@
-import { localTime, matchesCron, parseCron, type ZoneSource } from "@mesh/cron";
+import { describeTiming, localTime, timetable, type ZoneSource } from "@mesh/cron";
 import { checkInstant, type Instant } from "@mesh/input";
 import type { Decision, Outcome, OutcomeReason } from "./decide.ts";
 import { formatUtc, MINUTE } from "./instant.ts";
-import type { ConcurrencyPolicy, ScheduleSpec } from "./schedule-spec.ts";
+import type { ScheduleSpec } from "./schedule-spec.ts";
 import type { Interval } from "./window.ts";
 
-const words: Readonly<Record<OutcomeReason, string>> = {
+const words: Readonly<Record<OutcomeReason | "excluded", string>> = {
+  excluded: "its date is excluded",
   due: "it is due",
   activeRun: "a run of this schedule is active",
   queued: "an older occurrence runs first",
@@ -34,7 +35,7 @@ const verbs: Readonly<Record<Outcome["outcome"], string>> = {
  * ignored.
  */
 export function explainReason(
-  reason: OutcomeReason,
+  reason: OutcomeReason | "excluded",
   spec?: Pick<ScheduleSpec, "missed"> | number | undefined,
 ): string {
   const missed = typeof spec === "number" ? undefined : spec?.missed;
@@ -61,7 +62,7 @@ export function explainDecision(
   const checkpoint = schedule.lastScheduleAt;
   const lines = [
     `schedule ${name} (${schedule.uid}), generation ${schedule.generation}`,
-    `expression: ${schedule.spec.schedule}`,
+    `expression: ${describeTiming(schedule.spec, { keepExpression: true })}`,
     `zone: ${timezone} (zone data ${evidence.zoneData})`,
     `policy: ${concurrencyPolicy}, missed runs: ${schedule.spec.missed ?? "All"}`,
     `now: ${when(now)}`,
@@ -71,6 +72,13 @@ export function explainDecision(
     `due: ${due.map(when).join(", ") || "nothing"}${truncated ? " (cut off by the limit)" : ""}`,
     ...outcomes.map((outcome) => explainOutcome(outcome, decision, when)),
   ];
+  for (const interval of decision.excluded ?? []) {
+    lines.push(
+      `${when(interval.firstAt)}: ${countOf(interval)} skipped, because ${words.excluded}`,
+    );
+  }
+  if (evidence.offsetMs)
+    lines.push(`spread: each run is delayed by ${formatLength(evidence.offsetMs)}`);
   if (decision.clockBehind) lines.push("the clock is behind the checkpoint: nothing is decided");
   if (suspended) lines.push("the schedule is suspended: nothing is due");
   if (stopRunIds.length > 0) lines.push(`asked to stop: ${stopRunIds.join(", ")}`);
@@ -85,7 +93,9 @@ function explainOutcome(
 ): string {
   if (outcome.outcome === "create") {
     const { at, runName, standsFor } = outcome;
-    const text = `${when(at)}: created ${runName}, ${explainAge(evidence.now - at)}`;
+    const { now, offsetMs = 0 } = evidence;
+    const age = explainAge(now - offsetMs - at);
+    const text = `${when(at)}: created ${runName}, ${age}${explainSpread(offsetMs)}`;
     if (standsFor === undefined) return text;
     const since = when(standsFor.firstAt);
     return `${text}; it replaces the missed occurrences since ${since} (${countOf(standsFor)})`;
@@ -96,6 +106,10 @@ function explainOutcome(
   const many = isOne ? "" : `${countOf(outcome)} `;
   const why = explainReason(reason, evidence.schedule.spec);
   return `${span}: ${many}${verbs[outcome.outcome]}, because ${why}`;
+}
+
+function explainSpread(offsetMs: number): string {
+  return offsetMs === 0 ? "" : ` (spreadSeconds delays it by ${formatLength(offsetMs)})`;
 }
 
 function countOf({ count, countIsExact }: Interval): string {
@@ -115,13 +129,20 @@ export function explainOccurrence(
   at: Instant,
   options: { zones?: ZoneSource | undefined } = {},
 ): string | undefined {
-  const minute = Math.floor(checkInstant(at, "at") / MINUTE) * MINUTE;
+  checkInstant(at, "at");
   const { zones } = options;
   const newest = decisions.reduce<Decision | undefined>(
     (last, next) => (last !== undefined && last.evidence.now > next.evidence.now ? last : next),
     undefined,
   );
   if (newest === undefined) return undefined;
+  // The spec may have been edited since: the first decision after `at` has the one that applied.
+  const { evidence: then } = decisions.reduce(
+    (best, next) =>
+      next.evidence.now >= at && next.evidence.now < best.evidence.now ? next : best,
+    newest,
+  );
+  const minute = resolveOccurrence(then.schedule.spec, at, options);
   const found = decisions
     .filter(({ evidence }) => isOccurrence(evidence.schedule.spec, minute, zones))
     .flatMap((decision) => {
@@ -130,7 +151,12 @@ export function explainOccurrence(
     })
     .sort((a, b) => a.decision.evidence.now - b.decision.evidence.now);
   const last = found.find(({ outcome }) => outcome.outcome !== "hold") ?? found.at(-1);
-  if (last === undefined) return explainAbsence(newest, minute, zones);
+  if (last === undefined) {
+    const excluding = decisions.find(({ excluded }) =>
+      excluded?.some(({ firstAt, lastAt }) => firstAt <= minute && minute <= lastAt),
+    );
+    return explainAbsence(excluding ?? newest, minute, zones);
+  }
   const { decision, outcome } = last;
   const { active, schedule } = decision.evidence;
   const when = (instant: Instant) => formatBoth(instant, schedule.spec.timezone, zones);
@@ -142,14 +168,45 @@ export function explainOccurrence(
   return `${explainOutcome(single, decision, when)}${runs}`;
 }
 
+/**
+ * The instant that a question about `at` refers to: the start of its minute, or with `everySeconds`
+ * the latest occurrence of that minute up to `at`, else the first one.
+ */
+export function resolveOccurrence(
+  spec: ScheduleSpec,
+  at: Instant,
+  options: { zones?: ZoneSource | undefined } = {},
+): Instant {
+  const minute = Math.floor(checkInstant(at, "at") / MINUTE) * MINUTE;
+  if (spec.everySeconds === undefined) return minute;
+  const times = timetable({ ...spec, excludedDates: undefined, endAt: undefined }, options);
+  return times.last(minute - 1, at) ?? times.first(at, minute + MINUTE - 1) ?? minute;
+}
+
 function isAbout(outcome: Outcome, minute: Instant): boolean {
   if (outcome.outcome === "create") return outcome.at === minute;
   return outcome.firstAt <= minute && minute <= outcome.lastAt;
 }
 
 function isOccurrence(spec: ScheduleSpec, at: Instant, zones: ZoneSource | undefined): boolean {
-  const { schedule, timezone: timeZone, dst } = spec;
-  return matchesCron(parseCron(schedule), at, { timeZone, dst, zones });
+  return timetable(spec, { zones }).first(at - 1, at) !== undefined;
+}
+
+/** Which field of the spec keeps an instant from being an occurrence. */
+function explainMismatch(spec: ScheduleSpec, at: Instant, zones: ZoneSource | undefined): string {
+  const { startAt, endAt, everySeconds, monthlyPosition } = spec;
+  const occursWith = (fields: Partial<ScheduleSpec>) =>
+    isOccurrence({ ...spec, ...fields }, at, zones);
+  if (startAt && at < Date.parse(startAt))
+    return `the schedule starts at ${formatUtc(Date.parse(startAt))}`;
+  if (endAt && at > Date.parse(endAt))
+    return `the schedule ends at ${formatUtc(Date.parse(endAt))}`;
+  if (timetable(spec, { zones }).excluded(at - 1, at).length > 0) return words.excluded;
+  if (occursWith({ dst: "Literal" })) return "dst Once starts a local time only once";
+  if (occursWith({ monthlyPosition: undefined, excludedDates: undefined })) {
+    return `monthlyPosition ${monthlyPosition} does not select this day`;
+  }
+  return `${spec.schedule || describeTiming({ everySeconds })} does not match this minute`;
 }
 
 /** Why there is no decision about a minute, as far as the newest decision shows it. */
@@ -162,13 +219,12 @@ function explainAbsence(
   const when = (instant: Instant) => formatBoth(instant, spec.timezone, zones);
   const begin = `${when(minute)}: `;
   if (!isOccurrence(spec, minute, zones)) {
-    const isSecond = isOccurrence({ ...spec, dst: "Literal" }, minute, zones);
-    const why = isSecond ? "dst Once starts a local time only once" : undefined;
-    return `${begin}nothing, because ${why ?? `${spec.schedule} does not match this minute`}`;
+    return `${begin}nothing, because ${explainMismatch(spec, minute, zones)}`;
   }
-  if (minute > evidence.now) {
+  const { now, baseAt, offsetMs = 0 } = evidence;
+  if (minute > now || (minute > baseAt && minute + offsetMs > now)) {
     const suspended = "nothing, because the schedule is suspended";
-    return `${begin}${spec.suspended ? suspended : "not due yet"}`;
+    return `${begin}${spec.suspended ? suspended : `not due yet${explainSpread(offsetMs)}`}`;
   }
   if (minute <= createdAt) {
     return `${begin}nothing, because the schedule was created at ${when(createdAt)}`;
@@ -180,7 +236,7 @@ function explainAbsence(
 }
 
 /** A shorter wait is not worth a word. */
-const LATE = 5_000;
+export const LATE = 5_000;
 
 function explainAge(ageMs: number): string {
   if (ageMs < LATE) return "on time";
@@ -188,7 +244,7 @@ function explainAge(ageMs: number): string {
   return `late by ${formatLength(ageMs)}${backlog}`;
 }
 
-function formatLength(ms: number): string {
+export function formatLength(ms: number): string {
   const seconds = Math.floor(ms / 1000);
   const parts = [
     [Math.floor(seconds / 86_400), "d"],
@@ -199,69 +255,6 @@ function formatLength(ms: number): string {
   const shown = parts.filter(([value]) => value > 0).map(([value, unit]) => `${value} ${unit}`);
   return shown.join(" ");
 }
-
-/** A run with the instants that say whether it waited for something. */
-export interface RunTimes {
-  readonly id: string;
-  /** The occurrence. */
-  readonly dueAt: Instant;
-  readonly createdAt: Instant;
-  readonly startedAt?: Instant | undefined;
-  readonly endedAt?: Instant | undefined;
-}
-
-/**
- * When a run was due, created and started, and what it waited for in between. `undefined` if it did
- * not wait. `others` are runs of the same schedule, and `pause` is a time in which all schedules
- * were paused. Instants are in UTC.
- *
- * @example
- * explainWait(run, { policy: "Queue", others: [earlier] });
- */
-export function explainWait(
-  { dueAt, createdAt, startedAt }: RunTimes,
-  facts: {
-    readonly policy?: ConcurrencyPolicy | undefined;
-    readonly others?: readonly RunTimes[] | undefined;
-    readonly pause?: { readonly since: Instant; readonly until: Instant } | undefined;
-  } = {},
-): string | undefined {
-  const isLate = createdAt - dueAt >= LATE;
-  const wasWaiting = startedAt !== undefined && startedAt - createdAt >= LATE;
-  if (!isLate && !wasWaiting) return undefined;
-  const why = isLate ? ` (${explainHold({ dueAt, createdAt }, facts)})` : "";
-  const room = wasWaiting
-    ? ` (${formatLength(startedAt - createdAt)} later, once capacity was free)`
-    : "";
-  const begun =
-    startedAt === undefined ? "not begun yet" : `begun at ${secondOf(startedAt)}${room}`;
-  return `due at ${secondOf(dueAt)}, created at ${secondOf(createdAt)}${why}, ${begun}`;
-}
-
-/** What kept an occurrence from its run until then. */
-function explainHold(
-  { dueAt, createdAt }: Pick<RunTimes, "dueAt" | "createdAt">,
-  { policy = "Allow", others = [], pause }: NonNullable<Parameters<typeof explainWait>[1]>,
-): string {
-  const isIn = (at: Instant): boolean => dueAt < at && at <= createdAt;
-  const holds = policy === "Forbid" || policy === "Queue" || policy === "Supersede";
-  const last = others
-    .filter(({ endedAt }) => holds && endedAt !== undefined && isIn(endedAt))
-    .sort((a, b) => (b.endedAt as Instant) - (a.endedAt as Instant))[0];
-  const causes = [
-    ...(pause !== undefined && pause.since <= dueAt && isIn(pause.until)
-      ? [`all schedules were paused until ${secondOf(pause.until)}`]
-      : []),
-    ...(last === undefined
-      ? []
-      : [`${last.id} was active until ${secondOf(last.endedAt as Instant)}`]),
-  ];
-  const later = `${formatLength(createdAt - dueAt)} later`;
-  if (causes.length === 0) return `${later}, as nothing decided it before`;
-  return `${later}, because ${causes.join(", and ")}`;
-}
-
-const secondOf = (at: Instant): string => formatUtc(at - (at % 1000));
 
 function explainWake(wake: Decision["wake"], now: Instant, when: (at: Instant) => string): string {
   if (wake.kind === "runEnd") return "when a run ends";

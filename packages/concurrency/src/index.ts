@@ -20,9 +20,9 @@ export {
   explainDecision,
   explainOccurrence,
   explainReason,
-  explainWait,
-  type RunTimes,
+  resolveOccurrence,
 } from "./explain.ts";
+export { explainWait, type RunTimes } from "./explain-wait.ts";
 export { checkFlowLimits, type FlowLimits } from "./flow-limits.ts";
 export {
   compareQueued,
@@ -40,12 +40,20 @@ export {
   type FlowUsage,
   type StartDecision,
 } from "./flow-starts.ts";
-export { backfillName, occurrenceName, rerunName, scheduleOfRun, triggerName } from "./names.ts";
+export {
+  backfillName,
+  occurrenceName,
+  rerunName,
+  scheduleOfRun,
+  secondsSuffix,
+  triggerName,
+} from "./names.ts";
 export { policyBesideRequestedRun, startableRuns } from "./requested-runs.ts";
 export type {
   ConcurrencyPolicy,
   DaylightSaving,
   MissedRuns,
+  ScheduleInput,
   ScheduleSpec,
 } from "./schedule-spec.ts";
 export type { ScheduleEdit, ScheduleState } from "./schedule-state.ts";
@@ -60,5 +68,6 @@ export {
 } from "./schedule-state.ts";
 export type { SimulatedStep } from "./simulate.ts";
 export { simulate } from "./simulate.ts";
+export { spreadOffsetMs } from "./spread.ts";
 export { parseEvidence, parseScheduleState } from "./stored-data.ts";
 export type { Interval } from "./window.ts";

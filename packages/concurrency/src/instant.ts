@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 
-/** Milliseconds in a minute. An occurrence is always a whole minute. */
+/** Milliseconds in a minute. */
 export const MINUTE = 60_000;
 
 /** RFC 3339 in UTC, without seconds and milliseconds if they are zero. */

@@ -34,7 +34,13 @@ export function findContradictions(evidence: Evidence, problems: Diagnostic[]): 
   if (nextAt !== undefined && !(nextAt > Math.max(now, baseAt))) {
     broken(problems, "/nextAt", "must be later than now and baseAt");
   }
+  if (evidence.excluded !== undefined) checkExcluded(evidence, problems);
   if (evidence.active.length > 0) checkActive(evidence.active, problems);
+}
+
+function checkExcluded({ excluded = [], baseAt, now }: Evidence, problems: Diagnostic[]): void {
+  if (excluded.every((interval) => isAfter(interval, baseAt, now))) return;
+  broken(problems, "/excluded", "must be between baseAt and now");
 }
 
 function checkActive(active: Evidence["active"], problems: Diagnostic[]): void {

@@ -10,7 +10,7 @@ import {
 } from "@mesh/input";
 import { ScheduleStateError } from "./errors.ts";
 import type { ActiveRun } from "./evidence.ts";
-import { MAX_COUNT, MAX_LIMIT } from "./schedule-spec.ts";
+import { MAX_COUNT, MAX_LIMIT, MAX_SPREAD_SECONDS } from "./schedule-spec.ts";
 import type { ScheduleState } from "./schedule-state.ts";
 import type { Interval } from "./window.ts";
 
@@ -47,6 +47,7 @@ export function findWrongMembers(
   check(isWhole(generation, 1, Number.MAX_SAFE_INTEGER), "generation");
   check(isAbsentOr(missedScheduleLimit, -MAX_COUNT, MAX_LIMIT), "spec/missedScheduleLimit");
   check(isAbsentOr(startingDeadlineSeconds, 0, MAX_COUNT), "spec/startingDeadlineSeconds");
+  check(isAbsentOr(spec.spreadSeconds, 0, MAX_SPREAD_SECONDS), "spec/spreadSeconds");
   check(suspended === undefined || typeof suspended === "boolean", "spec/suspended");
 }
 

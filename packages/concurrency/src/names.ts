@@ -1,6 +1,6 @@
 import { argumentRangeError, checkInstant, type Instant, isLabel } from "@mesh/input";
 
-/** The maximum length of a schedule's name. The longest name of a run then has 63 characters. */
+/** The maximum length of a schedule's name. A run's name then has 63, without its seconds. */
 export const MAX_SCHEDULE_NAME = 40;
 const MAX_ID = 8;
 
@@ -13,6 +13,15 @@ const MAX_ID = 8;
  */
 export function occurrenceName(scheduleName: string, at: Instant): string {
   return `${scheduleName}-${minuteStamp(checkInstant(at, "at"))}`;
+}
+
+/**
+ * What follows the name of a run whose occurrence is not a whole minute, as with `everySeconds`:
+ * `s01` to `s59`. Empty for a whole minute.
+ */
+export function secondsSuffix(at: Instant): string {
+  const seconds = new Date(checkInstant(at, "at")).getUTCSeconds();
+  return seconds === 0 ? "" : `s${twoDigits(seconds)}`;
 }
 
 /**
@@ -43,14 +52,15 @@ export function rerunName(scheduleName: string, id: string, at: Instant): string
  * The schedule that gives this name to the run of an occurrence: the part before a hyphen and
  * twelve digits. `undefined` for every other name. It looks only at the form of the name. With the
  * `origin` that the ledger has for a run, also for manual runs, backfills and reruns. A number in
- * its place is ignored, so that `names.map(scheduleOfRun)` works.
+ * its place is ignored, so that `names.map(scheduleOfRun)` works. A {@link secondsSuffix} may
+ * follow the digits.
  *
  * @example
  * scheduleOfRun("report-202610130900"); // "report"
  * scheduleOfRun("report-tx1", "trigger:x1"); // "report"
  */
 export function scheduleOfRun(runName: string, origin?: string | number): string | undefined {
-  const name = /^(.+)-[0-9]{12}$/.exec(runName)?.[1];
+  const name = /^(.+)-[0-9]{12}(?:s[0-5][0-9])?$/.exec(runName)?.[1];
   const [kind = "", id] = typeof origin === "string" ? origin.split(":") : [];
   if (id === undefined) return name;
   const [whole, end] = [name ?? runName, `-${kind[0]}${id}`];

@@ -1,7 +1,13 @@
-import type { ZoneSource } from "@mesh/cron";
+import { checkTiming, type ZoneSource } from "@mesh/cron";
 import { checkInstant, checkText, type Instant, problem } from "@mesh/input";
 import { ScheduleSpecError } from "./errors.ts";
-import { admitSpec, type ScheduleSpec, sameTiming } from "./schedule-spec.ts";
+import {
+  admitSpec,
+  MAX_LIMIT,
+  type ScheduleInput,
+  type ScheduleSpec,
+  sameTiming,
+} from "./schedule-spec.ts";
 import { type Interval, intervalOf, openWindow } from "./window.ts";
 
 /** Everything that you store for a schedule, as plain JSON. Each edit and decision replaces it. */
@@ -37,17 +43,20 @@ export interface ScheduleEdit {
  * spec with its defaults filled in. `uid` is an id that no other schedule has or had. `zones` is
  * where time zones are looked up; the data of the JavaScript engine if absent.
  * Throws a `ScheduleSpecError` that lists every problem of the spec with its JSON pointer.
+ * A schedule without an occurrence after `now` is refused.
  *
  * @example
  * createSchedule({ name: "report", schedule: "0 9 * * 1-5" }, { uid: "s1", now: 1791882000000 });
  */
 export function createSchedule(
-  spec: ScheduleSpec,
+  spec: ScheduleInput,
   options: { uid: string; now: Instant; zones?: ZoneSource | undefined },
 ): ScheduleState {
   const createdAt = checkInstant(options.now, "now");
   const uid = checkText(options.uid, "uid");
   const admitted = admitSpec(spec, { zones: options.zones, suspended: false });
+  const problems = checkTiming(admitted, { after: createdAt, zones: options.zones });
+  if (problems.length > 0) throw new ScheduleSpecError(problems);
   return { v: 1, uid, spec: admitted, generation: 1, createdAt };
 }
 
@@ -61,6 +70,8 @@ export function baseOf(state: ScheduleState): Instant {
  * The schedule with another spec. If the expression, the zone or `dst` changes, or the schedule is
  * resumed, the new spec applies only after `now`: what was due until then is not started, and
  * `passedOver` lists it. After any other change it stays due.
+ * `everySeconds` and `monthlyPosition` count as the expression. Bounds and excluded dates do so
+ * only if they change what is due.
  * If the new spec has no `suspended`, a suspended schedule stays suspended; `false` resumes it. An
  * equal spec changes nothing.
  * Throws a `ScheduleSpecError` that lists every problem. The name cannot change, because the names
@@ -68,7 +79,7 @@ export function baseOf(state: ScheduleState): Instant {
  */
 export function updateSchedule(
   state: ScheduleState,
-  spec: ScheduleSpec,
+  spec: ScheduleInput,
   options: { now: Instant; zones?: ZoneSource | undefined },
 ): ScheduleEdit {
   const now = checkInstant(options.now, "now");
@@ -78,7 +89,9 @@ export function updateSchedule(
   if (sameSpec(state.spec, next)) return { schedule: state };
   const resumes = suspended && next.suspended !== true;
   const edited = { ...state, spec: next, generation: state.generation + 1 };
-  if (!resumes && sameTiming(state.spec, next)) return { schedule: edited };
+  if (!resumes && sameTiming(state.spec, next) && sameBacklog(state, next, now, options.zones)) {
+    return { schedule: edited };
+  }
   return passOver(state, edited, now, options.zones);
 }
 
@@ -129,6 +142,21 @@ export function restoreSchedule(
   return edit.passedOver === undefined ? edit : { ...edit, reason: "restored" };
 }
 
+/** Whether new bounds and excluded dates leave the undecided occurrences as they are. */
+function sameBacklog(
+  state: ScheduleState,
+  next: ScheduleSpec,
+  now: Instant,
+  zones: ZoneSource | undefined,
+): boolean {
+  const fields = ["startAt", "endAt", "excludedDates"] as const;
+  if (fields.every((field) => String(state.spec[field]) === String(next[field]))) return true;
+  const backlog = (spec: ScheduleSpec) =>
+    openWindow(spec, zones).times.between(baseOf(state), now, MAX_LIMIT);
+  const before = backlog(state.spec);
+  return before.length < MAX_LIMIT && before.join() === backlog(next).join();
+}
+
 function withSuspended(state: ScheduleState, suspended: boolean): ScheduleState {
   return { ...state, spec: { ...state.spec, suspended }, generation: state.generation + 1 };
 }
@@ -150,7 +178,7 @@ function passOver(
 /** Whether all members are equal. Both specs have their defaults filled in. */
 function sameSpec(a: ScheduleSpec, b: ScheduleSpec): boolean {
   const keys = new Set([...Object.keys(a), ...Object.keys(b)]) as Set<keyof ScheduleSpec>;
-  return [...keys].every((key) => a[key] === b[key]);
+  return [...keys].every((key) => String(a[key]) === String(b[key]));
 }
 
 function renamed(from: string, to: string): ScheduleSpecError {

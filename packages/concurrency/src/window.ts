@@ -1,14 +1,6 @@
-import {
-  type CronExpression,
-  nextOccurrence,
-  occurrencesBetween,
-  parseCron,
-  previousOccurrence,
-  type ZoneSource,
-} from "@mesh/cron";
-import { type Instant, isInstant } from "@mesh/input";
-import { MINUTE } from "./instant.ts";
-import { type DaylightSaving, limitOf, type ScheduleSpec } from "./schedule-spec.ts";
+import { type Timetable, timetable, type ZoneSource } from "@mesh/cron";
+import type { Instant } from "@mesh/input";
+import { limitOf, type ScheduleSpec } from "./schedule-spec.ts";
 
 /** One or more occurrences in a row. `firstAt` and `lastAt` are the first and the last of them. */
 export interface Interval {
@@ -21,17 +13,9 @@ export interface Interval {
 
 /** The occurrences of a schedule, without those that were decided before. */
 export interface Window {
-  readonly cron: CronExpression;
+  readonly times: Timetable;
   /** The maximum number of occurrences in one decision. */
   readonly limit: number;
-  /** The options of each call to `@mesh/cron`. They are made only once, to save time. */
-  readonly options: {
-    readonly timeZone: string;
-    readonly dst: DaylightSaving;
-    readonly zones: ZoneSource | undefined;
-    readonly limit: number;
-    readonly horizonMinutes: number;
-  };
   /** What was decided before: ranges in order that do not overlap, with both ends included. */
   readonly decided: readonly (readonly [Instant, Instant])[];
 }
@@ -41,38 +25,22 @@ export function openWindow(
   zones: ZoneSource | undefined,
   decided: readonly (Instant | Interval)[] = [],
 ): Window {
-  const limit = limitOf(spec);
   return {
-    cron: parseCron(spec.schedule),
-    limit,
-    options: {
-      timeZone: spec.timezone ?? "UTC",
-      dst: spec.dst ?? "Literal",
-      zones,
-      // One more than the limit, to know whether the limit leaves any out.
-      limit: limit + 1,
-      horizonMinutes: Number.POSITIVE_INFINITY,
-    },
+    times: timetable(spec, { zones }),
+    limit: limitOf(spec),
     decided: decided.length === 0 ? [] : mergeDecided(decided),
   };
 }
 
 /** The oldest occurrences after `after`, up to and including `through`: one more than the limit. */
 export function earliest(window: Window, after: Instant, through: Instant): readonly Instant[] {
-  const { cron, options, decided } = window;
-  if (decided.length === 0) {
-    return after < through ? occurrencesBetween(cron, { after, through }, options) : [];
-  }
+  const { times, limit, decided } = window;
+  if (decided.length === 0) return times.between(after, through, limit + 1);
   const found: Instant[] = [];
   let from = after;
   for (const [first, final] of [...decided, [through + 1, through + 1] as const]) {
     const until = Math.min(first - 1, through);
-    const limit = options.limit - found.length;
-    if (from < until && limit > 0) {
-      found.push(
-        ...occurrencesBetween(cron, { after: from, through: until }, { ...options, limit }),
-      );
-    }
+    found.push(...times.between(from, until, limit + 1 - found.length));
     from = Math.max(from, final);
   }
   return found;
@@ -80,14 +48,12 @@ export function earliest(window: Window, after: Instant, through: Instant): read
 
 /** The newest occurrence after `after`, up to and including `through`. */
 export function newest(window: Window, after: Instant, through: Instant): Instant | undefined {
-  const { cron, options, decided } = window;
+  const { times, decided } = window;
   let before = through + 1;
   let last = decided.length - 1;
   while (before > after + 1) {
-    // Search back as far as `after`, and no further.
-    const horizonMinutes = Math.ceil((before - after) / MINUTE) + 1;
-    const at = previousOccurrence(cron, before, { ...options, horizonMinutes });
-    if (at === undefined || at <= after) return undefined;
+    const at = times.last(after, before - 1);
+    if (at === undefined) return undefined;
     // Each answer is earlier than the one before, so later ranges are not needed again.
     while (last >= 0 && (decided[last] as readonly [Instant, Instant])[0] > at) last--;
     const range = decided[last];
@@ -99,12 +65,12 @@ export function newest(window: Window, after: Instant, through: Instant): Instan
 
 /** The first occurrence after an instant, up to the year 9999. */
 export function following(window: Window, after: Instant): Instant | undefined {
-  const { cron, options, decided } = window;
-  let at = nextOccurrence(cron, after, options);
+  const { times, decided } = window;
+  let at = times.first(after);
   for (const [first, final] of decided) {
-    if (at !== undefined && first <= at && at <= final) at = nextOccurrence(cron, final, options);
+    if (at !== undefined && first <= at && at <= final) at = times.first(final);
   }
-  return isInstant(at) ? at : undefined;
+  return at;
 }
 
 /** The occurrences after `after`, up to and including `through`, as one interval. */
@@ -121,6 +87,13 @@ export function intervalOf(window: Window, after: Instant, through: Instant): In
     count: countIsExact ? found.length : limit,
     countIsExact,
   };
+}
+
+/** The excluded occurrences after `after`, up to and including `through`: one interval a date. */
+export function excludedIn(window: Window, after: Instant, through: Instant): readonly Interval[] {
+  return window.times
+    .excluded(after, through)
+    .flatMap((times) => intervalOf({ ...window, times }, after, through) ?? []);
 }
 
 function mergeDecided(

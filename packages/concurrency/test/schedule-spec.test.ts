@@ -34,7 +34,12 @@ describe("specs (D1)", () => {
   });
 
   it("every field that is given arrives unchanged, `undefined` is as absent", () => {
-    const spec: Required<ScheduleSpec> = {
+    const spec: Required<Omit<ScheduleSpec, "everySeconds">> = {
+      monthlyPosition: -1,
+      excludedDates: ["2027-12-31"],
+      startAt: "2027-01-01T00:00:00.000Z",
+      endAt: "2028-01-01T00:00:00.000Z",
+      spreadSeconds: 60,
       name: "report",
       schedule: " 0 9 * * 1-5 ",
       timezone: "Europe/Belgrade",

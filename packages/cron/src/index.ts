@@ -1,5 +1,7 @@
 export type { Diagnostic, Instant, ParseResult, Position } from "@mesh/input";
+export { checkTiming } from "./check-timing.ts";
 export { describeCron } from "./describe.ts";
+export { describeTiming } from "./describe-timing.ts";
 export { engineZones } from "./engine-zones.ts";
 export { CronSyntaxError, isCronSyntaxError, isTimeZoneError, TimeZoneError } from "./errors.ts";
 export type { CronExpression } from "./expression.ts";
@@ -18,5 +20,7 @@ export {
 } from "./occurrences.ts";
 export { parseCron, safeParseCron } from "./parse.ts";
 export { admitCron, isSatisfiable } from "./satisfiable.ts";
+export { type Timetable, timetable } from "./timetable.ts";
+export type { Sequence, Timing } from "./timing.ts";
 export { admitTimeZone, isTimeZone } from "./zone-names.ts";
 export type { ZoneOffset, ZoneSource } from "./zone-source.ts";

@@ -1,0 +1,53 @@
+import { argumentRangeError, type Instant, parseInstant } from "@mesh/input";
+
+/** When a schedule occurs: a cron expression or an interval, and the fields that restrict it. */
+export interface Timing {
+  /** A cron expression. Absent or empty with `everySeconds`. */
+  readonly schedule?: string | undefined;
+  /**
+   * An interval of elapsed time instead of `schedule`: 1 to 1 000 000 000 whole seconds. It counts
+   * from `startAt`, rounded up to a whole second, or else from the Unix epoch.
+   */
+  readonly everySeconds?: number | undefined;
+  /** An IANA name; `UTC` if absent. */
+  readonly timezone?: string | undefined;
+  /** `Literal` if absent. */
+  readonly dst?: "Literal" | "Once" | undefined;
+  /**
+   * Of the days in each month that match `schedule` and are not excluded, only the nth: 1 to 31,
+   * or -1 to -31 to count from the end.
+   */
+  readonly monthlyPosition?: number | undefined;
+  /** At most 1 000 dates without runs, as `YYYY-MM-DD` in the time zone. */
+  readonly excludedDates?: readonly string[] | undefined;
+  /** The inclusive lower bound of occurrences, with a UTC offset: `2027-01-01T00:00Z`. */
+  readonly startAt?: string | undefined;
+  /** The inclusive upper bound of occurrences, with a UTC offset. */
+  readonly endAt?: string | undefined;
+}
+
+/** Ascending instants. `after` is exclusive and `through` inclusive. */
+export interface Sequence {
+  /** The first one in the range, which has no end if `through` is absent. */
+  first(after: Instant, through?: Instant): Instant | undefined;
+  /** The last one in the range. */
+  last(after: Instant, through: Instant): Instant | undefined;
+}
+
+/** The instant of `startAt` or `endAt`. Throws a `RangeError` if it is invalid. */
+export function boundOf(timing: Timing, field: "startAt" | "endAt"): Instant | undefined {
+  const text = timing[field];
+  if (text === undefined) return undefined;
+  const parsed = parseInstant(String(text));
+  if (parsed.ok) return parsed.value;
+  throw argumentRangeError(`${field} is not a valid instant: ${parsed.reason}`);
+}
+
+export const DAY_MS = 86_400_000;
+
+/** The days from 1970-01-01 to a date written as `YYYY-MM-DD`; `undefined` if it is invalid. */
+export function dayOfDate(date: string): number | undefined {
+  const at = /^\d{4}-\d\d-\d\d$/.test(date) ? Date.parse(date) : Number.NaN;
+  // `Date.parse` rolls 30 February over.
+  return new Date(at).getUTCDate() === Number(date.slice(8)) ? at / DAY_MS : undefined;
+}
