@@ -1,4 +1,4 @@
-import { createScheduler, toExpress } from "@mesh/scheduler";
+import { createScheduler, defineWork, type JobContext, toExpress } from "@mesh/scheduler";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import express from "express";
 import pg from "pg";
@@ -12,6 +12,19 @@ const scheduler = createScheduler({
   work: {
     // Done once or twice, it leaves one row behind: its key is the same for every attempt.
     mail: ({ runId }) => db.query("INSERT INTO mails VALUES ($1) ON CONFLICT DO NOTHING", [runId]),
+    report: defineWork({
+      // Both limits hold across all instances.
+      concurrency: { perGroup: 1 },
+      rateLimit: { starts: 5, perSeconds: 1 },
+      defaults: { backoffLimit: 3 },
+      async handler({ input }: JobContext<{ tenant: string }>) {
+        await db.query(
+          `INSERT INTO reports VALUES ($1, now())
+           ON CONFLICT (tenant) DO UPDATE SET built_at = now()`,
+          [input.tenant],
+        );
+      },
+    }),
   },
 });
 const mail = { work: "mail", backoffLimit: 3 } as const;
@@ -35,6 +48,10 @@ app.post("/orders/:id", express.json(), async ({ params: { id }, body }, respons
   } finally {
     client.release();
   }
+});
+app.post("/tenants/:tenant/reports", async ({ params: { tenant } }, response) => {
+  const { id } = await scheduler.enqueue({ work: "report", input: { tenant }, group: tenant });
+  response.status(202).json({ id, waiting: await scheduler.whyJob(id) });
 });
 app.listen(Number(PORT), "127.0.0.1", () => console.log("ready"));
 process.once("SIGTERM", () => scheduler.stop({ drainSeconds: 25 }).then(() => process.exit()));

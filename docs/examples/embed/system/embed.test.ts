@@ -74,6 +74,15 @@ const order = async (instance: Instance, id: string, total: number): Promise<num
   return (await fetch(`${instance.url}/orders/${id}`, { method: "POST", headers, body })).status;
 };
 
+const report = async (instance: Instance, tenant: string): Promise<unknown> =>
+  (await fetch(`${instance.url}/tenants/${tenant}/reports`, { method: "POST" })).json();
+
+/** Waits until the Jobs have these statuses, in alphabetical order. */
+function expectStatuses(statuses: readonly string[]): Promise<void> {
+  const stored = () => rows("SELECT status FROM mesh.job_view ORDER BY status");
+  return expect.poll(stored, { timeout: 30_000 }).toEqual(statuses.map((status) => ({ status })));
+}
+
 /** Waits until all these Jobs have succeeded, and no other was ever made. */
 async function expectAllDone(jobs: readonly string[]): Promise<void> {
   const wanted = jobs.map((id) => ({ id, status: "succeeded" }));
@@ -96,7 +105,8 @@ describe.skipIf(serverUrl === undefined)("a service of its own, two instances", 
   afterEach(async () => {
     for (const instance of running) await instance.stop();
     running = [];
-    await database.pool.end();
+    // The drop can reach a connection that is still closing.
+    await database.pool.on("error", () => {}).end();
     await onServer(`DROP DATABASE ${database.name} WITH (FORCE)`);
   });
 
@@ -119,6 +129,32 @@ describe.skipIf(serverUrl === undefined)("a service of its own, two instances", 
     expect(await order(one, "2", 5)).toBe(201);
     await expectAllDone(["order-2"]);
     expect(await rows("SELECT id FROM orders")).toEqual([{ id: "2" }]);
+  });
+
+  it("a tenant's slow report delays its next one, and no other tenant's", async () => {
+    const [one, two] = await Promise.all([start(), start()]);
+    const blocker = await database.pool.connect();
+    try {
+      await blocker.query("BEGIN; INSERT INTO reports VALUES ('slow', now())");
+      await report(one, "slow");
+      await expectStatuses(["running"]);
+      expect(await report(two, "slow")).toMatchObject({ waiting: { reason: "groupLimit" } });
+      await report(two, "quick");
+      await expectStatuses(["pending", "running", "succeeded"]);
+    } finally {
+      blocker.release(true);
+    }
+    await expectStatuses(Array(3).fill("succeeded"));
+  });
+
+  it("both instances together start five reports a second", async () => {
+    const [one, two] = await Promise.all([start(), start()]);
+    await Promise.all(Array.from({ length: 12 }, (_, i) => report(i % 2 ? one : two, `t${i}`)));
+    await expectStatuses(Array(12).fill("succeeded"));
+    const spans = `SELECT started_at - lag(started_at, 5) OVER (ORDER BY started_at) AS span
+      FROM mesh.job_view`;
+    expect(await rows(`SELECT span FROM (${spans}) s WHERE span >= '1 second'`)).toHaveLength(7);
+    expect(await rows("SELECT tenant FROM reports")).toHaveLength(12);
   });
 
   it("only who has the key may use the API", async () => {
