@@ -29,7 +29,7 @@ export const USAGE = `Usage: npm run bench -w @mesh/scheduler -- [flags]
   --workloads A,B     * run these workloads
   --libraries A,B     * compare these: ${LIBRARY_NAMES.join(", ")}
   --jobs N              Jobs per run (${FLAGS.jobs.default})
-  --history N           finished Jobs in the history workload (${FLAGS.history.default})
+  --history N           Jobs kept in history and blocked-group (${FLAGS.history.default})
   --runs N              runs per figure (${FLAGS.runs.default})
   --cutoff SECONDS      time for a peer to run a quarter of the Jobs (${FLAGS.cutoff.default})
   --set LIB.NAME=N    * override a setting, such as pg-boss.batchSize=500; repeatable

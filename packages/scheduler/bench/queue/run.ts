@@ -10,6 +10,7 @@ import type { Bench, Section } from "./measure.ts";
 import { parseOptions, ROOT, USAGE } from "./options.ts";
 import { findNode } from "./peers.ts";
 import { replaceSection } from "./report.ts";
+import { flow } from "./sections/flow.ts";
 import { manage } from "./sections/manage.ts";
 import { operations } from "./sections/operations.ts";
 import { scale } from "./sections/scale.ts";
@@ -18,7 +19,15 @@ import { throughput } from "./sections/throughput.ts";
 import { transactions } from "./sections/transactions.ts";
 import { checkPostgres } from "./storage.ts";
 
-const SECTIONS: readonly Section[] = [throughput, transactions, scale, manage, sqlite, operations];
+const SECTIONS: readonly Section[] = [
+  throughput,
+  transactions,
+  scale,
+  flow,
+  manage,
+  sqlite,
+  operations,
+];
 const PAGE = join(ROOT, "docs/reference/benchmarks/scheduler.md");
 
 async function main(args: string[], signal: AbortSignal): Promise<void> {

@@ -1,7 +1,9 @@
 import pg from "pg";
+import { handlersFor, type Load } from "../tasks/load.ts";
 import { bullmq } from "./bullmq.ts";
+import { dbos } from "./dbos.ts";
 import { graphileWorker } from "./graphile-worker.ts";
-import { isPostgres, type Library, type Queue, type Setup, type Target } from "./library.ts";
+import { type Handler, isPostgres, type Library, type Queue, type Target } from "./library.ts";
 import { mesh } from "./mesh.ts";
 import { pgBoss } from "./pg-boss.ts";
 
@@ -10,6 +12,7 @@ const LIBRARIES = new Map<string, Library>([
   ["bullmq", bullmq],
   ["pg-boss", pgBoss],
   ["graphile-worker", graphileWorker],
+  ["dbos", dbos],
 ]);
 
 export const LIBRARY_NAMES: readonly string[] = [...LIBRARIES.keys()];
@@ -20,9 +23,10 @@ export function libraryNamed(name: string): Library {
   return library;
 }
 
-export async function openQueue(target: Target, handlers: Setup["handlers"]): Promise<Queue> {
+export async function openQueue(target: Target, load: Load, handler?: Handler): Promise<Queue> {
+  const handlers = handlersFor(load, handler);
   const observer = new pg.Pool({ connectionString: target.location, max: 1, idleTimeoutMillis: 0 });
   // Connect now: a slow first query would see completions stored after the clock was read.
   if (isPostgres(target.location)) await observer.query("select");
-  return libraryNamed(target.library).open({ ...target, handlers, observer });
+  return libraryNamed(target.library).open({ ...target, load, handlers, observer });
 }

@@ -3,6 +3,18 @@ import type pg from "pg";
 export interface Job {
   readonly work: string;
   readonly input: { readonly index: number; readonly text: string };
+  readonly group?: string;
+}
+
+/** The group, and the index in the input, of Jobs whose handler never returns. */
+export const BLOCKED = { group: "blocked", index: -1 } as const;
+
+/** The flow control that a workload uses. */
+export interface FlowLoad {
+  /** How many groups there are, and how many Jobs each may run at a time. */
+  readonly groups?: { readonly count: number; readonly limit: number } | undefined;
+  /** Adds handlers that have limits and no Jobs. */
+  readonly hasIdleLimits?: boolean | undefined;
 }
 
 export type Handler = (input: Job["input"]) => Promise<void>;
@@ -18,6 +30,7 @@ export interface Target {
 }
 
 export interface Setup extends Target {
+  readonly load: FlowLoad;
   readonly handlers: Readonly<Record<string, Handler>>;
   /** A PostgreSQL connection outside the library's pool. */
   readonly observer: pg.Pool;
@@ -35,10 +48,12 @@ export interface Queue {
 export interface Library {
   readonly title: string;
   readonly storage: "postgres" | "redis";
+  /** It is compared only in workloads with groups. */
+  readonly needsGroups?: boolean;
   /** Tunable values, which `--set` overrides. */
   readonly settings: Target["settings"];
   /** The configuration in words, for the results page. */
-  describe(settings: Target["settings"]): string;
+  describe(settings: Target["settings"], load?: { readonly hasGroups: boolean }): string;
   open(setup: Setup): Promise<Queue>;
 }
 

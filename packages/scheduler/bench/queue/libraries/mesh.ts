@@ -1,8 +1,16 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { JobContext, Scheduler, SchedulerOptions, Store } from "@mesh/scheduler";
+import type { JobContext, JobHandlers, Scheduler, SchedulerOptions, Store } from "@mesh/scheduler";
 import pg from "pg";
-import { isEmpty, isPostgres, type Job, type Library, type Target } from "./library.ts";
+import {
+  BLOCKED,
+  isEmpty,
+  isPostgres,
+  type Job,
+  type Library,
+  type Setup,
+  type Target,
+} from "./library.ts";
 
 /** Older builds have no `enqueueMany`. */
 type AnyBuild = Pick<Scheduler, "enqueue" | "start"> & {
@@ -17,12 +25,8 @@ export const mesh: Library = {
     `default options, an \`onEvent\` listener and ${poolSize} connections; keeps finished Jobs`,
   async open(setup) {
     let succeeded = 0;
-    const work = Object.entries(setup.handlers).map(([name, handler]) => [
-      name,
-      ({ input }: JobContext<Job["input"]>) => handler(input),
-    ]);
     const scheduler = await openScheduler(setup, {
-      work: Object.fromEntries(work),
+      work: workOf(setup),
       onEvent(event) {
         if (event.type === "job.succeeded") succeeded += 1;
         else console.error(`${event.type}: ${event.message}`);
@@ -37,16 +41,37 @@ export const mesh: Library = {
         // The query may scan every finished Job, so it only confirms what the events report.
         if (succeeded < count) return false;
         if (!isPostgres(setup.location)) return true;
-        return isEmpty(setup.observer, "select from mesh.jobs where status <> 'succeeded'");
+        const scope = setup.load.groups ? `and group_key not like '%/${BLOCKED.group}'` : "";
+        return isEmpty(
+          setup.observer,
+          `select from mesh.jobs where status <> 'succeeded' ${scope}`,
+        );
       },
     };
   },
 };
 
+const IDLE_HANDLERS: JobHandlers = {
+  limited: { concurrency: { global: 2, perGroup: 1 }, handler() {} },
+  metered: { rateLimit: { starts: 10, perSeconds: 1 }, handler() {} },
+  ordered: { ordered: true, handler() {} },
+};
+
+/** A definition is a plain object: `defineWork` only infers its types. */
+function workOf({ handlers, load: { groups, hasIdleLimits } }: Setup): JobHandlers {
+  const work = Object.entries(handlers).map(([name, run]) => {
+    const handler = ({ input }: JobContext<Job["input"]>): Promise<void> =>
+      input.index === BLOCKED.index ? new Promise(() => {}) : run(input);
+    if (groups) return [name, { handler, concurrency: { perGroup: groups.limit } }];
+    return [name, hasIdleLimits ? { handler } : handler];
+  });
+  return { ...Object.fromEntries(work), ...(hasIdleLimits && IDLE_HANDLERS) };
+}
+
 /** Returns a scheduler of the selected build, with its store migrated. */
 export async function openScheduler(
   target: Target,
-  options: Omit<SchedulerOptions, "store">,
+  options: Omit<SchedulerOptions<JobHandlers>, "store">,
 ): Promise<AnyBuild> {
   const entry: typeof import("@mesh/scheduler") = await import(entryUrl(target, "index"));
   const scheduler = entry.createScheduler({ ...options, store: await openStore(target) });

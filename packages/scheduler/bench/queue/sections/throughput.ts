@@ -43,7 +43,8 @@ export const throughput: Section = {
   title: "Throughput",
   workloads: ROWS.map(({ name }) => name),
   async run(bench) {
-    const { libraries } = bench;
+    const libraries = bench.libraries.filter((name) => !libraryNamed(name).needsGroups);
+    if (libraries.length === 0) throw new Error("DBOS runs only in the flow section, with mesh");
     const peers = libraries.filter((library) => library !== "mesh");
     if (peers.length > 0) install(bench.peersFolder, VERSIONS);
     const redis = peers.includes("bullmq") ? ["", await describeRedis(bench)] : [];

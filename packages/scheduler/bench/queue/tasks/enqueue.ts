@@ -2,13 +2,13 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { openQueue } from "../libraries/catalog.ts";
 import { abort, type Queue } from "../libraries/library.ts";
-import { BULK_SIZE, CALLERS, forEachIndex, handlersFor, jobAt, type Load } from "./load.ts";
+import { BULK_SIZE, CALLERS, forEachIndex, jobAt, type Load } from "./load.ts";
 import { type Sample, startStopwatch } from "./stopwatch.ts";
 import { type Assignment, TASK_PROGRAM } from "./task.ts";
 
 export async function enqueueInBulk(assignment: Assignment<Load>): Promise<Sample> {
   const { target, task, profileFile } = assignment;
-  const queue = await openQueue(target, handlersFor(task));
+  const queue = await openQueue(target, task);
   const stop = await startStopwatch(profileFile);
   for (let first = 0; first < task.jobs; first += BULK_SIZE) {
     const length = Math.min(BULK_SIZE, task.jobs - first);
@@ -35,7 +35,7 @@ export async function forkProducer({ target, task }: Assignment<Load>): Promise<
 /** The producer's side of `forkProducer`. It lives as long as its parent. */
 export async function produceOnSignal({ target, task }: Assignment<Load>): Promise<Sample> {
   const disconnected = once(process, "disconnect");
-  const queue = await openQueue(target, handlersFor(task));
+  const queue = await openQueue(target, task);
   process.once("message", () => enqueueOneByOne(queue, task).catch(abort));
   process.send?.("ready");
   await disconnected;

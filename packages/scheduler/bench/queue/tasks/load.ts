@@ -1,14 +1,16 @@
 // The Jobs that every library gets, and the check that each ran once.
-import type { Handler, Job } from "../libraries/library.ts";
+import { BLOCKED, type FlowLoad, type Handler, type Job } from "../libraries/library.ts";
 
 export const CALLERS = 32;
 export const BULK_SIZE = 1000;
 /** Pads the JSON of an input to about 200 bytes. */
 const TEXT = "x".repeat(175);
 
-export interface Load {
+export interface Load extends FlowLoad {
   readonly jobs: number;
   readonly handlers?: number | undefined;
+  /** Puts all Jobs in the blocked group. */
+  readonly isBlocked?: boolean | undefined;
 }
 
 export interface Tally {
@@ -20,8 +22,14 @@ export interface Tally {
   verify(isCutOff: boolean): void;
 }
 
-export function jobAt(index: number, { handlers = 1 }: Pick<Load, "handlers"> = {}): Job {
-  return { work: `work${index % handlers}`, input: { index, text: TEXT } };
+export function jobAt(
+  index: number,
+  { handlers = 1, groups, isBlocked }: Omit<Load, "jobs"> = {},
+): Job {
+  const work = `work${index % handlers}`;
+  const input = { index: isBlocked ? BLOCKED.index : index, text: TEXT };
+  const group = isBlocked ? BLOCKED.group : groups && `tenant-${index % groups.count}`;
+  return group === undefined ? { work, input } : { work, input, group };
 }
 
 export function handlersFor(

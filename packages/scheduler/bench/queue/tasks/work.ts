@@ -3,7 +3,7 @@ import pg from "pg";
 import { openQueue } from "../libraries/catalog.ts";
 import { abort, isPostgres, type Queue } from "../libraries/library.ts";
 import { enqueueOneByOne, forkProducer } from "./enqueue.ts";
-import { createTally, handlersFor, type Tally } from "./load.ts";
+import { createTally, type Tally } from "./load.ts";
 import { type Sample, startStopwatch } from "./stopwatch.ts";
 import type { Assignment, Work } from "./task.ts";
 
@@ -15,7 +15,7 @@ const LINGER_MS = 50;
 export async function work(assignment: Assignment<Work>): Promise<Sample> {
   const { target, task, profileFile } = assignment;
   const tally = createTally(task.jobs);
-  const queue = await openQueue(target, handlersFor(task, tally.handler));
+  const queue = await openQueue(target, task, tally.handler);
   if (task.holdsSnapshot && isPostgres(target.location)) await holdSnapshot(target.location);
   const begin = await prepare(queue, assignment);
 
