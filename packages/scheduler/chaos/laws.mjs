@@ -1,4 +1,8 @@
 // What must hold after any chaos, read from the database and from the journal of the handlers.
+import { tsImport } from "tsx/esm/api";
+
+const { flowViolations } = await tsImport("./flow-laws.ts", import.meta.url);
+const { LIMITS } = await tsImport("./flow-load.ts", import.meta.url);
 
 const MINUTE = 60_000;
 const STRICT = /^(skip|queue|supersede|forbid)-/;
@@ -18,6 +22,7 @@ export async function brokenLaws({ read, table }, journal) {
     ...(await tooManyAttempts({ read, table })),
     ...(await leftClaimed({ read, table })),
     ...journalFaults(journal),
+    ...flowViolations(journal, LIMITS),
   ];
 }
 

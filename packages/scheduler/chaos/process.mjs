@@ -1,10 +1,12 @@
 // One process of the chaos test: runs schedules and Jobs, and operators who do this and that, until
 // it is killed or told to stop. What its handlers do goes to the journal before it counts.
 import { appendFileSync } from "node:fs";
+import { tsImport } from "tsx/esm/api";
 import { createScheduler } from "../dist/index.js";
 import { chance } from "./random.mjs";
 import { openStore, turnReadOnly } from "./store.mjs";
 
+const { enqueueRound, flowHandlers } = await tsImport("./flow-load.ts", import.meta.url);
 const { place, journal, seed, leaseSeconds, operators = 2 } = JSON.parse(process.argv[2]);
 const random = chance(seed);
 const note = (entry) =>
@@ -39,7 +41,7 @@ const isAway = (code) =>
 const store = await openStore(place);
 const scheduler = createScheduler({
   ...{ store, leaseSeconds, graceSeconds: 5 },
-  work: { work },
+  work: { work, ...flowHandlers({ random, note }) },
   onEvent({ type, jobId, message, code }) {
     if (type === "job.succeeded") note({ type: "succeeded", run: jobId });
     if (type === "run.created") note({ type: "created", run: jobId });
@@ -127,10 +129,20 @@ async function operate() {
   }
 }
 
+let producing = Promise.resolve();
+async function produce() {
+  while (!isCalm) {
+    await enqueueRound(scheduler, { random, note }).catch(({ code, stack }) => {
+      if (!isAway(code)) note({ type: "refused", operation: "enqueueRound", message: stack });
+    });
+    await pause(random.between(1_000, 3_000));
+  }
+}
+
 process.on("message", async (message) => {
   if (message === "read-only") return turnReadOnly();
   isCalm = true;
-  if (message !== "stop") return;
+  if (message !== "stop") return producing.then(() => process.send("calm"));
   await scheduler.stop();
   process.exit(0);
 });
@@ -145,3 +157,4 @@ const start = () =>
 await start();
 process.send("started");
 for (let i = 0; i < operators; i += 1) void operate();
+if (operators > 0) producing = produce();

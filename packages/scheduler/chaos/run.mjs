@@ -43,14 +43,17 @@ function crew({ place, journal, seed, size }) {
       });
     });
     const ready = new Promise((resolve) => child.once("message", resolve));
+    const calm = new Promise((resolve) => child.on("message", (m) => m === "calm" && resolve()));
     const late = pause(START_MS, undefined, { ref: false });
-    return { child, ended, started: Promise.race([ready, ended, late]) };
+    return { child, ended, calm, started: Promise.race([ready, ended, late]) };
   };
   const members = Array.from({ length: size }, start);
   return {
     faults,
     size,
     started: (index) => members[index].started,
+    /** Resolves when no producer enqueues any more. */
+    calm: () => Promise.all(members.map(({ calm, ended }) => Promise.race([calm, ended]))),
     async kill(index) {
       const { child, ended } = members[index];
       child.kill("SIGKILL");
@@ -119,7 +122,7 @@ async function chaos(place, { seed, kills, crashes, folder }) {
   const random = chance(seed);
   const journal = join(folder, "journal");
   writeFileSync(journal, "");
-  const size = place.kind === "sqlite" ? 1 : 3;
+  const size = place.kind === "sqlite" ? 1 : 4;
   const processes = crew({ place, journal, seed, size });
   const strikes = kills + crashes;
   let obstructions = 0;
@@ -137,6 +140,7 @@ async function chaos(place, { seed, kills, crashes, folder }) {
   for (let index = 0; index < size; index += 1) await processes.started(index);
   await pause(1_000);
   processes.tell("calm");
+  await Promise.race([processes.calm(), pause(REST_MS, undefined, { ref: false })]);
   const calmAt = Date.now();
   const tables = await openTables(place);
   const left = await rest(tables);
@@ -153,7 +157,7 @@ async function chaos(place, { seed, kills, crashes, folder }) {
     `select sum(count) as decided from ${tables.table("ledger")}`,
   );
   await tables.end();
-  const attempts = entries.filter(({ type }) => type === "start").length;
+  const attempts = entries.filter(({ type }) => ["start", "attempt.start"].includes(type)).length;
   const struck = crashes === 0 ? `${kills} kills` : `${kills} kills and ${crashes} crashes`;
   const locks = obstructions === 0 ? "" : `, ${obstructions} table locks and failovers`;
   const figures = `${struck}${locks}, ${decided} occurrences, ${attempts} attempts`;
