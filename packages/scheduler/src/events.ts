@@ -1,4 +1,4 @@
-import { type Decision, explainReason, type Interval } from "@mesh/concurrency";
+import { type Decision, explainReason, type Interval, type Outcome } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import {
   currentTask,
@@ -156,13 +156,24 @@ const VERBS = {
   expire: "expired",
 } as const;
 
+export type RecordedOutcome =
+  | Outcome
+  | (Interval & { readonly outcome: "skip"; readonly reason: "excluded" });
+
+/** The outcomes of a decision, with its excluded dates as skips. */
+export function outcomesOf({ outcomes, excluded }: Decision): readonly RecordedOutcome[] {
+  const skip = { outcome: "skip", reason: "excluded" } as const;
+  return excluded ? [...excluded.map((date) => ({ ...date, ...skip })), ...outcomes] : outcomes;
+}
+
 /** One event for each outcome of a decision, with its reason in words. */
 export function decisionEvents(
   { namespace, name: schedule }: ScheduleRecord,
-  { outcomes, evidence }: Decision,
+  decision: Decision,
 ): readonly SchedulerEvent[] {
+  const { evidence } = decision;
   const at = evidence.now;
-  return outcomes.map((outcome) => {
+  return outcomesOf(decision).map((outcome) => {
     const why = explainReason(outcome.reason, evidence.schedule.spec);
     if (outcome.outcome === "create") {
       const { at: occurrence, runName: jobId } = outcome;

@@ -16,7 +16,7 @@ export type { JobWait } from "./queries/why-job.ts";
 export { createScheduler, type Scheduler, type SchedulerOptions } from "./scheduler.ts";
 export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./schedules/client.ts";
 export type { JobTemplate } from "./schedules/decide.ts";
-export type { Applied, CronJob, SuspendAll } from "./schedules/manage.ts";
+export type { Applied, CronJob, CronJobInput, SuspendAll } from "./schedules/manage.ts";
 export { isStoreError, StoreError, type StoreErrorCode } from "./stores/errors.ts";
 export type { Trouble } from "./stores/filters.ts";
 export type { Store } from "./stores/store.ts";

@@ -31,8 +31,9 @@ export async function checkNoOwner(
   if (exists) throw reserved(id);
 }
 
-/** The label before a hyphen and a real minute of the years 1970 to 2199, if the id is that. */
-export function possibleOwner(id: string): string | undefined {
+/** The label before a hyphen and a real minute of the years 1970 to 2199, with optional seconds. */
+export function possibleOwner(runId: string): string | undefined {
+  const id = runId.at(-3) === "s" ? runId.replace(/s[0-5]\d$/, "") : runId;
   if (id.at(-13) !== "-") return undefined;
   const name = scheduleOfRun(id);
   if (name === undefined || !isLabel(id) || !isLabel(name) || !STAMP.test(id)) return undefined;
@@ -41,7 +42,7 @@ export function possibleOwner(id: string): string | undefined {
 
 function reserved(id: string): Error {
   const rule = "which is named <schedule>-<YYYYMMDDhhmm>";
-  const free = `${id.slice(0, -13)}:${id.slice(-12)}`;
+  const free = id.replace(/-(?=[^-]*$)/, ":");
   return typeError(
     "invalidArgument",
     `id ${id} could belong to a schedule's run, ${rule}: use ${free}`,

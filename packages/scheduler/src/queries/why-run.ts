@@ -1,4 +1,4 @@
-import { explainWait, type RunTimes } from "@mesh/concurrency";
+import { explainWait, type RunTimes, spreadOffsetMs } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainFailure, explainJobReason } from "@mesh/jobs";
 import { begunOf, countAttempts } from "../events.ts";
@@ -30,8 +30,10 @@ export async function explainWaitOf(
     store.listRuns({ ...of, until: dueAt - 1 }),
     store.listRuns({ ...of, since: dueAt + 1, until: createdAt }),
   ]);
-  return explainWait(times, {
-    policy: schedule && stateOf(schedule).spec.concurrencyPolicy,
+  const state = schedule && stateOf(schedule);
+  const delayed = { ...times, dueAt: dueAt + (state ? spreadOffsetMs(state) : 0) };
+  return explainWait(delayed, {
+    policy: state?.spec.concurrencyPolicy,
     others: around.flat().flatMap((other) => timesOf(other) ?? []),
     pause: await store.lastPause(),
   });

@@ -7,6 +7,7 @@ import {
   type OutcomeReason,
   parseEvidence,
   replayDecision,
+  resolveOccurrence,
   type ScheduleSpec,
   type ScheduleState,
 } from "@mesh/concurrency";
@@ -188,13 +189,7 @@ export async function whyFacts(
   if (at === undefined) {
     return [[held, explainDecision(decision, { zones })].filter(Boolean).join("\n")];
   }
-  const minute = Math.floor(at / MINUTE) * MINUTE;
-  const span = { since: minute, until: minute + MINUTE - 1 };
-  const rows = await store.listRuns({ scheduleUid: record.uid, ...span, limit: 100 });
-  // What somebody triggered, or did again, has a row of its own.
-  // After a clock that was ahead, an interval that it had left out may be around the occurrence.
-  const run = [...rows].reverse().find(({ row }) => row.origin === "schedule");
-  const others = rows.filter(({ row }) => row.origin !== "schedule").reverse();
+  const { minute, run, others } = await rowsAt(runtime, record, at);
   const decisions = run === undefined ? [] : await decisionsAt(runtime, run);
   const isForgotten =
     run === undefined && minute < store.now() - keep.ledgerMs && minute > stateOf(record).createdAt;
@@ -203,7 +198,7 @@ export async function whyFacts(
     ? `${utc(minute)}: it is due, and ${held ?? "about to be decided"}`
     : run !== undefined && decisions.length === 0
       ? explainRow(run, minute)
-      : explainOccurrence([...decisions, decision], at, { zones });
+      : explainOccurrence([...decisions, decision], minute, { zones });
   const isCreated = run?.row.outcome === "create";
   const wait = isCreated ? await explainWaitOf(runtime, run) : undefined;
   return [
@@ -217,6 +212,24 @@ export async function whyFacts(
       return `${one.row.jobId} ${DID[kind] ?? "reran it"}: ${end}`;
     }),
   ];
+}
+
+/** The occurrence that `at` refers to, its ledger row, and the rows of runs requested for it. */
+async function rowsAt({ store, zones }: Runtime, record: ScheduleRecord, at: Instant) {
+  const { spec } = stateOf(record);
+  const since = Math.floor(at / MINUTE) * MINUTE;
+  const filter = { scheduleUid: record.uid, since, until: since + MINUTE - 1, limit: 200 };
+  const rows = [...(await store.listRuns(filter))].reverse();
+  const decided = rows.filter(({ row }) => row.origin === "schedule");
+  // An exact match holds even if the timing was edited since.
+  const minute = decided.some(({ row }) => row.lastAt === at)
+    ? at
+    : resolveOccurrence(spec, at, { zones });
+  // An interval can enclose other rows, such as an excluded date: the innermost ends first.
+  const run = decided.find(({ row }) => row.firstAt <= minute && minute <= row.lastAt);
+  const isRelated = ({ row }: ListedRun) =>
+    spec.everySeconds === undefined || row.lastAt === minute || row.origin.startsWith("trigger:");
+  return { minute, run, others: rows.filter((one) => !decided.includes(one) && isRelated(one)) };
 }
 
 /** Whether a decision settles what becomes of this minute. */

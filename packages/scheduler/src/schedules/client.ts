@@ -19,7 +19,7 @@ import {
 import { checkLimit, checkOnly, namespaceOf } from "../validation/input.ts";
 import type { When } from "../validation/instants.ts";
 import { checkOrder, instantOf, optionalInstantOf } from "../validation/instants.ts";
-import type { Applied, CronJob, Edited, SuspendAll } from "./manage.ts";
+import type { Applied, CronJobInput, Edited, SuspendAll } from "./manage.ts";
 import { applySchedule, removeSchedule, resume, resumeAll, suspend, suspendAll } from "./manage.ts";
 import { backfill, doAgain, trigger, withoutRun } from "./manual-runs.ts";
 /** Filters for `runs`. */
@@ -50,7 +50,7 @@ export interface ScheduleCalls {
    * when that transaction commits.
    */
   apply(
-    cronJob: CronJob,
+    cronJob: CronJobInput,
     options?: InNamespace & { readonly transaction?: unknown },
   ): Promise<Applied>;
   /** Explains the outcome of an occurrence; without `at`, what the schedule would do now. */

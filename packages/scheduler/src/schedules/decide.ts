@@ -11,7 +11,7 @@ import {
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { activeRun, createJob } from "@mesh/jobs";
-import { jobEvents, type SchedulerEvent } from "../events.ts";
+import { jobEvents, outcomesOf, type RecordedOutcome, type SchedulerEvent } from "../events.ts";
 import {
   factsOf,
   historyOf,
@@ -92,7 +92,7 @@ export function decideFacts(
   const released = releaseRuns(schedule, held, { active: active.length + created.length, now });
   const ids = [...active, ...created, ...held].map(({ id }) => id);
   const isAllowed = schedule.spec.concurrencyPolicy === "Allow";
-  const ledger = decision.outcomes.flatMap((outcome) => ledgerRow(record, outcome, now));
+  const ledger = outcomesOf(decision).flatMap((outcome) => ledgerRow(record, outcome, now));
   return {
     decision,
     events: runsNow.flatMap(({ events }) => events),
@@ -196,7 +196,7 @@ function runRecord(
 
 function ledgerRow(
   { uid: scheduleUid }: ScheduleRecord,
-  outcome: Outcome,
+  outcome: RecordedOutcome,
   decidedAt: Instant,
 ): readonly LedgerRecord[] {
   if (outcome.outcome === "hold") return [];

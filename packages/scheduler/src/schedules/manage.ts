@@ -6,7 +6,9 @@ import {
   restoreSchedule,
   resumeSchedule,
   type ScheduleEdit,
+  type ScheduleInput,
   type ScheduleSpec,
+  ScheduleSpecError,
   type ScheduleState,
   suspendSchedule,
   updateSchedule,
@@ -37,6 +39,9 @@ export interface CronJob extends ScheduleSpec {
   readonly jobTemplate: JobTemplate;
 }
 
+/** What `apply` accepts: a {@link CronJob}, which needs no `schedule` if it has `everySeconds`. */
+export interface CronJobInput extends ScheduleInput, Omit<CronJob, keyof ScheduleSpec> {}
+
 /** The result of `apply`. */
 export interface Applied {
   readonly outcome: "created" | "updated" | "unchanged";
@@ -65,18 +70,18 @@ interface ApplyOptions {
 /** Creates the schedule, or changes it to this; the same content changes nothing. */
 export async function applySchedule(
   runtime: Runtime,
-  cronJob: CronJob,
+  cronJob: CronJobInput,
   namespace: string,
 ): Promise<Edited>;
 export async function applySchedule(
   runtime: Runtime,
-  cronJob: CronJob,
+  cronJob: CronJobInput,
   namespace: string,
   options: ApplyOptions,
 ): Promise<Edited | undefined>;
 export async function applySchedule(
   runtime: Runtime,
-  cronJob: CronJob,
+  cronJob: CronJobInput,
   namespace: string,
   { mustBeNew, dryRun, transaction }: ApplyOptions = { mustBeNew: false, dryRun: false },
 ): Promise<Edited | undefined> {
@@ -85,7 +90,8 @@ export async function applySchedule(
   const template = checkTemplate(jobTemplate);
   const { store, zones } = runtime;
   // A spec that is wrong is refused here, before anything is asked of the store.
-  const state = createSchedule(spec, { uid: runtime.newId(), now: store.now(), zones });
+  const errors = checkSchedule(spec, { zones }).filter(({ severity }) => severity === "error");
+  if (errors.length > 0) throw new ScheduleSpecError(errors);
   const key = { namespace, name: spec.name };
   interface Decided {
     readonly answer: Edited | undefined;
@@ -97,6 +103,8 @@ export async function applySchedule(
       ({ severity }) => severity === "warning",
     );
     if (facts === undefined) {
+      // Only a new schedule must have an occurrence left.
+      const state = createSchedule(spec, { uid: runtime.newId(), now, zones });
       const own = { ...key, uid: state.uid, state: JSON.stringify(state), template };
       const record = { ...own, baseAt: baseOf(state) };
       const fresh = { ...record, wakeAt: now, waitsForRun: false, runs: "[]" };

@@ -1,5 +1,12 @@
-import { backfillName, baseOf, rerunName, scheduleOfRun, triggerName } from "@mesh/concurrency";
-import { occurrencesBetween, parseCron } from "@mesh/cron";
+import {
+  backfillName,
+  baseOf,
+  rerunName,
+  scheduleOfRun,
+  secondsSuffix,
+  triggerName,
+} from "@mesh/concurrency";
+import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { rangeError } from "../errors.ts";
@@ -30,6 +37,21 @@ interface ExtraRun {
   readonly at: Instant;
 }
 
+const MAX_RUN_NAME = 63;
+
+/** A backfill or rerun. Its random id is shortened if the seconds would not fit in the name. */
+function requestedRun(
+  kind: "backfill" | "rerun",
+  schedule: string,
+  run: { readonly id: string; readonly at: Instant; readonly hasSeconds: boolean },
+): ExtraRun {
+  const { id, at, hasSeconds } = run;
+  const name = (kind === "rerun" ? rerunName : backfillName)(schedule, id, at);
+  const jobId = hasSeconds ? name + secondsSuffix(at) : name;
+  if (jobId.length <= MAX_RUN_NAME) return { jobId, origin: `${kind}:${id}`, at };
+  return requestedRun(kind, schedule, { ...run, id: id.slice(0, MAX_RUN_NAME - jobId.length) });
+}
+
 /** Starts a run now, whatever the policy says; afterwards it counts as active. */
 export function trigger(runtime: Runtime, key: ScheduleKey, id: string): Promise<string> {
   const trace = runtime.telemetry?.trace();
@@ -43,7 +65,8 @@ export function trigger(runtime: Runtime, key: ScheduleKey, id: string): Promise
 function rerun(runtime: Runtime, key: ScheduleKey, at: Instant, id: string): Promise<string> {
   const trace = runtime.telemetry?.trace();
   return editSchedule(runtime, key, (facts, now) => {
-    const run = { jobId: rerunName(key.name, id, at), origin: `rerun:${id}`, at };
+    const hasSeconds = stateOf(facts.record).spec.everySeconds !== undefined;
+    const run = requestedRun("rerun", key.name, { id, at, hasSeconds });
     return {
       answer: run.jobId,
       change: underPolicy(facts, extraRuns(runtime, facts, [run], now, trace)),
@@ -76,9 +99,10 @@ async function occurrenceOf(
   if (schedule === undefined) throw unknown;
   const known = record && factsOf(record).scheduledAt;
   if (known !== undefined) return { schedule, at: known };
-  const [, ...stamp] = /(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)$/.exec(id) ?? [];
-  const [year = 0, month = 0, day = 0, hour = 0, minute = 0] = stamp.map(Number);
-  const at = Date.UTC(year, month - 1, day, hour, minute);
+  const [, ...stamp] =
+    /(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)s?(\d*)$/.exec(id.slice(id.lastIndexOf("-"))) ?? [];
+  const [year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0] = stamp.map(Number);
+  const at = Date.UTC(year, month - 1, day, hour, minute, second);
   const span = { since: at, until: at };
   const rows = await store.listRuns({ scheduleUid: schedule.uid, ...span, limit: 100 });
   if (!rows.some(({ row }) => row.jobId === id)) throw unknown;
@@ -105,14 +129,13 @@ export async function withoutRun(
   if (schedule === undefined) throw unknownSchedule(key);
   const { uid: scheduleUid } = schedule;
   const state = stateOf(schedule);
-  const { schedule: expression, timezone: timeZone, dst } = state.spec;
   // What is not decided yet may still have a run.
   const window = { after: from - 1, through: Math.min(to, baseOf(state), store.now()) };
   if (window.through < from) return [];
   // Few occurrences of a long span may have been missed.
   const searched = only === undefined ? MOST : 10 * MOST;
-  const options = { timeZone, dst, zones, limit: searched + 1 };
-  const all = atMost(searched, occurrencesBetween(parseCron(expression), window, options));
+  const times = timetable(state.spec, { zones });
+  const all = atMost(searched, times.between(window.after, window.through, searched + 1));
   const rowsOf = async (filter: Pick<RunFilter, "outcome" | "only">) => {
     const span = { since: from, until: to, limit: 10 * MOST };
     return (await store.listRuns({ scheduleUid, ...span, ...filter })).map(({ row }) => row);
@@ -144,12 +167,11 @@ export async function backfill(
   if (missed.length === 0) return [];
   const trace = runtime.telemetry?.trace();
   return editSchedule(runtime, key, (facts, now) => {
-    const origin = `backfill:${id}`;
     // Somebody else may have asked for the same at the same moment.
     const begun = new Set(facts.runs.map((run) => factsOf(run).scheduledAt));
     const left = missed.filter((at) => !begun.has(at));
     if (left.length === 0) return { answer: [] };
-    const runs = left.map((at) => ({ jobId: backfillName(key.name, id, at), origin, at }));
+    const runs = left.map((at) => requestedRun("backfill", key.name, { id, at, hasSeconds: true }));
     const change = underPolicy(facts, extraRuns(runtime, facts, runs, now, trace));
     return { answer: runs.map(({ jobId }) => jobId), change };
   });
