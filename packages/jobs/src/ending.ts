@@ -20,9 +20,13 @@ import { deadlineOf } from "./retry.ts";
 import type { JobPolicy } from "./spec.ts";
 
 /** Cancels the Job. A cancelled Job is never retried. */
-export function cancel<S extends JobPolicy>(state: JobState<S>, at: Instant): Transition<S> {
+export function cancel<S extends JobPolicy>(
+  state: JobState<S>,
+  at: Instant,
+  message?: string,
+): Transition<S> {
   if (isTerminalJob(state.job.status)) return ignored(state, "jobEnded");
-  return end(state, { status: "cancelled", at });
+  return end(state, { status: "cancelled", at, message });
 }
 
 /** Deletes the Job. Its record stays until none of its tasks is live. */
@@ -95,6 +99,7 @@ function end<S extends JobPolicy>(
     readonly status: "cancelled" | "failed";
     readonly reason?: JobReason;
     readonly deletedAt?: Instant;
+    readonly message?: string | undefined;
     readonly at: Instant;
   },
 ): Transition<S> {
@@ -110,6 +115,7 @@ function end<S extends JobPolicy>(
     // No node has the task, so nobody will report its end.
     const ended = endedTask(task, { status: "removed" }, at);
     ended.desiredStatus = "removed";
+    if (ending.message !== undefined) ended.message = ending.message;
     return advanced(withTask(state, job, ended));
   }
   // An attempt that took too long was asked to stop before.

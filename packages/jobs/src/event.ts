@@ -1,5 +1,6 @@
 import {
   type Check,
+  flag,
   type Instant,
   instant,
   isInstant,
@@ -39,6 +40,8 @@ export type TaskEnding =
       readonly status: "failed";
       readonly exitCode?: number | undefined;
       readonly reason?: FailureReason | undefined;
+      /** Fails the Job without a retry, like a failure rule with the action `Fail`. */
+      readonly isPermanent?: boolean | undefined;
       readonly message?: string | undefined;
     }
   | { readonly status: "removed" };
@@ -71,6 +74,24 @@ export interface RetryEvent {
   readonly deadlineSeconds?: number | undefined;
 }
 
+/** A running task asks to start again later, which costs no attempt. */
+export interface SnoozeEvent {
+  readonly type: "taskSnoozed";
+  readonly taskId: string;
+  readonly at: Instant;
+  readonly until: Instant;
+}
+
+/** A cancellation with a reason, which is stored as the message of a task that had not started. */
+export interface CancelEvent {
+  readonly type: "cancelRequested";
+  readonly at: Instant;
+  readonly message?: string | undefined;
+}
+
+/** Every event that `transitionJob` accepts. */
+export type TransitionEvent = JobEvent | RetryEvent | SnoozeEvent | CancelEvent;
+
 const eventShape: Check = /* @__PURE__ */ shapeOfEvent();
 
 function shapeOfEvent(): Check {
@@ -84,7 +105,7 @@ function shapeOfEvent(): Check {
       running: begun,
       healthy: begun,
       stopped: mapOf(report, { exitCode, message }),
-      failed: mapOf(report, { exitCode, reason: failureReason, message }),
+      failed: mapOf(report, { exitCode, reason: failureReason, message, isPermanent: flag }),
       removed: mapOf(report),
     }),
     cancelRequested: request,
@@ -96,7 +117,7 @@ function shapeOfEvent(): Check {
 }
 
 /** Whether this is a valid event. The check runs before each transition, so it must be cheap. */
-export function isJobEvent(event: JobEvent | RetryEvent): boolean {
+export function isJobEvent(event: TransitionEvent): boolean {
   if (typeof event !== "object" || event === null) return false;
   if (!isInstant(event.at)) return false;
   switch (event.type) {
@@ -108,7 +129,10 @@ export function isJobEvent(event: JobEvent | RetryEvent): boolean {
       const { deadlineSeconds = 1 } = event;
       return Number.isSafeInteger(deadlineSeconds) && deadlineSeconds >= 1;
     }
+    case "taskSnoozed":
+      return isText(event.taskId) && isInstant(event.until);
     case "cancelRequested":
+      return isMessage((event as CancelEvent).message);
     case "deleteRequested":
     case "suspendRequested":
     case "resumeRequested":

@@ -3,6 +3,7 @@ export { type ActiveRun, activeRun } from "./active-run.ts";
 export { decideApplication, type JobApplication } from "./apply.ts";
 export { assignableAt } from "./assignable-at.ts";
 export { type Creation, createJob } from "./create.ts";
+export { type Dependency, type DependencyDecision, decideDependencies } from "./dependencies.ts";
 export { type JobEffect, pendingEffects } from "./effect.ts";
 export { attemptEnvironment, type RunFacts, runEnvironment } from "./environment.ts";
 export {
@@ -14,6 +15,7 @@ export {
   StateError,
   TransitionError,
 } from "./errors.ts";
+export type { CancelEvent, SnoozeEvent, TransitionEvent } from "./event.ts";
 export {
   type JobEvent,
   parseJobEvent,

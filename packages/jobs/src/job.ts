@@ -75,6 +75,8 @@ export interface Task {
   readonly message?: string;
   /** The task may not be assigned before this instant, because the retry is delayed. */
   readonly notBefore?: Instant;
+  /** When it last gave up its slot to start again at `notBefore`. */
+  readonly snoozedAt?: Instant;
   readonly createdAt: Instant;
   readonly updatedAt: Instant;
   readonly startedAt?: Instant;
@@ -143,6 +145,7 @@ export function copyLiveTask(task: Task): Mutable<Task> {
     updatedAt: task.updatedAt,
   };
   if (task.notBefore !== undefined) copy.notBefore = task.notBefore;
+  if (task.snoozedAt !== undefined) copy.snoozedAt = task.snoozedAt;
   if (task.nodeId !== undefined) copy.nodeId = task.nodeId;
   if (task.containerId !== undefined) copy.containerId = task.containerId;
   if (task.startedAt !== undefined) copy.startedAt = task.startedAt;

@@ -14,6 +14,7 @@ import {
   withTask,
 } from "./job.ts";
 import { advanced, ignored, type Transition } from "./outcome.ts";
+import type { RetryDecision } from "./retry.ts";
 import { decideRetry, retryDelaySeconds } from "./retry.ts";
 import type { JobPolicy } from "./spec.ts";
 
@@ -80,7 +81,10 @@ function finish<S extends JobPolicy>(
     job.completedAt = at;
     return advanced(withTask(state, job, ended));
   }
-  const decision = decideRetry(state.job, ended, at);
+  const decision: RetryDecision =
+    ending.status === "failed" && ending.isPermanent
+      ? { retry: false, reason: "failurePolicy" }
+      : decideRetry(state.job, ended, at);
   if (decision.retry === false) {
     job.status = "failed";
     job.reason = decision.reason;

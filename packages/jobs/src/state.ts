@@ -82,6 +82,7 @@ function shapeOfTask(): Check {
       message,
       // Not `instant`, because a long delay can end after the year 9999.
       notBefore: wholeNumber(-Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
+      snoozedAt: instant,
       startedAt: instant,
       finishedAt: instant,
     },

@@ -2,7 +2,8 @@ import { type Instant, problem } from "@mesh/input";
 import { startEffect } from "./effect.ts";
 import { cancel, passTime, remove } from "./ending.ts";
 import { StateError, TransitionError } from "./errors.ts";
-import { isJobEvent, type JobEvent, type RetryEvent } from "./event.ts";
+import type { CancelEvent, TransitionEvent } from "./event.ts";
+import { isJobEvent } from "./event.ts";
 import {
   copyJob,
   copyLiveTask,
@@ -17,6 +18,7 @@ import { advanced, ignored, type Transition } from "./outcome.ts";
 import type { IgnoredReason } from "./reason.ts";
 import { reopen } from "./reopen.ts";
 import { receive } from "./report.ts";
+import { snooze } from "./snooze.ts";
 import type { JobPolicy } from "./spec.ts";
 
 /**
@@ -29,7 +31,7 @@ import type { JobPolicy } from "./spec.ts";
  */
 export function transitionJob<S extends JobPolicy>(
   state: JobState<S>,
-  event: JobEvent | RetryEvent,
+  event: TransitionEvent,
   options: { readonly nextTaskId?: string | undefined } = {},
 ): Transition<S> {
   if (!isJobEvent(event)) throw notAnEvent();
@@ -39,9 +41,11 @@ export function transitionJob<S extends JobPolicy>(
   const at = Math.max(event.at, job.updatedAt) + 0;
   switch (event.type) {
     case "taskAssigned":
+    case "taskSnoozed":
     case "taskReported": {
       const reason = reasonToIgnore(state, event.taskId);
       if (reason !== undefined) return ignored(state, reason);
+      if (event.type === "taskSnoozed") return snooze(state, event, at, options.nextTaskId);
       return event.type === "taskAssigned"
         ? assign(state, event.nodeId, at)
         : receive(state, event, at, options.nextTaskId);
@@ -49,7 +53,7 @@ export function transitionJob<S extends JobPolicy>(
     case "retryRequested":
       return reopen(state, event, at, options.nextTaskId);
     case "cancelRequested":
-      return cancel(state, at);
+      return cancel(state, at, (event as CancelEvent).message);
     case "deleteRequested":
       return remove(state, at);
     case "suspendRequested":

@@ -1,0 +1,30 @@
+import type { JobStatus } from "./job.ts";
+
+/** A Job that must succeed before another starts. `expired` means removed without a success. */
+export interface Dependency {
+  readonly id: string;
+  readonly status: JobStatus | "expired";
+}
+
+/** What becomes of a Job that waits for others. */
+export type DependencyDecision =
+  | { readonly action: "start" }
+  | { readonly action: "wait"; readonly blockedBy: readonly Dependency[] }
+  | { readonly action: "cancel"; readonly message: string };
+
+/**
+ * Starts a Job once all its dependencies have succeeded, and cancels it once one of them never can.
+ * A failed one keeps it waiting, because a retry can still free it.
+ *
+ * @example
+ * decideDependencies([{ id: "a", status: "failed" }]).action; // "wait"
+ */
+export function decideDependencies(dependencies: readonly Dependency[]): DependencyDecision {
+  const blockedBy = dependencies.filter(({ status }) => status !== "succeeded");
+  const lost = blockedBy.find(({ status }) => status === "cancelled" || status === "expired");
+  if (lost !== undefined) {
+    const fate = lost.status === "cancelled" ? "was cancelled" : "expired without succeeding";
+    return { action: "cancel", message: `its dependency ${lost.id} ${fate}` };
+  }
+  return blockedBy.length === 0 ? { action: "start" } : { action: "wait", blockedBy };
+}
