@@ -37,6 +37,8 @@ export type WaitReason =
   | "delayed"
   | "backoff"
   | "debounced"
+  | "snoozed"
+  | "dependency"
   | "noWorker"
   | "ready";
 
@@ -44,7 +46,7 @@ export type WaitReason =
 export interface WaitFacts extends Omit<FlowFacts, "runningInProcess"> {
   readonly dueAt: Instant;
   /** What set the due time. */
-  readonly delay: "delayed" | "backoff" | "debounced";
+  readonly delay: "delayed" | "backoff" | "snoozed" | "debounced";
   /** An earlier Job of its group is still waiting. */
   readonly isBehindInGroup: boolean;
   /** Another Job with its debounce key runs, or is earlier and unfinished. */

@@ -8,7 +8,8 @@ export type CallErrorCode =
   | "invalidArgument"
   | "invalidTransaction"
   | "limitExceeded"
-  | "notFound";
+  | "notFound"
+  | "timeout";
 
 /** A `TypeError` or `RangeError` with which the scheduler refused a call. Nothing was stored. */
 export interface CallError extends Error {

@@ -17,6 +17,7 @@ export interface SchedulerEvent {
     | "job.succeeded"
     | "job.retried"
     | "job.reopened"
+    | "job.snoozed"
     | "job.failed"
     | "job.cancelled"
     | "job.notStopping"
@@ -109,8 +110,17 @@ export function jobEvents(
     }
     case "cancelled":
       return [
-        { ...base, type: "job.cancelled", message: `${id} was cancelled${stillRuns(state)}` },
+        {
+          ...base,
+          type: "job.cancelled",
+          message: `${id} was cancelled${stillRuns(state)}${cause}`,
+        },
       ];
+    case "pending": {
+      const { snoozedAt, notBefore = at } = currentTask(state);
+      const message = `${id} is snoozed until ${new Date(notBefore).toISOString()}`;
+      return snoozedAt === undefined ? [] : [{ ...base, type: "job.snoozed", message }];
+    }
     default:
       return [];
   }

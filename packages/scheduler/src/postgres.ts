@@ -12,6 +12,7 @@ import { schedulerMigrations } from "./stores/postgres/migrations.ts";
 import { checkRole, checkSchema, quote } from "./stores/postgres/names.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
 import { LOCK_HANDLER, queueStatements } from "./stores/postgres/queue-statements.ts";
+import { checkOpen } from "./stores/postgres/transaction.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import type { Store } from "./stores/store.ts";
 import { checkNames } from "./validation/input.ts";
@@ -44,6 +45,7 @@ export function postgresStore(
       queue: queueStatements(database),
       insertWithin: caller.insertWithin,
       notifyAfter: caller.notifyAfter,
+      checkOpen: (transaction) => checkOpen(database.within(transaction)),
       tryLock: async (run, work) =>
         (await run(LOCK_HANDLER, [`mesh:${schema}:${work}`]))[0]?.is_locked === true,
       ...batchWrites(database),

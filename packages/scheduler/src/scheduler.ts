@@ -8,7 +8,10 @@ import { queueRoutes } from "./http/queue-routes.ts";
 import type { Authorize } from "./http/routes.ts";
 import type { BatchCalls } from "./jobs/client.ts";
 import { type Handlers, type JobCalls, jobCalls } from "./jobs/client.ts";
+import { startResolver } from "./jobs/dependencies.ts";
 import { passTime, unknownWork } from "./jobs/maintenance.ts";
+import type { WaitCalls } from "./jobs/wait-for.ts";
+import { jobWaiter } from "./jobs/wait-for.ts";
 import { type ManageCalls, manageCalls } from "./manage/client.ts";
 import { PLAIN } from "./queries/jobs.ts";
 import type { Runtime } from "./runtime/context.ts";
@@ -23,7 +26,7 @@ import { scheduleDecider } from "./schedules/tick.ts";
 import type { Store } from "./stores/store.ts";
 import { checkOptions, checkRunDue, checkStart } from "./validation/input.ts";
 import { drainMsOf, type StopOptions } from "./validation/stop-options.ts";
-import type { Handler, JobHandlers } from "./worker/handler.ts";
+import type { Handler, JobHandlers, Middleware } from "./worker/handler.ts";
 import type { RunDueOptions, RunDueResult } from "./worker/run-due.ts";
 import { runUntilIdle } from "./worker/run-due.ts";
 import type { WorkerOptions } from "./worker/state.ts";
@@ -33,6 +36,8 @@ export interface SchedulerOptions<W extends JobHandlers = Handlers> {
   readonly store: Store;
   /** Handlers by name. A process that only enqueues needs none. */
   readonly work?: W | undefined;
+  /** Wraps each attempt of every handler, the first outermost. */
+  readonly middleware?: readonly Middleware[] | undefined;
   /** Authorizes requests to `handler`. Without it, every request is refused. */
   readonly authorize?: Authorize | undefined;
   /** The dashboard's title; `Mesh` by default. */
@@ -61,7 +66,8 @@ export interface Scheduler<W extends JobHandlers = Handlers>
     JobCalls<W>,
     ManageCalls,
     BatchCalls<W>,
-    FlowCalls<W> {
+    FlowCalls<W>,
+    WaitCalls {
   /** Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. */
   start(options?: { readonly concurrency?: number | undefined }): Promise<void>;
   /** Decides due schedules and runs Jobs until none may start. For scripts, instead of `start`. */
@@ -87,7 +93,7 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
   options: SchedulerOptions<W>,
 ): Scheduler<W> {
   checkOptions(options);
-  const definitions = definitionsOf(options.store, options.work);
+  const definitions = definitionsOf(options.store, options.work, options.middleware);
   const { handlers } = definitions;
   let running: Running | undefined;
   let stops = 0;
@@ -97,7 +103,9 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
   const inTurn = turns();
 
   const { open, close } = storeOpener({ ...runtimeOf(options), definitions });
+  const waiter = jobWaiter(open);
   const calls = {
+    waitFor: waiter.waitFor,
     ...scheduleCalls(open, [...handlers.keys()]),
     ...manageCalls(open, () => running?.worker.renewSoon()),
     ...flowCalls<W>(open),
@@ -157,6 +165,7 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
           running = undefined;
           // A dashboard may have reconnected during the drain.
           handler.close();
+          waiter.close();
           await soon(close(), options.graceSeconds);
         },
         (before) => soon(before, options.graceSeconds),
@@ -307,7 +316,7 @@ function run(
   const { store } = runtime;
   // First, for a pool may be too small for it.
   let endNews: (() => void) | undefined = store.onNews((news) => {
-    if (news === "jobs") worker.wake();
+    if (news === "jobs") for (const listener of [worker, resolver]) listener.wake();
     if (news === "changes") worker.renewSoon();
     if (news === "schedules") for (const decider of deciders) decider.wake();
   });
@@ -315,12 +324,13 @@ function run(
   const deciders = Array.from({ length: store.writers }, () =>
     startLoop(runtime, scheduleDecider(runtime)),
   );
+  const resolver = startResolver(runtime);
   const times = startLoop(runtime, () => passTime(runtime));
   const unknown = startLoop(runtime, unknownWork(runtime, handlers));
   return {
     worker,
     async stop(drainMs) {
-      const loops = [...deciders, times, unknown].map((loop) => loop.stop());
+      const loops = [...deciders, times, resolver, unknown].map((loop) => loop.stop());
       await soon(Promise.all([...loops, worker.stop(drainMs)]), graceSeconds + drainMs / 1000);
       // Last: cancellations and heartbeats use this connection during the drain.
       endNews?.();

@@ -17,6 +17,7 @@ import { openFiles } from "./stores/sqlite/file.ts";
 import { takeLock, usedByThisProcess } from "./stores/sqlite/lock.ts";
 import { QUEUE_STATEMENTS } from "./stores/sqlite/queue-statements.ts";
 import type { SqliteDatabase } from "./stores/sqlite/statement.ts";
+import { checkInTransaction } from "./stores/sqlite/transaction.ts";
 import type { Store } from "./stores/store.ts";
 
 export type { SqliteDriver } from "./stores/sqlite/driver.ts";
@@ -47,6 +48,7 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
   const { insert } = jobStatements(database);
   return sqlStore(database, {
     queue: QUEUE_STATEMENTS,
+    checkOpen: async (transaction) => checkInTransaction(transaction),
     notifyAfter: (transaction) => database.notify("jobs", database.within(transaction)),
     async insertWithin(transaction, jobs) {
       const run = database.within(transaction);

@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import { isTerminalJob } from "@mesh/jobs";
 import { rangeError } from "./errors.ts";
 import type { SchedulerEvent } from "./events.ts";
 import type { FlowCalls } from "./flow/client.ts";
@@ -6,12 +7,17 @@ import { flowCalls } from "./flow/client.ts";
 import { definitionsOf } from "./flow/definitions.ts";
 import type { BatchCalls } from "./jobs/client.ts";
 import { type JobCalls, jobCalls } from "./jobs/client.ts";
+import type { FinishedJob, WaitCalls, WaitOptions } from "./jobs/wait-for.ts";
+import { DEFAULT_WAIT_SECONDS, unknownJob, waitTimeout } from "./jobs/wait-for.ts";
 import { type ManageCalls, manageCalls } from "./manage/client.ts";
+import type { JobDetails } from "./queries/why.ts";
+import { jobDetails } from "./queries/why.ts";
 import type { Runtime } from "./runtime/context.ts";
 import { runtimeOf, type SchedulerOptions } from "./scheduler.ts";
 import type { ScheduleCalls } from "./schedules/client.ts";
 import { scheduleCalls } from "./schedules/client.ts";
 import { memoryStore } from "./stores/memory/store.ts";
+import { jobKey } from "./validation/call-options.ts";
 import { checkNames, checkOptions, checkRunDue } from "./validation/input.ts";
 import { clockStartOf, instantOf, type When } from "./validation/instants.ts";
 import type { JobHandlers } from "./worker/handler.ts";
@@ -30,7 +36,8 @@ export interface TestScheduler<W extends JobHandlers>
     JobCalls<W>,
     ManageCalls,
     BatchCalls<W>,
-    FlowCalls<W> {
+    FlowCalls<W>,
+    WaitCalls {
   readonly now: Date;
   /** All emitted events, oldest first. */
   readonly events: readonly SchedulerEvent[];
@@ -52,7 +59,7 @@ export interface TestScheduler<W extends JobHandlers>
  * await test.runUntil("2026-10-26T00:00Z");
  */
 export function createTestScheduler<W extends JobHandlers>(
-  options: Pick<SchedulerOptions, "zones" | "keepDays" | "onEvent"> & {
+  options: Pick<SchedulerOptions, "zones" | "keepDays" | "onEvent" | "middleware"> & {
     readonly work?: W | undefined;
     readonly now: When;
   },
@@ -63,6 +70,7 @@ export function createTestScheduler<W extends JobHandlers>(
     "zones",
     "keepDays",
     "onEvent",
+    "middleware",
     ...SERVICE_OPTIONS,
   ]);
   const unused = SERVICE_OPTIONS.filter((name) => name in options);
@@ -77,7 +85,7 @@ export function createTestScheduler<W extends JobHandlers>(
   const store = memoryStore(() => now);
   const { now: _, ...rest } = options;
   checkOptions({ ...rest, store });
-  const definitions = definitionsOf(store, options.work);
+  const definitions = definitionsOf(store, options.work, options.middleware);
   const base = runtimeOf({
     ...options,
     store,
@@ -94,11 +102,12 @@ export function createTestScheduler<W extends JobHandlers>(
     presenceOf(store, worker).beat(),
   ]);
   const ready = (): Promise<Runtime> => declared.then(() => runtime);
-  const runUntil = async (end: Instant): Promise<number> => {
+  const runUntil = async (end: Instant, isDone?: () => Promise<boolean>): Promise<number> => {
     let count = 0;
     for (let next: Instant | undefined = now; next !== undefined && next <= end; ) {
       now = Math.max(now, next);
       next = await passOnce(await ready(), handlers, () => count++);
+      if (await isDone?.()) return count;
     }
     now = end;
     return count;
@@ -116,6 +125,21 @@ export function createTestScheduler<W extends JobHandlers>(
       const end = instantOf(at, "at", now);
       if (end < now) throw rangeError("invalidArgument", "the clock of a test only goes forward");
       await runUntil(end);
+    },
+    /** Advances the clock until the Job has finished. */
+    async waitFor<Result>(id: string, settings?: WaitOptions): Promise<FinishedJob<Result>> {
+      const key = jobKey("waitFor", id, settings);
+      const { timeoutSeconds = DEFAULT_WAIT_SECONDS, signal } = settings ?? {};
+      const load = async (): Promise<JobDetails> => {
+        signal?.throwIfAborted();
+        const [record] = await store.loadJobs([key]);
+        if (record === undefined) throw unknownJob(key);
+        return jobDetails(record);
+      };
+      const isDone = async (): Promise<boolean> => isTerminalJob((await load()).status);
+      if (!(await isDone())) await runUntil(now + Math.ceil(timeoutSeconds * 1000), isDone);
+      if (!(await isDone())) throw waitTimeout(id, timeoutSeconds);
+      return load() as Promise<FinishedJob<Result>>;
     },
     async runDue(settings = {}) {
       checkRunDue(settings);

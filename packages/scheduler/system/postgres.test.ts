@@ -3,6 +3,7 @@ import { postgresStore } from "../src/postgres.ts";
 import { placedContract } from "../test/contracts/assignments.ts";
 import { overviewContract } from "../test/contracts/attention.ts";
 import { enqueueManyContract } from "../test/contracts/enqueue-many.ts";
+import { handlerContract } from "../test/contracts/handlers.ts";
 import { jobContract, type StoreUnderTest } from "../test/contracts/jobs.ts";
 import { manageContract } from "../test/contracts/manage.ts";
 import { prefetchContract } from "../test/contracts/prefetch.ts";
@@ -42,6 +43,7 @@ const make = async (): Promise<StoreUnderTest> => {
 jobContract("PostgreSQL", make);
 manageContract("PostgreSQL", make);
 placedContract("PostgreSQL", make);
+handlerContract("PostgreSQL", make);
 overviewContract("PostgreSQL", make);
 scheduleContract("PostgreSQL", make);
 enqueueManyContract("PostgreSQL", make);

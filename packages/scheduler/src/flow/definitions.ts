@@ -1,10 +1,18 @@
 import { performance } from "node:perf_hooks";
 import { typeError } from "../errors.ts";
 import type { SchedulerEvent } from "../events.ts";
+import { composeHandler } from "../handlers/compose.ts";
+import { parseInput } from "../handlers/schema.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
 import type { FlowStore, HandlerRecord } from "../stores/flow.ts";
 import type { Store } from "../stores/store.ts";
-import type { Handler, JobDefaults, JobHandlers, WorkDefinition } from "../worker/handler.ts";
+import type {
+  Handler,
+  JobDefaults,
+  JobHandlers,
+  Middleware,
+  WorkDefinition,
+} from "../worker/handler.ts";
 
 /** How long a process relies on the defaults that workers stored. */
 const CACHE_MS = 1_000;
@@ -18,17 +26,28 @@ export interface Definitions {
   refresh(works?: readonly string[], transaction?: unknown): Promise<void> | undefined;
   /** The Job or template with its handler's defaults in the fields that it leaves out. */
   withDefaults<T extends { readonly work: string }>(job: T): T;
+  /** Rejects for an input that its schema refuses. Undefined if this process knows no schema. */
+  checkInput(
+    job: { readonly work: string; readonly input?: unknown },
+    index?: number,
+  ): Promise<unknown> | undefined;
   names(): readonly string[];
   /** Stores the limits and defaults of this process, and reports those that change. */
   declare(emit: (event: SchedulerEvent) => void): Promise<void>;
 }
 
-export function definitionsOf({ flow, now }: Store, work: JobHandlers = {}): Definitions {
+export function definitionsOf(
+  { flow, now }: Store,
+  work: JobHandlers = {},
+  middleware: readonly Middleware[] = [],
+): Definitions {
   const definitions = Object.entries(work).map(
-    ([name, given]) => [name, typeof given === "function" ? { handler: given } : given] as const,
+    ([name, given]) =>
+      [name, typeof given === "function" ? { handler: given, input: undefined } : given] as const,
   );
   const records = definitions.map(([name, definition]) => handlerRecord(name, definition));
   if (records.some(({ limits }) => limits)) requireFlow({ flow });
+  const schemas = new Map(definitions.map(([name, { input }]) => [name, input]));
   const own = defaultsByWork(records);
   let stored: typeof own = new Map();
   let readAt = -Infinity;
@@ -40,7 +59,15 @@ export function definitionsOf({ flow, now }: Store, work: JobHandlers = {}): Def
   const isKnown = (name: string): boolean =>
     own.has(name) || performance.now() - readAt < (stored.has(name) ? CACHE_MS : UNKNOWN_CACHE_MS);
   return {
-    handlers: new Map(definitions.map(([name, { handler }]) => [name, handler as Handler])),
+    handlers: new Map(
+      Object.entries(work).map(([name, given]) => [name, composeHandler(given, middleware)]),
+    ),
+    checkInput(job, index) {
+      const schema = schemas.get(job.work);
+      if (schema === undefined) return undefined;
+      const prefix = index === undefined ? "" : `jobs[${index}]: `;
+      return parseInput(schema, job, (message) => typeError("invalidArgument", prefix + message));
+    },
     refresh(works, transaction) {
       if (works?.every(isKnown)) return undefined;
       // A caller's transaction may hold the last connection, so it waits for no other read.
@@ -82,7 +109,10 @@ export function requireFlow({ flow }: Pick<Store, "flow">): FlowStore {
   throw typeError("invalidArgument", `this store does not support flow control: ${fix}`);
 }
 
-function handlerRecord(work: string, definition: WorkDefinition<never>): HandlerRecord {
+function handlerRecord(
+  work: string,
+  definition: Omit<WorkDefinition, "handler" | "input">,
+): HandlerRecord {
   const { concurrency, rateLimit, ordered, defaults = {} } = definition;
   const json = (value: object): string | undefined =>
     JSON.stringify(value).replace(/^\{\}$/, "") || undefined;

@@ -1,5 +1,9 @@
 import { rangeError } from "../errors.ts";
 import { requireFlow } from "../flow/definitions.ts";
+import type { InputSchema } from "../handlers/schema.ts";
+import type { Stored } from "../handlers/values.ts";
+import type { JobReports } from "../queries/job-data.ts";
+import { jobReports } from "../queries/job-data.ts";
 import { type JobDetails, jobDetails } from "../queries/why.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -8,7 +12,7 @@ import type { Store } from "../stores/store.ts";
 import type { InNamespace } from "../validation/call-options.ts";
 import { checkCallOptions, jobKey } from "../validation/call-options.ts";
 import { namespaceOf } from "../validation/input.ts";
-import type { Handler, JobHandlers } from "../worker/handler.ts";
+import type { Handler, JobHandlers, Snoozed } from "../worker/handler.ts";
 import type { Worker } from "../worker/worker.ts";
 import {
   type EnqueuedJob,
@@ -20,6 +24,7 @@ import {
 import { readJob } from "./record.ts";
 import { checkNoOwner, possibleOwner } from "./reserved-ids.ts";
 import { loadUnreserved, sendEvents } from "./transitions.ts";
+import type { JobId } from "./wait-for.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: what a handler takes is its own to say
 export type Handlers = Readonly<Record<string, Handler<any>>>;
@@ -29,9 +34,20 @@ type InputOf<H> = H extends (context: infer C) => unknown
   ? C extends { readonly input: infer I }
     ? I
     : unknown
-  : H extends { readonly handler: infer F }
-    ? InputOf<F>
-    : never;
+  : "input" extends keyof H
+    ? NonNullable<H["input"]> extends InputSchema<infer Given, unknown>
+      ? Given
+      : never
+    : H extends { readonly handler: infer F }
+      ? InputOf<F>
+      : never;
+
+/**
+ * What `enqueue` returns for a handler. The id of a definition's Job knows the type of its result.
+ */
+type ViewOf<H> = [H] extends [{ readonly handler: (context: never) => infer R }]
+  ? JobView & { readonly id: JobId<Stored<Exclude<Awaited<R>, Snoozed>>> }
+  : JobView;
 
 /** `input` must be there where the handler reads one. */
 type InputMember<I> = undefined extends I ? { readonly input?: I } : { readonly input: I };
@@ -52,9 +68,9 @@ export interface JobCalls<W extends JobHandlers> {
   enqueue<K extends keyof W & string>(
     job: Omit<EnqueuedJob, "input"> & { readonly work: K } & InputMember<InputOf<W[K]>>,
     options?: InNamespace & { readonly transaction?: unknown },
-  ): Promise<JobView>;
+  ): Promise<ViewOf<W[K]>>;
   /** Returns a Job's status, or `undefined` if it does not exist or is no longer retained. */
-  job(jobId: string, options?: InNamespace): Promise<JobDetails | undefined>;
+  job(jobId: string, options?: InNamespace): Promise<(JobDetails & JobReports) | undefined>;
   /** Cancels a Job. Returns false if it had already finished. */
   cancel(jobId: string, options?: InNamespace): Promise<boolean>;
 }
@@ -85,9 +101,10 @@ export function jobCalls<W extends JobHandlers>(
       const { store } = runtime;
       await runtime.definitions?.refresh([job?.work], transaction);
       const record = newJob(runtime, job, namespaceOf(options));
+      await runtime.definitions?.checkInput(job);
       if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
       if (transaction !== undefined)
-        return (await insertAll(store, [record], transaction))[0] as JobView;
+        return (await insertAll(store, [record], transaction))[0] as ViewOf<W[typeof job.work]>;
       insertShared ??= batched((records) =>
         insertRecords(records, {
           insert: worker()?.insert ?? ((jobs, how) => store.insertJobs(jobs, undefined, how)),
@@ -95,7 +112,7 @@ export function jobCalls<W extends JobHandlers>(
           transact: (work) => requireFlow(store).transact(work),
         }),
       );
-      return insertShared(record);
+      return insertShared(record) as Promise<ViewOf<W[typeof job.work]>>;
     },
     async enqueueMany(jobs, options) {
       checkCallOptions("enqueueMany", options);
@@ -105,15 +122,18 @@ export function jobCalls<W extends JobHandlers>(
       const works = Array.isArray(jobs) ? new Set(jobs.map((job) => job?.work)) : [];
       await runtime.definitions?.refresh([...works], transaction);
       const records = recordsOfJobs(jobs, (job) => newJob(runtime, job, namespace));
-      for (const record of records) {
+      for (const [index, record] of records.entries()) {
+        const checking = runtime.definitions?.checkInput(jobs[index] as EnqueuedJob, index);
+        if (checking) await checking;
         if (possibleOwner(record.id)) await checkNoOwner(runtime.store, record, transaction);
       }
       return insertAll(runtime.store, records, transaction);
     },
     async job(id, options) {
       const key = jobKey("job", id, options);
-      const [record] = await (await ready()).store.loadJobs([key]);
-      return record && jobDetails(record);
+      const { store } = await ready();
+      const [record] = await store.loadJobs([key]);
+      return record && { ...jobDetails(record), ...(await jobReports(store, record)) };
     },
     async cancel(id, options) {
       const { namespace } = jobKey("cancel", id, options);

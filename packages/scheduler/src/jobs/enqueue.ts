@@ -11,6 +11,7 @@ import { keyText } from "../stores/records.ts";
 import type { InsertOptions } from "../stores/store.ts";
 import { checkJob, checkSize } from "../validation/input.ts";
 import { optionalInstantOf, type When } from "../validation/instants.ts";
+import { checkDependencies, edgesOf } from "./dependencies.ts";
 import { newRecord, type WorkSpec, type WorkState } from "./record.ts";
 import { checkIdIsFree } from "./reserved-ids.ts";
 
@@ -36,6 +37,8 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   readonly unique?: string | undefined;
   /** Replaces the waiting Job of this handler with the same key, and postpones it. */
   readonly debounce?: Debounce | undefined;
+  /** The ids of up to 1000 existing Jobs of this namespace that must succeed first. */
+  readonly after?: readonly string[] | undefined;
 }
 
 /** The result of `enqueue`. */
@@ -61,6 +64,7 @@ export function recordOfJob(
     startAt,
     unique,
     debounce,
+    after: given,
     ...rest
   } = runtime.definitions?.withDefaults(job) ?? job;
   const now = runtime.store.now();
@@ -68,6 +72,7 @@ export function recordOfJob(
     ? debouncedDueAt(debounce, { firstAt: now, lastAt: now })
     : optionalInstantOf(startAt, "startAt", now);
   checkIdIsFree(id);
+  const after = given?.length ? [...new Set(given)] : undefined;
   const spec: WorkSpec = Object.assign(rest, deadlineFrom(rest, now, at), {
     name: nameOf(rest.work),
   });
@@ -77,10 +82,11 @@ export function recordOfJob(
     uid,
     unique,
     debounce,
+    after,
     trace: runtime.telemetry?.trace(),
   });
   checkSize(record.spec, job.id ?? `a Job for ${job.work}`);
-  return record;
+  return after === undefined ? record : { ...record, dueAt: undefined, wakeAt: undefined };
 }
 
 /** The deadline of a Job is counted from its creation, and one that starts later needs it later. */
@@ -119,7 +125,7 @@ export function recordsOfJobs(
   return Array.from(jobs, (job: EnqueuedJob, index) => {
     try {
       const record = recordOf(job);
-      bytes += Buffer.byteLength(record.spec);
+      bytes += Buffer.byteLength(record.spec) + (record.run?.length ?? 0);
       if (bytes > MAX_BATCH_BYTES) throw tooLarge(`${MAX_BATCH_BYTES / 2 ** 20} MiB of input`);
       return record;
     } catch (error) {
@@ -146,8 +152,14 @@ export async function insertRecords(
   },
 ): Promise<readonly JobView[]> {
   if (records.length === 0) return [];
-  if (records.some(({ flow }) => flow?.uniqueKey !== undefined)) {
-    const results = await store.transact((tx) => enqueueKeyed(tx, records));
+  if (records.some(({ flow, dueAt }) => flow?.uniqueKey !== undefined || dueAt === undefined)) {
+    const results = await store.transact(async (tx) => {
+      await checkDependencies(tx, records);
+      const enqueued = await enqueueKeyed(tx, records);
+      const edges = edgesOf(enqueued.flatMap(({ record, isNew }) => (isNew ? record : [])));
+      if (edges.length > 0) await tx.addEdges(edges);
+      return enqueued;
+    });
     return results.map(({ record, isNew }) => viewOf(record, isNew));
   }
   // Only a Job with an id of the caller's has a uid.

@@ -41,6 +41,8 @@ export interface RunFacts {
   readonly uid?: string | undefined;
   /** How many ended runs of its schedule are kept. */
   readonly history?: RunHistory | undefined;
+  /** The ids of the Jobs that must succeed first. */
+  readonly after?: readonly string[] | undefined;
   readonly unique?: string | undefined;
   readonly debounce?: Debounce | undefined;
 }
@@ -105,6 +107,7 @@ export function newRecord(
     endedAt: undefined,
     scheduleUid,
     run: run === "{}" ? undefined : run,
+    result: undefined,
     flow: flowColumns(namespace, spec, facts),
   };
 }

@@ -1,8 +1,9 @@
 import { setTimeout } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
-import type { JobEvent } from "@mesh/jobs";
+import type { TransitionEvent } from "@mesh/jobs";
 import { currentTask } from "@mesh/jobs";
 import { jobEvents, withError } from "../events.ts";
+import { errorOf } from "../handlers/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { groupBy } from "../runtime/lists.ts";
 import { releaseDuringPause } from "../schedules/held-runs.ts";
@@ -10,15 +11,22 @@ import type { JobKey, JobRecord, JobWrite } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
 import { factsOf, historyOf, readJob, type WorkState } from "./record.ts";
-import { type Advance, advanceByAll, type Retention, removal } from "./writes.ts";
+import { TO_STOP } from "./remote-assignment.ts";
+import { type Advance, advanceByAll, type Retention, removal, withResult } from "./writes.ts";
 
 /** A Job with the event that is to be sent to it. */
 export interface Sending {
   readonly record: JobRecord;
   readonly state: WorkState;
-  readonly event: JobEvent;
+  readonly event: TransitionEvent;
   /** What the handler threw; passed on to `onEvent`, not stored. */
   readonly error?: unknown;
+  /** Stored if the event makes the Job succeed. */
+  readonly result?: string | undefined;
+  /**
+   * What the handler wrote in its own transaction. If that was committed, it is announced instead.
+   */
+  readonly completion?: JobWrite | undefined;
 }
 
 /** What a Job became; `record` is gone where nothing of it is kept. */
@@ -54,10 +62,12 @@ export async function sendEvents(
         conflicts.push(...job.items);
       else publish(runtime, job, results, at);
     }
-    const ofSchedules = writes.filter(({ before }) => before.scheduleUid !== undefined);
+    const ofSchedules = writes
+      .concat(conflicts.flatMap(({ sending }) => sending.completion ?? []))
+      .filter(({ before }) => before.scheduleUid !== undefined);
     await keepHistories(runtime, ofSchedules);
     await releaseDuringPause(store, ofSchedules);
-    pending = options?.skipsConflicts ? [] : await reload(store, conflicts, results);
+    pending = options?.skipsConflicts ? [] : await reload(runtime, conflicts, results);
   }
   return results;
 }
@@ -79,7 +89,8 @@ function advance(items: readonly Pending[], retention: Retention): Advanced {
   const { record, state } = (items[0] as Pending).sending;
   const events = items.map(({ sending }) => sending.event);
   const { steps, write } = advanceByAll(record, state, events, retention);
-  return { items, steps, write };
+  const returned = items.find((item, i) => item.sending.result && steps[i]?.outcome === "advanced");
+  return { items, steps, write: withResult(write, returned?.sending.result) };
 }
 
 /** Emits the events of stored transitions, and fills in their results. */
@@ -101,6 +112,11 @@ function publish(
     state = step.state ?? state;
     results[index] = { record, state, wasIgnored: step.outcome === "ignored" };
   });
+  const lost = first.record.result === undefined && errorOf(write?.next?.result);
+  if (!lost) return;
+  const { namespace, id: jobId, work } = first.record;
+  const message = `${jobId} succeeded, but its result was not stored: ${lost}`;
+  emit({ type: "job.problem", at, namespace, jobId, work, message });
 }
 
 /** How many runs beyond the limits one pass removes. */
@@ -135,8 +151,8 @@ export const isSameJob = (a: JobRecord, b: JobRecord): boolean =>
   a.createdAt === b.createdAt && a.run === b.run;
 
 /**
- * Whether the store has no record of the attempt that is current in `known`. An attempt whose
- * reservation expired leaves no trace, so the next one has the same task id.
+ * Whether the store has no record of the attempt that is current in `known`. An attempt that was
+ * snoozed, released or never recorded leaves no trace, so the next one has the same task id.
  */
 export function isStartedAnew(known: WorkState, stored: WorkState): boolean {
   const { restartCount, nodeId, startedAt } = currentTask(known);
@@ -144,13 +160,17 @@ export function isStartedAnew(known: WorkState, stored: WorkState): boolean {
   return task?.nodeId !== nodeId || task?.startedAt !== startedAt;
 }
 
+const isSameEnd = (a: JobRecord, b: JobRecord): boolean =>
+  a.endedAt === b.endedAt && a.worker === b.worker && a.history === b.history;
+
 /** The events with their Jobs as stored now. Events that no longer apply are left out. */
 async function reload(
-  store: Store,
+  runtime: Runtime,
   conflicts: readonly Pending[],
   results: (Sent | undefined)[],
 ): Promise<readonly Pending[]> {
   if (conflicts.length === 0) return [];
+  const { store } = runtime;
   const keys = conflicts.map(({ sending }) => sending.record);
   const cancels = conflicts.some(({ sending }) => sending.event.type === "cancelRequested");
   const records = await (cancels ? loadUnreserved(store, keys) : store.loadJobs(keys));
@@ -159,8 +179,21 @@ async function reload(
     const record = byKey.get(keyText(sending.record));
     if (record === undefined || !isSameJob(record, sending.record)) return [];
     const state = readJob(record);
-    const { reservedUntil, worker } = sending.record;
-    if (reservedUntil !== undefined && worker && isStartedAnew(sending.state, state)) {
+    const { completion, event } = sending;
+    if (completion?.next && record.status === "succeeded" && isSameEnd(record, completion.next)) {
+      const steps = [{ state, effects: [], outcome: "advanced" }] as const;
+      publish(
+        runtime,
+        { items: [{ sending, index }], steps, write: completion },
+        results,
+        store.now(),
+      );
+      return [];
+    }
+    // A remote worker reports its own start, so only a leased attempt is known by it.
+    const isOfAttempt =
+      "taskId" in event && sending.record.worker && (sending.record.dueAt ?? TO_STOP) < TO_STOP;
+    if (isOfAttempt && isStartedAnew(sending.state, state)) {
       results[index] = { record, state, wasIgnored: true };
       return [];
     }

@@ -1,10 +1,10 @@
 import type { Instant } from "@mesh/input";
+import type { TransitionEvent } from "@mesh/jobs";
 import {
   assignableAt,
   currentTask,
   isTerminalJob,
   isTerminalTask,
-  type JobEvent,
   type RetryEvent,
   type Transition,
   transitionJob,
@@ -35,7 +35,7 @@ export interface Advance {
 export function advanceJob(
   record: JobRecord,
   state: WorkState,
-  event: JobEvent,
+  event: TransitionEvent,
   retention: Retention,
 ): Advance {
   const { steps, write } = advanceByAll(record, state, [event], retention);
@@ -46,7 +46,7 @@ export function advanceJob(
 export function advanceByAll(
   record: JobRecord,
   first: WorkState,
-  events: readonly JobEvent[],
+  events: readonly TransitionEvent[],
   retention: Retention,
 ): { readonly steps: readonly Transition<WorkSpec>[]; readonly write?: JobWrite } {
   const steps: Transition<WorkSpec>[] = [];
@@ -82,7 +82,7 @@ export function advanceByAll(
  * With a TTL of 0, one transition both fails a waiting Job at its deadline and removes it. The
  * failure is stored first here, so that events and the ledger report it.
  */
-function transitionKeepingFailure(state: WorkState, event: JobEvent): Transition<WorkSpec> {
+function transitionKeepingFailure(state: WorkState, event: TransitionEvent): Transition<WorkSpec> {
   const step = transitionJob(state, event);
   const { job } = state;
   if (step.state !== undefined || event.type !== "timeReached" || isTerminalJob(job.status))
@@ -96,12 +96,24 @@ function transitionKeepingFailure(state: WorkState, event: JobEvent): Transition
 /** The write that `advanceJob` returns for the success of a first attempt, without the state. */
 export function firstSuccess(
   before: JobRecord,
-  { at, keepSeconds }: { readonly at: Instant; readonly keepSeconds: number },
+  {
+    at,
+    keepSeconds,
+    result,
+  }: { readonly result?: string | undefined; readonly at: Instant; readonly keepSeconds: number },
 ): JobWrite {
   const endedAt = Math.max(at, before.claimedAt ?? at, before.createdAt);
   const wakeAt = endedAt + keepSeconds * 1000;
   const version = before.version + 1;
-  const next = { ...before, version, status: "succeeded", dueAt: undefined, endedAt, wakeAt };
+  const next = {
+    ...before,
+    version,
+    status: "succeeded",
+    dueAt: undefined,
+    endedAt,
+    wakeAt,
+    result,
+  };
   return { before, next, endsRun: true };
 }
 
@@ -122,6 +134,15 @@ export function retryWrite(
   };
 }
 
+/** Adds the handler's result to a write that makes its Job succeed. */
+export function withResult(
+  write: JobWrite | undefined,
+  result: string | undefined,
+): JobWrite | undefined {
+  if (result === undefined || write?.next?.status !== "succeeded") return write;
+  return { ...write, next: { ...write.next, result } };
+}
+
 /** The removal of a Job that is no longer kept. */
 export function removal(record: JobRecord): JobWrite {
   return { before: record, ...finalOf(record, readJob(record)) };
@@ -138,7 +159,7 @@ function finalOf(record: JobRecord, { job }: WorkState): Pick<JobWrite, "final">
   return { final: { scheduleUid, origin, lastAt, finalStatus, finalExitCode } };
 }
 
-function isPlainSuccess(event: JobEvent): boolean {
+function isPlainSuccess(event: TransitionEvent): boolean {
   return (
     event.type === "taskReported" &&
     event.status === "stopped" &&

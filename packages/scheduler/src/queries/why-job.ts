@@ -4,7 +4,8 @@ import type { Instant } from "@mesh/input";
 import { readUsage } from "../flow/claim.ts";
 import { requireFlow } from "../flow/definitions.ts";
 import { NO_GROUP } from "../flow/keys.ts";
-import { flowOf, readJob } from "../jobs/record.ts";
+import { decideForJob } from "../jobs/dependencies.ts";
+import { factsOf, flowOf, readJob } from "../jobs/record.ts";
 import { groupBy } from "../runtime/lists.ts";
 import type { WorkPause } from "../stores/flow.ts";
 import type { JobKey, JobRecord } from "../stores/records.ts";
@@ -30,6 +31,7 @@ export async function explainJobWait(
 ): Promise<JobWait | undefined> {
   const { id, work, dueAt } = record;
   if (record.status !== "pending" || record.worker !== undefined) return undefined;
+  if (dueAt === undefined && factsOf(record).after) return explainDependencies(store, record);
   if (dueAt === undefined) {
     return { reason: "ordered", message: `${id} waits for an earlier run of its schedule` };
   }
@@ -52,7 +54,14 @@ export async function explainJobWait(
     group,
     now,
     dueAt,
-    delay: tasks.length > 1 ? "backoff" : debounceKey === undefined ? "delayed" : "debounced",
+    delay:
+      tasks.at(-1)?.snoozedAt !== undefined
+        ? "snoozed"
+        : tasks.length > 1
+          ? "backoff"
+          : debounceKey === undefined
+            ? "delayed"
+            : "debounced",
     isBehindInGroup: ahead.inGroup !== undefined,
     isBehindSameKey: ahead.sameKey !== undefined,
     workers: workers.map(({ id, concurrency }) => {
@@ -96,6 +105,28 @@ export async function explainJobWait(
   };
 }
 
+async function explainDependencies(store: Store, record: JobRecord): Promise<JobWait> {
+  const decision = await decideForJob(store, record);
+  if (decision.action !== "wait") {
+    const fate = decision.action === "start" ? "its dependencies have succeeded" : decision.message;
+    return {
+      reason: "dependency",
+      message: `${record.id} waits for a worker to notice that ${fate}`,
+    };
+  }
+  const { blockedBy } = decision;
+  const failed = blockedBy.find(({ status }) => status === "failed");
+  const others = blockedBy.length > 1 ? ` and ${blockedBy.length - 1} more` : "";
+  const cause = failed
+    ? `${failed.id}, which has failed: retry it, or cancel this Job`
+    : `${blockedBy[0]?.id}${others}`;
+  const ids = blockedBy
+    .map(({ id }) => id)
+    .sort()
+    .slice(0, MAX_BLOCKERS);
+  return { reason: "dependency", message: `${record.id} waits for ${cause}`, blockedBy: ids };
+}
+
 interface Circumstances {
   readonly work: string;
   readonly group: string | undefined;
@@ -115,6 +146,10 @@ function describeWait(
       return "is delayed";
     case "backoff":
       return "waits for its next attempt";
+    case "snoozed":
+      return "was snoozed by its handler";
+    case "dependency":
+      return "waits for another Job";
     case "debounced":
       return isDue ? "waits for the previous Job with its debounce key" : "is debounced";
     case "paused": {

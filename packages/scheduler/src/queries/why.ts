@@ -14,7 +14,8 @@ import {
 import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf } from "@mesh/jobs";
 import { begunOf } from "../events.ts";
-import { readJob, type WorkState } from "../jobs/record.ts";
+import { decodeOutcome } from "../handlers/values.ts";
+import { factsOf, readJob, type WorkState } from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts, type JobTemplate, stateOf } from "../schedules/decide.ts";
 import { pauseText, unknownSchedule } from "../schedules/manage.ts";
@@ -120,12 +121,19 @@ export interface JobDetails {
   readonly endedAt?: Date | undefined;
   /** The message of the last finished attempt, such as its error. */
   readonly message?: string | undefined;
+  /** What the handler of a definition returned. */
+  readonly result?: unknown;
+  /** Why that could not be stored. The Job has succeeded all the same. */
+  readonly resultError?: string | undefined;
+  /** The Jobs that had to succeed first. */
+  readonly after?: readonly string[] | undefined;
 }
 
 export function jobDetails(record: JobRecord): JobDetails {
   const { namespace, id, work, createdAt } = record;
   const { status, attempts, startedAt, endedAt, message } = resultOf(record);
   const { input, group, priority } = readJob(record).job.spec;
+  const { value: result, error: resultError } = decodeOutcome(record.result);
   return {
     namespace,
     id,
@@ -133,6 +141,7 @@ export function jobDetails(record: JobRecord): JobDetails {
     status,
     attempts,
     createdAt: new Date(createdAt),
+    ...present({ result, resultError, after: factsOf(record).after }),
     ...present({ input, group, priority, startedAt, endedAt, message }),
   };
 }

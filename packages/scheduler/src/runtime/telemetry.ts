@@ -74,8 +74,9 @@ function telemetryOf({
         const began = performance.now();
         let outcome = "failed";
         try {
-          await attempt();
+          const result = await attempt();
           outcome = "succeeded";
+          return result;
         } catch (error) {
           const { name, message } = summaryOf(error);
           span.recordException({ name, message, stack: messageOf(error) });

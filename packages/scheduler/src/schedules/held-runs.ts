@@ -84,16 +84,25 @@ export function releaseRuns(
   { active, now }: { readonly active: number; readonly now: Instant },
 ): readonly JobWrite[] {
   const count = startableRuns(spec.concurrencyPolicy, { active, waiting: held.length });
-  return held.slice(0, count).map((record) => release(record, now));
+  return held.slice(0, count).map((record) => releaseHeld(record, now));
 }
 
 /** The state is recreated, so that the time spent held does not count towards a deadline. */
-function release(before: JobRecord, now: Instant): JobWrite {
+export function releaseHeld(before: JobRecord, now: Instant): JobWrite {
   const held = readJob({ ...before, createdAt: now });
   const budget = held.job.budget && { ...held.job.budget, startedAt: now };
   const state = budget === undefined ? held : { ...held, job: { ...held.job, budget } };
   const { wake } = transitionJob(state, { type: "timeReached", at: now });
   const version = before.version + 1;
   const history = historyText(state);
-  return { before, next: { ...before, version, dueAt: now, wakeAt: wake?.at, history } };
+  return {
+    before,
+    next: {
+      ...before,
+      version,
+      dueAt: Math.max(now, factsOf(before).startAt ?? now),
+      wakeAt: wake?.at,
+      history,
+    },
+  };
 }

@@ -88,6 +88,7 @@ export async function applySchedule(
   checkCronJob(cronJob);
   const { kind: _, jobTemplate, ...spec } = cronJob;
   const template = checkTemplate(jobTemplate);
+  await runtime.definitions?.checkInput(jobTemplate);
   const { store, zones } = runtime;
   // A spec that is wrong is refused here, before anything is asked of the store.
   const errors = checkSchedule(spec, { zones }).filter(({ severity }) => severity === "error");

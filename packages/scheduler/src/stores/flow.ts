@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import type { Edge } from "./job-data.ts";
 import type { JobKey, JobRecord } from "./records.ts";
 
 // The part of a store that flow control needs. It only reads and writes: `flow/` decides.
@@ -83,6 +84,7 @@ export interface FlowTransaction {
 
   /** Returns the Jobs that were stored: those whose id and unique key were both free. */
   insert(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
+  addEdges(edges: readonly Edge[]): Promise<void>;
   load(keys: readonly JobKey[]): Promise<readonly JobRecord[]>;
   /** The unfinished Jobs that hold these keys. With `locks`, no worker claims them until commit. */
   findByKey(

@@ -6,6 +6,8 @@ export interface JobKey {
   readonly id: string;
 }
 
+export const DEFAULT_NAMESPACE = "default";
+
 export const keyText = ({ namespace, id }: JobKey): string => `${namespace}/${id}`;
 
 /** What a schedule is found by. */
@@ -41,6 +43,8 @@ export interface JobRecord extends JobKey {
   readonly run?: string | undefined;
   /** Until then a worker has prefetched the waiting Job. Any write ends the reservation. */
   readonly reservedUntil?: Instant | undefined;
+  /** What its handler returned, as the JSON of an `Outcome`. */
+  readonly result?: string | undefined;
   /** Set on a new Job that uses flow control. For a loaded one, `flowOf` derives it. */
   readonly flow?: FlowColumns | undefined;
 }

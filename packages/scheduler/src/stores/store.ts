@@ -9,6 +9,7 @@ import type {
   Steps,
 } from "./filters.ts";
 import type { FlowStore } from "./flow.ts";
+import type { JobDataStore } from "./job-data.ts";
 import type { ManageStore } from "./manage.ts";
 import type { News, StoreWarning } from "./notifications.ts";
 import type {
@@ -37,6 +38,7 @@ export interface Store {
   readonly flow?: FlowStore | undefined;
   /** Needed by `jobs`, `counts`, `retryMany` and `cancelMany`. */
   readonly manage?: ManageStore | undefined;
+  readonly jobData?: JobDataStore | undefined;
   /** Creates or migrates the tables. Refuses those of a newer release. */
   open(): Promise<void>;
   /**
@@ -80,7 +82,7 @@ export interface Store {
   nextDueAt(works: readonly string[], of: "waiting" | "claimed"): Promise<Instant | undefined>;
   /** Updates Jobs, and returns those without a version conflict. Retries notify workers. */
   saveJobs(writes: readonly JobWrite[]): Promise<readonly JobKey[]>;
-  /** Renews the leases of unchanged Jobs, and returns their keys. */
+  /** Renews the leases of unchanged Jobs that are not locked, and returns their keys. */
   keepJobs(jobs: readonly JobRecord[], leaseMs: number): Promise<readonly JobKey[]>;
   /** Jobs whose `wakeAt` has come, the earliest first. */
   wakingJobs(limit: number): Promise<readonly JobRecord[]>;

@@ -1,4 +1,13 @@
-import { type Check, flag, isLabel, isPlainMap, mapOf, oneOf, quote } from "@mesh/input";
+import {
+  type Check,
+  flag,
+  isLabel,
+  isPlainMap,
+  mapOf,
+  numberFrom,
+  oneOf,
+  quote,
+} from "@mesh/input";
 import { typeError } from "../errors.ts";
 import type { JobKey, ScheduleKey } from "../stores/records.ts";
 import { being, check, keyName, namespaceOf, nameUpTo, whatever } from "./input.ts";
@@ -36,6 +45,11 @@ const OPTIONS = {
   remove: { namespace },
   pauseWork: { namespace, group: keyName, until: whatever, reason: nameUpTo(200) },
   resumeWork: { namespace, group: keyName },
+  waitFor: {
+    namespace,
+    timeoutSeconds: numberFrom(0.001, 1_000_000),
+    signal: being((value) => typeof Object(value).throwIfAborted === "function", "an AbortSignal"),
+  },
   whyJob: { namespace },
   job: { namespace },
   retry: { namespace },

@@ -7,6 +7,7 @@ import {
   flag,
   isLabel,
   isPlainMap,
+  listOf,
   mapOf,
   numberFrom,
   oneOf,
@@ -17,8 +18,8 @@ import {
 } from "@mesh/input";
 import { createJob, type JobSpecError } from "@mesh/jobs";
 import { rangeError, typeError } from "../errors.ts";
-import type { JobTemplate } from "../schedules/decide.ts";
-import { DEFAULT_NAMESPACE } from "../worker/execute.ts";
+import type { WorkSpec } from "../jobs/record.ts";
+import { DEFAULT_NAMESPACE } from "../stores/records.ts";
 import type { WorkDefinition } from "../worker/handler.ts";
 
 export type { When } from "./instants.ts";
@@ -75,6 +76,7 @@ const optionsShape = mapOf(
   },
   {
     work: handlers,
+    middleware: listOf(callable),
     authorize: callable,
     title: nameUpTo(100),
     onEvent: callable,
@@ -122,18 +124,22 @@ const TEMPLATE = {
   countsLost: flag,
   priority: wholeNumber(-(2 ** 31), 2 ** 31 - 1),
   group: keyName,
-} satisfies Record<Exclude<keyof JobTemplate, "work">, Check>;
+} satisfies Record<Exclude<keyof WorkSpec, "work" | "name">, Check>;
 
 function definition(value: unknown, pointer: string, problems: Diagnostic[]): void {
   const { input: _, group: __, ...defaultFields } = TEMPLATE;
   const { defaults, concurrency, rateLimit, ordered } = value as WorkDefinition;
   const limitFields = { concurrency: whatever, rateLimit: whatever, ordered: whatever };
   const before = problems.length;
-  mapOf({ handler: callable }, { ...limitFields, defaults: mapOf({}, defaultFields) })(
-    value,
-    pointer,
-    problems,
-  );
+  mapOf(
+    { handler: callable },
+    {
+      ...limitFields,
+      input: schema,
+      middleware: listOf(callable),
+      defaults: mapOf({}, defaultFields),
+    },
+  )(value, pointer, problems);
   problems.push(...checkFlowLimits({ concurrency, rateLimit, ordered }, pointer));
   if (problems.length > before) return;
   try {
@@ -145,6 +151,22 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
   }
 }
 
+const MAX_DEPENDENCIES = 1_000;
+
+const dependencyIds: Check = (value, pointer, problems) => {
+  if (!Array.isArray(value) || value.length <= MAX_DEPENDENCIES)
+    return listOf(keyName)(value, pointer, problems);
+  const help = "wait for groups of them with intermediate Jobs";
+  problems.push(
+    problem("limit.range", pointer, `must have at most ${MAX_DEPENDENCIES} ids`, { help }),
+  );
+};
+
+const schema = being(
+  (value) => hasCall("validate")(Object(value)["~standard"]),
+  "a Standard Schema, as from zod or valibot",
+);
+
 const delaySeconds = numberFrom(0, 366 * 86_400);
 const jobFields = mapOf(
   { work: workName },
@@ -153,6 +175,7 @@ const jobFields = mapOf(
     id: keyName,
     startAt: whatever,
     unique: keyName,
+    after: dependencyIds,
     debounce: mapOf({ key: keyName, seconds: delaySeconds }, { maxSeconds: delaySeconds }),
   },
 );
@@ -161,7 +184,9 @@ const jobShape: Check = (value, pointer, problems) => {
   jobFields(value, pointer, problems);
   const job = value as { readonly debounce?: Debounce; readonly [field: string]: unknown };
   if (problems.length > 0 || job.debounce === undefined) return;
-  for (const field of ["id", "unique", "startAt"].filter((name) => job[name] !== undefined)) {
+  for (const field of ["id", "unique", "startAt", "after"].filter(
+    (name) => job[name] !== undefined,
+  )) {
     const help = "remove one of them: debounce decides which Job runs, and when";
     problems.push(problem("shape.type", `/${field}`, "cannot be combined with debounce", { help }));
   }

@@ -1,4 +1,5 @@
 import { crashIsolationMs, currentTask, deadlineOf } from "@mesh/jobs";
+import type { AttemptEnding } from "../handlers/tools.ts";
 import type { WorkState } from "../jobs/record.ts";
 import { readJob } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
@@ -6,7 +7,7 @@ import { inNeutralContext } from "../runtime/neutral-context.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/timers.ts";
 import { stateOf } from "../schedules/decide.ts";
 import type { JobRecord } from "../stores/records.ts";
-import { type AttemptEnding, endOf, LOST, runHandler } from "./execute.ts";
+import { endOf, LOST, runHandler } from "./execute.ts";
 import type { Handler } from "./handler.ts";
 import { recordAttempt } from "./pace.ts";
 import { giveBack, report, reportLate } from "./report.ts";
@@ -42,12 +43,15 @@ export function startAttempt(
   if (spec.activeDeadlineSeconds || spec.attemptDeadlineSeconds) watchDeadline(worker, attempt);
   const handler = worker.handlers.get(record.work) as Handler;
   const signal = (): AbortSignal => signalOf(attempt);
-  const around = worker.runtime.telemetry?.around;
-  runHandler(handler, { record, spec, signal, around }, (ending) => {
-    if (attempt.ending === undefined) finish(worker, attempt, ending);
-    // It was abandoned. If its result cannot be stored, the retry does the work.
-    else reportLate(worker, attempt, ending).catch(() => undefined);
-  });
+  runHandler(
+    handler,
+    { runtime: worker.runtime, attempt, spec, signal, tools: undefined },
+    (ending) => {
+      if (attempt.ending === undefined) finish(worker, attempt, ending);
+      // It was abandoned. If its result cannot be stored, the retry does the work.
+      else reportLate(worker, attempt, ending).catch(() => undefined);
+    },
+  );
 }
 
 /** Frees the slot and stores the ending. */
@@ -87,12 +91,13 @@ function forget(worker: WorkerState, attempt: Running): void {
 
 /** Undoes the claim of an interrupted attempt, or else records it as lost. */
 async function release(worker: WorkerState, attempt: Running): Promise<void> {
-  if (!(await giveBack(worker, [attempt]))) await report(worker, attempt, LOST);
+  if (!(await giveBack(worker, [attempt])))
+    await report(worker, attempt, { ...LOST, completion: attempt.ending?.completion });
 }
 
 /** A handler that fails because its process stops or lost the lease has not failed the work. */
 const isCutShort = ({ isInterrupted, ending }: Running): boolean =>
-  isInterrupted && ending?.status === "failed";
+  isInterrupted && ending?.status === "failed" && ending.snoozeUntil === undefined;
 
 function clearTimers({ deadlineTimer, graceTimer }: Running): void {
   clearTimeout(deadlineTimer);

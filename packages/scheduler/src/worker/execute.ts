@@ -1,18 +1,20 @@
 import { createHash } from "node:crypto";
 import type { Instant } from "@mesh/input";
-import { currentTask, type JobEvent, type TaskEnding } from "@mesh/jobs";
+import type { TransitionEvent } from "@mesh/jobs";
+import { currentTask, type TaskEnding } from "@mesh/jobs";
+import type { AttemptHandle } from "../handlers/attempt.ts";
+import { storedResults } from "../handlers/compose.ts";
+import { isPermanentError } from "../handlers/permanent-error.ts";
+import type { AttemptEnding, Tools } from "../handlers/tools.ts";
+import { toolsOf } from "../handlers/tools.ts";
 import type { WorkSpec } from "../jobs/record.ts";
 import { factsOf, readJob } from "../jobs/record.ts";
 import type { Sending } from "../jobs/transitions.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
 import type { JobRecord } from "../stores/records.ts";
-import type { Around, Handler, JobContext } from "./handler.ts";
+import { DEFAULT_NAMESPACE } from "../stores/records.ts";
+import type { Handler, JobContext } from "./handler.ts";
 import { exitCodeOf, messageOf } from "./thrown.ts";
-
-/** How a handler ended, with the value that it threw. */
-export type AttemptEnding = TaskEnding & { readonly error?: unknown };
-
-export const DEFAULT_NAMESPACE = "default";
 
 /** An attempt whose process died, or gave it back: it costs the Job no attempt. */
 export const LOST = {
@@ -24,11 +26,9 @@ export const LOST = {
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
 
 /** What an attempt's context is made of. */
-interface AttemptSource {
-  readonly record: JobRecord;
+interface AttemptSource extends AttemptHandle {
   readonly spec: WorkSpec;
-  readonly signal: () => AbortSignal;
-  readonly around?: Around | undefined;
+  tools: Tools | undefined;
 }
 
 /** Runs the handler once, and calls `onEnd` asynchronously with how it ended. */
@@ -37,7 +37,8 @@ export function runHandler(
   source: AttemptSource,
   onEnd: (ending: AttemptEnding) => void,
 ): void {
-  const { record, around } = source;
+  const { record } = source.attempt;
+  const around = source.runtime.telemetry?.around;
   const context = contextOf(source);
   const run = (): unknown => (handler as Handler<unknown>)(context);
   const result = inNeutralContext(() => {
@@ -48,22 +49,43 @@ export function runHandler(
       return Promise.reject(error);
     }
   });
+  const end = (ending: AttemptEnding): unknown =>
+    source.tools === undefined ? onEnd(ending) : source.tools.finish(ending).then(onEnd);
   void result.then(
-    () => onEnd(SUCCESS),
-    (error: unknown) =>
-      onEnd({ status: "failed", exitCode: exitCodeOf(error), message: messageOf(error), error }),
+    (value) => end(successOf(value)),
+    (error: unknown) => end(failureOf(error)),
   );
+}
+
+function successOf(value: unknown): AttemptEnding {
+  const result = storedResults.get(value as object);
+  return result === undefined ? SUCCESS : { status: "stopped", exitCode: 0, result };
+}
+
+function failureOf(error: unknown): AttemptEnding {
+  const isPermanent = isPermanentError(error);
+  return {
+    status: "failed",
+    exitCode: exitCodeOf(error),
+    message: messageOf(error),
+    isPermanent,
+    error,
+  };
 }
 
 /** The end of the current attempt, as an event of its Job. */
 export function endOf(
   { record }: { readonly record: JobRecord },
-  { error, ...ending }: AttemptEnding,
+  { error, result, snoozeUntil: until, completion, ...ending }: AttemptEnding,
   at: Instant,
 ): Sending {
   const state = readJob(record);
-  const event: JobEvent = { type: "taskReported", taskId: currentTask(state).id, at, ...ending };
-  return { record, state, event, error };
+  const taskId = currentTask(state).id;
+  const event: TransitionEvent =
+    until === undefined
+      ? { type: "taskReported", taskId, at, ...ending }
+      : { type: "taskSnoozed", taskId, at, until };
+  return { record, state, event, error, result, completion };
 }
 
 const SOURCE = Symbol("source");
@@ -82,18 +104,30 @@ const IDEMPOTENCY_KEY: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
   get(this: WithSource): string {
-    return idempotencyKeyOf(this[SOURCE].record);
+    return idempotencyKeyOf(this[SOURCE].attempt.record);
   },
 };
 
 function contextOf(source: AttemptSource): JobContext {
-  const { record, spec } = source;
+  const { spec } = source;
+  const { record } = source.attempt;
+  const attempt = record.history === undefined ? 1 : currentTask(readJob(record)).restartCount + 1;
+  const tools = (): Tools => {
+    source.tools ??= toolsOf(source, attempt);
+    return source.tools;
+  };
   const { scheduledAt, standsFor } = factsOf(record);
-  const context = {
+  const context: Omit<JobContext, "signal" | "idempotencyKey"> = {
     input: spec.input,
     runId: runIdOf(record),
     namespace: record.namespace,
-    attempt: record.history === undefined ? 1 : currentTask(readJob(record)).restartCount + 1,
+    work: record.work,
+    attempt,
+    step: (name, run) => tools().step(name, run),
+    progress: (value) => tools().progress(value),
+    log: (text) => tools().log(text),
+    snooze: (options) => tools().snooze(options),
+    complete: (options) => tools().complete(options),
     scheduledAt: scheduledAt === undefined ? undefined : new Date(scheduledAt),
     missed: standsFor && { since: new Date(standsFor.firstAt), count: standsFor.count },
   };

@@ -1,4 +1,6 @@
 import type { FlowLimits } from "@mesh/concurrency";
+import type { InputSchema } from "../handlers/schema.ts";
+import type { Stored } from "../handlers/values.ts";
 import type { WorkSpec } from "../jobs/record.ts";
 import type { JobRecord } from "../stores/records.ts";
 
@@ -27,26 +29,66 @@ export interface WorkContext<Input = unknown> {
 export interface JobContext<Input = unknown> extends WorkContext<Input> {
   /** A UUID that all attempts of this Job share and no other Job has, even if its id is reused. */
   readonly idempotencyKey: string;
+  /** The name of the handler. */
+  readonly work: string;
+  /**
+   * Runs `run` and stores its result as JSON. Later attempts get that result without running it.
+   */
+  readonly step: <T>(name: string, run: () => T) => Promise<Stored<Awaited<T>>>;
+  /** Publishes a JSON value of at most 4 KiB, which `job(id)` returns as `progress`. */
+  readonly progress: (value: unknown) => void;
+  /** Appends a line to the Job's log. */
+  readonly log: (text: string) => void;
+  /** Return this to free the slot and start again later, without using an attempt. */
+  readonly snooze: (options: { readonly seconds: number }) => Snoozed;
+  /**
+   * Makes the Job succeed if and only if `transaction` commits, and resolves to `result`. It
+   * rejects if the attempt no longer has the Job: then roll back.
+   */
+  readonly complete: <T = undefined>(options: CompleteOptions<T>) => Promise<T>;
 }
+
+/** The argument of `complete`. */
+export interface CompleteOptions<Result = unknown> {
+  /** An open transaction on the store's database, as for `enqueue`. */
+  readonly transaction: unknown;
+  readonly result?: Result;
+}
+
+declare const SNOOZED: unique symbol;
+
+/** What `snooze` returns. It is no part of the type of a Job's result. */
+export interface Snoozed {
+  readonly [SNOOZED]: true;
+}
+
+/** Wraps each attempt. `next` runs the rest, and resolves to the handler's result. */
+export type Middleware = (context: JobContext, next: () => Promise<unknown>) => unknown;
 
 /** Values for the fields that a Job or a schedule's template leaves out. */
 export type JobDefaults = Omit<WorkSpec, "name" | "work" | "input" | "group">;
 
 /** A handler with its limits and the defaults of its Jobs. */
-export interface WorkDefinition<Input = unknown> extends FlowLimits {
-  readonly handler: (context: JobContext<Input>) => unknown;
+export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input>
+  extends FlowLimits {
+  /** Checks what `enqueue` is given. The handler gets its output. */
+  readonly input?: InputSchema<Given, Input> | undefined;
+  /** Its return value is stored as the Job's result. */
+  readonly handler: (context: JobContext<Input>) => Result;
   readonly defaults?: JobDefaults | undefined;
+  /** Runs inside the scheduler's own middleware. */
+  readonly middleware?: readonly Middleware[] | undefined;
 }
 
-/** Returns its argument, with the type of the input inferred from the handler. */
-export function defineWork<Input = unknown>(
-  definition: WorkDefinition<Input>,
-): WorkDefinition<Input> {
+/** Returns its argument, with the types of the input and the result inferred. */
+export function defineWork<Input = unknown, Result = unknown, Given = Input>(
+  definition: WorkDefinition<Input, Result, Given>,
+): WorkDefinition<NoInfer<Input>, NoInfer<Result>, NoInfer<Given>> {
   return definition;
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
-type AnyDefinition = WorkDefinition<any>;
+type AnyDefinition = WorkDefinition<any, unknown, unknown>;
 
 /** Handlers by name, as functions or definitions. */
 export type JobHandlers = Readonly<Record<string, AnyDefinition["handler"] | AnyDefinition>>;

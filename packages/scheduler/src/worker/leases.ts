@@ -2,7 +2,8 @@ import type { Instant } from "@mesh/input";
 import { currentTask, isTerminalTask } from "@mesh/jobs";
 import { readJobs } from "../jobs/maintenance.ts";
 import { readJob } from "../jobs/record.ts";
-import { sendEvents } from "../jobs/transitions.ts";
+import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
+import type { JobRecord } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 import { abort, isSameAttempt } from "./active-jobs.ts";
 import { endOf, LOST } from "./execute.ts";
@@ -11,6 +12,8 @@ import type { Running, WorkerState } from "./state.ts";
 
 /** A suspended machine looks like a blocked event loop, and must not get leases of hours. */
 const MAX_EXTENSION_MS = 30 * 60_000;
+/** When to try again for a Job whose row was locked. */
+const LOCKED_MS = 100;
 const EXTENSION_LASTS_MS = 60 * 60_000;
 
 /** The lease to ask for now: longer than configured if the event loop was recently blocked. */
@@ -47,7 +50,7 @@ function detectBlocking(worker: WorkerState): number {
 }
 
 /** Renews the leases, and aborts attempts that were cancelled, timed out or taken over. */
-export async function renewLeases(worker: WorkerState): Promise<undefined> {
+export async function renewLeases(worker: WorkerState): Promise<Instant | undefined> {
   const { store } = worker.runtime;
   const attempts = [...worker.running].filter((attempt) => needsRenewal(worker, attempt));
   if (attempts.length === 0) return;
@@ -68,8 +71,14 @@ export async function renewLeases(worker: WorkerState): Promise<undefined> {
   if (changed.length === 0) return;
   const found = await store.loadJobs(changed.map(({ record }) => record));
   const byKey = new Map(found.map((record) => [keyText(record), record]));
+  let retryAt: Instant | undefined;
   for (const attempt of changed) {
     const record = byKey.get(keyText(attempt.record));
+    if (record !== undefined && isSameJob(record, attempt.record)) {
+      const isLocked = record.version === attempt.record.version;
+      if (isLocked) retryAt = store.now() + LOCKED_MS;
+      if (isLocked || hasCompletedItself(attempt, record)) continue;
+    }
     const state = record?.worker === worker.id ? readJob(record) : undefined;
     if (record === undefined || !state || !isSameAttempt(worker, attempt, { record, state })) {
       const isCancelled = record?.status === "cancelled" && attempt.record.reservedUntil;
@@ -83,6 +92,20 @@ export async function renewLeases(worker: WorkerState): Promise<undefined> {
     if (task.desiredStatus === "running") continue;
     abort(worker, attempt, state.job.status === "cancelled" ? "cancelled" : "deadline");
   }
+  return retryAt;
+}
+
+/** After `complete`, the handler may run on without a lease. */
+function hasCompletedItself(attempt: Running, stored: JobRecord): boolean {
+  if (stored.status !== "succeeded") return false;
+  const [known, state] = [readJob(attempt.record), readJob(stored)];
+  // A late success of an earlier attempt leaves a message.
+  const isOwn =
+    state.tasks.length === known.tasks.length &&
+    !isStartedAnew(known, state) &&
+    !currentTask(state).message;
+  if (isOwn) attempt.leaseEndsAt = Infinity;
+  return isOwn;
 }
 
 /** A result is normally stored long before the lease of its attempt matters. */
@@ -149,6 +172,7 @@ export function reclaimer(worker: WorkerState): () => Promise<Instant | undefine
       runtime,
       expired.map((job) => endOf(job, LOST, at)),
     );
-    return store.nextDueAt(works, "claimed");
+    const nextAt = await store.nextDueAt(works, "claimed");
+    return nextAt === undefined || records.length > 0 ? nextAt : Math.max(nextAt, at + LOCKED_MS);
   };
 }

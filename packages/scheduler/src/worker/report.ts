@@ -1,10 +1,11 @@
 import { currentTask, lateSuccess } from "@mesh/jobs";
+import type { AttemptEnding } from "../handlers/tools.ts";
 import { flowOf, readJob } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { isStoreError } from "../stores/errors.ts";
 import type { JobRecord } from "../stores/records.ts";
-import { type AttemptEnding, endOf } from "./execute.ts";
+import { endOf } from "./execute.ts";
 import type { Running, WorkerState } from "./state.ts";
 
 /** How long a result is kept for a database that is down or locked. */
@@ -71,7 +72,7 @@ export async function reportLate(
       }
       return;
     }
-    if (!(await worker.send({ record, state, event }))?.wasIgnored) return;
+    if (!(await worker.send({ record, state, event, result: ending.result }))?.wasIgnored) return;
   }
 }
 
@@ -97,7 +98,7 @@ export function givenBack(record: JobRecord, dueAt: number): JobRecord {
 
 /**
  * Undoes the claims of Jobs whose work was not done because the process stops: that is no attempt.
- * Answers whether all of them could be given back.
+ * Returns whether all of them could be given back.
  */
 export async function giveBack(
   { runtime }: WorkerState,

@@ -1,3 +1,4 @@
+import { resolveDependencies } from "../jobs/dependencies.ts";
 import { passTime } from "../jobs/maintenance.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { waitAtMost } from "../runtime/timers.ts";
@@ -32,7 +33,9 @@ export async function runUntilIdle(
     while (!isOver) {
       const before = worker.countStarted();
       const wakes = [await decideDue(runtime), await passTime(runtime)];
-      const hasMore = wakes.some((at) => at !== undefined && at <= now());
+      const hasMore =
+        (await resolveDependencies(runtime)) === "more" ||
+        wakes.some((at) => at !== undefined && at <= now());
       await worker.idle();
       // The end of a run can make its schedule due again.
       isOver ||= worker.isStopped() || (!hasMore && worker.countStarted() === before);

@@ -1,10 +1,11 @@
 import type { Instant } from "@mesh/input";
+import type { AttemptEnding } from "../handlers/tools.ts";
+import { resolveDependencies } from "../jobs/dependencies.ts";
 import { passTime } from "../jobs/maintenance.ts";
 import { readJob } from "../jobs/record.ts";
 import { sendEvents } from "../jobs/transitions.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
-import type { AttemptEnding } from "./execute.ts";
 import { endOf, runHandler } from "./execute.ts";
 import type { Handler } from "./handler.ts";
 
@@ -22,6 +23,7 @@ export async function passOnce(
   await store.flow?.prune();
   const decisions = await decideDue(runtime);
   const times = await passTime(runtime);
+  if ((await resolveDependencies(runtime)) === "more") return store.now();
   const claimed = await store.claimJobs({
     works,
     worker: "test",
@@ -36,7 +38,7 @@ export async function passOnce(
     const handler = handlers.get(record.work) as Handler;
     const signal = () => controller.signal;
     const ending = await new Promise<AttemptEnding>((end) =>
-      runHandler(handler, { record, spec, signal }, end),
+      runHandler(handler, { runtime, attempt: { record }, spec, signal, tools: undefined }, end),
     );
     await sendEvents(runtime, [endOf({ record }, ending, store.now())]);
   }

@@ -1,8 +1,8 @@
+import type { AttemptEnding } from "../handlers/tools.ts";
 import type { WorkSpec } from "../jobs/record.ts";
 import type { Sending, Sent } from "../jobs/transitions.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobRecord } from "../stores/records.ts";
-import type { AttemptEnding } from "./execute.ts";
 import type { Handler } from "./handler.ts";
 import type { Pace } from "./pace.ts";
 

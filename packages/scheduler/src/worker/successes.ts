@@ -1,9 +1,10 @@
 import { firstSuccessEvent } from "../events.ts";
+import type { AttemptEnding } from "../handlers/tools.ts";
+import { errorOf } from "../handlers/values.ts";
 import { firstSuccess } from "../jobs/writes.ts";
 import { inBatches } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { keyText } from "../stores/records.ts";
-import type { AttemptEnding } from "./execute.ts";
 import type { Running } from "./state.ts";
 
 // Most attempts are the first of their Job, and succeed. That is stored as columns, from which
@@ -12,10 +13,13 @@ import type { Running } from "./state.ts";
 /** Whether `successWriter` can store this ending. */
 export function isFirstSuccess(
   { record, isReleased }: Running,
-  { status }: AttemptEnding,
+  { status, result }: AttemptEnding,
 ): boolean {
   return (
-    status === "stopped" && !isReleased && (record.history ?? record.scheduleUid) === undefined
+    status === "stopped" &&
+    !isReleased &&
+    !errorOf(result) &&
+    (record.history ?? record.scheduleUid) === undefined
   );
 }
 
@@ -29,8 +33,12 @@ export function successWriter(
 ): (attempt: Running) => void {
   return inBatches(async (attempts: readonly Running[]) => {
     const at = store.now();
-    const writes = attempts.map(({ record, ttlSeconds }) =>
-      firstSuccess(record, { at, keepSeconds: ttlSeconds ?? retention.jobSeconds }),
+    const writes = attempts.map(({ record, ttlSeconds, ending }) =>
+      firstSuccess(record, {
+        at,
+        keepSeconds: ttlSeconds ?? retention.jobSeconds,
+        result: ending?.result,
+      }),
     );
     const keys = await store.saveJobs(writes).catch(() => []);
     const written = keys.length === writes.length ? undefined : new Set(keys.map(keyText));

@@ -7,6 +7,7 @@ import { memoryStore } from "../../src/stores/memory/store.ts";
 import { placedContract } from "../contracts/assignments.ts";
 import { overviewContract } from "../contracts/attention.ts";
 import { enqueueManyContract } from "../contracts/enqueue-many.ts";
+import { handlerContract } from "../contracts/handlers.ts";
 import { jobContract, type StoreUnderTest } from "../contracts/jobs.ts";
 import { manageContract } from "../contracts/manage.ts";
 import { prefetchContract } from "../contracts/prefetch.ts";
@@ -42,6 +43,7 @@ for (const [name, make] of Object.entries({ memory, sqlite })) {
   jobContract(name, make);
   enqueueManyContract(name, make);
   scheduleContract(name, make);
+  handlerContract(name, make);
   manageContract(name, make);
   placedContract(name, make);
   overviewContract(name, make);

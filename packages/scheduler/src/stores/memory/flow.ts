@@ -19,6 +19,7 @@ import type { News } from "../notifications.ts";
 import type { JobKey, JobRecord } from "../records.ts";
 import { isFree, keyText } from "../records.ts";
 import type { Store } from "../store.ts";
+import { edgeKey } from "./job-data.ts";
 import type { Tables } from "./tables.ts";
 
 /** Flow control in memory, and the claims that it governs. */
@@ -35,14 +36,20 @@ interface FlowTables {
 }
 
 export function memoryFlow(
-  { jobs }: Tables,
+  { jobs, edges }: Tables,
   now: () => Instant,
   notify: (news: News) => void,
 ): MemoryFlow {
   const tables: FlowTables = { jobs, handlers: new Map(), pauses: new Map(), starts: new Set() };
   const { handlers, pauses, starts } = tables;
   const workers = new Map<string, WorkerRecord>();
-  const tx = { ...claimOperations(tables, now), ...enqueueOperations(tables, now, notify) };
+  const tx: FlowTransaction = {
+    async addEdges(added) {
+      for (const edge of added) edges.set(edgeKey(edge), { ...edge });
+    },
+    ...claimOperations(tables, now),
+    ...enqueueOperations(tables, now, notify),
+  };
   const turns = new Map<string, Turn>();
   /** By handler: when its last claim expected the next Job to become claimable. */
   const blockedUntil = new Map<string, Instant>();

@@ -17,6 +17,7 @@ import { isFree, KEPT_RUNS, keyText } from "../records.ts";
 import type { Store } from "../store.ts";
 import { dueBy, placeCalls } from "./assignments.ts";
 import { memoryFlow } from "./flow.ts";
+import { memoryJobData, removeJobData } from "./job-data.ts";
 import { listCalls } from "./lists.ts";
 import { isKeyTaken, memoryManage } from "./manage.ts";
 import type { Tables } from "./tables.ts";
@@ -25,6 +26,8 @@ import type { Tables } from "./tables.ts";
 export function memoryStore(now: () => Instant): Store {
   const tables: Tables = {
     jobs: new Map(),
+    data: new Map(),
+    edges: new Map(),
     schedules: new Map(),
     ledger: new Map(),
     evidence: new Map(),
@@ -33,6 +36,7 @@ export function memoryStore(now: () => Instant): Store {
   const tell = (news: News): void => {
     for (const listener of listeners) listener(news);
   };
+  const ofJobs = jobCalls(tables, now, tell);
   return {
     open: async () => {},
     openWithin: async () => {},
@@ -43,7 +47,8 @@ export function memoryStore(now: () => Instant): Store {
       listeners.add(listener);
       return () => void listeners.delete(listener);
     },
-    ...jobCalls(tables, now, tell),
+    ...ofJobs,
+    jobData: memoryJobData(tables, ofJobs.saveJobs),
     ...placeCalls(tables, now, tell),
     ...scheduleCalls(tables, now, tell),
     manage: memoryManage(tables),
@@ -117,13 +122,17 @@ function jobCalls({ jobs, ...tables }: Tables, now: () => Instant, notify: (news
 const isUnchanged = (read: JobRecord, stored: JobRecord | undefined): boolean =>
   stored?.version === read.version && stored.createdAt === read.createdAt;
 
-function writeJob({ jobs, ledger }: Tables, { before, next, final }: JobWrite): boolean {
+function writeJob(tables: Tables, { before, next, final }: JobWrite): boolean {
+  const { jobs, ledger } = tables;
   const key = keyText(before);
   if (!isUnchanged(before, jobs.get(key))) return false;
   if (before.status === "failed" && next?.status === "pending" && isKeyTaken(jobs, next))
     return false;
   if (next !== undefined) jobs.set(key, next);
-  else jobs.delete(key);
+  else {
+    jobs.delete(key);
+    removeJobData(tables, before);
+  }
   const row = final && ledger.get(rowKey(final));
   if (row !== undefined) ledger.set(rowKey(row), { ...row, ...final });
   return true;

@@ -1,8 +1,12 @@
 import type { Instant } from "@mesh/input";
+import type { Edge, EdgeState, JobDataEntry } from "../job-data.ts";
 import type { JobRecord, LedgerRecord, ScheduleRecord } from "../records.ts";
 
 export interface Tables {
   readonly jobs: Map<string, JobRecord>;
+  /** By Job, then by kind and name. */
+  readonly data: Map<string, Map<string, JobDataEntry>>;
+  readonly edges: Map<string, Edge & { finalStatus?: EdgeState["status"] }>;
   readonly schedules: Map<string, ScheduleRecord>;
   readonly ledger: Map<string, LedgerRecord>;
   /** Evidence by schedule, each with its instant. */

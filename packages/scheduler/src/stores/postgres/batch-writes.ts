@@ -27,13 +27,15 @@ export function batchWrites({ run, table }: Database): Pick<JobDriver, "insertNe
         claimed_at = i.claimed_at,
         ended_at = i.ended_at,
         wake_at = i.wake_at,
+        result = i.result,
         due_at = null,
         lease_expires_at = null,
         remote_state = null,
         reserved_until = null
       from unnest(${texts("$2")}, ${texts("$3")}, ${numbers("$4")}, ${numbers("$5")},
-          ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")})
-        with ordinality as i(namespace, id, created_at, version, claimed_at, ended_at, wake_at, n)
+          ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")}, ${texts("$9")})
+        with ordinality as i(
+          namespace, id, created_at, version, claimed_at, ended_at, wake_at, result, n)
       where j.namespace = i.namespace and j.id = i.id
         and j.created_at + 0 = i.created_at and j.version = i.version - 1
       returning i.n - 1 as position)
@@ -72,6 +74,7 @@ export function batchWrites({ run, table }: Database): Pick<JobDriver, "insertNe
         "claimedAt",
         "endedAt",
         "wakeAt",
+        "result",
       ] as const;
       return run(complete, [worker, ...columnsOf(jobs, fields)]).then(([row]) =>
         (JSON.parse(row?.positions as string) as readonly number[]).map(

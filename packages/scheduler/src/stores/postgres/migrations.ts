@@ -5,10 +5,19 @@ import { failedRuns } from "./migrations/003-failed-runs.ts";
 import { queue } from "./migrations/004-queue.ts";
 import { flowControl } from "./migrations/005-flow-control.ts";
 import { jobCounts } from "./migrations/006-job-counts.ts";
+import { jobData } from "./migrations/007-job-data.ts";
 import { quote } from "./names.ts";
 
 /** Append only: a released migration never changes. Each is given the quoted schema name. */
-const MIGRATIONS = [createTables, listsAndPauses, failedRuns, queue, flowControl, jobCounts];
+const MIGRATIONS = [
+  createTables,
+  listsAndPauses,
+  failedRuns,
+  queue,
+  flowControl,
+  jobCounts,
+  jobData,
+];
 
 /** The migrations of the scheduler's tables in `schema`. */
 export const schedulerMigrations = (schema: string): PostgresMigrations => ({

@@ -15,6 +15,7 @@ import type { Row, Rows } from "./builder.ts";
 import { recordOf } from "./builder.ts";
 import type { Database, Run } from "./database.ts";
 import { flowStatements, GROUP, HANDLER, UNIQUE_KEY } from "./flow-statements.ts";
+import { EDGE } from "./job-data-statements.ts";
 import { jobOf, takenJob } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import type { JobDriver } from "./jobs.ts";
@@ -46,6 +47,8 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
           tryLock: async (name) => (await driver.tryLock?.(send, name)) ?? true,
           insert: (jobs) => write(send, ofJobs.insert, jobs),
           replace: (jobs) => write(send, sql.replace, jobs),
+          addEdges: async (items) =>
+            void (await send(ofJobs.data.addEdges, [{ columns: EDGE, items }])),
           load: (keys) => loadJobs(send, ofJobs, keys),
           async findByKey(items, options) {
             const text = options?.locks ? sql.lockByKey : sql.findByKey;

@@ -12,7 +12,7 @@ import type { Columns, Row } from "./builder.ts";
 export const JOB_COLUMNS = `
   j.namespace, j.id, j.version, j.work, j.status, j.spec, j.run, j.history, j.schedule_uid,
   j.created_at, j.due_at, j.wake_at, j.worker, j.claimed_at, j.ended_at,
-  j.lease_expires_at, j.remote_state, j.reserved_until`;
+  j.lease_expires_at, j.remote_state, j.reserved_until, j.result`;
 
 /** The condition for a Job that a worker holds, local or remote. */
 export const IS_HELD = "(j.lease_expires_at is not null or j.remote_state is not null)";
@@ -37,6 +37,7 @@ export function jobOf(row: Row): JobRecord {
     scheduleUid: row.schedule_uid ?? undefined,
     run: row.run ?? undefined,
     reservedUntil: row.reserved_until ?? undefined,
+    result: row.result ?? undefined,
   } as JobRecord;
 }
 
@@ -67,6 +68,7 @@ export function takenJob(
     scheduleUid: row.schedule_uid ?? undefined,
     run: row.run ?? undefined,
     reservedUntil: isClaimed ? undefined : until,
+    result: undefined,
   } as JobRecord;
   return { record, wasAbandoned: Boolean(row.was_abandoned) };
 }
@@ -90,6 +92,7 @@ export const JOB_UPDATE: Columns = [
   ["claimedAt", "claimed_at", "bigint"],
   ["endedAt", "ended_at", "bigint"],
   ["history", "history", "text"],
+  ["result", "result", "text"],
 ];
 
 /** The fields of `insertOf`. */
@@ -125,6 +128,7 @@ export function updateOf(job: JobRecord): Record<string, unknown> {
     claimedAt: job.claimedAt,
     endedAt: job.endedAt,
     history: job.history,
+    result: job.result,
   };
 }
 

@@ -1,4 +1,5 @@
 import { type Dialect, nameWithin, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
+import { jobDataStatements } from "./job-data-statements.ts";
 import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, JOB_UPDATE } from "./job-rows.ts";
 
 export type JobStatements = ReturnType<typeof jobStatements>;
@@ -13,7 +14,8 @@ export const hasControls = (table: Dialect["table"]): string => `(
  * when an id is reused, so a guarded write also compares the creation time. Its `+ 0` keeps the
  * planner on the primary key, because many Jobs can share a creation time.
  */
-export function jobStatements({ table, rows, isPostgres, impatient }: Dialect) {
+export function jobStatements(dialect: Dialect) {
+  const { table, rows, isPostgres, impatient, skipLocked } = dialect;
   const jobs = table("jobs");
   // SQLite does not accept an alias in `returning`.
   const job = nameWithin(jobs);
@@ -42,7 +44,14 @@ export function jobStatements({ table, rows, isPostgres, impatient }: Dialect) {
     ${lockOrder}
     on conflict do nothing
     returning namespace, id`;
+  // A handler's transaction may have completed its Job, and be waiting for another handler's.
+  const isUnlocked = isPostgres
+    ? `(select true from ${jobs} l where l.namespace = i."namespace" and l.id = i."id"
+        for no key update skip locked)`
+    : "true";
   return {
+    data: jobDataStatements(dialect),
+
     insert: insert(""),
 
     /** For Jobs of several callers: gives up early if an open transaction has one of the ids. */
@@ -64,7 +73,8 @@ export function jobStatements({ table, rows, isPostgres, impatient }: Dialect) {
         worker = i."worker",
         claimed_at = i."claimedAt",
         ended_at = i."endedAt",
-        history = i."history"
+        history = i."history",
+        result = i."result"
       from ${rows(JOB_UPDATE)} i
       where ${job}.namespace = i."namespace" and ${job}.id = i."id"
         and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version" - 1
@@ -87,6 +97,7 @@ export function jobStatements({ table, rows, isPostgres, impatient }: Dialect) {
       where ${job}.namespace = i."namespace" and ${job}.id = i."id"
         and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version"
         and coalesce(${job}.lease_expires_at, ${job}.reserved_until) is not null
+        and ${isUnlocked}
       returning ${job}.namespace, ${job}.id`,
 
     /** $1 is the handlers as a JSON array, $2 is now, $3 the limit. */
@@ -94,7 +105,7 @@ export function jobStatements({ table, rows, isPostgres, impatient }: Dialect) {
       from ${jobs} j
       where work in (select value from ${handlers}) and lease_expires_at <= $2
       order by lease_expires_at
-      limit $3`,
+      limit $3${skipLocked}`,
 
     /** $1 is the handlers as a JSON array. */
     nextLeaseEnd: `select min((

@@ -1,4 +1,5 @@
 import type { FlowStore } from "../flow.ts";
+import { statusAfterRemoval } from "../job-data.ts";
 import { newsOf } from "../notifications.ts";
 import {
   isFree,
@@ -11,6 +12,7 @@ import {
 import type { Store } from "../store.ts";
 import { instantOf, type Row, type Rows, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
 import type { Database, Run } from "./database.ts";
+import { JOB_STATUS } from "./job-data-statements.ts";
 import {
   insertOf,
   JOB_COLUMNS,
@@ -29,6 +31,8 @@ export interface JobDriver {
   readonly queue: QueueStatements;
   /** Inserts all Jobs or none in a caller's transaction, and wakes workers after its commit. */
   insertWithin(transaction: unknown, jobs: readonly JobRecord[]): Promise<readonly Row[]>;
+  /** Rejects for a connection on which no transaction is open. */
+  checkOpen(transaction: unknown): Promise<void>;
   /** Wakes workers once a caller's transaction has committed. */
   notifyAfter(transaction: unknown): Promise<void>;
   /** Excludes other transactions that claim for a handler; absent where only one runs at a time. */
@@ -113,7 +117,7 @@ export async function loadJobs(
   return (await run(sql.load, [{ columns: JOB_KEY, items: keys.map(keyOf) }])).map(jobOf);
 }
 
-/** A schedule may wait for the end of its run, so it is locked before the Job is written. */
+/** Most writes are one statement, and need no transaction of their own. */
 async function saveJobs(
   database: Database,
   sql: JobStatements,
@@ -126,17 +130,26 @@ async function saveJobs(
     const completed = jobs.length === 0 ? [] : await driver.complete?.(jobs);
     return completed?.map(keyOf) ?? writeJobs(database.run, sql, writes);
   }
-  const uids = [...new Set(watched.map(({ before }) => before.scheduleUid as string))];
+  return database.transact((own) => writeAndWake(database, own, sql, writes));
+}
+
+/** A schedule may wait for the end of its run, so it is locked before the Job is written. */
+export async function writeAndWake(
+  database: Database,
+  run: Run,
+  sql: JobStatements,
+  writes: readonly JobWrite[],
+): Promise<readonly JobKey[]> {
+  const uids = [
+    ...new Set(writes.flatMap(({ endsRun, before }) => (endsRun && before.scheduleUid) || [])),
+  ];
+  if (uids.length === 0) return writeJobs(run, sql, writes);
   const schedules = { columns: SCHEDULE_KEY, items: uids.sort().map((uid) => ({ uid })) };
-  return database.transact(async (own) => {
-    if (uids.length > 0) await own(sql.lockSchedules, [schedules]);
-    const written = await writeJobs(own, sql, writes);
-    if (uids.length > 0) {
-      const woken = await own(sql.wakeSchedules, [schedules, database.now()]);
-      if (woken.length > 0) await database.notify("schedules", own);
-    }
-    return written;
-  });
+  await run(sql.lockSchedules, [schedules]);
+  const written = await writeJobs(run, sql, writes);
+  const woken = await run(sql.wakeSchedules, [schedules, database.now()]);
+  if (woken.length > 0) await database.notify("schedules", run);
+  return written;
 }
 
 /** Updates and removes Jobs. Returns the keys of those without a version conflict. */
@@ -153,6 +166,15 @@ export async function writeJobs(
   }
   const updated = changed.length === 0 ? [] : await run(sql.update, [updateRows(changed)]);
   const deleted = removed.length === 0 ? [] : await run(sql.remove, [updateRows(removed)]);
+  if (deleted.length > 0) {
+    const gone = new Set(deleted.map((row) => keyText(keyOf(row))));
+    const items = removed
+      .filter((job) => gone.has(keyText(job)))
+      .map((job) => ({ ...keyOf(job), status: statusAfterRemoval(job) }));
+    for (const text of [sql.data.removeData, sql.data.removeEdges, sql.data.setState]) {
+      await run(text, [{ columns: JOB_STATUS, items }]);
+    }
+  }
   const written = updated.concat(deleted).map(keyOf);
   if (writes.some(({ final }) => final !== undefined)) {
     const known = new Set(written.map(keyText));

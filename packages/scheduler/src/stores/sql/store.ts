@@ -3,6 +3,7 @@ import type { Store } from "../store.ts";
 import { assignmentMethods } from "./assignments.ts";
 import type { Database } from "./database.ts";
 import { sqlFlow } from "./flow.ts";
+import { sqlJobData } from "./job-data.ts";
 import type { JobDriver } from "./jobs.ts";
 import { jobMethods } from "./jobs.ts";
 import { listCalls } from "./lists.ts";
@@ -52,6 +53,7 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     writers: database.writers,
     ...jobMethods(database, driver, flow),
     flow,
+    jobData: sqlJobData(database, driver),
     ...assignmentMethods(database),
     ...retentionCalls(database),
     ...schedules,

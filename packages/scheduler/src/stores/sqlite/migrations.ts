@@ -5,6 +5,7 @@ import { failedRuns } from "./migrations/003-failed-runs.ts";
 import { queue } from "./migrations/004-queue.ts";
 import { flowControl } from "./migrations/005-flow-control.ts";
 import { jobCounts } from "./migrations/006-job-counts.ts";
+import { jobData } from "./migrations/007-job-data.ts";
 
 /** Append only: a released migration never changes. */
 export const MIGRATIONS: readonly Migration[] = [
@@ -14,4 +15,5 @@ export const MIGRATIONS: readonly Migration[] = [
   queue,
   flowControl,
   jobCounts,
+  jobData,
 ];

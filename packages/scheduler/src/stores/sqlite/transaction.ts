@@ -37,6 +37,13 @@ export function checkConnection(own: SqliteDatabase, driver: SqliteDriver, path:
   }
 }
 
+/** Throws if the driver reports that the connection commits each statement by itself. */
+export function checkInTransaction(transaction: unknown): void {
+  const { isTransaction, inTransaction } = transaction as Record<string, unknown>;
+  if ((isTransaction ?? inTransaction) === false)
+    throw refusal("is not an open transaction: begin one first");
+}
+
 /** Undoes all writes of `work` if it throws, whether or not a transaction is open. */
 export function atomically<T>(own: SqliteDatabase, work: () => T): T {
   own.exec("savepoint mesh_batch");

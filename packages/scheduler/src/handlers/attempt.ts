@@ -1,0 +1,29 @@
+import { typeError } from "../errors.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { JobDataStore } from "../stores/job-data.ts";
+import type { JobRecord } from "../stores/records.ts";
+import type { Store } from "../stores/store.ts";
+
+/** The running attempt that steps, progress, logs and `complete` write for. */
+export interface AttemptHandle {
+  readonly runtime: Runtime;
+  /** Its worker keeps `record` current. */
+  readonly attempt: { readonly record: JobRecord };
+  readonly signal: () => AbortSignal;
+}
+
+/** Throws for a store of the caller's own that keeps no data of handlers. */
+export function requireJobData({ jobData }: Store): JobDataStore {
+  if (jobData !== undefined) return jobData;
+  const fix = "use postgresStore, sqliteStore or memoryStore";
+  throw typeError(
+    "invalidArgument",
+    `this store does not support steps, progress or dependencies: ${fix}`,
+  );
+}
+
+/** The error of a write by an attempt that no longer has its Job. */
+export function leaseLost(what: string): Error {
+  const message = `${what}: the attempt lost its lease, was cancelled or passed its deadline`;
+  return Object.assign(new Error(message), { code: "leaseLost" });
+}

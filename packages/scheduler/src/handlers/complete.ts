@@ -1,0 +1,38 @@
+import { mapOf } from "@mesh/input";
+import { currentTask } from "@mesh/jobs";
+import { readJob } from "../jobs/record.ts";
+import { advanceJob, withResult } from "../jobs/writes.ts";
+import type { JobWrite } from "../stores/records.ts";
+import { check, whatever } from "../validation/input.ts";
+import type { CompleteOptions } from "../worker/handler.ts";
+import type { AttemptHandle } from "./attempt.ts";
+import { leaseLost, requireJobData } from "./attempt.ts";
+import { encodeOutcome } from "./values.ts";
+
+/**
+ * Writes the Job's success in the handler's transaction, and returns that write. The version guard
+ * makes it exclusive: once another worker has taken over, it rejects and the handler rolls back.
+ */
+export async function completeWithin(
+  { runtime, attempt: { record } }: AttemptHandle,
+  options: CompleteOptions,
+): Promise<JobWrite> {
+  check(
+    options,
+    mapOf({ transaction: whatever }, { result: whatever }),
+    "complete received invalid options",
+  );
+  const { store, retention } = runtime;
+  const state = readJob(record);
+  const success = { type: "taskReported", status: "stopped", exitCode: 0 } as const;
+  const event = { ...success, taskId: currentTask(state).id, at: store.now() };
+  const result = options.result === undefined ? undefined : encodeOutcome(options.result);
+  const write = withResult(advanceJob(record, state, event, retention).write, result);
+  if (
+    write?.next?.status === "succeeded" &&
+    (await requireJobData(store).saveWithin(options.transaction, write))
+  ) {
+    return write;
+  }
+  throw leaseLost(`${record.id} was not completed`);
+}

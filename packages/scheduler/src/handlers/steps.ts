@@ -1,0 +1,103 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Diagnostic } from "@mesh/input";
+import { describeProblems, quote } from "@mesh/input";
+import { readJob } from "../jobs/record.ts";
+import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
+import { inNeutralContext } from "../runtime/neutral-context.ts";
+import { isStoreError } from "../stores/errors.ts";
+import { keyName } from "../validation/input.ts";
+import type { AttemptHandle } from "./attempt.ts";
+import { leaseLost, requireJobData } from "./attempt.ts";
+import { PermanentError } from "./permanent-error.ts";
+import { decodeOutcome, encodeOutcome } from "./values.ts";
+
+const MAX_STEPS = 1_000;
+const MAX_STEP_BYTES = 64 * 1024;
+const RETRY_MS = 500;
+
+/** The `step` of one attempt. `isCompleting` tells whether it has called `complete`. */
+export function stepRunner(
+  handle: AttemptHandle,
+  isCompleting: () => boolean,
+): (name: string, run: () => unknown) => Promise<unknown> {
+  const data = requireJobData(handle.runtime.store);
+  const used = new Set<string>();
+  let loading: Promise<Map<string, string | undefined>> | undefined;
+  return async (name, run) => {
+    checkStep(name, run, used);
+    if (isCompleting())
+      throw new PermanentError(`the step ${quote(name)} follows complete: move it before`);
+    used.add(name);
+    loading ??= duringOutage(handle, () => data.read(handle.attempt.record, "step")).then(
+      (entries) => new Map(entries.map((entry) => [entry.name, entry.value])),
+    );
+    const known = await loading;
+    let json = known.get(name);
+    if (json === undefined) {
+      if (known.set(name, undefined).size > MAX_STEPS) {
+        throw new PermanentError(
+          `a Job can have ${MAX_STEPS} steps: do more in each, or split the Job`,
+        );
+      }
+      handle.signal().throwIfAborted();
+      try {
+        json = encodeOutcome(await run(), MAX_STEP_BYTES);
+      } catch (error) {
+        // A failed step stored nothing, so the handler may try it again.
+        used.delete(name);
+        throw error;
+      }
+      // After `complete`, its transaction decides whether this work counts.
+      if (!isCompleting()) await saveStep(handle, name, json);
+    }
+    const { value, error } = decodeOutcome(json);
+    if (error === undefined) return value;
+    throw new PermanentError(
+      `the step ${quote(name)} finished, but its result was not stored: ${error}`,
+    );
+  };
+}
+
+function checkStep(name: unknown, run: unknown, used: ReadonlySet<unknown>): void {
+  const problems: Diagnostic[] = [];
+  keyName(name, "/name", problems);
+  if (problems.length > 0) throw new PermanentError(describeProblems("invalid step", problems));
+  if (typeof run !== "function")
+    throw new PermanentError(`the step ${quote(name)} needs a function, found ${quote(run)}`);
+  if (used.has(name))
+    throw new PermanentError(`the step ${quote(name)} is used twice: give each step its own name`);
+}
+
+/** A deadline or cancellation changes the Job's version, but the attempt keeps its lease. */
+async function saveStep(handle: AttemptHandle, name: string, value: string): Promise<void> {
+  const { store } = handle.runtime;
+  const entry = { kind: "step", name, value, at: store.now() } as const;
+  let { record } = handle.attempt;
+  while (!(await duringOutage(handle, () => requireJobData(store).writeStep(record, entry)))) {
+    const [stored] = await store.loadJobs([record]);
+    const isOwn =
+      stored !== undefined &&
+      stored.version > record.version &&
+      stored.dueAt !== undefined &&
+      isSameJob(stored, record) &&
+      readJob(stored).tasks.length === readJob(record).tasks.length &&
+      !isStartedAnew(readJob(record), readJob(stored));
+    if (!isOwn) throw leaseLost(`the step ${quote(name)} was not stored`);
+    record = stored;
+  }
+}
+
+/**
+ * Repeats a call while the store is down and the attempt lasts, so that no step runs twice for
+ * that.
+ */
+async function duringOutage<T>({ signal }: AttemptHandle, call: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await inNeutralContext(call);
+    } catch (error) {
+      if (!isStoreError(error) || signal().aborted) throw error;
+      await sleep(RETRY_MS);
+    }
+  }
+}

@@ -1,0 +1,63 @@
+import type { Instant } from "@mesh/input";
+import { mapOf, numberFrom } from "@mesh/input";
+import type { TaskEnding } from "@mesh/jobs";
+import type { JobWrite } from "../stores/records.ts";
+import { check } from "../validation/input.ts";
+import type { JobContext, Snoozed } from "../worker/handler.ts";
+import type { AttemptHandle } from "./attempt.ts";
+import { completeWithin } from "./complete.ts";
+import { reporterOf } from "./progress.ts";
+import { stepRunner } from "./steps.ts";
+
+/** How a handler ended. */
+export type AttemptEnding = TaskEnding & {
+  /** What it threw. */
+  readonly error?: unknown;
+  /** The JSON of the `Outcome` that it returned. */
+  readonly result?: string | undefined;
+  readonly snoozeUntil?: Instant | undefined;
+  /** What `complete` wrote. If that was committed, the rest of this ending has no effect. */
+  readonly completion?: JobWrite | undefined;
+};
+
+/** The functions of a handler's context, which are built when it first calls one. */
+export interface Tools
+  extends Pick<JobContext, "step" | "progress" | "log" | "snooze" | "complete"> {
+  /** Stores the last reports, and returns the ending as these functions have changed it. */
+  finish(ending: AttemptEnding): Promise<AttemptEnding>;
+}
+
+const NOT_COMMITTED =
+  "the handler called complete, but that call failed or its transaction was not committed";
+const snoozeShape = /* @__PURE__ */ mapOf({ seconds: /* @__PURE__ */ numberFrom(0, 366 * 86_400) });
+
+export function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
+  const reporter = reporterOf(handle, attemptNumber);
+  let snoozeUntil: Instant | undefined;
+  let completing: Promise<JobWrite | undefined> | undefined;
+  return {
+    step: stepRunner(handle, () => completing !== undefined) as Tools["step"],
+    progress: reporter.progress,
+    log: reporter.log,
+    snooze(options) {
+      check(options, snoozeShape, "snooze received invalid options");
+      snoozeUntil = handle.runtime.store.now() + Math.ceil(options.seconds * 1000);
+      return {} as Snoozed;
+    },
+    async complete(options) {
+      const [earlier, write] = [completing, completeWithin(handle, options)];
+      completing = write.catch(() => earlier);
+      await write;
+      return options.result as never;
+    },
+    async finish(ending) {
+      await reporter.close();
+      const completion = await completing;
+      if (ending.status !== "stopped") return { ...ending, completion };
+      // As a failure, it can never count as a late success.
+      if (snoozeUntil !== undefined) return { status: "failed", snoozeUntil, completion };
+      // Returning must not complete a Job whose writes were rolled back.
+      return completing ? { status: "failed", message: NOT_COMMITTED, completion } : ending;
+    },
+  };
+}

@@ -1,0 +1,121 @@
+import type { Dependency, DependencyDecision } from "@mesh/jobs";
+import { decideDependencies } from "@mesh/jobs";
+import { rangeError } from "../errors.ts";
+import { requireJobData } from "../handlers/attempt.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { groupBy } from "../runtime/lists.ts";
+import type { Loop } from "../runtime/loop.ts";
+import { startLoop } from "../runtime/loop.ts";
+import { isHeldRun, releaseHeld } from "../schedules/held-runs.ts";
+import type { FlowTransaction } from "../stores/flow.ts";
+import type { Edge, EdgeState } from "../stores/job-data.ts";
+import type { JobKey, JobRecord, JobWrite } from "../stores/records.ts";
+import { keyText } from "../stores/records.ts";
+import type { Store } from "../stores/store.ts";
+import { factsOf, readJob } from "./record.ts";
+import type { Sending } from "./transitions.ts";
+import { sendEvents } from "./transitions.ts";
+
+// A Job with `after` is stored without a due time, with one row for each unfinished dependency.
+// Completions know nothing of these rows: a separate pass watches the Jobs that they name.
+
+const PAGE = 500;
+
+/** Throws unless each dependency exists or is earlier in the list, which also rules out cycles. */
+export async function checkDependencies(
+  tx: FlowTransaction,
+  requests: readonly JobRecord[],
+): Promise<void> {
+  const wanted = requests.flatMap(dependencyKeys);
+  if (wanted.length === 0) return;
+  const distinct = new Map(wanted.map((key) => [keyText(key), key]));
+  const known = new Set((await tx.load([...distinct.values()])).map(keyText));
+  for (const request of requests) {
+    const missing = dependencyKeys(request).find((key) => !known.has(keyText(key)));
+    if (missing !== undefined) {
+      const fix = "enqueue it first, or leave it out if it is no longer retained";
+      throw rangeError(
+        "notFound",
+        `after: there is no Job ${missing.id} in ${missing.namespace}: ${fix}`,
+      );
+    }
+    // A request with a unique key may resolve to a Job with another id.
+    if (request.flow?.uniqueKey === undefined) known.add(keyText(request));
+  }
+}
+
+/** The rows for Jobs that were just stored. */
+export const edgesOf = (jobs: readonly JobRecord[]): readonly Edge[] =>
+  jobs.flatMap((job) =>
+    dependencyKeys(job).map(({ namespace, id }) => ({ namespace, id: job.id, afterId: id })),
+  );
+
+const dependencyKeys = (job: JobRecord): readonly JobKey[] =>
+  (factsOf(job).after ?? []).map((id) => ({ namespace: job.namespace, id }));
+
+/** What is known of a waiting Job's dependencies. Those that have no row any more succeeded. */
+export async function decideForJob(store: Store, job: JobRecord): Promise<DependencyDecision> {
+  return decideDependencies((await requireJobData(store).dependencies([job])).map(dependencyOf));
+}
+
+const dependencyOf = ({ afterId, status }: EdgeState): Dependency => ({ id: afterId, status });
+
+/**
+ * Releases or cancels the Jobs of which a dependency has ended. It is safe to repeat after a crash,
+ * because their rows are deleted last. Returns whether more is to do now, later or not at all.
+ */
+export async function resolveDependencies(runtime: Runtime): Promise<"more" | "waiting" | "none"> {
+  const { store } = runtime;
+  const { jobData } = store;
+  const found = await jobData?.settle(PAGE);
+  if (jobData === undefined || found === undefined) return "none";
+  const { settled, hasMore } = found;
+  if (settled.length === 0) return hasMore ? "more" : "waiting";
+  const keys = [...new Map(settled.map((edge) => [keyText(edge), edge])).values()];
+  const held = (await store.loadJobs(keys)).filter(isHeldRun);
+  const edges = groupBy(await jobData.dependencies(held), keyText);
+  const at = store.now();
+  const releases: JobWrite[] = [];
+  const cancellations: Sending[] = [];
+  for (const record of held) {
+    const decision = decideDependencies((edges.get(keyText(record)) ?? []).map(dependencyOf));
+    if (decision.action === "start") releases.push(releaseHeld(record, at));
+    if (decision.action !== "cancel") continue;
+    const event = { type: "cancelRequested", at, message: decision.message } as const;
+    cancellations.push({ record, state: readJob(record), event });
+  }
+  await sendEvents(runtime, cancellations);
+  if ((await store.saveJobs(releases)).length === releases.length) await jobData.forget(settled);
+  return "more";
+}
+
+/** The least time between two passes, so that a stream of completions costs few queries. */
+const PAUSE_MS = { more: 5, waiting: 25, none: 250 };
+/** A Job can end in a process that runs no such pass. */
+const POLL_MS = 1_000;
+
+/** Runs `resolveDependencies` when woken, and after each event in this process. */
+export function startResolver(runtime: Runtime): Loop {
+  const { now } = runtime.store;
+  let notBefore = 0;
+  let isWanted = false;
+  const loop = startLoop(runtime, async () => {
+    if (performance.now() < notBefore) return now() + Math.ceil(notBefore - performance.now());
+    isWanted = false;
+    const state = await resolveDependencies(runtime);
+    notBefore = performance.now() + PAUSE_MS[state];
+    return state === "none" ? undefined : now() + (state === "more" ? 0 : POLL_MS);
+  });
+  const wake = (): void => {
+    if (!isWanted) loop.wake();
+    isWanted = true;
+  };
+  runtime.watchers.add(wake);
+  return {
+    wake,
+    stop() {
+      runtime.watchers.delete(wake);
+      return loop.stop();
+    },
+  };
+}

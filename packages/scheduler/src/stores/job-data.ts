@@ -1,0 +1,47 @@
+import type { Instant } from "@mesh/input";
+import type { Dependency } from "@mesh/jobs";
+import type { JobKey, JobRecord, JobWrite } from "./records.ts";
+
+// The part of a store that keeps what belongs to a Job beside its row. It is deleted with the Job.
+
+/** A finished step by its name, or with an empty name the progress or the log. */
+export interface JobDataEntry {
+  readonly kind: "step" | "progress" | "log";
+  readonly name: string;
+  /** JSON. */
+  readonly value: string;
+  readonly at: Instant;
+}
+
+/** The Job with this key waits for the Job `afterId` of its namespace. */
+export interface Edge extends JobKey {
+  readonly afterId: string;
+}
+
+export interface EdgeState extends Edge {
+  readonly status: Dependency["status"];
+}
+
+export interface JobDataStore {
+  /** In the order in which they were first written. */
+  read(job: JobRecord, kind?: JobDataEntry["kind"]): Promise<readonly JobDataEntry[]>;
+  /** False if the Job has changed. A takeover either precedes this write or sees it. */
+  writeStep(job: JobRecord, entry: JobDataEntry): Promise<boolean>;
+  /** Does nothing if the Job has changed, other than by succeeding. It waits for no lock. */
+  writeReport(job: JobRecord, entry: JobDataEntry): Promise<void>;
+  /** Updates a Job in a caller's open transaction. False after a version conflict. */
+  saveWithin(transaction: unknown, write: JobWrite): Promise<boolean>;
+  /** Those of the Jobs that are pending or running. */
+  unfinished(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
+
+  dependencies(jobs: readonly JobKey[]): Promise<readonly EdgeState[]>;
+  /** Finds edges whose dependency succeeded or never will. Undefined if there is no edge at all. */
+  settle(
+    limit: number,
+  ): Promise<{ readonly settled: readonly Edge[]; readonly hasMore: boolean } | undefined>;
+  forget(edges: readonly Edge[]): Promise<void>;
+}
+
+/** What a removed Job is to those that still wait for it. */
+export const statusAfterRemoval = ({ status }: JobRecord): EdgeState["status"] =>
+  status === "succeeded" || status === "cancelled" ? status : "expired";

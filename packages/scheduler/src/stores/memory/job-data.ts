@@ -1,0 +1,62 @@
+import type { Edge, EdgeState, JobDataEntry, JobDataStore } from "../job-data.ts";
+import { statusAfterRemoval } from "../job-data.ts";
+import type { JobRecord } from "../records.ts";
+import { keyText } from "../records.ts";
+import type { Store } from "../store.ts";
+import type { Tables } from "./tables.ts";
+
+/** Steps, reports and dependencies in memory. */
+export function memoryJobData(
+  { jobs, data, edges }: Tables,
+  saveJobs: Store["saveJobs"],
+): JobDataStore {
+  const write = (job: JobRecord, entry: JobDataEntry, mayHaveSucceeded: boolean): boolean => {
+    const stored = jobs.get(keyText(job));
+    const expected = job.version + Number(mayHaveSucceeded && stored?.status === "succeeded");
+    if (stored?.version !== expected || stored.createdAt !== job.createdAt) return false;
+    const entries = data.get(keyText(job)) ?? new Map();
+    data.set(keyText(job), entries.set(`${entry.kind} ${entry.name}`, entry));
+    return true;
+  };
+  const states = (): readonly EdgeState[] =>
+    Array.from(edges.values(), (edge) => {
+      const status = edge.finalStatus ?? jobs.get(keyText({ ...edge, id: edge.afterId }))?.status;
+      return { ...edge, status: (status ?? "expired") as EdgeState["status"] };
+    });
+  return {
+    read: async (job, kind) =>
+      [...(data.get(keyText(job))?.values() ?? [])].filter(
+        (entry) => entry.kind === (kind ?? entry.kind),
+      ),
+    writeStep: async (job, entry) => write(job, entry, false),
+    writeReport: async (job, entry) => void write(job, entry, true),
+    saveWithin: async (_, change) => (await saveJobs([change])).length > 0,
+    unfinished: async (keys) =>
+      keys.filter((key) => /^(pending|running)$/.test(jobs.get(keyText(key))?.status ?? "")),
+    async dependencies(keys) {
+      const wanted = new Set(keys.map(keyText));
+      return states().filter((edge) => wanted.has(keyText(edge)));
+    },
+    async settle(limit) {
+      const settled = states().filter(({ status }) =>
+        /^(succeeded|cancelled|expired)$/.test(status),
+      );
+      return edges.size === 0 ? undefined : { settled: settled.slice(0, limit), hasMore: false };
+    },
+    async forget(settled) {
+      for (const edge of settled) edges.delete(edgeKey(edge));
+    },
+  };
+}
+
+export const edgeKey = (edge: Edge): string => `${keyText(edge)}\n${edge.afterId}`;
+
+/** Deletes what belongs to a removed Job, and tells its dependents how it ended. */
+export function removeJobData({ data, edges }: Tables, job: JobRecord): void {
+  data.delete(keyText(job));
+  for (const [key, edge] of edges) {
+    if (edge.namespace !== job.namespace) continue;
+    if (edge.id === job.id) edges.delete(key);
+    else if (edge.afterId === job.id) edge.finalStatus ??= statusAfterRemoval(job);
+  }
+}

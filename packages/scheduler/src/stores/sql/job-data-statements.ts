@@ -1,0 +1,90 @@
+import type { Columns, Dialect } from "./builder.ts";
+import { JOB_KEY } from "./job-rows.ts";
+
+export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
+export const JOB_STATUS: Columns = [...JOB_KEY, ["status", "status", "text"]];
+
+/** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
+export function jobDataStatements({ table, rows, isPostgres, skipLocked }: Dialect) {
+  const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
+  /** $1 to $4 are the Job's namespace, id, creation time and version; $5 to $8 the entry. */
+  const write = (guard: string): string => `insert into ${data} (
+      namespace, id, created_at, kind, name, value, at)
+    select namespace, id, created_at, $5, $6, $7, $8 from ${jobs}
+    where namespace = $1 and id = $2 and created_at + 0 = $3 and ${guard}
+    on conflict (namespace, id, created_at, kind, name)
+    do update set value = excluded.value, at = excluded.at
+    returning id`;
+  return {
+    /** $4 is a kind, or '' for all. */
+    read: `select kind, name, value, at from ${data}
+      where namespace = $1 and id = $2 and created_at = $3 and $4 in (kind, '')
+      order by ${isPostgres ? "seq" : "rowid"}`,
+
+    writeStep: write(`version = $4 ${isPostgres ? "for share" : ""}`),
+
+    writeReport: write("(version = $4 or version = $4 + 1 and status = 'succeeded')"),
+
+    unfinished: `select j.namespace, j.id
+      from ${rows(JOB_KEY)} i
+      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"
+      where j.status not in ('succeeded', 'failed', 'cancelled')`,
+
+    /** A success is recorded at once, because that Job may expire before this commits. */
+    addEdges: `insert into ${edges} (namespace, id, after_id, state)
+      select i."namespace", i."id", i."afterId",
+        case (select status from ${jobs} j where j.namespace = i."namespace" and j.id = i."afterId")
+          when 'succeeded' then 'succeeded' else 'new' end
+      from ${rows(EDGE)} i where true
+      on conflict (namespace, id, after_id) do update set state = excluded.state`,
+
+    dependencies: `select e.namespace, e.id, e.after_id as "afterId",
+        case when e.state in ('new', 'watched') then coalesce(j.status, 'expired') else e.state end
+          as status
+      from ${rows(JOB_KEY)} i
+      join ${edges} e on e.namespace = i."namespace" and e.id = i."id"
+      left join ${jobs} j on j.namespace = e.namespace and j.id = e.after_id`,
+
+    anyEdge: `select min(namespace) as namespace from ${edges}`,
+
+    /** The Jobs that new edges name, with null for the status of a missing one. $1 is the limit. */
+    newlyAwaited: `select distinct e.namespace, e.after_id as id, j.status
+      from (select * from ${edges} where state <> 'watched' and state = 'new' limit $1) e
+      left join ${jobs} j on j.namespace = e.namespace and j.id = e.after_id`,
+
+    /** From then on, the end of such a Job puts it into the index that `takeEnded` reads. */
+    markAwaited: `update ${jobs} set is_awaited = true
+      where (namespace, id) in (
+        select j.namespace, j.id from ${rows(JOB_KEY)} i
+        join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"
+        ${isPostgres ? "for no key update of j skip locked" : ""})
+      returning namespace, id`,
+
+    /** $1 is the limit. */
+    takeEnded: `update ${jobs} set is_awaited = false
+      where (namespace, id) in (
+        select namespace, id from ${jobs}
+        where is_awaited and status in ('succeeded', 'cancelled')
+        limit $1${skipLocked})
+      returning namespace, id, status`,
+
+    /** Sets the state of the open edges that lead to these Jobs. */
+    setState: `update ${edges} as e set state = i."status"
+      from ${rows(JOB_STATUS)} i
+      where e.namespace = i."namespace" and e.after_id = i."id"
+        and e.state in ('new', 'watched') and e.state <> i."status"`,
+
+    settled: `select namespace, id, after_id as "afterId" from ${edges}
+      where state <> 'watched' and state in ('succeeded', 'cancelled', 'expired')
+      limit $1`,
+
+    forget: `delete from ${edges} where (namespace, id, after_id) in (
+      select i."namespace", i."id", i."afterId" from ${rows(EDGE)} i)`,
+
+    removeData: `delete from ${data} where (namespace, id) in (
+      select i."namespace", i."id" from ${rows(JOB_KEY)} i)`,
+
+    removeEdges: `delete from ${edges} where (namespace, id) in (
+      select i."namespace", i."id" from ${rows(JOB_KEY)} i)`,
+  };
+}

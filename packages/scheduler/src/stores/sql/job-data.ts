@@ -1,0 +1,71 @@
+import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
+import type { JobKey, JobRecord } from "../records.ts";
+import type { Row } from "./builder.ts";
+import type { Database, Run } from "./database.ts";
+import { EDGE, JOB_STATUS } from "./job-data-statements.ts";
+import { JOB_KEY } from "./job-rows.ts";
+import { jobStatements } from "./job-statements.ts";
+import type { JobDriver } from "./jobs.ts";
+import { writeAndWake } from "./jobs.ts";
+
+/** No handler has an empty name, so this lock is free for the pass over dependencies. */
+const DEPENDENCY_LOCK = "";
+
+/** Steps, reports and dependencies on a SQL database. */
+export function sqlJobData(database: Database, driver: JobDriver): JobDataStore {
+  const { run } = database;
+  const ofJobs = jobStatements(database);
+  const sql = ofJobs.data;
+  const write = (
+    text: string,
+    job: JobRecord,
+    { kind, name, value, at }: JobDataEntry,
+  ): ReturnType<Run> =>
+    run(text, [job.namespace, job.id, job.createdAt, job.version, kind, name, value, at]);
+  const byKeys = async <T>(text: string, keys: readonly JobKey[]): Promise<readonly T[]> => {
+    const items = keys.map(({ namespace, id }) => ({ namespace, id }));
+    return (await run(text, [{ columns: JOB_KEY, items }])) as readonly T[];
+  };
+  return {
+    read: async ({ namespace, id, createdAt }, kind) =>
+      (await run(sql.read, [
+        namespace,
+        id,
+        createdAt,
+        kind ?? "",
+      ])) as unknown as readonly JobDataEntry[],
+    writeStep: async (job, entry) => (await write(sql.writeStep, job, entry)).length > 0,
+    writeReport: async (job, entry) => void (await write(sql.writeReport, job, entry)),
+    async saveWithin(transaction, change) {
+      const own = database.within(transaction);
+      await driver.checkOpen(transaction);
+      return (await writeAndWake(database, own, ofJobs, [change])).length > 0;
+    },
+    unfinished: (keys) => byKeys(sql.unfinished, keys),
+    dependencies: (jobs) => byKeys(sql.dependencies, jobs),
+    async settle(limit) {
+      if ((await run(sql.anyEdge, []))[0]?.namespace === null) return undefined;
+      return database.transact(async (send) => {
+        if ((await driver.tryLock?.(send, DEPENDENCY_LOCK)) === false)
+          return { settled: [], hasMore: true };
+        const setState = async (jobs: readonly Row[], status?: string): Promise<void> => {
+          const items = jobs.map((job) => ({ ...job, status: status ?? job.status }));
+          if (items.length > 0) await send(sql.setState, [{ columns: JOB_STATUS, items }]);
+        };
+        const items = await send(sql.newlyAwaited, [limit]);
+        const marked =
+          items.length === 0 ? [] : await send(sql.markAwaited, [{ columns: JOB_KEY, items }]);
+        await setState(marked, "watched");
+        await setState(
+          items.filter(({ status }) => status === null),
+          "expired",
+        );
+        const ended = await send(sql.takeEnded, [limit]);
+        await setState(ended);
+        const settled = (await send(sql.settled, [limit])) as unknown as readonly Edge[];
+        return { settled, hasMore: marked.length > 0 || ended.length === limit };
+      });
+    },
+    forget: async (items) => void (await run(sql.forget, [{ columns: EDGE, items }])),
+  };
+}

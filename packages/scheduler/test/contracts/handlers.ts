@@ -1,0 +1,306 @@
+import * as v from "valibot";
+import { describe, expect, expectTypeOf, it, onTestFinished } from "vitest";
+import { z } from "zod";
+import {
+  createScheduler,
+  defineWork,
+  type JobContext,
+  type JobHandlers,
+  type Middleware,
+  PermanentError,
+  type Store,
+} from "../../src/index.ts";
+import { passTime } from "../../src/jobs/maintenance.ts";
+import { sendEvents } from "../../src/jobs/transitions.ts";
+import { runtimeOf } from "../../src/scheduler.ts";
+import { endOf, LOST } from "../../src/worker/execute.ts";
+import { gate, started } from "../support/started.ts";
+import { type StoreUnderTest, settled } from "./jobs.ts";
+
+const fail = () => {
+  throw new Error("failed");
+};
+
+/** Results, steps, dependencies and the rest of what handlers can use, on every store. */
+export function handlerContract(name: string, make: () => Promise<StoreUnderTest>): void {
+  /** A worker, and a client that has no handlers. */
+  async function setUp(work: JobHandlers, middleware?: Middleware[]) {
+    const under = await make();
+    onTestFinished(() => under.end());
+    const { store } = under;
+    const client = createScheduler({ store });
+    onTestFinished(() => client.stop());
+    const runtime = runtimeOf({ store, onEvent: () => {} });
+    const load = (id: string) => store.loadJobs([{ namespace: "default", id }]);
+    return {
+      ...(await started(work, { store, middleware })),
+      client,
+      load,
+      transact: under.transact ?? ((_, run) => run({})),
+      run: async (fields = {}) =>
+        client.waitFor((await client.enqueue({ work: "a", ...fields })).id),
+      expire: () => passTime(runtime),
+      async takeLease(id: string) {
+        await sendEvents(
+          runtime,
+          (await load(id)).map((record) => endOf({ record }, LOST, store.now())),
+        );
+      },
+    } satisfies Pick<StoreUnderTest, "transact"> & Record<string, unknown>;
+  }
+
+  describe(`handlers on ${name}`, () => {
+    it.each([
+      ["zod", z.object({ user: z.object({ age: z.string().transform(Number) }) })],
+      [
+        "valibot",
+        v.objectAsync({ user: v.object({ age: v.pipe(v.string(), v.transform(Number)) }) }),
+      ],
+    ])("checks the input with %s at enqueue, and before the handler", async (_, input) => {
+      const { scheduler, run } = await setUp({ a: { input, handler: (context) => context.input } });
+      expect(await run({ input: { user: { age: "7" } } })).toMatchObject({
+        result: { user: { age: 7 } },
+      });
+      const bad = { work: "a", input: { user: { age: 7 } } };
+      await expect(scheduler.enqueue(bad)).rejects.toThrow("input.user.age");
+      await expect(scheduler.enqueueMany([bad])).rejects.toThrow(/^jobs\[0\].*input.user.age/);
+      await expect(
+        scheduler.apply({ name: "s", schedule: "0 0 * * *", jobTemplate: bad }),
+      ).rejects.toThrow("input.user.age");
+      expect(await run({ ...bad, backoffLimit: 3 })).toMatchObject({
+        status: "failed",
+        attempts: 1,
+        message: expect.stringContaining("input.user.age"),
+      });
+    });
+
+    it("types and stores the result of a definition, but not that of a function", async () => {
+      const work = {
+        a: defineWork({
+          input: z.string().transform(Number),
+          handler: async ({ input, snooze }) =>
+            input < 0 ? snooze({ seconds: 1 }) : { input, at: new Date(0), text: "\0\n-" },
+        }),
+        plain: () => "ignored",
+      };
+      const { store, run } = await setUp(work);
+      const typed = createScheduler<typeof work>({ store });
+      onTestFinished(() => typed.stop());
+      const { result } = await typed.waitFor((await typed.enqueue({ work: "a", input: "1" })).id);
+      expectTypeOf(result).toEqualTypeOf<{ input: number; at: string; text: string } | undefined>();
+      expect(result).toEqual({ input: 1, at: "1970-01-01T00:00:00.000Z", text: "\0\n-" });
+      expect(await run({ work: "plain" })).not.toHaveProperty("result");
+      // @ts-expect-error enqueue takes the input of the schema, not its output
+      () => typed.enqueue({ work: "a", input: 1 });
+    });
+
+    it("repeats no work for a result that cannot be stored", async () => {
+      const values = [1n, new Map(), "x".repeat(300_000)];
+      let calls = 0;
+      const produce = () => values[calls++ % 3];
+      const { run, eventOf } = await setUp({
+        a: { handler: produce },
+        b: ({ step }) => step("s", produce),
+      });
+      for (const text of ["BigInt", "Map", "256"]) {
+        expect(await run({ backoffLimit: 3 })).toMatchObject({
+          status: "succeeded",
+          resultError: expect.stringContaining(text),
+        });
+      }
+      expect((await eventOf("job.problem")).message).toContain("result was not stored");
+      expect(await run({ work: "b", backoffLimit: 3 })).toMatchObject({ status: "failed" });
+      expect(calls).toBe(4);
+    });
+
+    it("shares the queries of 1000 waits, and ends one at a timeout, an abort or a stop", async () => {
+      const { store, client } = await setUp({});
+      const ids = (await client.enqueueMany(Array(1_000).fill({ work: "a" }))).map(({ id }) => id);
+      const [id = ""] = ids;
+      await expect(client.waitFor(id, { timeoutSeconds: 0.05 })).rejects.toMatchObject({
+        code: "timeout",
+      });
+      await expect(client.waitFor(id, { signal: AbortSignal.timeout(20) })).rejects.toMatchObject({
+        name: "TimeoutError",
+      });
+      await expect(client.waitFor("none")).rejects.toMatchObject({ code: "notFound" });
+      await Promise.all([
+        expect(client.waitFor(id)).rejects.toThrow("stopped"),
+        client.job(id).then(() => client.stop()),
+      ]);
+      let loads = 0;
+      const loadJobs: Store["loadJobs"] = (keys) => store.loadJobs(keys).finally(() => loads++);
+      const { scheduler } = await started(
+        { a: { handler: ({ runId }) => runId } },
+        { store: { ...store, loadJobs }, concurrency: 200 },
+      );
+      const jobs = await Promise.all(ids.map((each) => scheduler.waitFor(each)));
+      expect(jobs.map(({ result }) => result)).toEqual(ids);
+      expect(loads).toBeLessThan(100);
+    });
+
+    it("shows progress while running, keeps the newest log lines, and deletes both with the Job", async () => {
+      const { open, opened } = gate();
+      const { client, store, load, reaches, expire } = await setUp({
+        async a({ progress, log, attempt }) {
+          for (let i = 1; i <= 150; i += 1) log(i === 150 ? "x".repeat(5_000) : `line ${i}`);
+          if (attempt === 1) fail();
+          for (let done = 1; done <= 100; done += 1) progress({ done });
+          await opened;
+        },
+      });
+      await client.enqueue({ work: "a", id: "x", backoffLimit: 1, ttlSecondsAfterFinished: 0 });
+      await reaches("x", "running");
+      await expect
+        .poll(() => client.job("x"), { timeout: 10_000 })
+        .toMatchObject({ progress: { done: 100 }, droppedLogs: 100 });
+      const { logs = [] } = (await client.job("x")) ?? {};
+      expect([logs.length, logs[0]?.text, logs[0]?.attempt, logs.at(-1)?.text.length]).toEqual([
+        200,
+        "line 101",
+        1,
+        1_000,
+      ]);
+      const [record] = await load("x");
+      open();
+      await settled(() => expire().then(async () => (await load("x")).length === 0));
+      expect(await store.jobData?.read(record as never)).toEqual([]);
+    });
+
+    it("snoozes without using an attempt, and fails at once on a PermanentError", async () => {
+      const attempts: number[] = [];
+      const { run, client, events } = await setUp({
+        a({ snooze, attempt }) {
+          if (attempts.push(attempt) < 15) return snooze({ seconds: 0 });
+          throw new PermanentError("no such user");
+        },
+        b: ({ snooze }) => snooze({ seconds: 600 }),
+      });
+      expect(await run({ backoffLimit: 2 })).toMatchObject({ status: "failed", attempts: 1 });
+      expect(attempts).toEqual(Array(15).fill(1));
+      expect(events.filter(({ type }) => type === "job.snoozed")).toHaveLength(14);
+      await client.enqueue({ work: "b", id: "x" });
+      await settled(async () => (await client.whyJob("x"))?.reason === "snoozed");
+    });
+
+    it("skips finished steps, and refuses a repeated name", async () => {
+      const calls: string[] = [];
+      const handler = async ({ step, attempt }: JobContext) => {
+        const charge = await step("charge", () => calls.push("charge"));
+        await step("nothing", () => void calls.push("nothing"));
+        await step("ship", () => calls.push("ship") && attempt === 1 && fail());
+        return charge;
+      };
+      const { run, client } = await setUp({
+        a: { handler },
+        b: ({ step }) => step("s", () => 1).then(() => step("s", () => 2)),
+      });
+      expect(await run({ id: "x", backoffLimit: 1 })).toMatchObject({ result: 1, attempts: 2 });
+      expect(calls).toEqual(["charge", "nothing", "ship", "ship"]);
+      expect((await client.job("x"))?.steps?.map((step) => step.name)).toEqual([
+        "charge",
+        "nothing",
+        "ship",
+      ]);
+      expect(await run({ work: "b", backoffLimit: 3 })).toMatchObject({
+        attempts: 1,
+        message: expect.stringContaining("used twice"),
+      });
+    });
+
+    it("lets an attempt that lost its lease write no step and complete nothing", async () => {
+      const { open, opened } = gate();
+      const codes: unknown[] = [];
+      const note = (error: { code: string }) => void codes.push(error.code);
+      const lab = await setUp({
+        async a({ step, complete, attempt }): Promise<unknown> {
+          if (attempt === 2) return opened.then(() => step("s", () => "second"));
+          await step("s", () => lab.takeLease("x")).catch(note);
+          await lab.transact("commit", (transaction) => complete({ transaction }).catch(note));
+          return open();
+        },
+      });
+      await lab.run({ id: "x" });
+      expect(codes).toEqual(["leaseLost", "leaseLost"]);
+      expect(await lab.client.job("x")).toMatchObject({ steps: [{ result: "second" }] });
+    });
+
+    it("succeeds exactly when the transaction of complete commits", async () => {
+      const lab = await setUp({
+        async a({ complete, attempt }): Promise<void> {
+          const end = attempt === 1 ? "rollback" : "commit";
+          await lab.transact(
+            end,
+            async (transaction) => void (await complete({ transaction, result: attempt })),
+          );
+          if (attempt === 2) fail();
+        },
+      });
+      // The memory store has no transactions to roll back.
+      const attempts = name === "memory" ? 1 : 2;
+      expect(await lab.run({ backoffLimit: 5 })).toMatchObject({
+        status: "succeeded",
+        attempts,
+        result: attempts,
+      });
+      expect(await lab.eventOf("job.succeeded")).toMatchObject({ attempt: attempts });
+    });
+
+    it("starts a Job after all its dependencies, also those that are deleted at once", async () => {
+      const { open, opened } = gate();
+      const { client, reaches, expire } = await setUp({ a: () => {}, slow: () => opened });
+      await expect(
+        client.enqueueMany([
+          { work: "a", id: "p", after: ["q"] },
+          { work: "a", id: "q" },
+        ]),
+      ).rejects.toThrow("there is no Job q");
+      await client.enqueueMany([
+        { work: "a", id: "p", ttlSecondsAfterFinished: 0 },
+        { work: "slow", id: "q" },
+        { work: "a", id: "r", after: ["p", "q"], group: "g" },
+        { work: "a", id: "s", after: ["r"] },
+      ]);
+      await settled(() => expire().then(async () => !(await client.job("p"))));
+      expect(await client.whyJob("r")).toMatchObject({ reason: "dependency", blockedBy: ["q"] });
+      open();
+      await reaches("s", "succeeded");
+      await client.enqueue({ work: "a", id: "t", after: ["s"] });
+      await reaches("t", "succeeded");
+    });
+
+    it("keeps a Job waiting for a failed one, and cancels it after a cancelled or expired one", async () => {
+      const { client, run, store, load } = await setUp({ a: fail });
+      await run({ id: "p" });
+      await client.enqueueMany([
+        { work: "a", id: "q", after: ["p"] },
+        { work: "a", id: "r", after: ["q"] },
+      ]);
+      expect((await client.whyJob("q"))?.message).toContain("p, which has failed");
+      await store.saveJobs((await load("p")).map((before) => ({ before })));
+      expect(await Promise.all(["q", "r"].map((id) => client.waitFor(id)))).toMatchObject([
+        { status: "cancelled", message: "its dependency p expired without succeeding" },
+        { status: "cancelled", message: "its dependency q was cancelled" },
+      ]);
+      await settled(async () => (await store.jobData?.settle(1)) === undefined);
+    });
+
+    it("runs middleware from the outside in, and keeps the result that it does not return", async () => {
+      const order: string[] = [];
+      const named =
+        (label: string): Middleware =>
+        async ({ work }, next) => {
+          order.push(`${label} ${work}`);
+          await next();
+          order.push(`/${label}`);
+        };
+      const { run } = await setUp(
+        { a: { middleware: [named("own")], handler: () => 7 }, b: fail },
+        [named("all")],
+      );
+      expect(await run()).toMatchObject({ result: 7 });
+      expect(await run({ work: "b" })).toMatchObject({ status: "failed" });
+      expect(order).toEqual(["all a", "own a", "/own", "/all", "all b"]);
+    });
+  });
+}
