@@ -1,14 +1,17 @@
 import { argumentRangeError, argumentTypeError } from "@mesh/input";
 import { type ReadLine, readKubernetes, readQuartz, readVixie } from "./crontab-lines.ts";
 import { after, notesOfLine } from "./crontab-notes.ts";
+import { type ConvertedTiming, extractTiming } from "./crontab-timing.ts";
 import type { CronExpression, Diagnostic } from "./index.ts";
 
 export { dialectStarts, type StartsOptions } from "./crontab-starts.ts";
+export type { ConvertedTiming } from "./crontab-timing.ts";
 export type {
   CronExpression,
   Diagnostic,
   Instant,
   Position,
+  Timing,
   When,
   Zoned,
   ZoneOffset,
@@ -80,6 +83,53 @@ export function convertCrontab(text: string, options: CrontabOptions): readonly 
     if (found || notes.length > 0) answers.push({ line, expressions: [], ...found, notes });
   }
   return answers;
+}
+
+/** A line of {@link convertTimings}. Its `expressions` are empty if it needs a timing field. */
+export interface TimingLine extends CrontabLine {
+  /** One for each schedule that the line needs. Empty after an error. */
+  readonly timings: readonly ConvertedTiming[];
+}
+
+/**
+ * Like {@link convertCrontab}, but `@every 90s` becomes `everySeconds`, and `L`, `L-2`, `LW` and
+ * `5L` become `monthlyPosition`.
+ */
+export function convertTimings(
+  text: string,
+  options: CrontabOptions & { readonly dialect: "vixie" | "kubernetes" },
+): readonly TimingLine[] {
+  const lines = convertCrontab(text, options);
+  const source = text.split("\n");
+  const extracted = new Map(
+    lines
+      .filter(({ notes }) => notes.some(({ severity }) => severity === "error"))
+      .map(({ line }) => [line, extractTiming(source[line - 1] ?? "")]),
+  );
+  // The whole text is converted again, because a line depends on the settings above it.
+  const rewritten = source.map((line, i) => extracted.get(i + 1)?.text ?? line).join("\n");
+  const retried = rewritten === text ? lines : convertCrontab(rewritten, options);
+  return lines.map((line, i): TimingLine => {
+    const found = extracted.get(line.line);
+    const plain = retried[i];
+    if (found === undefined || plain?.expressions[0] === undefined) {
+      return { ...line, timings: line.expressions.map(({ source }) => ({ schedule: source })) };
+    }
+    const note = {
+      code: "crontab.rewritten",
+      severity: "warning",
+      message: found.message,
+      help: "check the next start times",
+    } as const;
+    const timings = [{ schedule: plain.expressions[0].source, ...found.fields }];
+    return {
+      ...plain,
+      schedule: line.schedule ?? "",
+      expressions: [],
+      timings,
+      notes: [note, ...plain.notes],
+    };
+  });
 }
 
 function readerOf(options: CrontabOptions | undefined): ReadLine {

@@ -14,7 +14,8 @@ export function describeTiming(
 ): string {
   const { schedule = "", everySeconds, monthlyPosition, excludedDates = [] } = timing;
   const { startAt, endAt, spreadSeconds } = timing;
-  const expression = () => (options.keepExpression ? schedule : describeCron(parseCron(schedule)));
+  const expression = () =>
+    options.keepExpression ? schedule : describeCron(parseCron(schedule)).replace(/\.$/, "");
   const dates =
     excludedDates.length > 2 ? `${excludedDates.length} dates` : excludedDates.join(" and ");
   const parts = [

@@ -1,6 +1,6 @@
 import { type ConversionConfig, toJsonSchema } from "@valibot/to-json-schema";
 import type { GenericSchema } from "valibot";
-import { cronJobSchema, jobSchema, moduleSchema } from "../src/manifest-schema.ts";
+import { intervalSchema, jobSchema, moduleSchema } from "../src/manifest-schema.ts";
 import type { FieldWords } from "./field-words.ts";
 import { WORDS } from "./words.ts";
 
@@ -32,11 +32,21 @@ const CONFIG: ConversionConfig = {
   },
 };
 
+const EXPRESSION_OR_INTERVAL: Schema = {
+  if: { required: ["everySeconds"] },
+  // biome-ignore lint/suspicious/noThenProperty: a keyword of JSON Schema
+  then: { properties: { schedule: { const: "" } }, not: { required: ["monthlyPosition"] } },
+  else: { required: ["schedule"], properties: { schedule: { type: "string", minLength: 1 } } },
+};
+
 /** The published schemas by file name: one for each kind of manifest, and one for all kinds. */
 export function generateSchemas(): Readonly<Record<string, Schema>> {
   const Module = convert(moduleSchema, "A module: what runs on a node under one account");
   const Job = convert(jobSchema, "A Job: a container that runs to completion");
-  const CronJob = convert(cronJobSchema, "A CronJob: a schedule and the Job it starts");
+  const CronJob = {
+    ...convert(intervalSchema, "A CronJob: a schedule and the Job it starts"),
+    ...EXPRESSION_OR_INTERVAL,
+  };
   return {
     "module.json": { $schema: DRAFT, ...Module },
     "job.json": { $schema: DRAFT, ...Job },

@@ -95,7 +95,34 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
       ...name("The schedule's name, at most 40 characters"),
       pattern: "^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$",
     },
-    schedule,
+    schedule: { ...schedule, pattern: `^$|${schedule.pattern}` },
+    everySeconds: {
+      description: "An interval instead of schedule, counted from startAt or the Unix epoch.",
+      examples: [15],
+    },
+    monthlyPosition: {
+      description:
+        "Of the days in each month that match schedule and are not excluded, only the nth. " +
+        "A negative number counts from the end.",
+      examples: [-1, 2],
+    },
+    excludedDates: {
+      description: "At most 1000 dates without runs, as YYYY-MM-DD in the schedule's time zone.",
+      examples: [["2027-12-25"]],
+    },
+    startAt: {
+      description: "The inclusive lower bound of occurrences, with a UTC offset.",
+      examples: ["2027-01-01T00:00Z"],
+    },
+    endAt: {
+      description: "The inclusive upper bound of occurrences, with a UTC offset.",
+      examples: ["2030-01-01T00:00Z"],
+    },
+    spreadSeconds: {
+      description: "Delays every run by a stable offset of less than this many seconds.",
+      examples: [300],
+      default: 0,
+    },
     timezone: {
       description: "The IANA time zone of the schedule.",
       examples: ["UTC", "Europe/Belgrade"],
@@ -118,7 +145,9 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
       default: "Allow",
     },
     missed: {
-      description: "Which missed runs are still started: All, only the Latest, or None.",
+      description:
+        "Which missed runs are still started: All, only the Latest, or None. " +
+        "With everySeconds, the default is Latest.",
       examples: ["Latest"],
       default: "All",
     },

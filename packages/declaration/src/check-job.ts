@@ -1,4 +1,4 @@
-import { admitTimeZone } from "@mesh/cron";
+import { admitTimeZone, checkTiming } from "@mesh/cron";
 import { type Path, quote } from "@mesh/input";
 import { notPinned } from "./check-module.ts";
 import {
@@ -36,9 +36,16 @@ export function checkJob(manifest: JobManifest): readonly Finding[] {
 export function checkCronJob(manifest: CronJobManifest): readonly Finding[] {
   const findings = collectFindings();
   findings.add(["name"], checkLabel(manifest.name, "a schedule's name", MAX_SCHEDULE_NAME));
-  checkSchedule(findings, ["schedule"], manifest.schedule);
+  const before = findings.all.length;
+  if (manifest.schedule) checkSchedule(findings, ["schedule"], manifest.schedule);
   if (manifest.timezone !== undefined) {
     findings.add(["timezone"], checkTimeZone(manifest.timezone));
+  }
+  if (findings.all.slice(before).every(({ severity }) => severity === "warning")) {
+    for (const found of checkTiming(manifest)) {
+      const [, field = "", index] = (found.pointer ?? "").split("/");
+      findings.add(index === undefined ? [field] : [field, Number(index)], faultOf(found));
+    }
   }
   checkTemplate(findings, ["jobTemplate"], manifest.jobTemplate);
   return findings.all;

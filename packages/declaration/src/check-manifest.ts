@@ -6,7 +6,7 @@ import { unwrap } from "./diagnostic.ts";
 import { capped, type Finding, toDiagnostic } from "./finding.ts";
 import { checkForeign } from "./foreign.ts";
 import type { Manifest } from "./manifest.ts";
-import { cronJobSchema, jobSchema, moduleSchema } from "./manifest-schema.ts";
+import { cronJobSchema, intervalSchema, jobSchema, moduleSchema } from "./manifest-schema.ts";
 import { checkShape } from "./shape.ts";
 
 type Kind = Manifest["kind"];
@@ -56,12 +56,14 @@ export function checkPlain(
 ): Checked {
   const { kind, fault } = kindOfManifest(plain);
   if (kind === undefined) return { findings: [fault] };
-  const shape = checkShape(SCHEMAS[kind], plain, { isLarge });
+  const shape = checkShape(schemaOf(kind, plain), plain, { isLarge });
   if (shape.length > 0) {
     const more = isLarge ? [] : checkRest(kind, plain, shape);
     return { findings: capped([...shape, ...more]) };
   }
-  const manifest = { kind, ...(plain as object) } as Manifest;
+  const written = { kind, ...(plain as object) } as Manifest;
+  const manifest =
+    written.kind === "CronJob" ? { ...written, schedule: written.schedule ?? "" } : written;
   const findings = checkMeaning(manifest);
   const clean = findings.every((finding) => finding.severity === "warning");
   return clean ? { manifest, findings } : { findings: capped(findings) };
@@ -82,11 +84,15 @@ function checkRest(kind: Kind, plain: unknown, shape: readonly Finding[]): reado
     if (Array.isArray(holder)) return [];
     delete holder?.[path.at(-1) ?? ""];
   }
-  if (checkShape(SCHEMAS[kind], rest, { isLarge: false }).length > 0) return [];
+  if (checkShape(schemaOf(kind, rest), rest, { isLarge: false }).length > 0) return [];
   return checkMeaning({ kind, ...rest }).filter(({ severity, path }) => {
     const around = wrong.some((other) => path.every((key, index) => key === other[index]));
     return severity !== "warning" && !around;
   });
+}
+
+function schemaOf(kind: Kind, plain: unknown): GenericSchema {
+  return kind === "CronJob" && "everySeconds" in (plain as object) ? intervalSchema : SCHEMAS[kind];
 }
 
 function checkMeaning(manifest: Manifest): readonly Finding[] {

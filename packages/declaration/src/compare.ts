@@ -1,5 +1,5 @@
 import { parseCron } from "@mesh/cron";
-import { isPlainMap, setOwn } from "@mesh/input";
+import { isPlainMap, parseInstant, setOwn } from "@mesh/input";
 import type { Resources } from "@mesh/jobs";
 import { resourceKey } from "./declaration.ts";
 import { safeParseImageReference } from "./image-reference.ts";
@@ -36,10 +36,21 @@ export function compareManifests(before: Manifest, after: Manifest): ManifestCom
   }
   const { suspended, ...others } = before as { readonly suspended?: boolean };
   const kept = "suspended" in after && after.suspended !== undefined ? { suspended } : {};
-  const defaults = after.kind === "CronJob" ? CRONJOB : JOB;
-  const aligned = align(changes, { before: { ...others, ...kept }, after, defaults, path: [] });
+  const defaults = after.kind === "CronJob" ? { ...CRONJOB, missed: defaultMissed(after) } : JOB;
+  // Each side has its own default if only one is an interval.
+  const missed =
+    defaultMissed(before) === defaultMissed(after) ? {} : { missed: defaultMissed(before) };
+  const aligned = align(changes, {
+    before: { ...missed, ...others, ...kept },
+    after,
+    defaults,
+    path: [],
+  });
   return { changes, before: aligned as Manifest };
 }
+
+const defaultMissed = (manifest: Manifest) =>
+  manifest.kind === "CronJob" && manifest.everySeconds !== undefined ? "Latest" : "All";
 
 /** What a member means that is not written. A test holds this against what the packages fill in. */
 const JOB = {
@@ -52,7 +63,7 @@ const CRONJOB = {
   timezone: "UTC",
   dst: "Literal",
   concurrencyPolicy: "Allow",
-  missed: "All",
+  spreadSeconds: 0,
   missedScheduleLimit: 100,
   suspended: false,
   jobTemplate: JOB,
@@ -134,6 +145,7 @@ function sameValue(before: unknown, after: unknown, path: readonly string[]): bo
   if (name === "entrypoint" && (before === undefined || after === undefined)) return false;
   if (Array.isArray(before ?? after) && Array.isArray(after ?? before)) {
     const [was, is] = [before ?? [], after ?? []] as [readonly unknown[], readonly unknown[]];
+    if (name === "excludedDates") return sortedSet(was) === sortedSet(is);
     return was.length === is.length && was.every((item, i) => sameItem(item, is[i], name));
   }
   const isOwnText = path.at(-2) === "environment";
@@ -148,9 +160,19 @@ function sameItem(before: unknown, after: unknown, list: string): boolean {
   return changes.length === 0;
 }
 
+const sortedSet = (items: readonly unknown[]): string => [...new Set(items)].sort().join();
+
+function instantOf(text: string): number | string {
+  const parsed = parseInstant(text);
+  return parsed.ok ? parsed.value : text;
+}
+
 /** Members whose texts can differ and mean the same. */
 const MEANINGS: Readonly<Record<string, ((value: never) => unknown) | undefined>> = {
+  startAt: instantOf,
+  endAt: instantOf,
   schedule(text: string) {
+    if (text === "") return text;
     const { minute, hour, dayOfMonth, month, dayOfWeek } = parseCron(text);
     return [minute, hour, dayOfMonth, month, dayOfWeek].join(" / ");
   },

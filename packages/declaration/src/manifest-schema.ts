@@ -185,6 +185,12 @@ export const cronJobSchema = closedMap("CronJob", {
   kind: v.optional(v.literal("CronJob")),
   name: nonEmpty,
   schedule: nonEmpty,
+  everySeconds: v.optional(whole(1, MAX_SECONDS)),
+  monthlyPosition: v.optional(whole(-31, 31)),
+  excludedDates: v.optional(v.array(text)),
+  startAt: v.optional(nonEmpty),
+  endAt: v.optional(nonEmpty),
+  spreadSeconds: v.optional(whole(0, 86_400)),
   timezone: v.optional(nonEmpty),
   dst: v.optional(v.picklist(["Literal", "Once"])),
   concurrencyPolicy: v.optional(
@@ -197,4 +203,10 @@ export const cronJobSchema = closedMap("CronJob", {
   successfulJobsHistoryLimit: v.optional(whole(0, MAX_SECONDS)),
   failedJobsHistoryLimit: v.optional(whole(0, MAX_SECONDS)),
   jobTemplate: closedMap("jobTemplate", jobTemplate),
+});
+
+/** A CronJob with `everySeconds`, whose `schedule` is absent or empty. */
+export const intervalSchema = closedMap("CronJob", {
+  ...cronJobSchema.entries,
+  schedule: v.optional(text),
 });

@@ -8,7 +8,8 @@ import { AMBIGUOUS } from "./yaml-node.ts";
  * about the text.
  */
 export function formatManifestYaml(manifest: Manifest): string {
-  return formatYaml(manifest);
+  const isInterval = manifest.kind === "CronJob" && manifest.schedule === "";
+  return formatYaml(isInterval ? { ...manifest, schedule: undefined } : manifest);
 }
 
 /**

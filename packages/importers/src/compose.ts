@@ -120,11 +120,11 @@ function convert(job: OfeliaJob, context: Context): Converted | Refusal {
   const disabled = whyDisabled(services.get(holder) ?? {}, daemons.includes(holder));
   const own = nameFor(hasNamesake(job, context) ? `${holder}-${name}` : name);
   const { timeZone = zone.timeZone, startsThere } = schedule;
-  const manifests = schedule.sources.map(
-    (source, index): CronJobManifest => ({
+  const manifests = schedule.timings.map(
+    (timing, index): CronJobManifest => ({
       kind: "CronJob",
       name: index === 0 ? own : nameFor(`${own.slice(0, 31)}-weekdays`),
-      schedule: source,
+      ...timing,
       ...(timeZone === "UTC" ? {} : { timezone: timeZone }),
       ...(flagOf(labels.get("no-overlap")) ? { concurrencyPolicy: "Skip" } : {}),
       ...(disabled === undefined ? {} : { suspended: true }),

@@ -1,4 +1,9 @@
-import { type CrontabLine, convertCrontab, dialectStarts } from "@mesh/cron/crontab";
+import {
+  type CrontabLine,
+  convertTimings,
+  dialectStarts,
+  type TimingLine,
+} from "@mesh/cron/crontab";
 import type { CronJobManifest, Diagnostic } from "@mesh/declaration";
 import { hideSecrets } from "./clear-secrets.ts";
 import { checked, type Entry, type ImportOptions } from "./entry.ts";
@@ -22,7 +27,7 @@ export function importCrontab(text: string, options: CrontabOptions): readonly E
   const source = text.split("\n").map((line) => line.trim());
   let isDelayed = false;
   const entries: Entry[] = [];
-  for (const line of convertCrontab(text, { dialect: "vixie", userColumn })) {
+  for (const line of convertTimings(text, { dialect: "vixie", userColumn })) {
     const faults = line.notes.filter(({ severity }) => severity === "error").map(betterHelp);
     const place = `line ${line.line}`;
     const original = withComments(source, line.line);
@@ -46,7 +51,7 @@ interface Place extends CrontabOptions {
   readonly nameFor: (preferred: string) => string;
 }
 
-function entryOf(line: CrontabLine, at: Place): Entry {
+function entryOf(line: TimingLine, at: Place): Entry {
   const { place, original, nameFor, placement, image } = at;
   const { schedule = "", command, timeZone = at.timeZone, dst } = line;
   if (command === undefined) {
@@ -70,12 +75,12 @@ function entryOf(line: CrontabLine, at: Place): Entry {
     ...(placement === undefined ? {} : { placement }),
   };
   const name = nameFor(nameOfCommand(hideSecrets(command).text));
-  const manifests = line.expressions.map(({ source }, index): CronJobManifest => {
-    const isFixed = !/^\S*\*|^\S+ \S*\*/.test(source);
+  const manifests = line.timings.map((timing, index): CronJobManifest => {
+    const isFixed = timing.everySeconds === undefined && !/^\S*\*|^\S+ \S*\*/.test(timing.schedule);
     return {
       kind: "CronJob",
       name: index === 0 ? name : nameFor(`${name.slice(0, 31)}-weekdays`),
-      schedule: source,
+      ...timing,
       timezone: timeZone,
       ...(dst === "Once" && isFixed && timeZone !== "UTC" ? { dst } : {}),
       missed: "None",
@@ -84,7 +89,9 @@ function entryOf(line: CrontabLine, at: Place): Entry {
   });
   const notes = notesOf(line, { ...at, names: Object.keys(environment) });
   const startsThere: Entry["startsThere"] = (search) =>
-    dialectStarts(schedule, { dialect: "vixie", ...search, timeZone, dst });
+    line.expressions.length === 0
+      ? []
+      : dialectStarts(schedule, { dialect: "vixie", ...search, timeZone, dst });
   const warnings = warningsOf(line, at);
   return checked({ place, original, manifests, notes, warnings, faults: [], startsThere });
 }

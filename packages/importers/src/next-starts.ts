@@ -1,4 +1,4 @@
-import { occurrences, parseCron } from "@mesh/cron";
+import { timetable } from "@mesh/cron";
 import type { Entry, Search } from "./entry.ts";
 
 /** One start: when the other program would make it, when Mesh does, and by which manifest. */
@@ -28,12 +28,8 @@ export function nextStarts(entry: Entry, search: Search): readonly NextStart[] {
 function startsHere({ manifests }: Entry, { after, limit, zones }: Search) {
   const found = manifests.flatMap((manifest) => {
     if (manifest.kind !== "CronJob") return [];
-    const { name, schedule, timezone: timeZone, dst } = manifest;
-    const starts: { at: number; name: string }[] = [];
-    for (const at of occurrences(parseCron(schedule), { after }, { timeZone, dst, zones })) {
-      if (starts.push({ at, name }) >= limit) break;
-    }
-    return starts;
+    const starts = timetable(manifest, { zones }).between(after, Date.UTC(2500, 0), limit);
+    return starts.map((at) => ({ at, name: manifest.name }));
   });
   return found.sort((a, b) => a.at - b.at).slice(0, limit);
 }

@@ -1,9 +1,14 @@
-import { type CrontabLine, convertCrontab, dialectStarts } from "@mesh/cron/crontab";
+import {
+  type ConvertedTiming,
+  type CrontabLine,
+  convertTimings,
+  dialectStarts,
+} from "@mesh/cron/crontab";
 import type { Entry } from "./entry.ts";
 
 /** A schedule of Ofelia as expressions, or why it has none. */
 interface OfeliaSchedule {
-  readonly sources: readonly string[];
+  readonly timings: readonly ConvertedTiming[];
   /** Set if the schedule names a time zone itself. */
   readonly timeZone?: string | undefined;
   readonly notes: readonly string[];
@@ -16,13 +21,12 @@ interface OfeliaSchedule {
  * `@daily`, or `@every` with a length of time. The rest is the schedule of Kubernetes.
  */
 export function readOfeliaSchedule(text: string, timeZone: string): OfeliaSchedule {
-  const every = /^@every\s+(\S+)$/.exec(text);
-  if (every !== null) return readEvery(text, every[1] ?? "");
+  if (text.startsWith("@every")) return readEvery(text);
   const [zone = "", fields = ""] = splitZone(text);
   const [, seconds, five] = /^(\S+)\s+((?:\S+\s+){4}\S+)$/.exec(fields) ?? [];
   if (seconds !== undefined && !/^\d+$/.test(seconds)) {
-    const message = `${text} fires several times a minute; the minimum interval is one minute`;
-    return refused(message, "loop inside the command, or use a module service");
+    const message = `${text} fires several times a minute, which a cron expression cannot`;
+    return refused(message, "write it as an interval, such as @every 10s");
   }
   if (Number(seconds) > 59) return refused(`second ${seconds} is out of range`, "use 0 to 59");
   const notes: string[] = [];
@@ -30,16 +34,18 @@ export function readOfeliaSchedule(text: string, timeZone: string): OfeliaSchedu
   if (seconds === undefined && !fields.startsWith("@")) {
     notes.push("Ofelia reads five fields like this since 0.4; before, the first one was seconds");
   }
-  const [line] = convertCrontab(`${zone}${five ?? fields}`, { dialect: "kubernetes" });
-  if (line === undefined || line.expressions.length === 0) return refusedLine(line);
+  const [line] = convertTimings(`${zone}${five ?? fields}`, { dialect: "kubernetes" });
+  if (line === undefined || line.timings.length === 0) return refusedLine(line);
   const { schedule = "", expressions } = line;
   notes.push(...line.notes.map(({ message }) => message));
   return {
-    sources: expressions.map(({ source }) => source),
+    timings: line.timings,
     timeZone: line.timeZone,
     notes,
     startsThere: (search) =>
-      dialectStarts(schedule, { dialect: "kubernetes", timeZone, ...line, ...search }),
+      expressions.length === 0
+        ? []
+        : dialectStarts(schedule, { dialect: "kubernetes", timeZone, ...line, ...search }),
   };
 }
 
@@ -49,7 +55,7 @@ function splitZone(text: string): readonly string[] {
 }
 
 function refused(message: string, help: string): OfeliaSchedule {
-  return { sources: [], notes: [], fault: { message, help } };
+  return { timings: [], notes: [], fault: { message, help } };
 }
 
 function refusedLine(line: CrontabLine | undefined): OfeliaSchedule {
@@ -58,23 +64,18 @@ function refusedLine(line: CrontabLine | undefined): OfeliaSchedule {
   return refused(message, help);
 }
 
-const UNITS: Readonly<Record<string, number>> = { ms: 1 / 1000, s: 1, m: 60, h: 3600 };
-
-/** `@every 6h` as times of the day. Only what divides an hour or a day has the same distance. */
-function readEvery(text: string, length: string): OfeliaSchedule {
-  const parts = [...length.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/g)];
-  const isLength = parts.length > 0 && parts.map(([part]) => part).join("") === length;
-  const seconds = parts.reduce(
-    (sum, [, count, unit = ""]) => sum + Number(count) * (UNITS[unit] ?? 0),
-    0,
-  );
-  const source = isLength ? sourceOfEvery(seconds / 60) : undefined;
-  if (source === undefined) {
-    const message = `${text} cannot be written as a cron expression`;
-    return refused(message, "use an interval that divides an hour or a day, from 1m to 24h");
+/** `@every 6h` as times of the day if it divides an hour or a day, and otherwise as an interval. */
+function readEvery(text: string): OfeliaSchedule {
+  const [line] = convertTimings(text, { dialect: "kubernetes" });
+  const seconds = line?.timings[0]?.everySeconds;
+  if (line === undefined || seconds === undefined) {
+    return refused(`${text} is not an interval of whole seconds`, "write it like @every 1m30s");
   }
+  const source = sourceOfEvery(seconds / 60);
+  if (source === undefined)
+    return { timings: line.timings, notes: line.notes.map(({ message }) => message) };
   const note = `${text} counted from the start of Ofelia; here it is ${source}, by the clock`;
-  return { sources: [source], notes: [note] };
+  return { timings: [{ schedule: source }], notes: [note] };
 }
 
 function sourceOfEvery(minutes: number): string | undefined {

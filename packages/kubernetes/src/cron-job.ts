@@ -21,7 +21,7 @@ export function cronJobObject(reporter: Reporter, manifest: CronJobManifest): ob
     kind: "CronJob",
     metadata: { name, labels: { ...LABELS, "app.kubernetes.io/name": name } },
     spec: {
-      schedule: cronText(reporter, ["schedule"], manifest.schedule),
+      schedule: scheduleOf(reporter, manifest),
       timeZone: timezone,
       concurrencyPolicy: policyOf(reporter, manifest),
       ...deadlineOf(reporter, manifest),
@@ -33,6 +33,29 @@ export function cronJobObject(reporter: Reporter, manifest: CronJobManifest): ob
       },
     },
   };
+}
+
+/** The expression, after reporting each timing field that Kubernetes does not have. */
+function scheduleOf(reporter: Reporter, manifest: CronJobManifest): string {
+  const { everySeconds, monthlyPosition, excludedDates, startAt, endAt, spreadSeconds } = manifest;
+  const fields = {
+    everySeconds,
+    monthlyPosition,
+    excludedDates: excludedDates?.length,
+    startAt,
+    endAt,
+    spreadSeconds,
+  };
+  for (const [field, value] of Object.entries(fields)) {
+    if (!value) continue;
+    // Without one of these two, the CronJob would not even approximate the schedule.
+    const isEssential = field === "everySeconds" || field === "monthlyPosition";
+    (isEssential ? reporter.fail : reporter.refuse)("kubernetes.schedule", [field], {
+      message: `Kubernetes has no equivalent of ${field}`,
+      help: "use only a cron expression, and check the time in the container",
+    });
+  }
+  return everySeconds === undefined ? cronText(reporter, ["schedule"], manifest.schedule) : "";
 }
 
 /**

@@ -1,4 +1,4 @@
-import { convertCrontab } from "@mesh/cron/crontab";
+import { convertTimings } from "@mesh/cron/crontab";
 import type { CronJobManifest, Diagnostic, Manifest } from "@mesh/declaration";
 import { safeParseManifest } from "@mesh/declaration";
 import { type Bundle, readBundle } from "./bundle.ts";
@@ -126,7 +126,7 @@ function nameOf(reporter: Reporter, { kind, name, bundle }: Subject): string {
 function cronJobsOf(reporter: Reporter, spec: Taking, subject: Subject): Read {
   const name = nameOf(reporter, subject);
   const text = spec.text("schedule") ?? "";
-  const [line, second] = convertCrontab(text, { dialect: "kubernetes" });
+  const [line, second] = convertTimings(text, { dialect: "kubernetes" });
   const problem = { code: "crontab.fields", severity: "error", message: "there is no schedule" };
   const notes = second === undefined && line !== undefined ? line.notes : [problem as Diagnostic];
   for (const { severity, message, help = "write five fields" } of notes) {
@@ -147,10 +147,12 @@ function cronJobsOf(reporter: Reporter, spec: Taking, subject: Subject): Read {
     failedJobsHistoryLimit: spec.number("failedJobsHistoryLimit") ?? 1,
     jobTemplate: templateOf(reporter, jobTemplate.map("spec"), subject.find),
   } as const;
-  const manifests = (line?.expressions ?? []).map(({ source }, index): CronJobManifest => {
+  const manifests = (line?.timings ?? []).map((timing, index): CronJobManifest => {
     const own = index === 0 ? name : subject.bundle.secondName(name);
-    return withoutAbsent({ kind: "CronJob", name: own, schedule: source, ...fields });
+    return withoutAbsent({ kind: "CronJob", name: own, ...timing, ...fields });
   });
+  // The start times of an interval in Kubernetes depend on when it was created.
+  if (manifests.length > 0 && line?.expressions.length === 0) return { manifests };
   return { manifests, schedule: { text: line?.schedule ?? text, timeZone } };
 }
 

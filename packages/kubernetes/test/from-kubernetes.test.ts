@@ -150,7 +150,7 @@ describe("fromKubernetes", () => {
     ["another kind", { kind: "Deployment", metadata: { name: "a" } }, "kubernetes.no-equal "],
     ["no object", [], "kubernetes.no-equal "],
     ["no schedule", cronJob({ schedule: "" }), "kubernetes.schedule /spec/schedule"],
-    ["@every", cronJob({ schedule: "@every 1h" }), "kubernetes.schedule /spec/schedule"],
+    ["@every", cronJob({ schedule: "@every soon" }), "kubernetes.schedule /spec/schedule"],
     [
       "several pods",
       cronJob({}, {}, { completions: 3 }),

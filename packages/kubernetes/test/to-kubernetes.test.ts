@@ -387,3 +387,21 @@ describe("the schemas of Kubernetes", () => {
     expect(() => validate(without)).toThrow(/containers/);
   });
 });
+
+it.each([
+  { everySeconds: 15, schedule: "" },
+  { monthlyPosition: -1 },
+  { excludedDates: ["2027-01-01"] },
+  { startAt: "2027-01-01T00:00Z" },
+  { endAt: "2027-01-01T00:00Z" },
+  { spreadSeconds: 60 },
+])("refuses the timing %j", (fields) => {
+  const error = {
+    code: "kubernetes.schedule",
+    severity: "error",
+    pointer: `/${Object.keys(fields)[0]}`,
+  };
+  expect(toKubernetes(cronJob(fields))).toMatchObject({
+    diagnostics: expect.arrayContaining([expect.objectContaining(error)]),
+  });
+});

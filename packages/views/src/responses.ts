@@ -32,7 +32,14 @@ export interface ScheduleRow {
   readonly namespace: string;
   readonly name: string;
   readonly spec: {
+    /** Empty with `everySeconds`. */
     readonly schedule: string;
+    readonly everySeconds?: number | undefined;
+    readonly monthlyPosition?: number | undefined;
+    readonly excludedDates?: readonly string[] | undefined;
+    readonly startAt?: string | undefined;
+    readonly endAt?: string | undefined;
+    readonly spreadSeconds?: number | undefined;
     readonly timezone?: string | undefined;
     readonly concurrencyPolicy?: string | undefined;
     readonly missed?: string | undefined;

@@ -1,4 +1,4 @@
-import { describeCron, occurrencesBetween, parseCron } from "@mesh/cron";
+import { describeTiming, timetable } from "@mesh/cron";
 import type { AboutView, ScheduleView } from "@mesh/protocol";
 import { formatDuration } from "@mesh/views";
 import type { Command } from "commander";
@@ -102,9 +102,7 @@ function comingOf(
     pause?: AboutView["pause"];
   },
 ): readonly Coming[] {
-  const { timezone: timeZone, dst } = spec;
-  const options = { timeZone, dst, zones: s.zones, limit: COUNTED + 1 };
-  const all = occurrencesBetween(parseCron(spec.schedule), span, options);
+  const all = timetable(spec, { zones: s.zones }).between(span.after, span.through, COUNTED + 1);
   const counted = all.slice(0, COUNTED);
   const pausedUntil = pause === undefined ? 0 : Date.parse(pause.until);
   const rowOf = (times: readonly number[]): Coming => {
@@ -140,8 +138,7 @@ function columnsOf(
       title: "FIRES",
       text: ({ namespace: of, schedule, count, countIsExact }) => {
         if (count === 1) return "once";
-        const cron = parseCron(specs.get(keyOf(of, schedule))?.schedule ?? "");
-        const words = describeCron(cron).replace(/\.$/, "");
+        const words = describeTiming(specs.get(keyOf(of, schedule)) ?? {});
         const times = `${countIsExact ? "" : "more than "}${count} times`;
         return `${words.charAt(0).toLowerCase()}${words.slice(1)}, ${times}`;
       },

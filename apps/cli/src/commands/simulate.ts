@@ -1,5 +1,6 @@
 import type { ScheduleSpec, SimulatedStep } from "@mesh/concurrency";
 import { createSchedule, explainReason, simulate } from "@mesh/concurrency";
+import { checkTiming, describeTiming } from "@mesh/cron";
 import { type Manifest, scheduleFromContainer, scheduleFromManifest } from "@mesh/declaration";
 import type { Command } from "commander";
 import { badInput } from "../errors/command-error.ts";
@@ -52,6 +53,8 @@ export function addSimulateCommand(program: Command, s: Surroundings): void {
         );
       }
       const simulated = specs.map((spec) => {
+        if (checkTiming(spec, { after: from, zones: s.zones }).length > 0)
+          return { spec, steps: [] };
         const schedule = createSchedule(spec, { uid: "simulated", now: from });
         const steps = simulate(schedule, { through, runSeconds, limit, zones: s.zones });
         return { spec, steps };
@@ -69,8 +72,10 @@ export function addSimulateCommand(program: Command, s: Surroundings): void {
 }
 
 /** Why the table is empty: nothing can come, or what comes lies beyond the span looked at. */
-function nothingDue({ suspended }: ScheduleSpec, through: number): string {
+function nothingDue({ suspended, endAt }: ScheduleSpec, through: number): string {
   if (suspended === true) return "  no occurrences: the schedule is suspended";
+  if (endAt !== undefined && Date.parse(endAt) <= through)
+    return `  no occurrences: the schedule ends at ${endAt}`;
   return `  no occurrences through ${utcText(through)}; extend --through, up to 366d`;
 }
 
@@ -83,7 +88,9 @@ function schedulesOf(manifest: Manifest): readonly ScheduleSpec[] {
   );
 }
 
-function titleOf({ name, schedule, timezone, concurrencyPolicy }: ScheduleSpec): string {
+function titleOf(spec: ScheduleSpec): string {
+  const { name, timezone, concurrencyPolicy } = spec;
+  const schedule = describeTiming(spec, { keepExpression: true });
   return `${name}  ${schedule}  ${timezone ?? "UTC"}  ${concurrencyPolicy ?? "Allow"}`;
 }
 

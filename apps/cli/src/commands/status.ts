@@ -57,8 +57,9 @@ function linesOf(context: Context, one: AttentionView): readonly string[] {
 function backfillStep({ lineFor }: Context, one: AttentionView): readonly [string, string] {
   const [first, to] = [Date.parse(one.firstAt), Date.parse(one.lastAt)];
   const count = one.countIsExact ? one.count : Infinity;
-  // No schedule has more than one occurrence a minute.
-  const from = count > MAX_BACKFILL ? Math.max(first, to - (MAX_BACKFILL - 1) * 60_000) : first;
+  // A cron expression occurs at most once a minute, and an interval once a second.
+  const stepMs = first % 60_000 === 0 && to % 60_000 === 0 ? 60_000 : 1000;
+  const from = count > MAX_BACKFILL ? Math.max(first, to - (MAX_BACKFILL - 1) * stepMs) : first;
   const limit = count > DEFAULT_BACKFILL ? ` --at-most ${Math.min(count, MAX_BACKFILL)}` : "";
   const options = `--from ${utcText(from)} --to ${utcText(to)} --missed-only${limit}`;
   const label = from === first ? "backfill" : "backfill the latest";

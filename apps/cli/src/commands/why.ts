@@ -80,7 +80,8 @@ async function occurrenceOf(
   run: string,
 ): Promise<{ readonly schedule: string; readonly at: string } | undefined> {
   const named = scheduleOfRun(run);
-  const at = run.slice(-12).replace(/(....)(..)(..)(..)(..)/, "$1-$2-$3T$4:$5Z");
+  const stamp = run.slice(run.lastIndexOf("-") + 1).replace("s", ":");
+  const at = stamp.replace(/(....)(..)(..)(..)(.*)/, "$1-$2-$3T$4:$5Z");
   if (named === undefined || Number.isNaN(Date.parse(at))) return undefined;
   // One that does an occurrence again has more in its name.
   const job = await client.job(namespace, run).catch((error: unknown) => {

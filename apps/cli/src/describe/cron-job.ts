@@ -1,5 +1,5 @@
 import { explainDecision } from "@mesh/concurrency";
-import { describeCron, occurrences, safeParseCron } from "@mesh/cron";
+import { describeTiming, safeParseCron, timetable } from "@mesh/cron";
 import type { AboutView, CronJobView, DecisionView, RunView } from "@mesh/protocol";
 import { runColumns } from "../output/columns.ts";
 import { printable } from "../output/paint.ts";
@@ -32,8 +32,9 @@ export function cronJobLines(
       [
         ["name", spec.name],
         ["namespace", view.namespace],
-        ["schedule", spec.schedule],
-        ["meaning", cron.ok ? describeCron(cron.value) : undefined],
+        ["schedule", spec.schedule || describeTiming(spec, { keepExpression: true })],
+        ["meaning", cron.ok ? `${describeTiming(spec)}.` : undefined],
+        ["excluded dates", spec.excludedDates?.join(", ")],
         ["zone", spec.timezone ?? "UTC"],
         ["daylight saving", spec.dst],
         ["policy", spec.concurrencyPolicy ?? "Allow"],
@@ -58,16 +59,10 @@ export function cronJobLines(
 /** The next three occurrences: UTC, the schedule's own zone, the reader's. */
 function nextLines(context: Context, view: CronJobView): readonly string[] {
   const { spec } = view.schedule;
-  const cron = safeParseCron(spec.schedule);
-  if (!cron.ok || view.nextAt === undefined || spec.suspended === true) return [];
+  if (view.nextAt === undefined || spec.suspended === true) return [];
   const timeZone = spec.timezone ?? "UTC";
   const { zones } = context.s;
-  const zoned = { timeZone, zones, ...(spec.dst === undefined ? {} : { dst: spec.dst }) };
-  const next: number[] = [];
-  for (const at of occurrences(cron.value, { after: view.nextAt - 1 }, zoned)) {
-    next.push(at);
-    if (next.length === 3) break;
-  }
+  const next = timetable(spec, { zones }).between(view.nextAt - 1, Date.UTC(2500, 0), 3);
   const faces = [...new Set([timeZone, context.reader.timeZone])].filter((zone) => zone !== "UTC");
   const columns = [
     { title: "UTC", text: (at: number) => utcText(at) },

@@ -1,5 +1,6 @@
 import type { OutcomeReason } from "@mesh/concurrency";
 import { explainReason } from "@mesh/concurrency";
+import { describeTiming } from "@mesh/cron";
 import { explainJobReason } from "@mesh/jobs";
 import type {
   CronJobView,
@@ -44,7 +45,10 @@ export const cronJobColumns = ({
   isPaused = false,
 }: Reading): readonly Column<CronJobView>[] => [
   { title: "NAME", text: ({ schedule }) => schedule.spec.name },
-  { title: "SCHEDULE", text: ({ schedule }) => schedule.spec.schedule },
+  {
+    title: "SCHEDULE",
+    text: ({ schedule }) => describeTiming(schedule.spec, { keepExpression: true }),
+  },
   { title: "ZONE", text: ({ schedule }) => schedule.spec.timezone ?? "UTC" },
   { title: "POLICY", text: ({ schedule }) => schedule.spec.concurrencyPolicy ?? "Allow" },
   {

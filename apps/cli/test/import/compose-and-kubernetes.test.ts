@@ -43,6 +43,7 @@ describe("mesh import compose", () => {
           resources: { limits: { cpu: "none", memory: "512Mi" } },
         },
       },
+      { name: "fast", everySeconds: 10 },
       { name: "beat", jobTemplate: { command: ["date"] } },
       { name: "dump", schedule: "30 2 * * 1-5", jobTemplate: { image: "postgres:17" } },
     ]);
@@ -55,7 +56,6 @@ describe("mesh import compose", () => {
     ]) {
       expect(ran.out).toContain(said);
     }
-    expect(ran.err).toContain("@every 10s cannot be written as a cron expression");
     expect(ran.err).toContain("help: docker compose config | mesh import compose -");
   });
 
@@ -79,8 +79,8 @@ describe("mesh import compose", () => {
 
   it.each([
     [{ schedule: "*/10 * * * * *", image }, "fires several times a minute"],
-    [{ schedule: "@every 7m", image }, "cannot be written as a cron expression"],
-    [{ schedule: "@every soon", image }, "cannot be written as a cron expression"],
+    [{ schedule: "@every 500ms", image }, "is not an interval of whole seconds"],
+    [{ schedule: "@every soon", image }, "is not an interval of whole seconds"],
     [{ schedule: "0 0 24 * * *", image }, "hour value 24 is out of range"],
     [{ image }, "there is no schedule"],
     [{ schedule: "@daily", container: "gone" }, "no service of this file has the container gone"],

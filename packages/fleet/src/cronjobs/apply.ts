@@ -1,11 +1,5 @@
 import { isScheduleSpecError, isScheduleStateError, type ScheduleSpec } from "@mesh/concurrency";
-import {
-  isCronSyntaxError,
-  isTimeZoneError,
-  occurrencesBetween,
-  parseCron,
-  type ZoneSource,
-} from "@mesh/cron";
+import { isCronSyntaxError, isTimeZoneError, timetable, type ZoneSource } from "@mesh/cron";
 import { type CronJobManifest, compareManifests, scheduleFromManifest } from "@mesh/declaration";
 import type { ApplyAnswer, CronJobView } from "@mesh/protocol";
 import type { CronJob, JobTemplate } from "@mesh/scheduler";
@@ -93,14 +87,8 @@ const SHOWN = 3;
 const FAR = 40 * 366 * 86_400_000;
 
 /** The next occurrences; none while nothing comes due. */
-function nextOf(
-  { schedule, timezone: timeZone, dst, suspended }: ScheduleSpec,
-  now: number,
-  zones: ZoneSource | undefined,
-): readonly number[] {
-  if (suspended) return [];
-  const window = { after: now, through: now + FAR };
-  return occurrencesBetween(parseCron(schedule), window, { timeZone, dst, zones, limit: SHOWN });
+function nextOf(spec: ScheduleSpec, now: number, zones: ZoneSource | undefined): readonly number[] {
+  return spec.suspended ? [] : timetable(spec, { zones }).between(now, now + FAR, SHOWN);
 }
 
 async function apply(

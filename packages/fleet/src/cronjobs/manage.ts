@@ -3,9 +3,10 @@ import {
   parseEvidence,
   parseScheduleState,
   replayDecision,
+  spreadOffsetMs,
   triggerName,
 } from "@mesh/concurrency";
-import { nextOccurrence, parseCron } from "@mesh/cron";
+import { timetable } from "@mesh/cron";
 import { activeRun } from "@mesh/jobs";
 import type { CronJobView, DecisionView } from "@mesh/protocol";
 import type { JobTemplate } from "@mesh/scheduler";
@@ -173,11 +174,10 @@ function scheduleOf(
   try {
     const schedule = parseScheduleState(stored);
     const { spec, lastScheduleAt = 0 } = schedule;
-    const { timezone: timeZone, dst } = spec;
-    const after = Math.max(scheduler.now(), lastScheduleAt);
+    const after = Math.max(scheduler.now() - spreadOffsetMs(schedule), lastScheduleAt);
     const nextAt = spec.suspended
       ? undefined
-      : nextOccurrence(parseCron(spec.schedule), after, { timeZone, dst, zones: scheduler.zones });
+      : timetable(spec, { zones: scheduler.zones }).first(after);
     const problem = known === undefined ? {} : { problem: known };
     return { schedule, ...(nextAt === undefined ? {} : { nextAt }), ...problem };
   } catch (error) {

@@ -166,7 +166,7 @@ async function otherNotices(
       const said = `is overdue since ${at}: ${why}`;
       notices.push(noticeOf(one, "overdue", said, { occurrence: at, reason: why }));
     }
-    if (kind !== "expire" && kind !== "skip") continue;
+    if ((kind !== "expire" && kind !== "skip") || reason === "excluded") continue;
     if (kind === "skip" && !(await isThirdSkip(fleet, one))) continue;
     if (kind === "skip" && (await wasNotifiedAsBlocked(fleet, one))) continue;
     const why = explainReason(reason as OutcomeReason, specOf(one));
@@ -215,7 +215,7 @@ async function isThirdSkip({ scheduler }: Fleet, one: Happening): Promise<boolea
     limit: SKIPS + 1,
   });
   const earlier = rows.filter(({ row }) => row.lastAt < (until ?? 0));
-  const end = earlier.findIndex(({ row }) => row.outcome !== "skip");
+  const end = earlier.findIndex(({ row }) => row.outcome !== "skip" || row.reason === "excluded");
   const inRow = end === -1 ? earlier : earlier.slice(0, end);
   const before = inRow.reduce((sum, { row }) => sum + row.count, 0);
   return before < SKIPS && before + count >= SKIPS;

@@ -1,5 +1,5 @@
 import { explainReason, parseScheduleState } from "@mesh/concurrency";
-import { nextOccurrence, parseCron } from "@mesh/cron";
+import { timetable } from "@mesh/cron";
 import {
   type BlockedSchedule,
   isActive,
@@ -54,8 +54,7 @@ function held({ scheduler }: Fleet, schedule: BlockedSchedule): Blockage | undef
   let at: number | undefined;
   try {
     const { spec } = parseScheduleState(JSON.parse(state));
-    const options = { timeZone: spec.timezone, dst: spec.dst, zones: scheduler.zones };
-    at = nextOccurrence(parseCron(spec.schedule), baseAt, options);
+    at = timetable(spec, { zones: scheduler.zones }).first(baseAt);
   } catch {
     // Its next decision reports an unreadable schedule, which must not hide other problems.
   }

@@ -1,10 +1,4 @@
-import {
-  describeCron,
-  isTimeZone,
-  nextOccurrence,
-  occurrencesBetween,
-  safeParseCron,
-} from "@mesh/cron";
+import { describeTiming, timetable } from "@mesh/cron";
 import type { ScheduleRow } from "@mesh/views";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Drawn } from "../components/timeline.tsx";
@@ -50,28 +44,27 @@ export function useSchedules(): Listed {
   return listed;
 }
 
-const zoned = ({ spec: { timezone: timeZone, dst } }: ScheduleRow) => ({ timeZone, dst });
-
 /** Its times in words, the next one, and marks for those to come, computed as the server does. */
-export function timingOf(row: ScheduleRow, now: number) {
-  const parsed = safeParseCron(row.spec.schedule);
-  const { timezone = "UTC" } = row.spec;
-  // An old browser may not know a new zone: then only the server can say what is next.
-  if (!parsed.ok || !isTimeZone(timezone)) {
-    const next = row.nextAt === undefined ? undefined : Date.parse(row.nextAt);
-    return { words: row.spec.schedule, next, soon: () => [] };
+export function timingOf({ spec, nextAt }: ScheduleRow, now: number) {
+  try {
+    const times = timetable(spec);
+    const next = times.first(now);
+    return {
+      words: describeTiming(spec)
+        .replace(/^every/, "Every")
+        .replace(/^At ([\d:]+)$/, "$1 every day"),
+      next: spec.suspended ? undefined : next,
+      soon: (through: number, limit = 300): readonly Drawn[] =>
+        (spec.suspended ? [] : times.between(now, through, limit)).map((at) => ({
+          kind: "soon",
+          firstAt: at,
+          lastAt: at,
+          count: 1,
+        })),
+    };
+  } catch {
+    // An old browser may not know a new zone: then only the server can say what is next.
+    const next = nextAt === undefined ? undefined : Date.parse(nextAt);
+    return { words: describeTiming(spec, { keepExpression: true }), next, soon: () => [] };
   }
-  const cron = parsed.value;
-  const isOff = row.spec.suspended === true;
-  return {
-    words: describeCron(cron)
-      .replace(/\.$/, "")
-      .replace(/^At ([\d:]+)$/, "$1 every day"),
-    next: isOff ? undefined : nextOccurrence(cron, now, zoned(row)),
-    soon: (through: number): readonly Drawn[] => {
-      const options = { ...zoned(row), limit: 300 };
-      const times = isOff ? [] : occurrencesBetween(cron, { after: now, through }, options);
-      return times.map((at) => ({ kind: "soon", firstAt: at, lastAt: at, count: 1 }));
-    },
-  };
 }

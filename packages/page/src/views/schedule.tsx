@@ -1,4 +1,4 @@
-import { isTimeZone, occurrencesBetween, parseCron } from "@mesh/cron";
+import { isTimeZone } from "@mesh/cron";
 import { formatDuration, type RunRow, type ScheduleRow, type Strips } from "@mesh/views";
 import { useState } from "preact/hooks";
 import { remove, resume, runAgain, runNow, suspend } from "../api/actions.ts";
@@ -7,7 +7,7 @@ import { timingOf, useSchedules } from "../api/schedules.ts";
 import { ActionButton, Fault, Status, Time, to } from "../components/kit.tsx";
 import { Ticks } from "../components/schedule-table.tsx";
 import { type Drawn, Strip } from "../components/timeline.tsx";
-import { clock, DAY, fromNow, MINUTE, shortDay, viewerZone } from "../times.ts";
+import { clock, DAY, fromNow, MINUTE, seconds, shortDay, viewerZone } from "../times.ts";
 
 // Can I trust this schedule?
 
@@ -72,10 +72,12 @@ function Known({ row, now }: { readonly row: ScheduleRow; readonly now: number }
       <p>
         {words}, in {timezone.replaceAll("_", " ")}. {POLICIES[concurrencyPolicy]} {MISSED[missed]}
       </p>
-      <p class="quiet">
-        <code>{spec.schedule}</code> ·{" "}
-        <a href={to.try(spec.schedule, timezone, spec.dst)}>try it</a>
-      </p>
+      {spec.schedule === "" ? null : (
+        <p class="quiet">
+          <code>{spec.schedule}</code> ·{" "}
+          <a href={to.try(spec.schedule, timezone, spec.dst)}>try it</a>
+        </p>
+      )}
       {problem === undefined ? null : <Fault error={new Error(problem)} />}
       <Fault error={error} />
       <Fortnight row={row} now={now} />
@@ -146,17 +148,11 @@ function Fortnight({ row, now }: { readonly row: ScheduleRow; readonly now: numb
 
 /** The next occurrences, with the first after a change of clock if one is near. */
 function Coming({ row, now }: { readonly row: ScheduleRow; readonly now: number }) {
-  const { schedule, timezone = "UTC", dst, suspended } = row.spec;
+  const { timezone = "UTC", suspended } = row.spec;
   if (suspended) return null;
-  const next = (() => {
-    try {
-      const window = { after: now, through: now + 400 * DAY };
-      const options = { timeZone: timezone, dst, limit: 10 };
-      return occurrencesBetween(parseCron(schedule), window, options);
-    } catch {
-      return [];
-    }
-  })();
+  const next = timingOf(row, now)
+    .soon(now + 400 * DAY, 10)
+    .map(({ firstAt }) => firstAt);
   const isElsewhere = timezone !== viewerZone && isTimeZone(timezone);
   return (
     <section>
@@ -165,7 +161,7 @@ function Coming({ row, now }: { readonly row: ScheduleRow; readonly now: number 
         {next.map((at) => (
           <li key={at}>
             <span class="numbers">
-              {shortDay(at)}, {clock(at)}
+              {shortDay(at)}, {at % MINUTE === 0 ? clock(at) : seconds(at)}
             </span>{" "}
             <span class="quiet numbers">
               {isElsewhere ? `(${clock(at, timezone)} in ${timezone}) ` : ""}

@@ -1,0 +1,24 @@
+import { expect, it } from "vitest";
+import { NOON, startBench } from "../support/harness.ts";
+import { created, minutely } from "../support/schedules.ts";
+
+it("runs an interval, and sees no change in a manifest that it has normalized", async () => {
+  const bench = await startBench();
+  const { mesh } = bench;
+  const manifest = {
+    ...minutely,
+    schedule: "",
+    everySeconds: 15,
+    startAt: "2020-01-01T01:00:05+01:00",
+    excludedDates: ["2040-02-01", "2040-01-01"],
+    spreadSeconds: 0,
+  };
+  const { next } = await mesh.applyCronJob("default", manifest);
+  expect(next).toEqual({ after: [NOON + 5000, NOON + 20_000, NOON + 35_000] });
+  expect((await mesh.applyCronJob("default", manifest)).outcome).toBe("unchanged");
+  await bench.advance(5000);
+  await bench.advance(15_000);
+  expect(await created(bench)).toEqual([NOON + 5000, NOON + 20_000]);
+  expect((await mesh.cronJob("default", "report")).nextAt).toBe(NOON + 35_000);
+  expect((await mesh.applyCronJob("default", minutely)).outcome).toBe("updated");
+});
