@@ -89,11 +89,11 @@ function helpForField(words: readonly string[], { code, found = "" }: Diagnostic
 }
 
 function helpWithoutEqual(value: string): string | undefined {
-  if (value === "L") return "write 28-31, and have the Job check whether tomorrow is the 1st";
+  if (value === "L") return "write * and set monthlyPosition: -1 on the CronJob";
   if (/^H\/\d+$/.test(value)) return `write *${value.slice(1)}`;
   if (/^H|~/.test(value)) return "choose a number: nothing is picked at random";
   const [, day = "", sign] = /^(\w+)([LW])$/.exec(value) ?? [];
-  if (sign === "L") return "have the Job check whether it is the last such day of the month";
+  if (sign === "L") return "write only the weekday and set monthlyPosition: -1 on the CronJob";
   const date = Number(day);
   if (date > 1 && date < 28) {
     const around = `${date - 1} with 5, ${date + 1} with 1`;

@@ -13,7 +13,7 @@ interface Extracted {
   readonly message: string;
 }
 
-/** Takes `@every` or an `L` out of the schedule that begins a line. `undefined` if it has neither. */
+/** Takes `@every` or an `L` out of the schedule that begins a line, if it has one. */
 export function extractTiming(line: string): Extracted | undefined {
   const [zone = ""] = /^\s*(?:(?:CRON_)?TZ=\S+\s+)?/.exec(line) ?? [];
   const rest = line.slice(zone.length);
@@ -35,7 +35,7 @@ function extractInterval(line: string): Extracted | undefined {
   return {
     text: `* * * * *${line.slice(every.length)}`,
     fields: { schedule: "", everySeconds },
-    message: `${every} becomes everySeconds: ${everySeconds}, counted from the Unix epoch or startAt`,
+    message: `${every} becomes everySeconds: ${everySeconds}, counted from the Unix epoch`,
   };
 }
 

@@ -40,10 +40,10 @@ describe("what admission says to an expression of another program", () => {
     // Values that have none.
     ["H 3 * * *", "choose a number: nothing is picked at random"],
     ["0~30 3 * * *", "choose a number: nothing is picked at random"],
-    ["0 0 L * *", "write 28-31, and have the Job check whether tomorrow is the 1st"],
+    ["0 0 L * *", "write * and set monthlyPosition: -1 on the CronJob"],
     ["0 0 LW * *", "let the work check the date"],
     ["0 0 15W * *", "use three schedules: day 15 with weekday 1-5, 14 with 5, 16 with 1"],
-    ["0 0 * * FRIL", "have the Job check whether it is the last such day of the month"],
+    ["0 0 * * FRIL", "write only the weekday and set monthlyPosition: -1 on the CronJob"],
     ["0 9\u201317 * * *", "write a plain hyphen"],
     // Where two corrections are possible, both stay.
     ["0 22-6 * * *", "write 22-23,0-6 to continue after 23, or write 6-22"],

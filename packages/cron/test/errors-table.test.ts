@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { admitCron, admitTimeZone, safeParseCron } from "../src/index.ts";
+import { admitCron, admitTimeZone, checkTiming, safeParseCron } from "../src/index.ts";
 import { readRows } from "./support/case-rows.ts";
 
 describe("the table of codes", () => {
@@ -22,7 +22,9 @@ describe("the table of codes", () => {
     if (long.ok || never.ok || !both.ok || !step.ok || zone.ok)
       throw new Error("a refusal is missing");
     const found = [long.diagnostics, never.diagnostics, both.warnings, step.warnings];
-    for (const list of [...found, zone.diagnostics]) {
+    const timings = [{ monthlyPosition: 1 }, { startAt: "soon" }, { endAt: "1960-01-01T00:00Z" }];
+    const ofTiming = timings.map((fields) => checkTiming({ everySeconds: 1, ...fields }));
+    for (const list of [...found, ...ofTiming, zone.diagnostics]) {
       for (const { code } of list) codes.add(code);
     }
     const rows = [...table.matchAll(/^\| `([a-z.-]+)` \|/gm)].map((match) => match[1] as string);

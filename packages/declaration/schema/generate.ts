@@ -1,7 +1,7 @@
 import { type ConversionConfig, toJsonSchema } from "@valibot/to-json-schema";
 import type { GenericSchema } from "valibot";
 import { intervalSchema, jobSchema, moduleSchema } from "../src/manifest-schema.ts";
-import type { FieldWords } from "./field-words.ts";
+import { type FieldWords, schedule } from "./field-words.ts";
 import { WORDS } from "./words.ts";
 
 /** A JSON Schema as plain data. */
@@ -35,8 +35,13 @@ const CONFIG: ConversionConfig = {
 const EXPRESSION_OR_INTERVAL: Schema = {
   if: { required: ["everySeconds"] },
   // biome-ignore lint/suspicious/noThenProperty: a keyword of JSON Schema
-  then: { properties: { schedule: { const: "" } }, not: { required: ["monthlyPosition"] } },
-  else: { required: ["schedule"], properties: { schedule: { type: "string", minLength: 1 } } },
+  then: {
+    properties: {
+      schedule: { const: "", description: "Leave it out with everySeconds.", examples: [""] },
+    },
+    not: { required: ["monthlyPosition"] },
+  },
+  else: { required: ["schedule"], properties: { schedule: { type: "string", ...schedule } } },
 };
 
 /** The published schemas by file name: one for each kind of manifest, and one for all kinds. */

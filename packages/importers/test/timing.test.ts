@@ -10,10 +10,9 @@ const crontab = (schedule: string) =>
 function kubernetes(schedule: string) {
   const pod = { restartPolicy: "Never", containers: [{ name: "a", image: "a:1" }] };
   const spec = { schedule, jobTemplate: { spec: { template: { spec: pod } } } };
-  return importKubernetes(
-    [{ apiVersion: "batch/v1", kind: "CronJob", metadata: { name: "a" }, spec }],
-    importOptions,
-  );
+  return importKubernetes([
+    { apiVersion: "batch/v1", kind: "CronJob", metadata: { name: "a" }, spec },
+  ]);
 }
 
 it.each([

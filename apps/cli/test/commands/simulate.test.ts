@@ -25,6 +25,20 @@ describe("mesh simulate", () => {
     ]);
   });
 
+  it("follows an interval up to its end, and says when that has passed", async () => {
+    const until = (end: string) =>
+      mesh(ask, {
+        stdin: stdin("Allow").replace(/schedule:.*/, `everySeconds: 20\nendAt: ${end}`),
+      });
+    const { out } = await until("2026-10-13T12:00:40Z");
+    expect(out).toContain("report  every 20 seconds, until 2026-10-13T12:00:40Z");
+    expect(out.match(/\S+(?= starts)/g)).toEqual([
+      "report-202610131200s20",
+      "report-202610131200s40",
+    ]);
+    expect((await until("2026-01-01T00:00Z")).out).toContain("the schedule ends at");
+  });
+
   it("lets runs overlap under Allow (D4)", async () => {
     const { out } = await mesh([...ask, "--run-time", "90s"], { stdin: stdin("Allow") });
     expect(out.match(/ starts /g)).toHaveLength(3);

@@ -43,8 +43,8 @@ describe("mesh import compose", () => {
           resources: { limits: { cpu: "none", memory: "512Mi" } },
         },
       },
-      { name: "fast", everySeconds: 10 },
       { name: "beat", jobTemplate: { command: ["date"] } },
+      { name: "fast", everySeconds: 10 },
       { name: "dump", schedule: "30 2 * * 1-5", jobTemplate: { image: "postgres:17" } },
     ]);
     for (const said of [
