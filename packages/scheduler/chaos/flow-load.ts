@@ -69,6 +69,8 @@ export async function enqueueRound(scheduler: Scheduler, { random, note }: Tools
     sequence += 1;
     return { work, group, priority: random.below(3), input: { group, sequence } };
   };
+  const credit = (): EnqueuedJob => ({ work: "credit", input: 1 + random.below(100) });
+  await scheduler.enqueueMany(Array.from({ length: 8 }, credit));
   await enqueue(BURST_SIZE, () => ({ work: "burst", input: {} }));
   await enqueue(8, () => inGroup("limited", `tenant-${random.below(3)}`));
   await enqueue(random.happens(0.2) ? 14 : 1, () => ({ work: "metered", input: {} }));

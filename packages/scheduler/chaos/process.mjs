@@ -7,6 +7,7 @@ import { chance } from "./random.mjs";
 import { openStore, turnReadOnly } from "./store.mjs";
 
 const { enqueueRound, flowHandlers } = await tsImport("./flow-load.ts", import.meta.url);
+const { creditHandler } = await tsImport("./balance.ts", import.meta.url);
 const { place, journal, seed, leaseSeconds, operators = 2 } = JSON.parse(process.argv[2]);
 const random = chance(seed);
 const note = (entry) =>
@@ -41,7 +42,11 @@ const isAway = (code) =>
 const store = await openStore(place);
 const scheduler = createScheduler({
   ...{ store, leaseSeconds, graceSeconds: 5 },
-  work: { work, ...flowHandlers({ random, note }) },
+  work: {
+    work,
+    ...flowHandlers({ random, note }),
+    ...(await creditHandler(place, store, { random, note })),
+  },
   onEvent({ type, jobId, message, code }) {
     if (type === "job.succeeded") note({ type: "succeeded", run: jobId });
     if (type === "run.created") note({ type: "created", run: jobId });

@@ -9,9 +9,12 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { tsImport } from "tsx/esm/api";
 import { brokenLaws } from "./laws.mjs";
 import { chance } from "./random.mjs";
 import { crashServer, cutConnections, dropSchema, lockTable, openTables } from "./store.mjs";
+
+const { createBalance, wrongBalance } = await tsImport("./balance.ts", import.meta.url);
 
 const LEASE_SECONDS = 3;
 /** How long it may take until less is left to do than ever before. */
@@ -122,6 +125,8 @@ async function chaos(place, { seed, kills, crashes, folder }) {
   const random = chance(seed);
   const journal = join(folder, "journal");
   writeFileSync(journal, "");
+  const empty = await openTables(place);
+  await createBalance(place, empty).finally(empty.end);
   const size = place.kind === "sqlite" ? 1 : 4;
   const processes = crew({ place, journal, seed, size });
   const strikes = kills + crashes;
@@ -152,6 +157,7 @@ async function chaos(place, { seed, kills, crashes, folder }) {
     ...processes.faults,
     ...(left === undefined ? [] : [left]),
     ...(await brokenLaws(tables, entries)),
+    ...(await wrongBalance(tables)),
   ];
   const [{ decided }] = await tables.read(
     `select sum(count) as decided from ${tables.table("ledger")}`,
@@ -160,7 +166,8 @@ async function chaos(place, { seed, kills, crashes, folder }) {
   const attempts = entries.filter(({ type }) => ["start", "attempt.start"].includes(type)).length;
   const struck = crashes === 0 ? `${kills} kills` : `${kills} kills and ${crashes} crashes`;
   const locks = obstructions === 0 ? "" : `, ${obstructions} table locks and failovers`;
-  const figures = `${struck}${locks}, ${decided} occurrences, ${attempts} attempts`;
+  const taken = `${entries.filter(({ type }) => type === "leaseTaken").length} forced lease losses`;
+  const figures = `${struck}${locks}, ${taken}, ${decided} occurrences, ${attempts} attempts`;
   return { broken, figures: `${figures}, at rest after ${(restMs / 1000).toFixed(1)} s` };
 }
 
