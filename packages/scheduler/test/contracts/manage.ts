@@ -245,6 +245,7 @@ function retryingRuns(make: Make): void {
       true,
     ]);
     expect(await scheduler.retryMany({})).toEqual({ count: 1 });
+    expect((await scheduler.jobs({ status: "pending" })).items).toHaveLength(2);
     await drain();
     expect(steps).toEqual(["start", "end", "start", "end"]);
     expect(await scheduler.runs({ only: ["failed"] })).toEqual([]);

@@ -60,6 +60,17 @@ export function releasedStoreContract(
     }
   });
 
+  it("counts the Jobs that the release wrote, and retries its failures", async () => {
+    const store = (await create("released")).store(() => WRITTEN_AT);
+    const scheduler = createScheduler({ store });
+    onTestFinished(() => scheduler.stop());
+    const counts = Object.values(await scheduler.counts()).flatMap(Object.values);
+    const stored = await store.listJobs({ limit: 1000 });
+    expect(counts.reduce((a, b) => a + b)).toBe(stored.length);
+    const count = stored.filter(({ status }) => status === "failed").length;
+    expect(await scheduler.retryMany({})).toEqual({ count });
+  });
+
   it("runs unfinished Jobs once, and due occurrences when the pause ends", async () => {
     const store = (await create("released")).store(() => Date.parse("2026-03-02T12:00Z"));
     const calls: WorkContext[] = [];

@@ -7,6 +7,7 @@ import type { Sample } from "./stopwatch.ts";
 export const QUERIES: Readonly<Record<string, (scheduler: Scheduler) => Promise<unknown>>> = {
   "`counts()`": (scheduler) => scheduler.counts(),
   "`jobs()`": (scheduler) => scheduler.jobs(),
+  "pending Jobs": (scheduler) => scheduler.jobs({ status: "pending" }),
   "failed Jobs": (scheduler) => scheduler.jobs({ status: "failed" }),
   "a rare status": (scheduler) => scheduler.jobs({ status: "cancelled" }),
   "a rare handler": (scheduler) => scheduler.jobs({ work: "other" }),

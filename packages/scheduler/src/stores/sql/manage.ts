@@ -9,18 +9,48 @@ import { where } from "./lists.ts";
 /** No index covers a search, so one scan reads the text of at most this many Jobs. */
 const SEARCHED_JOBS = 20_000;
 
+/** Up to this many waiting Jobs are cheap to sort. */
+const SHORT_QUEUE = 10_000;
+
+/** The predicates of the partial indexes that together hold each unfinished Job once. */
+const ASSIGNED = ["lease_expires_at is not null", "remote_state is not null"];
+const WAITING = [
+  "due_at is not null and worker is null",
+  "due_at is null and worker is null and status = 'pending'",
+];
+
 export function sqlManage(database: Database): ManageStore {
   const { run } = database;
   return {
     count: async (namespace) =>
       (await run(...countJobs(database, namespace))) as unknown as readonly StatusCount[],
     async scan(query) {
-      const [row] = query.hint === undefined ? [] : await run(...endOfSearch(database, query));
+      const dialect = await withJobSource(database, query);
+      const [row] = query.hint === undefined ? [] : await run(...endOfSearch(dialect, query));
       const end = row as JobPosition | undefined;
-      const records = (await run(...listJobs(database, query, end))).map(jobOf);
+      const records = (await run(...listJobs(dialect, query, end))).map(jobOf);
       return { records, next: records[query.limit - 1] ?? end };
     },
   };
+}
+
+/**
+ * Until a vacuum, PostgreSQL's `jobs_newest` has a dead pending entry for each finished Job, and
+ * checking one reads the table. Workers keep their own indexes clean, so a few unfinished Jobs
+ * are read from those: the returned dialect has them in place of the table.
+ */
+async function withJobSource(database: Database, { status }: JobScan): Promise<Dialect> {
+  const { isPostgres, run, table } = database;
+  if (!isPostgres || (status !== "pending" && status !== "running")) return database;
+  const text = `select sum(count)::bigint as total from ${table("job_counts")} where status = $1`;
+  const [row] = await run(text, [status]);
+  if (Number(row?.total) > SHORT_QUEUE) return database;
+  const parts = (status === "running" ? ASSIGNED : [...ASSIGNED, ...WAITING]).map(
+    (predicate) => `select * from ${table("jobs")} where ${predicate}`,
+  );
+  // The offset keeps the planner from choosing indexes by the outer conditions.
+  const unfinished = `(${parts.join(" union all ")} offset 0) unfinished`;
+  return { ...database, table: (name) => (name === "jobs" ? unfinished : table(name)) };
 }
 
 function sourcesOf({ isPostgres, table }: Dialect): ManageSources {

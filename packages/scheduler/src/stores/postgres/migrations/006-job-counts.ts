@@ -30,6 +30,8 @@ export const jobCounts = (schema: string): PostgresMigration => ({
       with (fillfactor = 48, deduplicate_items = off)`,
     `create index jobs_failed on ${schema}.jobs (created_at, work, namespace)
       where status = 'failed'`,
+    `create index jobs_held_runs on ${schema}.jobs (created_at)
+      where due_at is null and worker is null and status = 'pending'`,
     `create index jobs_by_group on ${schema}.jobs (group_key, created_at, status, work)
       where group_key <> ''`,
   ],
