@@ -10,8 +10,10 @@ const instant: Schema = {
 const namespace: Schema = { ...text, default: "default" };
 const anyNamespace: Schema = { ...text, description: "All of them if absent." };
 const limit: Schema = { type: "integer", minimum: 1, maximum: 1000, default: 100 };
+const scheduleKey: Schema = { ...text, description: "The key of the schedule, if it has one." };
 const span = { from: instant, to: instant };
 const gaps = {
+  scheduleKey,
   ...span,
   only: {
     enum: ["missed"],
@@ -33,6 +35,8 @@ const SCHEDULES: Operations = {
     does: "Lists schedules by namespace and name",
     query: {
       namespace: anyNamespace,
+      name: text,
+      scheduleKey,
       after: { ...text, description: "The last `namespace/name` of the previous page." },
       limit,
     },
@@ -40,7 +44,7 @@ const SCHEDULES: Operations = {
   },
   "GET /api/schedules/{name}/why": {
     does: "Explains the outcome of an occurrence, or what the schedule would do now",
-    query: { namespace, at: instant },
+    query: { namespace, scheduleKey, at: instant },
     answer: object({ why: text }),
   },
   "GET /api/runs": {
@@ -48,6 +52,7 @@ const SCHEDULES: Operations = {
     query: {
       namespace: anyNamespace,
       schedule: text,
+      scheduleKey,
       outcome: { enum: ["create", "skip", "supersede", "expire"] },
       only: {
         enum: ["failed", "missed", "failed,missed"],
@@ -79,7 +84,9 @@ const SCHEDULES: Operations = {
     does: "Lists the problems that need attention",
     answer: list(ref("Attention")),
   },
-  "POST /api/schedules/{name}/trigger": change("Starts a run now", object({ jobId: text })),
+  "POST /api/schedules/{name}/trigger": change("Starts a run now", object({ jobId: text }), {
+    scheduleKey,
+  }),
   "GET /api/schedules/{name}/backfill": {
     does: "Lists the occurrences between two instants, both included, that have no run",
     query: { namespace, ...gaps },
@@ -90,11 +97,11 @@ const SCHEDULES: Operations = {
     ...change("Starts a run for each of those occurrences", object({ jobIds: list(text) }), gaps),
     needs,
   },
-  "POST /api/schedules/{name}/suspend": change("Suspends a schedule", object({})),
+  "POST /api/schedules/{name}/suspend": change("Suspends a schedule", object({}), { scheduleKey }),
   "POST /api/schedules/{name}/resume": change(
     "Resumes a schedule; `catchUp` also runs missed occurrences",
     { type: "object", properties: { passedOver: ref("Interval") } },
-    { catchUp: { type: "boolean", default: false } },
+    { scheduleKey, catchUp: { type: "boolean", default: false } },
   ),
   "POST /api/suspend-all": {
     does: "Pauses every schedule, including those created during the pause",
@@ -107,7 +114,7 @@ const SCHEDULES: Operations = {
     body: { type: "object" },
     answer: object({}),
   },
-  "POST /api/schedules/{name}/remove": change("Deletes a schedule", object({})),
+  "POST /api/schedules/{name}/remove": change("Deletes a schedule", object({}), { scheduleKey }),
 };
 
 const JOBS: Operations = {

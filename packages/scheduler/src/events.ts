@@ -9,6 +9,7 @@ import {
 } from "@mesh/jobs";
 import type { WorkSpec, WorkState } from "./jobs/record.ts";
 import { factsOf } from "./jobs/record.ts";
+import { scheduleFields, scheduleLabel } from "./schedules/identity.ts";
 import type { JobRecord, ScheduleKey, ScheduleRecord } from "./stores/records.ts";
 
 /** A structured event with a human-readable message. */
@@ -48,6 +49,8 @@ export interface SchedulerEvent {
   readonly error?: unknown;
   readonly namespace?: string | undefined;
   readonly schedule?: string | undefined;
+  /** The key of the schedule. */
+  readonly key?: string | undefined;
   readonly jobId?: string | undefined;
   /** Distinguishes Jobs that reused an id. */
   readonly uid?: string | undefined;
@@ -149,14 +152,16 @@ function deletedEvent({ job: { id, namespace, spec } }: WorkState, at: Instant):
 
 /** What an edit passes over is told, too. */
 export function passedOverEvent(
-  { namespace, name: schedule }: ScheduleKey,
+  identity: ScheduleKey,
   { at, by, passedOver }: { readonly at: Instant; by: string; readonly passedOver: Interval },
 ): SchedulerEvent {
   const { count, lastAt } = passedOver;
+  const schedule = scheduleLabel(identity);
+  const subject = { namespace: identity.namespace, ...scheduleFields(identity) };
   const last = new Date(lastAt).toISOString();
   const what = count === 1 ? `the occurrence of ${last}` : `${count} occurrences up to ${last}`;
   const message = `${schedule}: ${by} skips ${what}`;
-  return { type: "run.expired", at, namespace, schedule, occurrences: passedOver, message };
+  return { type: "run.expired", at, ...subject, occurrences: passedOver, message };
 }
 
 const VERBS = {
@@ -178,18 +183,20 @@ export function outcomesOf({ outcomes, excluded }: Decision): readonly RecordedO
 
 /** One event for each outcome of a decision, with its reason in words. */
 export function decisionEvents(
-  { namespace, name: schedule }: ScheduleRecord,
+  identity: ScheduleRecord,
   decision: Decision,
 ): readonly SchedulerEvent[] {
   const { evidence } = decision;
   const at = evidence.now;
+  const schedule = scheduleLabel(identity);
+  const subject = { namespace: identity.namespace, ...scheduleFields(identity) };
   return outcomesOf(decision).map((outcome) => {
     const why = explainReason(outcome.reason, evidence.schedule.spec);
     if (outcome.outcome === "create") {
       const { at: occurrence, runName: jobId } = outcome;
       const occurrences = { firstAt: occurrence, lastAt: occurrence, count: 1, countIsExact: true };
       const message = `${schedule} starts ${jobId}, because ${why}`;
-      const run = { type: "run.created", at, namespace, schedule, jobId } as const;
+      const run = { type: "run.created", at, ...subject, jobId } as const;
       return { ...run, occurrences, message, reason: why };
     }
     const { outcome: verb, firstAt, lastAt, count, countIsExact } = outcome;
@@ -198,8 +205,7 @@ export function decisionEvents(
     return {
       type: `run.${VERBS[verb]}`,
       at,
-      namespace,
-      schedule,
+      ...subject,
       occurrences: { firstAt, lastAt, count, countIsExact },
       message: `${schedule}: ${many} ${VERBS[verb]}, because ${why}`,
       reason: why,

@@ -22,10 +22,11 @@ export { createScheduler, type Scheduler, type SchedulerOptions } from "./schedu
 export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./schedules/client.ts";
 export type { JobTemplate } from "./schedules/decide.ts";
 export type { Applied, CronJob, CronJobInput, SuspendAll } from "./schedules/manage.ts";
+export type { SyncCalls, Synced, SyncOptions } from "./schedules/sync.ts";
 export { isStoreError, StoreError, type StoreErrorCode } from "./stores/errors.ts";
 export type { Trouble } from "./stores/filters.ts";
 export type { Store } from "./stores/store.ts";
-export type { InNamespace } from "./validation/call-options.ts";
+export type { InNamespace, ScheduleScope } from "./validation/call-options.ts";
 export type { When } from "./validation/input.ts";
 export type { StopOptions } from "./validation/stop-options.ts";
 export type {

@@ -22,6 +22,7 @@ import { withTelemetry } from "./runtime/telemetry.ts";
 import { waitAtMost } from "./runtime/timers.ts";
 import type { ScheduleCalls } from "./schedules/client.ts";
 import { scheduleCalls } from "./schedules/client.ts";
+import { type SyncCalls, syncCalls } from "./schedules/sync.ts";
 import { scheduleDecider } from "./schedules/tick.ts";
 import type { Store } from "./stores/store.ts";
 import { checkOptions, checkRunDue, checkStart } from "./validation/input.ts";
@@ -63,6 +64,7 @@ export interface SchedulerOptions<W extends JobHandlers = Handlers> {
 /** Schedules and Jobs over one database. */
 export interface Scheduler<W extends JobHandlers = Handlers>
   extends ScheduleCalls,
+    SyncCalls,
     JobCalls<W>,
     ManageCalls,
     BatchCalls<W>,
@@ -108,6 +110,7 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
     waitFor: waiter.waitFor,
     ...scheduleCalls(open, [...handlers.keys()]),
     ...manageCalls(open, () => running?.worker.renewSoon()),
+    ...syncCalls(open),
     ...flowCalls<W>(open),
     ...jobCalls<W>(open, () => running?.worker),
   };

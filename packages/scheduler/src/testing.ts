@@ -16,6 +16,7 @@ import type { Runtime } from "./runtime/context.ts";
 import { runtimeOf, type SchedulerOptions } from "./scheduler.ts";
 import type { ScheduleCalls } from "./schedules/client.ts";
 import { scheduleCalls } from "./schedules/client.ts";
+import { type SyncCalls, syncCalls } from "./schedules/sync.ts";
 import { memoryStore } from "./stores/memory/store.ts";
 import { jobKey } from "./validation/call-options.ts";
 import { checkNames, checkOptions, checkRunDue } from "./validation/input.ts";
@@ -33,6 +34,7 @@ const SERVICE_OPTIONS = ["store", "authorize", "title", "leaseSeconds", "graceSe
 /** A scheduler with a virtual clock. */
 export interface TestScheduler<W extends JobHandlers>
   extends ScheduleCalls,
+    SyncCalls,
     JobCalls<W>,
     ManageCalls,
     BatchCalls<W>,
@@ -115,6 +117,7 @@ export function createTestScheduler<W extends JobHandlers>(
   return {
     ...scheduleCalls(ready, [...handlers.keys()]),
     ...manageCalls(ready),
+    ...syncCalls(ready),
     ...flowCalls<W>(ready),
     ...jobCalls<W>(ready, () => undefined),
     events,

@@ -28,6 +28,9 @@ export interface Pause {
 
 /** `GET schedules`: in the order of namespace and name; `after` is the last `namespace/name`. */
 export interface ScheduleRow {
+  /** Both are set for a schedule with a key. Routes and `after` accept `id` as its name. */
+  readonly id?: string | undefined;
+  readonly key?: string | undefined;
   readonly uid: string;
   readonly namespace: string;
   readonly name: string;
@@ -155,6 +158,7 @@ export interface JobPage extends JobRow {
 export interface RunRow {
   readonly namespace: string;
   readonly schedule: string;
+  readonly key?: string | undefined;
   readonly outcome: "create" | "skip" | "supersede" | "expire";
   /** The reason for the outcome, in words. */
   readonly why: string;

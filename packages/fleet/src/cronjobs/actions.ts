@@ -15,6 +15,10 @@ import {
 const namespaceOf = (options?: { readonly namespace?: string | undefined }): string =>
   options?.namespace ?? "default";
 
+/** CronJobs have no keys, so a request with one must not match the CronJob of that name. */
+const targetOf = (name: string, options?: { readonly key?: string | undefined }): string =>
+  options?.key === undefined ? name : `${name} (${options.key})`;
+
 /** The scheduler's calls for `/v1` and `/api`, each change with its event. */
 export function callsOf(fleet: Fleet): DashboardOptions["calls"] {
   const calls = fleet.scheduler.dashboard.calls();
@@ -22,7 +26,7 @@ export function callsOf(fleet: Fleet): DashboardOptions["calls"] {
     ...calls,
     async trigger(name, options) {
       const id = randomId(8);
-      await triggerCronJob(fleet, namespaceOf(options), name, { id });
+      await triggerCronJob(fleet, namespaceOf(options), targetOf(name, options), { id });
       return triggerName(name, id);
     },
     async rerun(nameOrId, options) {
@@ -49,13 +53,13 @@ export function callsOf(fleet: Fleet): DashboardOptions["calls"] {
       return jobIds;
     },
     async suspend(name, options) {
-      await suspendCronJob(fleet, namespaceOf(options), name);
+      await suspendCronJob(fleet, namespaceOf(options), targetOf(name, options));
     },
     async resume(name, { catchUp, ...options } = {}) {
-      await resumeCronJob(fleet, namespaceOf(options), name, { catchUp });
+      await resumeCronJob(fleet, namespaceOf(options), targetOf(name, options), { catchUp });
       return undefined;
     },
-    remove: (name, options) => deleteCronJob(fleet, namespaceOf(options), name),
+    remove: (name, options) => deleteCronJob(fleet, namespaceOf(options), targetOf(name, options)),
     async cancel(id, options) {
       const { state } = await cancelJob(fleet, namespaceOf(options), id);
       return state.job.status === "cancelled";

@@ -1,24 +1,23 @@
-import type { Attention, RunRow, ScheduleRow } from "@mesh/views";
+import type { Attention, RunRow } from "@mesh/views";
 import type { Action } from "../components/kit.tsx";
 import { moment } from "../times.ts";
 import { post } from "./connection.ts";
+import { idOf, labelOf, type Named } from "./schedule-names.ts";
 
 // Everything that can be changed from here.
-
-type Named = Pick<ScheduleRow, "namespace" | "name">;
 
 const at = (instant: string): string => moment(Date.parse(instant), Date.now());
 const of = (path: string, query: Readonly<Record<string, string>>): string =>
   `${path}?${new URLSearchParams(query)}`;
-const schedulePath = ({ name }: Named, verb: string): string => `schedules/${name}/${verb}`;
+const schedulePath = (row: Named, verb: string): string => `schedules/${idOf(row)}/${verb}`;
 
 const created = (jobId: string): string => `${jobId} was created, and starts when a slot is free.`;
 
-export const runNow = ({ namespace, name }: Named): Action => ({
+export const runNow = (row: Named): Action => ({
   name: "Run now",
-  will: `Starts a run of ${name} now, regardless of its concurrency policy.`,
+  will: `Starts a run of ${labelOf(row)} now, regardless of its concurrency policy.`,
   async run() {
-    const path = of(schedulePath({ namespace, name }, "trigger"), { namespace });
+    const path = of(schedulePath(row, "trigger"), { namespace: row.namespace });
     const { jobId } = await post<{ jobId: string }>(path);
     return created(jobId);
   },
@@ -60,7 +59,7 @@ export function runMissed({ namespace, schedule = "", firstAt, lastAt, count }: 
 }
 
 const many = (schedules: readonly Named[]): string =>
-  schedules.length === 1 ? (schedules[0]?.name ?? "") : `${schedules.length} schedules`;
+  schedules.length === 1 ? labelOf(schedules[0] as Named) : `${schedules.length} schedules`;
 
 /** How many requests are under way at a time. */
 const AT_ONCE = 8;
@@ -127,13 +126,13 @@ export const resumeAll: Action = {
   },
 };
 
-export const remove = ({ namespace, name }: Named): Action => ({
-  name: `Delete ${name}`,
+export const remove = (row: Named): Action => ({
+  name: `Delete ${labelOf(row)}`,
   will: "No more runs are scheduled. Active runs continue, and the history is kept.",
   isDanger: true,
   async run() {
-    await post(of(schedulePath({ namespace, name }, "remove"), { namespace }));
-    return `${name} is deleted.`;
+    await post(of(schedulePath(row, "remove"), { namespace: row.namespace }));
+    return `${labelOf(row)} is deleted.`;
   },
 });
 

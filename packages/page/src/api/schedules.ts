@@ -3,6 +3,7 @@ import type { ScheduleRow } from "@mesh/views";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Drawn } from "../components/timeline.tsx";
 import { get, useLink } from "./connection.ts";
+import { idOf } from "./schedule-names.ts";
 
 const PAGE = 1_000;
 /** How often a long list is read anew: what happens to its schedules comes at once. */
@@ -33,7 +34,7 @@ export function useSchedules(): Listed {
         if (end === undefined || page.length < PAGE) return set({ all });
         // The first time, what is known is shown at once.
         set((before) => ((before.all?.length ?? 0) > all.length ? before : { all: [...all] }));
-        after = `${end.namespace}/${end.name}`;
+        after = `${end.namespace}/${idOf(end)}`;
       }
     };
     read().catch((error: Error) => {

@@ -1,6 +1,7 @@
 import { type Attention, describeAttention, type ScheduleRow } from "@mesh/views";
 import { useState } from "preact/hooks";
 import { runAgain, runMissed } from "../api/actions.ts";
+import { idOf, labelOf } from "../api/schedule-names.ts";
 import { timingOf } from "../api/schedules.ts";
 import { moment } from "../times.ts";
 import { ActionButton, to, workName } from "./kit.tsx";
@@ -32,7 +33,7 @@ export function AttentionList({
         <h2>Needs attention</h2>
         <div class="needs">
           {shown.map((one) => (
-            <AttentionCard key={keyOf(one)} one={one} now={now} />
+            <AttentionCard key={keyOf(one)} one={one} all={all} now={now} />
           ))}
         </div>
         {shown.length === attention.length ? null : (
@@ -45,7 +46,7 @@ export function AttentionList({
   }
   const times = all.flatMap((row) => {
     const { next } = timingOf(row, now);
-    return next === undefined ? [] : [{ name: row.name, next }];
+    return next === undefined ? [] : [{ name: labelOf(row), next }];
   });
   const first = times.reduce(
     (a, b) => (b.next < a.next ? b : a),
@@ -63,9 +64,19 @@ export function AttentionList({
 const keyOf = ({ kind, namespace, schedule, work, message }: Attention): string =>
   JSON.stringify([kind, namespace, schedule, work, message]);
 
-function AttentionCard({ one, now }: { readonly one: Attention; readonly now: number }) {
+function AttentionCard({
+  one,
+  all,
+  now,
+}: {
+  readonly one: Attention;
+  readonly all: readonly ScheduleRow[];
+  readonly now: number;
+}) {
   const { kind, namespace, schedule, jobId } = one;
-  const { subject, summary, exit, detail } = describeAttention(one, {
+  const row = all.find((each) => each.namespace === namespace && idOf(each) === schedule);
+  const labelled = row === undefined ? one : { ...one, schedule: labelOf(row) };
+  const { subject, summary, exit, detail } = describeAttention(labelled, {
     time: (at) => moment(at, now),
     work: workName,
   });

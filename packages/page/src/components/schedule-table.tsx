@@ -1,6 +1,7 @@
 import type { Mark, ScheduleRow, Strips } from "@mesh/views";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { useData } from "../api/connection.ts";
+import { idOf, labelOf } from "../api/schedule-names.ts";
 import { timingOf } from "../api/schedules.ts";
 import { clock, DAY, fromNow, HOUR, MINUTE, moment, viewerZone } from "../times.ts";
 import { to } from "./kit.tsx";
@@ -109,7 +110,8 @@ function Row({
   readonly now: number;
   readonly heldUntil: number;
 }) {
-  const { namespace, name, spec, problem, waitsForRun } = row;
+  const { namespace, spec, problem, waitsForRun } = row;
+  const name = labelOf(row);
   const { words, next, soon } = timingOf(row, now);
   const coming = soon(span.to).filter(({ firstAt }) => firstAt >= heldUntil);
   const isRunning = marks.some(({ kind }) => kind === "running");
@@ -123,7 +125,7 @@ function Row({
       style={{ top: `${place.index * ROW}px` }}
     >
       <div class="name">
-        <a href={to.schedule(namespace, name)}>
+        <a href={to.schedule(namespace, idOf(row))}>
           {namespace === "default" ? "" : <span class="quiet">{namespace}/</span>}
           <strong>{name}</strong>
         </a>

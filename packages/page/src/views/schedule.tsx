@@ -3,6 +3,7 @@ import { formatDuration, type RunRow, type ScheduleRow, type Strips } from "@mes
 import { useState } from "preact/hooks";
 import { remove, resume, runAgain, runNow, suspend } from "../api/actions.ts";
 import { useData, useNow } from "../api/connection.ts";
+import { idOf, labelOf } from "../api/schedule-names.ts";
 import { timingOf, useSchedules } from "../api/schedules.ts";
 import { ActionButton, Fault, Status, Time, to } from "../components/kit.tsx";
 import { Ticks } from "../components/schedule-table.tsx";
@@ -30,7 +31,7 @@ const MISSED: Readonly<Record<string, string>> = {
 export function ScheduleView({ namespace, name }: { readonly namespace: string; name: string }) {
   const now = useNow();
   const { all, error } = useSchedules();
-  const row = all?.find((one) => one.namespace === namespace && one.name === name);
+  const row = all?.find((one) => one.namespace === namespace && idOf(one) === name);
   if (row === undefined) {
     return (
       <>
@@ -43,12 +44,12 @@ export function ScheduleView({ namespace, name }: { readonly namespace: string; 
 }
 
 function Known({ row, now }: { readonly row: ScheduleRow; readonly now: number }) {
-  const { namespace, name, spec, problem } = row;
+  const { namespace, spec, problem } = row;
   const { timezone = "UTC", suspended, concurrencyPolicy = "Allow", missed = "All" } = spec;
-  const query = new URLSearchParams({ namespace, schedule: name, limit: "100" });
+  const query = new URLSearchParams({ namespace, schedule: idOf(row), limit: "100" });
   const { value: runs, error } = useData<readonly RunRow[]>(`runs?${query}`);
   const { value: why } = useData<{ why: string }>(
-    `schedules/${name}/why?${new URLSearchParams({ namespace })}`,
+    `schedules/${idOf(row)}/why?${new URLSearchParams({ namespace })}`,
   );
   const { words } = timingOf(row, now);
   return (
@@ -57,7 +58,7 @@ function Known({ row, now }: { readonly row: ScheduleRow; readonly now: number }
         <a href={to.schedules}>Schedules</a> /
       </nav>
       <header class="row">
-        <h1>{name}</h1>
+        <h1>{labelOf(row)}</h1>
         {suspended ? <span class="pill">paused</span> : null}
         <div class="row push">
           <ActionButton kind="main" action={runNow(row)} />

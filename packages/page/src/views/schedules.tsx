@@ -2,6 +2,7 @@ import type { Attention, Pause, ScheduleRow } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
 import { resume, suspend, suspendAll } from "../api/actions.ts";
 import { useData, useNow } from "../api/connection.ts";
+import { idOf, labelOf } from "../api/schedule-names.ts";
 import { useSchedules } from "../api/schedules.ts";
 import { AttentionList } from "../components/attention.tsx";
 import { ActionButton, Fault } from "../components/kit.tsx";
@@ -83,10 +84,10 @@ function find(all: readonly ScheduleRow[], text: string, inTrouble: ReadonlySet<
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   return all.filter((row) =>
     words.every((word) => {
-      const key = `${row.namespace}/${row.name}`;
+      const key = `${row.namespace}/${idOf(row)}`;
       if (word === "paused") return row.spec.suspended === true;
       if (word === "trouble") return inTrouble.has(key);
-      return key.includes(word);
+      return `${row.namespace}/${labelOf(row)}`.toLowerCase().includes(word);
     }),
   );
 }

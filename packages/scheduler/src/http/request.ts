@@ -27,7 +27,9 @@ export function queryOf({ searchParams }: URL, names: readonly string[] | undefi
     if (name in query) throw typeError("invalidArgument", `${name} is repeated: give it once`);
     query[name] = value;
   }
-  return query;
+  // In a URL, `key` is reserved for `authorize`.
+  const { scheduleKey: key, ...others } = query;
+  return key === undefined ? query : { ...others, key };
 }
 
 export function decodeName(encoded: string): string {

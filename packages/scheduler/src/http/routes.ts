@@ -64,18 +64,19 @@ export const get = routeFor("GET");
 export const post = routeFor("POST");
 
 const NAMESPACE = ["namespace"];
-const SPAN = ["namespace", "from", "to", "only"];
-const RESUME = ["namespace", "catchUp"];
+const SCHEDULE = ["namespace", "scheduleKey"];
+const SPAN = [...SCHEDULE, "from", "to", "only"];
+const RESUME = [...SCHEDULE, "catchUp"];
 const JOB_FILTER = ["namespace", "only", "since", "limit"];
-const RUN_FILTER = [...JOB_FILTER, "schedule", "outcome", "until"];
+const RUN_FILTER = [...JOB_FILTER, "schedule", "scheduleKey", "outcome", "until"];
 
 /** Everything that the API can do. Options are in the query, so no request needs a body. */
 export const ROUTES: readonly Route[] = [
   get(/^about$/, [], (parts, _, __, permission) => aboutOf(parts, permission)),
-  get(/^schedules$/, ["namespace", "after", "limit"], ({ calls }, _, query) =>
+  get(/^schedules$/, [...SCHEDULE, "name", "after", "limit"], ({ calls }, _, query) =>
     calls.schedules({ ...query, ...limitOf(query) }),
   ),
-  get(/^schedules\/([^/]+)\/why$/, ["namespace", "at"], async ({ calls }, name, query) => ({
+  get(/^schedules\/([^/]+)\/why$/, [...SCHEDULE, "at"], async ({ calls }, name, query) => ({
     why: await calls.why(name, query),
   })),
   get(/^runs$/, RUN_FILTER, async ({ calls }, _, { only, ...query }) => {
@@ -104,7 +105,7 @@ export const ROUTES: readonly Route[] = [
     if (job === undefined) throw rangeError("notFound", `there is no Job ${id}`);
     return job;
   }),
-  post(/^schedules\/([^/]+)\/trigger$/, NAMESPACE, async ({ calls }, name, query) => ({
+  post(/^schedules\/([^/]+)\/trigger$/, SCHEDULE, async ({ calls }, name, query) => ({
     jobId: await calls.trigger(name, query),
   })),
   get(/^schedules\/([^/]+)\/backfill$/, SPAN, async ({ calls }, name, query) => ({
@@ -113,7 +114,7 @@ export const ROUTES: readonly Route[] = [
   post(/^schedules\/([^/]+)\/backfill$/, SPAN, async ({ calls }, name, query) => ({
     jobIds: await calls.backfill(name, spanOf(query)),
   })),
-  post(/^schedules\/([^/]+)\/suspend$/, NAMESPACE, async ({ calls }, name, query) => {
+  post(/^schedules\/([^/]+)\/suspend$/, SCHEDULE, async ({ calls }, name, query) => {
     await calls.suspend(name, query);
     return {};
   }),
@@ -121,7 +122,7 @@ export const ROUTES: readonly Route[] = [
     const catchUp = flagOf(query, "catchUp");
     return { passedOver: await calls.resume(name, { ...query, catchUp }) };
   }),
-  post(/^schedules\/([^/]+)\/remove$/, NAMESPACE, async ({ calls }, name, query) => {
+  post(/^schedules\/([^/]+)\/remove$/, SCHEDULE, async ({ calls }, name, query) => {
     await calls.remove(name, query);
     return {};
   }),

@@ -18,6 +18,7 @@ import { decodeOutcome } from "../handlers/values.ts";
 import { factsOf, readJob, type WorkState } from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts, type JobTemplate, stateOf } from "../schedules/decide.ts";
+import { scheduleFields } from "../schedules/identity.ts";
 import { pauseText, unknownSchedule } from "../schedules/manage.ts";
 import type { ListedRun } from "../stores/filters.ts";
 import type { JobRecord, ScheduleKey, ScheduleRecord } from "../stores/records.ts";
@@ -29,6 +30,11 @@ export interface ScheduleView {
   readonly uid: string;
   readonly namespace: string;
   readonly name: string;
+  readonly key?: string | undefined;
+  /** Set with `key`: it stands for the name and key in run ids and in the `after` cursor. */
+  readonly id?: string | undefined;
+  /** Whose `sync` manages it. */
+  readonly owner?: string | undefined;
   readonly spec: ScheduleSpec;
   readonly jobTemplate: JobTemplate;
   readonly createdAt: Date;
@@ -41,13 +47,18 @@ export interface ScheduleView {
 
 export function scheduleView(record: ScheduleRecord): ScheduleView {
   const { uid, namespace, name, template, wakeAt, waitsForRun, problem } = record;
+  const { declaredName = name, key, owner } = record;
+
   // As it is stored: one that cannot be decided is listed, too, with its problem.
   const { spec, createdAt } = JSON.parse(record.state) as ScheduleState;
+  const declared = { name: declaredName, key };
   return {
     uid,
     namespace,
     name,
     spec,
+    ...(key !== undefined && { ...declared, id: name, spec: { ...spec, ...declared } }),
+    ...present({ owner }),
     jobTemplate: JSON.parse(template) as JobTemplate,
     createdAt: new Date(createdAt),
     ...(wakeAt === undefined || waitsForRun ? {} : { nextAt: new Date(wakeAt) }),
@@ -60,6 +71,7 @@ export function scheduleView(record: ScheduleRecord): ScheduleView {
 export interface RunView {
   readonly namespace: string;
   readonly schedule: string;
+  readonly key?: string | undefined;
   /** `create` if a run was created, otherwise why none was. */
   readonly outcome: "create" | "skip" | "supersede" | "expire";
   readonly reason: string;
@@ -80,13 +92,13 @@ export interface RunView {
   readonly endedAt?: Date | undefined;
 }
 
-export function runView({ row, namespace, schedule, job }: ListedRun): RunView {
+export function runView({ row, namespace, schedule, declaredName, key, job }: ListedRun): RunView {
   const { firstAt, lastAt, decidedAt, scheduleUid: _, finalStatus, finalExitCode, ...rest } = row;
   const status = finalStatus as RunView["status"];
   const result = job === undefined ? { status, exitCode: finalExitCode } : knownResult(job);
   return {
     namespace,
-    schedule,
+    ...scheduleFields({ name: schedule, declaredName, key }),
     ...rest,
     firstAt: new Date(firstAt),
     lastAt: new Date(lastAt),

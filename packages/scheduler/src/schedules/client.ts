@@ -8,7 +8,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
 import type { RunFilter, Trouble } from "../stores/filters.ts";
 import type { ScheduleKey } from "../stores/records.ts";
-import type { InNamespace } from "../validation/call-options.ts";
+import type { InNamespace, ScheduleScope } from "../validation/call-options.ts";
 import {
   checkCallOptions,
   checkResumeAll,
@@ -19,11 +19,12 @@ import {
 import { checkLimit, checkOnly, namespaceOf } from "../validation/input.ts";
 import type { When } from "../validation/instants.ts";
 import { checkOrder, instantOf, optionalInstantOf } from "../validation/instants.ts";
+import { identityOf } from "./identity.ts";
 import type { Applied, CronJobInput, Edited, SuspendAll } from "./manage.ts";
 import { applySchedule, removeSchedule, resume, resumeAll, suspend, suspendAll } from "./manage.ts";
 import { backfill, doAgain, trigger, withoutRun } from "./manual-runs.ts";
 /** Filters for `runs`. */
-export interface RunsQuery extends InNamespace {
+export interface RunsQuery extends ScheduleScope {
   readonly schedule?: string | undefined;
   readonly outcome?: RunView["outcome"] | undefined;
   /** Only failed runs, missed occurrences, or both. */
@@ -36,7 +37,7 @@ export interface RunsQuery extends InNamespace {
 }
 
 /** The range of occurrences to backfill. */
-export interface BackfillQuery extends InNamespace {
+export interface BackfillQuery extends ScheduleScope {
   readonly from: When;
   readonly to: When;
   /** Only missed occurrences, not those skipped by a policy, a suspension or an edit. */
@@ -56,14 +57,18 @@ export interface ScheduleCalls {
   /** Explains the outcome of an occurrence; without `at`, what the schedule would do now. */
   why(
     schedule: string,
-    options?: InNamespace & { readonly at?: When | undefined },
+    options?: ScheduleScope & { readonly at?: When | undefined },
   ): Promise<string>;
   /**
    * Lists schedules by namespace and name, at most `limit` (100). `after` gives the next page: the
-   * last name of a namespace, or the last `namespace/name` of all.
+   * last name of a namespace, or the last `namespace/name` of all. For a schedule with a key, use
+   * its `id` as the name there.
    */
   schedules(
     options?: InNamespace & {
+      /** Only schedules with this name: all of them, or the one with `key`. */
+      readonly name?: string | undefined;
+      readonly key?: string | undefined;
       readonly after?: string | undefined;
       readonly limit?: number | undefined;
     },
@@ -71,7 +76,7 @@ export interface ScheduleCalls {
   /** Lists the outcomes of occurrences, newest first. */
   runs(query?: RunsQuery): Promise<readonly RunView[]>;
   /** Starts a run now. Returns the id of its Job. */
-  trigger(schedule: string, options?: InNamespace): Promise<string>;
+  trigger(schedule: string, options?: ScheduleScope): Promise<string>;
   /** Repeats a run or any other Job as a new Job, and returns its id. */
   rerun(runId: string, options?: InNamespace): Promise<string>;
   /** The occurrences for which `backfill` would start a run, oldest first. */
@@ -82,11 +87,11 @@ export interface ScheduleCalls {
    */
   backfill(schedule: string, options: BackfillQuery): Promise<readonly string[]>;
   /** Suspends a schedule until `resume`. Existing runs continue. */
-  suspend(schedule: string, options?: InNamespace): Promise<void>;
+  suspend(schedule: string, options?: ScheduleScope): Promise<void>;
   /** Resumes a schedule. Returns the skipped occurrences, unless `catchUp` keeps them due. */
   resume(
     schedule: string,
-    options?: InNamespace & { readonly catchUp?: boolean | undefined },
+    options?: ScheduleScope & { readonly catchUp?: boolean | undefined },
   ): Promise<Interval | undefined>;
   /**
    * Suspends all schedules, including those created meanwhile, for example during a database
@@ -95,7 +100,7 @@ export interface ScheduleCalls {
   suspendAll(options?: SuspendAll): Promise<void>;
   resumeAll(): Promise<void>;
   /** Removes a schedule. Existing runs continue. */
-  remove(schedule: string, options?: InNamespace): Promise<void>;
+  remove(schedule: string, options?: ScheduleScope): Promise<void>;
 }
 
 const appliedOf = ({ before: _, after: __, ...applied }: Edited): Applied => applied;
@@ -173,7 +178,7 @@ export function scheduleCalls(
 }
 
 /** A warning unless some process has the handler, or no handler is known at all. */
-function unknownHandler(work: string, known: readonly string[]): readonly Diagnostic[] {
+export function unknownHandler(work: string, known: readonly string[]): readonly Diagnostic[] {
   if (known.length === 0 || known.includes(work)) return [];
   const nearest = nearestName(work, known);
   const help =
@@ -198,15 +203,19 @@ function listCalls(ready: () => Promise<Runtime>): Pick<ScheduleCalls, "schedule
   return {
     async schedules(options = {}) {
       checkCallOptions("schedules", options);
-      const { namespace, after, limit = 100 } = options;
+      const { namespace, name: declaredName, key, after, limit = 100 } = options;
+      checkKeyHasName(key, declaredName, "name");
       checkLimit(limit);
       const { store } = await ready();
       const from = after === undefined ? undefined : keyAfter(after, namespace);
-      return (await store.listSchedules({ namespace, after: from, limit })).map(scheduleView);
+      const name = key && declaredName && identityOf(namespaceOf(options), declaredName, key).name;
+      const filter = { namespace, name, declaredName, after: from, limit };
+      return (await store.listSchedules(filter)).map(scheduleView);
     },
     async runs(options = {}) {
       checkCallOptions("runs", options);
-      const { schedule, since, until, limit = 100, ...filter } = options;
+      const { schedule, key, since, until, limit = 100, ...filter } = options;
+      checkKeyHasName(key, schedule, "schedule");
       checkLimit(limit);
       checkOnly(filter.only);
       const { store } = await ready();
@@ -226,12 +235,17 @@ function listCalls(ready: () => Promise<Runtime>): Pick<ScheduleCalls, "schedule
           (await store.listSchedules({ ...one, isRemoved: true })).length === 0;
         return isEmpty ? [] : (await store.listRuns(query)).map(runView);
       }
-      const key = { namespace: namespaceOf(filter), name: schedule };
-      const [found] = await store.listSchedules({ ...key, limit: 1 });
+      const identity = identityOf(namespaceOf(filter), schedule, key);
+      const [found] = await store.listSchedules({ ...identity, limit: 1 });
       if (found === undefined) return [];
       return (await store.listRuns({ ...query, scheduleUid: found.uid })).map(runView);
     },
   };
+}
+
+function checkKeyHasName(key: string | undefined, name: string | undefined, option: string): void {
+  if (key === undefined || name !== undefined) return;
+  throw typeError("invalidArgument", `a key needs the name of its schedule: also pass ${option}`);
 }
 
 function keyAfter(after: string, namespace?: string): ScheduleKey {

@@ -32,10 +32,13 @@ import { checkCronJob, checkSize } from "../validation/input.ts";
 import { instantOf, type When } from "../validation/instants.ts";
 import { type JobTemplate, stateOf } from "./decide.ts";
 import { isHeldRun } from "./held-runs.ts";
+import { identityOf, scheduleLabel } from "./identity.ts";
 
 /** A schedule and what each of its runs does: the fields of a CronJob manifest. */
 export interface CronJob extends ScheduleSpec {
   readonly kind?: "CronJob" | undefined;
+  /** Distinguishes schedules of one name, such as a customer id; at most 200 characters. */
+  readonly key?: string | undefined;
   readonly jobTemplate: JobTemplate;
 }
 
@@ -85,56 +88,89 @@ export async function applySchedule(
   namespace: string,
   { mustBeNew, dryRun, transaction }: ApplyOptions = { mustBeNew: false, dryRun: false },
 ): Promise<Edited | undefined> {
-  checkCronJob(cronJob);
-  const { kind: _, jobTemplate, ...spec } = cronJob;
-  const template = checkTemplate(jobTemplate);
-  await runtime.definitions?.checkInput(jobTemplate);
-  const { store, zones } = runtime;
-  // A spec that is wrong is refused here, before anything is asked of the store.
-  const errors = checkSchedule(spec, { zones }).filter(({ severity }) => severity === "error");
-  if (errors.length > 0) throw new ScheduleSpecError(errors);
-  const key = { namespace, name: spec.name };
-  interface Decided {
-    readonly answer: Edited | undefined;
-    readonly change?: ScheduleChange;
-  }
-  const decide = (facts: ScheduleFacts | undefined): Decided => {
-    const now = store.now();
-    const warnings = checkSchedule(spec, { now, zones }).filter(
-      ({ severity }) => severity === "warning",
-    );
-    if (facts === undefined) {
-      // Only a new schedule must have an occurrence left.
-      const state = createSchedule(spec, { uid: runtime.newId(), now, zones });
-      const own = { ...key, uid: state.uid, state: JSON.stringify(state), template };
-      const record = { ...own, baseAt: baseOf(state) };
-      const fresh = { ...record, wakeAt: now, waitsForRun: false, runs: "[]" };
-      const answer = { outcome: "created", warnings, after: state.spec } as const;
-      return { answer, change: { record: fresh } };
-    }
-    if (mustBeNew) return { answer: undefined };
-    const known = stateOf(facts.record);
-    const before = { spec: known.spec, template: facts.record.template };
-    const edit = updateSchedule(known, spec, { now, zones });
-    const { passedOver, schedule } = edit;
-    const told = { warnings, before, after: schedule.spec };
-    if (schedule === known && facts.record.template === template) {
-      return { answer: { outcome: "unchanged", ...told } };
-    }
-    const change = editChange({ ...facts, record: { ...facts.record, template } }, edit, now);
-    return { answer: { outcome: "updated", ...told, passedOver }, change };
-  };
-  const applied = await store.editSchedule<Edited | undefined>(
-    key,
-    (facts) => (dryRun ? { answer: decide(facts).answer } : decide(facts)),
+  const schedule = prepareSchedule(runtime, cronJob, namespace);
+  await runtime.definitions?.checkInput(cronJob.jobTemplate);
+  const { identity, spec } = schedule;
+  const applied = await runtime.store.editSchedule<Edited | undefined>(
+    identity,
+    (facts) => {
+      if (mustBeNew && facts !== undefined) return { answer: undefined };
+      const { change, ...edit } = planEdit(runtime, schedule, facts);
+      const answer = { ...edit, warnings: warningsOf(runtime, spec) };
+      return dryRun ? { answer } : { answer, change };
+    },
     transaction,
   );
   // The caller may still roll back, so no event reports an edit inside a transaction.
-  if (!dryRun && transaction === undefined) tellPassedOver(runtime, key, applied?.passedOver);
+  if (!dryRun && transaction === undefined) tellPassedOver(runtime, identity, applied?.passedOver);
   return applied;
 }
 
-function tellPassedOver(
+/** A valid schedule under its stored name. */
+export interface PreparedSchedule {
+  readonly identity: ScheduleKey;
+  readonly spec: ScheduleInput;
+  readonly template: string;
+  readonly work: string;
+}
+
+/** Throws for an invalid schedule, without reading the store. */
+export function prepareSchedule(
+  { zones }: Runtime,
+  cronJob: CronJobInput,
+  namespace: string,
+): PreparedSchedule {
+  checkCronJob(cronJob);
+  const { kind: _, jobTemplate, key, ...spec } = cronJob;
+  const template = checkTemplate(jobTemplate);
+  const errors = checkSchedule(spec, { zones }).filter(({ severity }) => severity === "error");
+  if (errors.length > 0) throw new ScheduleSpecError(errors);
+  const identity = identityOf(namespace, spec.name, key);
+  const { name } = identity;
+  return { identity, spec: { ...spec, name }, template, work: jobTemplate.work };
+}
+
+export interface PlannedEdit extends Omit<Edited, "warnings"> {
+  readonly change?: ScheduleChange | undefined;
+}
+
+/** The change that creates the schedule, or makes the stored one equal to it. */
+export function planEdit(
+  { store, zones, newId }: Runtime,
+  { identity, spec, template }: PreparedSchedule,
+  facts: ScheduleFacts | undefined,
+): PlannedEdit {
+  const now = store.now();
+  if (facts === undefined) {
+    // Only a new schedule must have an occurrence left.
+    const state = createSchedule(spec, { uid: newId(), now, zones });
+    const own = { ...identity, uid: state.uid, state: JSON.stringify(state), template };
+    const record = { ...own, baseAt: baseOf(state), wakeAt: now, waitsForRun: false, runs: "[]" };
+    return { outcome: "created", after: state.spec, change: { record } };
+  }
+  const { record } = facts;
+  // A rollback of the migration leaves a schedule without its key, which this edit puts back.
+  if (record.key !== undefined && record.key !== identity.key) {
+    const what = `${identity.name} is the id of the schedule ${scheduleLabel(record)}`;
+    throw rangeError("invalidArgument", `${what}: use its name and key, or another name`);
+  }
+  const known = stateOf(record);
+  const before = { spec: known.spec, template: record.template };
+  const edit = updateSchedule(known, spec, { now, zones });
+  const after = edit.schedule.spec;
+  if (edit.schedule === known && record.template === template && record.key === identity.key) {
+    return { outcome: "unchanged", before, after };
+  }
+  const change = editChange({ ...facts, record: { ...record, ...identity, template } }, edit, now);
+  return { outcome: "updated", before, after, passedOver: edit.passedOver, change };
+}
+
+export function warningsOf({ store, zones }: Runtime, spec: ScheduleInput): readonly Diagnostic[] {
+  const problems = checkSchedule(spec, { now: store.now(), zones });
+  return problems.filter(({ severity }) => severity === "warning");
+}
+
+export function tellPassedOver(
   { store, emit }: Runtime,
   key: ScheduleKey,
   passedOver: Interval | undefined,
@@ -184,7 +220,8 @@ export async function editSchedule<T>(
   });
 }
 
-export function unknownSchedule({ namespace, name }: ScheduleKey): RangeError {
+export function unknownSchedule({ namespace, ...names }: ScheduleKey): RangeError {
+  const name = scheduleLabel(names);
   return rangeError("notFound", `there is no schedule ${name} in the namespace ${namespace}`);
 }
 
@@ -241,12 +278,20 @@ function readable(record: ScheduleRecord): ScheduleState | undefined {
 
 /** Its runs go on. Its ledger can be read as long as that of others, and then all of it goes. */
 export function removeSchedule(runtime: Runtime, key: ScheduleKey): Promise<void> {
-  return editSchedule(runtime, key, ({ record, runs }, now) => {
-    // Only held runs need an early decision: a process of an older release would delete it then.
-    const wakeAt = runs.some(isHeldRun) ? now : now + runtime.keep.ledgerMs;
-    const removed = { ...record, deletedAt: now, wakeAt, waitsForRun: false };
-    return { answer: undefined, change: { record: removed } };
-  });
+  return editSchedule(runtime, key, (facts) => ({
+    answer: undefined,
+    change: { record: { ...removalOf(runtime, facts), owner: undefined } },
+  }));
+}
+
+export function removalOf(
+  { store, keep }: Runtime,
+  { record, runs }: ScheduleFacts,
+): ScheduleRecord {
+  const now = store.now();
+  // Only held runs need an early decision: a process of an older release would delete it then.
+  const wakeAt = runs.some(isHeldRun) ? now : now + keep.ledgerMs;
+  return { ...record, deletedAt: now, wakeAt, waitsForRun: false };
 }
 
 /** The options of `suspendAll`. */

@@ -4,6 +4,7 @@ import type { Runtime } from "../runtime/context.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../stores/records.ts";
 import { decideFacts, LOOK_AGAIN_MS } from "./decide.ts";
 import { isHeldRun, releaseUndecided } from "./held-runs.ts";
+import { scheduleFields, scheduleLabel } from "./identity.ts";
 
 /** The most schedules that one transaction decides, and after how many runs it decides no more. */
 const PAGE = 200;
@@ -70,9 +71,16 @@ function decideOne(
   } catch (error) {
     const problem = String((error as Error).message).replaceAll(/\s*\n\s*/g, "; ");
     if (record.problem !== problem) {
-      const { namespace, name: schedule } = record;
+      const { namespace } = record;
+      const schedule = scheduleLabel(record);
       const message = `${schedule} cannot be evaluated: ${problem}`;
-      events.push({ type: "schedule.problem", at: now, namespace, schedule, message });
+      events.push({
+        type: "schedule.problem",
+        at: now,
+        namespace,
+        ...scheduleFields(record),
+        message,
+      });
     }
     return { record: { ...record, problem, wakeAt: now + PROBLEM_MS } };
   }
@@ -92,8 +100,9 @@ function decideRemoved(
 }
 
 function clockEvent(record: ScheduleRecord, at: Instant, until: Instant): SchedulerEvent {
-  const { namespace, name: schedule } = record;
+  const { namespace } = record;
+  const schedule = scheduleLabel(record);
   const ahead = new Date(until).toISOString();
   const message = `a clock that was ahead had decided ${schedule} up to ${ahead}: continuing`;
-  return { type: "schedule.clockAhead", at, namespace, schedule, message };
+  return { type: "schedule.clockAhead", at, namespace, ...scheduleFields(record), message };
 }

@@ -38,6 +38,8 @@ export interface ScheduleFilter {
   readonly uid?: string | undefined;
   readonly namespace?: string | undefined;
   readonly name?: string | undefined;
+  /** Only those declared with this name, with any key or none. */
+  readonly declaredName?: string | undefined;
   /** Only those after this one, in the order of namespace and name. */
   readonly after?: ScheduleKey | undefined;
   /** Only those that cannot be decided. */
@@ -66,7 +68,7 @@ export interface RunFilter {
   readonly limit: number;
 }
 
-export interface ListedRun {
+export interface ListedRun extends Pick<ScheduleKey, "declaredName" | "key"> {
   readonly row: LedgerRecord;
   readonly namespace: string;
   readonly schedule: string;

@@ -13,7 +13,10 @@ export const keyText = ({ namespace, id }: JobKey): string => `${namespace}/${id
 /** What a schedule is found by. */
 export interface ScheduleKey {
   readonly namespace: string;
+  /** Unique in the namespace. For a schedule with a key, it is derived from the next two fields. */
   readonly name: string;
+  readonly declaredName?: string | undefined;
+  readonly key?: string | undefined;
 }
 
 /**
@@ -82,10 +85,10 @@ export interface FinalResult {
 }
 
 /** A schedule as a store keeps it. */
-export interface ScheduleRecord {
+export interface ScheduleRecord extends ScheduleKey {
   readonly uid: string;
-  readonly namespace: string;
-  readonly name: string;
+  /** Whose `sync` manages it. */
+  readonly owner?: string | undefined;
   /** The state of `@mesh/concurrency` and the template of its Jobs, as JSON. */
   readonly state: string;
   readonly template: string;

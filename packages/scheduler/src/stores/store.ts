@@ -128,6 +128,21 @@ export interface Store {
     edit: (facts: ScheduleFacts | undefined) => EditResult<T>,
     transaction?: unknown,
   ): Promise<T>;
+  /**
+   * Locks the owner's current schedules and all with these names, including removed ones, and
+   * stores the result of `edit` atomically. `edit` may first be called without locks and runs.
+   */
+  editSchedules?<T>(
+    scope: {
+      readonly namespace: string;
+      readonly owner: string;
+      readonly names: readonly string[];
+    },
+    edit: (stored: readonly ScheduleFacts[]) => {
+      readonly answer: T;
+      readonly changes: readonly ScheduleChange[];
+    },
+  ): Promise<T>;
 
   /** Sets or clears the pause of all schedules. */
   setPause(pause: Pause | undefined): Promise<void>;

@@ -9,6 +9,7 @@ import {
   quote,
 } from "@mesh/input";
 import { typeError } from "../errors.ts";
+import { identityOf } from "../schedules/identity.ts";
 import type { JobKey, ScheduleKey } from "../stores/records.ts";
 import { being, check, keyName, namespaceOf, nameUpTo, whatever } from "./input.ts";
 
@@ -17,32 +18,34 @@ const isString = (value: unknown): boolean => typeof value === "string" && !valu
 const string = being(isString, "a string without NUL characters");
 
 const namespace: Check = (value) => void namespaceOf({ namespace: value });
-const span = { namespace, from: whatever, to: whatever, only: whatever };
+const span = { namespace, key: keyName, from: whatever, to: whatever, only: whatever };
 
 /** The options of each call. The call itself checks the values that are marked `whatever`. */
 const OPTIONS = {
   apply: { namespace, transaction: whatever },
   enqueue: { namespace, transaction: whatever },
   enqueueMany: { namespace, transaction: whatever },
-  why: { namespace, at: whatever },
-  schedules: { namespace, after: string, limit: whatever },
+  why: { namespace, key: keyName, at: whatever },
+  sync: { namespace, owner: keyName },
+  schedules: { namespace, name: string, key: keyName, after: string, limit: whatever },
   runs: {
     namespace,
     schedule: string,
+    key: keyName,
     outcome: oneOf(["create", "skip", "supersede", "expire"]),
     only: whatever,
     since: whatever,
     until: whatever,
     limit: whatever,
   },
-  trigger: { namespace },
+  trigger: { namespace, key: keyName },
   rerun: { namespace },
   withoutRun: span,
   backfill: span,
-  suspend: { namespace },
-  resume: { namespace, catchUp: flag },
+  suspend: { namespace, key: keyName },
+  resume: { namespace, key: keyName, catchUp: flag },
   suspendAll: { until: whatever, reason: string, because: string },
-  remove: { namespace },
+  remove: { namespace, key: keyName },
   pauseWork: { namespace, group: keyName, until: whatever, reason: nameUpTo(200) },
   resumeWork: { namespace, group: keyName },
   waitFor: {
@@ -124,11 +127,17 @@ export interface InNamespace {
   readonly namespace?: string | undefined;
 }
 
+/** Selects one of the schedules with a name. */
+export interface ScheduleScope extends InNamespace {
+  /** The schedule's key. If omitted, the call is about the schedule that has none. */
+  readonly key?: string | undefined;
+}
+
 /** The schedule that a call is about, once its arguments are checked. */
-export function scheduleKey(call: Call, name: string, options?: InNamespace): ScheduleKey {
+export function scheduleKey(call: Call, name: string, options?: ScheduleScope): ScheduleKey {
   checkTarget(call, name, "the name of a schedule");
   checkTargetOptions(call, name, options);
-  return { namespace: namespaceOf(options), name };
+  return identityOf(namespaceOf(options), name, options?.key);
 }
 
 /** The Job that a call is about, once its arguments are checked. */

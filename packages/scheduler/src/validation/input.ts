@@ -202,7 +202,7 @@ export function checkJob(job: unknown): void {
 
 const cronJobShape = mapOf(
   { jobTemplate: mapOf({ work: workName }, TEMPLATE) },
-  { kind: oneOf(["CronJob"]) },
+  { kind: oneOf(["CronJob"]), key: keyName },
   { open: true },
 );
 

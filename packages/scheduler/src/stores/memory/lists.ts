@@ -14,7 +14,16 @@ export function listCalls(tables: Tables) {
   const { schedules, ledger, jobs, evidence } = tables;
   const key = ({ namespace, name }: ScheduleKey) => `${namespace} ${name}`;
   return {
-    async listSchedules({ uid, namespace, name, after, isRemoved = false, hasProblem, limit }) {
+    async listSchedules({
+      uid,
+      namespace,
+      name,
+      declaredName,
+      after,
+      isRemoved = false,
+      hasProblem,
+      limit,
+    }) {
       const listed = [...schedules.values()].filter(
         (one) =>
           (one.deletedAt !== undefined) === isRemoved &&
@@ -22,6 +31,7 @@ export function listCalls(tables: Tables) {
           (uid ?? one.uid) === one.uid &&
           (namespace ?? one.namespace) === one.namespace &&
           (name ?? one.name) === one.name &&
+          (declaredName === undefined || declaredName === (one.declaredName ?? one.name)) &&
           (after === undefined || key(one) > key(after)),
       );
       return listed.sort((a, b) => (key(a) < key(b) ? -1 : 1)).slice(0, limit);
@@ -50,9 +60,12 @@ export function listCalls(tables: Tables) {
           row.lastAt >= (since ?? -Infinity) &&
           row.firstAt <= (until ?? Infinity);
         if (!isWanted) return [];
-        const { namespace: of, name } = schedule;
+        const { namespace: of, name, declaredName, key } = schedule;
+        const keyed = key !== undefined && { declaredName, key };
         const job = jobs.get(keyText({ namespace: of, id: row.jobId ?? "" }));
-        return [{ row, namespace: of, schedule: name, ...(job === undefined ? {} : { job }) }];
+        return [
+          { row, namespace: of, schedule: name, ...keyed, ...(job === undefined ? {} : { job }) },
+        ];
       });
       if (after !== undefined) {
         const rest = rows.filter(({ row }) => newestFirst(after, row) < 0);

@@ -199,6 +199,18 @@ function scheduleCalls(tables: Tables, now: () => Instant, notify: (news: News) 
     pause: async () => heldBack(),
     lastPause: async () => pause,
     wakeAhead: async () => wakeAhead(tables, now(), notify),
+    async editSchedules({ namespace, owner, names }, edit) {
+      const named = new Set(names);
+      const found = [...schedules.values()]
+        .filter((one) => one.namespace === namespace)
+        .filter(
+          (one) => named.has(one.name) || (one.owner === owner && one.deletedAt === undefined),
+        );
+      const { answer, changes } = edit(found.map(withAllRuns).map(factsOf));
+      changes.forEach(commit);
+      if (changes.length > 0) notify("schedules");
+      return answer;
+    },
     async editSchedule({ namespace, name }, edit) {
       const found = [...schedules.values()].find(
         (one) => one.namespace === namespace && one.name === name && one.deletedAt === undefined,

@@ -129,7 +129,8 @@ function together(statements: readonly Statement[]): Statement {
     if (text.startsWith("select")) answers.push(`(${renumbered})`);
     else parts.push(`w${parts.length} as (${renumbered})`);
   }
-  return [`with ${parts.join(", ")} select ${answers.join(", ")}`, values];
+  const writes = parts.length === 0 ? "" : `with ${parts.join(", ")} `;
+  return [`${writes}select ${answers.join(", ")}`, values];
 }
 
 const GROWN = 500;

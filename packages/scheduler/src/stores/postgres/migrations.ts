@@ -6,6 +6,7 @@ import { queue } from "./migrations/004-queue.ts";
 import { flowControl } from "./migrations/005-flow-control.ts";
 import { jobCounts } from "./migrations/006-job-counts.ts";
 import { jobData } from "./migrations/007-job-data.ts";
+import { scheduleKeys } from "./migrations/008-schedule-keys.ts";
 import { quote } from "./names.ts";
 
 /** Append only: a released migration never changes. Each is given the quoted schema name. */
@@ -17,6 +18,7 @@ const MIGRATIONS = [
   flowControl,
   jobCounts,
   jobData,
+  scheduleKeys,
 ];
 
 /** The migrations of the scheduler's tables in `schema`. */

@@ -28,6 +28,9 @@ export const SCHEDULE_EDITED: Columns = [
   ...SCHEDULE_DECIDED,
   ["template", "template", "text"],
   ["deletedAt", "deleted_at", "bigint"],
+  ["declaredName", "declared_name", "text"],
+  ["key", "key", "text"],
+  ["owner", "owner", "text"],
 ];
 export const SCHEDULE: Columns = [
   ...SCHEDULE_KEY,

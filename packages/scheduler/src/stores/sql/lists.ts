@@ -67,6 +67,7 @@ function listSchedules({ table }: Dialect, filter: ScheduleFilter): Statement {
     ["s.uid = ?", filter.uid],
     ["s.namespace = ?", filter.namespace],
     ["s.name = ?", filter.name],
+    ["coalesce(s.declared_name, s.name) = ?", filter.declaredName],
     ["(s.namespace, s.name) > (?, ?)", filter.after?.namespace, filter.after?.name],
   ]);
   const values = [...conditions.values, filter.limit];
@@ -100,7 +101,7 @@ function listRuns({ table }: Dialect, filter: RunFilter): Statement {
   const values = [...conditions.values, filter.limit];
   const tieBreak = after === undefined ? "" : ", l.schedule_uid desc, l.origin desc";
   const text = `select ${LEDGER_FIELDS}, s.namespace as schedule_namespace, s.name as schedule,
-      ${JOB_COLUMNS}
+      s.declared_name, s.key, ${JOB_COLUMNS}
     from ${table("ledger")} l
     join ${table("schedules")} s on s.uid = l.schedule_uid
     left join ${table("jobs")} j on j.namespace = s.namespace and j.id = l.job_id
@@ -128,6 +129,7 @@ function listedRunOf(row: Row): ListedRun {
     row: recordOf<LedgerRecord>(LEDGER, row),
     namespace: row.schedule_namespace as string,
     schedule: row.schedule as string,
+    ...(row.key !== null && { declaredName: row.declared_name as string, key: row.key as string }),
     ...(job === undefined ? {} : { job }),
   };
 }

@@ -26,7 +26,7 @@ export const LEDGER_CURSOR: Columns = [...SCHEDULE_KEY, ["after", "after_at", "b
 /** The select list of a `ScheduleRecord`, from `schedules s`. */
 export const SCHEDULE_FIELDS = `s.uid, s.namespace, s.name, s.state, s.template, s.runs, s.problem,
   s.base_at as "baseAt", s.wake_at as "wakeAt", s.waits_for_run as "waitsForRun",
-  s.deleted_at as "deletedAt"`;
+  s.deleted_at as "deletedAt", s.declared_name as "declaredName", s.key, s.owner`;
 
 /** The select list of a `LedgerRecord`, from `ledger l`. */
 export const LEDGER_FIELDS = `l.schedule_uid as "scheduleUid", l.last_at as "lastAt", l.origin,
@@ -99,9 +99,10 @@ function writeStatements({ table, rows }: Dialect) {
      * SQLite cannot parse `on conflict` after a select that has no `where`.
      */
     insertSchedule: `insert into ${schedules} (uid, namespace, name, state, template, base_at,
-        wake_at, waits_for_run, runs, problem, deleted_at)
+        wake_at, waits_for_run, runs, problem, deleted_at, declared_name, key, owner)
       select i."uid", i."namespace", i."name", i."state", i."template", i."baseAt",
-        i."wakeAt", i."waitsForRun", i."runs", i."problem", i."deletedAt"
+        i."wakeAt", i."waitsForRun", i."runs", i."problem", i."deletedAt",
+        i."declaredName", i."key", i."owner"
       from ${rows(SCHEDULE)} i where true
       on conflict do nothing
       returning uid`,
@@ -114,7 +115,10 @@ function writeStatements({ table, rows }: Dialect) {
         runs = i."runs",
         problem = i."problem",
         template = i."template",
-        deleted_at = i."deletedAt"
+        deleted_at = i."deletedAt",
+        declared_name = i."declaredName",
+        key = i."key",
+        owner = i."owner"
       from ${rows([...SCHEDULE_KEY, ...SCHEDULE_EDITED])} i
       where s.uid = i."uid"`,
 

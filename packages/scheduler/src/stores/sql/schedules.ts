@@ -139,7 +139,7 @@ async function loadSchedule(
 }
 
 /** A full list of runs may have dropped its oldest: puts the unfinished ones back in front. */
-async function withAllRuns(run: Run, sql: ScheduleStatements, row: Row): Promise<Row> {
+export async function withAllRuns(run: Run, sql: ScheduleStatements, row: Row): Promise<Row> {
   const listed = new Set(JSON.parse(row.runs as string) as readonly unknown[]);
   if (listed.size < KEPT_RUNS) return row;
   const unfinished = await run(sql.listUnfinishedRuns, [row.uid]);
@@ -162,7 +162,7 @@ async function conflictingKeys(
 }
 
 /** Loads the runs and ledger rows that decisions need, in at most two statements. */
-async function loadFacts(
+export async function loadFacts(
   database: Database,
   run: Run,
   sql: ScheduleStatements,
@@ -192,7 +192,7 @@ async function loadFacts(
 }
 
 /** Writes the changes. Throws `LostRaceError` if a Job has changed since it was read. */
-async function writeChanges(
+export async function writeChanges(
   database: Database,
   run: Run,
   sql: ScheduleStatements,

@@ -10,6 +10,7 @@ import { listCalls } from "./lists.ts";
 import { sqlManage } from "./manage.ts";
 import { pauseCalls } from "./pauses.ts";
 import { retentionCalls } from "./retention.ts";
+import { scheduleSyncCalls } from "./schedule-sync.ts";
 import { scheduleCalls } from "./schedules.ts";
 
 /** The store over a database that speaks SQL. Several schedulers of one process can share it. */
@@ -58,6 +59,7 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     ...retentionCalls(database),
     ...schedules,
     manage: sqlManage(database),
+    ...scheduleSyncCalls(database),
     ...listCalls(database),
     ...pauseCalls(database),
     async wakeAhead() {

@@ -6,6 +6,7 @@ import { queue } from "./migrations/004-queue.ts";
 import { flowControl } from "./migrations/005-flow-control.ts";
 import { jobCounts } from "./migrations/006-job-counts.ts";
 import { jobData } from "./migrations/007-job-data.ts";
+import { scheduleKeys } from "./migrations/008-schedule-keys.ts";
 
 /** Append only: a released migration never changes. */
 export const MIGRATIONS: readonly Migration[] = [
@@ -16,4 +17,5 @@ export const MIGRATIONS: readonly Migration[] = [
   flowControl,
   jobCounts,
   jobData,
+  scheduleKeys,
 ];

@@ -1,0 +1,29 @@
+import pg from "pg";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { postgresStore } from "../src/postgres.ts";
+import { hourly, keysContract, owner, syncContract } from "../test/contracts/keys-and-sync.ts";
+import { postgresFixture } from "./postgres-fixture.ts";
+
+for (const contract of [keysContract, syncContract]) {
+  contract("PostgreSQL", (now) => {
+    const { newPool, schema } = postgresFixture();
+    return postgresStore(newPool(), { schema, now });
+  });
+}
+
+it("10 000 unchanged schedules take few statements, and no row is written or locked", async () => {
+  const { newPool, newScheduler, admin, schema } = postgresFixture();
+  const { scheduler } = newScheduler(newPool());
+  const list = Array.from({ length: 10_000 }, (_, i) => hourly("digest", `${i}`));
+  const versions = `select distinct xmin::text, xmax::text from ${schema}.schedules`;
+  await scheduler.sync(list, owner);
+  const before = (await admin.query(versions)).rows;
+  const query = vi.spyOn(pg.Client.prototype, "query");
+  onTestFinished(() => query.mockRestore());
+  expect(await scheduler.sync(list, owner)).toMatchObject({ unchanged: 10_000 });
+  expect(query).toHaveBeenCalled();
+  expect(query.mock.calls.length).toBeLessThan(10);
+  expect((await admin.query(versions)).rows).toEqual(before);
+  expect(await scheduler.sync([], owner)).toMatchObject({ removed: 10_000 });
+  expect(await scheduler.sync(list, owner)).toMatchObject({ restored: 10_000 });
+});
