@@ -7,7 +7,7 @@ import type { Label, LimitsByWork, Note } from "./flow-laws.ts";
 export const LIMITS: LimitsByWork = {
   limited: { concurrency: { global: 4, perProcess: 3, perGroup: 2 } },
   ordered: { ordered: true },
-  metered: { rateLimit: { starts: 6, perSeconds: 0.5 }, concurrency: { global: 3 } },
+  metered: { rateLimit: { starts: 4, perSeconds: 1.5 }, concurrency: { global: 2 } },
   debounced: {},
 };
 
@@ -59,8 +59,8 @@ export function flowHandlers({ random, note }: Tools): JobHandlers {
  * first error, and no other round uses its ordered group or its debounce key.
  */
 export async function enqueueRound(scheduler: Scheduler, { random, note }: Tools): Promise<void> {
-  const enqueue = async (length: number, job: () => EnqueuedJob): Promise<void> => {
-    const jobs = await scheduler.enqueueMany(Array.from({ length }, job));
+  const enqueue = async (length: number, job: (index: number) => EnqueuedJob): Promise<void> => {
+    const jobs = await scheduler.enqueueMany(Array.from({ length }, (_, i) => job(i)));
     note({ type: "enqueued", runs: jobs.map(({ id }) => id) });
   };
   const key = randomUUID();
@@ -73,7 +73,8 @@ export async function enqueueRound(scheduler: Scheduler, { random, note }: Tools
   await scheduler.enqueueMany(Array.from({ length: 8 }, credit));
   await enqueue(BURST_SIZE, () => ({ work: "burst", input: {} }));
   await enqueue(8, () => inGroup("limited", `tenant-${random.below(3)}`));
-  await enqueue(random.happens(0.2) ? 14 : 1, () => ({ work: "metered", input: {} }));
+  // The unique keys keep the rate limit saturated without a growing backlog.
+  await enqueue(12, (i) => ({ work: "metered", unique: `call-${i}`, input: {} }));
   for (let request = 0; request < 4; request += 1) {
     await enqueue(2, () => inGroup("ordered", key));
     const input = { debounceKey: key, sequence };
