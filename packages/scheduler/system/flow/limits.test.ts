@@ -170,13 +170,15 @@ describe.skipIf(!serverUrl)("limits across stores", () => {
     await queue.expectRunning("a-3");
   });
 
-  it("idle groups leave no row in any table but jobs", async () => {
+  it("idle groups leave no row but their Jobs", async () => {
     const rateLimit = { starts: 1, perSeconds: 0.2, perGroup: true };
     const queue = cluster({ ordered: true, rateLimit });
     queue.finishAll();
     await queue.start(2, { leaseSeconds: 3 });
     await expect.poll(() => queue.client.workers(), WAIT).toHaveLength(2);
-    const tables = "select tablename from pg_tables where schemaname = $1 and tablename <> 'jobs'";
+    // job_counts has no group: it gains a row per statement, and merges them now and then.
+    const tables = `select tablename from pg_tables
+      where schemaname = $1 and tablename not in ('jobs', 'job_counts')`;
     const { rows } = await queue.admin.query(tables, [queue.schema]);
     const sizes = () =>
       Promise.all(rows.map(async ({ tablename }) => [tablename, await queue.count(tablename)]));
