@@ -171,7 +171,7 @@ function warningsOfChanged(runtime: Runtime, steps: readonly Step[]): readonly D
     bySpec.set(text, warnings);
     return [...warnings, ...unknownHandler(work, handlers)].map((warning) => ({
       ...warning,
-      pointer: `/${index}${warning.pointer}`,
+      pointer: `/${index}${warning.pointer ?? ""}`,
     }));
   });
 }
