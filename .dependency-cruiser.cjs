@@ -17,6 +17,7 @@ const arrows = {
   declaration: ["input", "cron", "jobs", "concurrency"],
   protocol: ["views", "jobs", "concurrency", "declaration"],
   scheduler: ["input", "views", "page", "cron", "jobs", "concurrency"],
+  nestjs: ["scheduler"],
   kubernetes: ["declaration", "cron"],
   fleet: [
     ...["input", "cron", "jobs", "concurrency", "declaration", "placement", "protocol"],
@@ -40,6 +41,7 @@ const libraries = {
   declaration: ["valibot", "@noble/hashes", "yaml"],
   protocol: ["valibot"],
   scheduler: ["better-sqlite3", "@photostructure", "pg", "@opentelemetry"],
+  nestjs: ["@nestjs"],
   kubernetes: [],
   zones: [],
   importers: [],

@@ -9,7 +9,7 @@ export interface EntryPoint {
   readonly page: string;
 }
 
-const libraries = ["scheduler", "cron", "jobs", "concurrency", "declaration"];
+const libraries = ["scheduler", "nestjs", "cron", "jobs", "concurrency", "declaration"];
 
 /** Every module that the libraries' `exports` fields name. */
 export const entryPoints: readonly EntryPoint[] = libraries.flatMap((library) => {

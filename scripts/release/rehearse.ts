@@ -11,6 +11,7 @@ import {
   checkDev,
   checkLibraries,
   checkManual,
+  checkNest,
   checkServerAndAgent,
   type Project,
   type Runtime,
@@ -56,7 +57,11 @@ await cleanUp();
 async function rehearse(registry: Registry): Promise<void> {
   const runtimes = findRuntimes();
   const driver = "@photostructure/sqlite";
-  const packages = [...names, `${driver}@${readManifest(root).dependencies?.[driver]}`];
+  const { devDependencies } = readManifest("packages/nestjs");
+  const nest = ["@nestjs/common", "@nestjs/core"].map(
+    (name) => `${name}@${devDependencies?.[name]}`,
+  );
+  const packages = [...names, ...nest, `${driver}@${readManifest(root).dependencies?.[driver]}`];
   await step("a repeated release publishes nothing", async () => {
     assert.equal((await registry.release()).match(/already published/g)?.length, names.length);
   });
@@ -65,6 +70,7 @@ async function rehearse(registry: Registry): Promise<void> {
       const project = createProject(client, registry);
       await run(client, ["add", ...packages], project);
       await checkLibraries(project, runtimes);
+      await checkNest(project);
       await checkDev(project);
       await checkServerAndAgent(project);
       checkManual(project);
@@ -79,8 +85,13 @@ async function rehearse(registry: Registry): Promise<void> {
   await step("git (last commit): libraries, mesh dev, server and agent", async () => {
     const project = createProject("git", registry);
     const cached = withVariables(project, { TURBO_CACHE_DIR: join(root, ".turbo/cache") });
-    await run("npm", ["install", "--prefer-offline", `git+${pathToFileURL(root)}`], cached);
+    await run(
+      "npm",
+      ["install", "--prefer-offline", `git+${pathToFileURL(root)}`, ...nest],
+      cached,
+    );
     await checkLibraries(project, [[process.execPath]], "mesh/");
+    await checkNest(project, "mesh/");
     await checkDev(project);
     await checkServerAndAgent(project);
   });

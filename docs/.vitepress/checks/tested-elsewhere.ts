@@ -6,6 +6,7 @@ import { root } from "../markdown.ts";
 export const testedElsewhere: Readonly<Record<string, string>> = {
   "docs/library/dashboard.md": "packages/scheduler/test/http/document.test.ts",
   "packages/scheduler/README.md": "packages/scheduler/system/examples.test.ts",
+  "docs/library/nestjs.md": "packages/nestjs/system/replicas.test.ts",
   "docs/library/transactions.md": "packages/scheduler/system/recipes.test.ts",
 };
 

@@ -49,6 +49,22 @@ export async function checkLibraries(
   }
 }
 
+/** The NestJS module provides a scheduler, whether it is imported or required. */
+export async function checkNest(project: Project, prefix = "@mesh/"): Promise<void> {
+  for (const load of ["require", "await import"]) {
+    const script = `(async () => {
+      const { MeshModule, SCHEDULER } = ${load}("${prefix}nestjs");
+      const { memoryStore } = ${load}("${prefix}scheduler/testing");
+      const { NestFactory } = ${load}("@nestjs/core");
+      const root = MeshModule.forRoot({ store: memoryStore(Date.now), work: { ping() {} } });
+      const app = await NestFactory.createApplicationContext(root, { logger: ["error"] });
+      console.log((await app.get(SCHEDULER).workers())[0].works.join());
+      await app.close();
+    })()`;
+    assert.equal(await run(process.execPath, ["-e", script], project), "ping\n");
+  }
+}
+
 /** Every page of the user manual that a README names is in its package. */
 export function checkManual(project: Project): void {
   for (const { manifest } of publicWorkspaces()) {

@@ -1,0 +1,71 @@
+import type { CronJobInput, JobContext, JobHandlers } from "@mesh/scheduler";
+import { ContextIdFactory, type DiscoveryService, ModuleRef } from "@nestjs/core";
+import { declarationsOf } from "./decorators.ts";
+
+export type Provider = ReturnType<DiscoveryService["getProviders"]>[number];
+
+export interface Discovered {
+  readonly work: JobHandlers;
+  readonly schedules: readonly CronJobInput[];
+}
+
+/**
+ * The `given` handlers and what the providers' classes declare. It needs no instances, so a
+ * provider with handlers can itself inject the scheduler.
+ */
+export function discover(providers: readonly Provider[], given: JobHandlers = {}): Discovered {
+  const work = new Map(Object.entries(given));
+  const places = new Map<string, string>();
+  const schedules: CronJobInput[] = [];
+  for (const provider of providers) {
+    for (const [method, declared] of declarationsOf(prototypeOf(provider))) {
+      const place = `${String(provider.name)}.${String(method)} in ${provider.host?.name}`;
+      const names = declared.work
+        ? [declared.work.name]
+        : declared.schedules.map(({ name }) => name);
+      for (const name of new Set(names)) {
+        if (work.has(name)) {
+          const both = `${places.get(name) ?? "the work option"} and ${place}`;
+          const fix = "rename one, or provide the class in one module only";
+          throw new TypeError(`the handler "${name}" is declared by ${both}: ${fix}`);
+        }
+        places.set(name, place);
+        work.set(name, { ...declared.work?.options, handler: handlerOf(provider, method) });
+      }
+      for (const schedule of declared.schedules) {
+        const jobTemplate = { ...schedule.jobTemplate, work: declared.work?.name ?? schedule.name };
+        schedules.push({ ...schedule, jobTemplate });
+      }
+    }
+  }
+  return { work: Object.fromEntries(work), schedules };
+}
+
+/** Throws for decorated methods that turned up only when a factory had run. */
+export function checkFactories(providers: readonly Provider[]): void {
+  const known = new Set(providers.flatMap((one) => [...declarationsOf(prototypeOf(one)).values()]));
+  for (const { instance, name } of providers) {
+    if ([...declarationsOf(instance).values()].every((one) => known.has(one))) continue;
+    const fix = "use its class as the token, or provide it with useClass";
+    throw new TypeError(`the factory of ${String(name)} hides @Work or @Schedule methods: ${fix}`);
+  }
+}
+
+function prototypeOf({ isAlias, isFactory, token, metatype, instance }: Provider): unknown {
+  if (isAlias) return undefined;
+  if (isFactory) return typeof token === "function" ? token.prototype : undefined;
+  return metatype?.prototype ?? instance;
+}
+
+function handlerOf(provider: Provider, method: string | symbol) {
+  return async (context: JobContext): Promise<unknown> => {
+    if (provider.isDependencyTreeStatic() && !provider.isTransient) {
+      return provider.instance[method](context);
+    }
+    // Each attempt is a request of its own, in which `REQUEST` is the context.
+    const moduleRef = provider.host?.getProviderByKey(ModuleRef).instance as ModuleRef;
+    const contextId = ContextIdFactory.create();
+    moduleRef.registerRequestByContextId(context, contextId);
+    return (await moduleRef.resolve(provider.token, contextId))[method](context);
+  };
+}

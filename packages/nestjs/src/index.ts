@@ -1,0 +1,10 @@
+export {
+  InjectScheduler,
+  SCHEDULER,
+  Schedule,
+  type ScheduleOptions,
+  Work,
+  type WorkOptions,
+} from "./decorators.ts";
+export { MeshModule, type MeshModuleAsyncOptions } from "./module.ts";
+export type { MeshModuleOptions } from "./options.ts";

@@ -1,0 +1,34 @@
+import { inspect } from "node:util";
+import type { JobHandlers, SchedulerOptions } from "@mesh/scheduler";
+
+/** The options of `createScheduler`, and how the module starts and stops it. */
+export interface MeshModuleOptions extends SchedulerOptions<JobHandlers> {
+  /** The owner under which schedules are synced at startup. Required with `@Schedule`. */
+  readonly owner?: string | undefined;
+  /** The namespace of those schedules. */
+  readonly scheduleNamespace?: string | undefined;
+  /** If true, this process runs no Jobs and syncs no schedules. */
+  readonly enqueueOnly?: boolean | undefined;
+  /** How many Jobs this process runs at a time; 10 by default. */
+  readonly concurrency?: number | undefined;
+  /** How long handlers may continue at shutdown before their signals are aborted; 25 by default. */
+  readonly drainSeconds?: number | undefined;
+}
+
+const MAX_DRAIN_SECONDS = 1_000_000;
+
+/** Checks what the scheduler never sees, or sees only at shutdown. */
+export function checkOptions(options: MeshModuleOptions): void {
+  if (typeof options !== "object" || options === null) {
+    throw invalid("options must be an object with a store", options);
+  }
+  const { enqueueOnly = false, drainSeconds = 0 } = options;
+  if (typeof enqueueOnly !== "boolean")
+    throw invalid("enqueueOnly must be true or false", enqueueOnly);
+  if (!Number.isFinite(drainSeconds) || drainSeconds < 0 || drainSeconds > MAX_DRAIN_SECONDS) {
+    throw invalid(`drainSeconds must be a number from 0 to ${MAX_DRAIN_SECONDS}`, drainSeconds);
+  }
+}
+
+const invalid = (rule: string, found: unknown): TypeError =>
+  new TypeError(`MeshModule: ${rule}, found ${inspect(found)}`);

@@ -1,0 +1,89 @@
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import pg from "pg";
+import ts from "typescript";
+import { expect, it, onTestFinished } from "vitest";
+
+const url = process.env.MESH_TEST_POSTGRES_URL as string;
+const output = join(import.meta.dirname, "../.results");
+const read = (path: string) => readFileSync(join(import.meta.dirname, path), "utf8");
+const wait = { timeout: 90_000 };
+
+/** Compiles as the Nest CLI does, and runs the result against the built packages. */
+function launch(source: string, file: string, args: string[] = []) {
+  const { outputText } = ts.transpileModule(source, {
+    compilerOptions: {
+      module: file.endsWith(".cjs") ? ts.ModuleKind.CommonJS : ts.ModuleKind.ES2022,
+      target: ts.ScriptTarget.ES2022,
+      esModuleInterop: true,
+      experimentalDecorators: true,
+      emitDecoratorMetadata: true,
+    },
+  });
+  mkdirSync(output, { recursive: true });
+  writeFileSync(join(output, file), outputText);
+  const cwd = mkdtempSync(join(tmpdir(), "mesh-nestjs-"));
+  const child = fork(join(output, file), args, {
+    cwd,
+    execArgv: [],
+    stdio: ["ignore", "pipe", "inherit", "ipc"],
+  });
+  const exited = once(child, "exit");
+  onTestFinished(async () => {
+    child.kill("SIGKILL");
+    await exited;
+    rmSync(cwd, { recursive: true });
+  });
+  return { child, exited };
+}
+
+it.skipIf(!url)("an ESM and a CommonJS replica run each occurrence once, and drain", async () => {
+  const schema = `nestjs_${process.pid}`;
+  const pool = new pg.Pool({ connectionString: url });
+  onTestFinished(async () => {
+    await pool.query(`drop schema ${schema} cascade`);
+    await pool.end();
+  });
+  await pool.query(
+    `create schema ${schema}; create table ${schema}.effects (kind text, id text, pid int)`,
+  );
+  const effects = async (kind: string) =>
+    (await pool.query(`select id, pid from ${schema}.effects where kind = $1`, [kind])).rows;
+  const replicas = ["main.mjs", "main.cjs"].map((file) =>
+    launch(read("app/main.ts"), file, [url, schema]),
+  );
+  await Promise.all(
+    replicas.map(async ({ child, exited }) => {
+      const [address] = await Promise.race([once(child, "message"), exited]);
+      expect((await fetch(`${address}/export`, { method: "POST" })).status).toBe(201);
+    }),
+  );
+  await expect.poll(() => effects("started"), wait).toHaveLength(2);
+
+  for (const { child, exited } of replicas) {
+    const countTicks = async () => (await effects("tick")).length;
+    await expect.poll(countTicks, wait).toBeGreaterThan((await countTicks()) + 1);
+    child.kill("SIGTERM");
+    expect(await exited).toEqual([null, "SIGTERM"]);
+    expect((await effects("finished")).map(({ pid }) => pid)).toContain(child.pid);
+  }
+
+  const ticks = (await effects("tick")).map(({ id }) => id);
+  expect(ticks).toEqual([...new Set(ticks)]);
+  const jobs = await pool.query(
+    `select status, attempts from ${schema}.job_view where work = 'export'`,
+  );
+  expect(jobs.rows).toEqual(Array(2).fill({ status: "succeeded", attempts: 1 }));
+});
+
+it("the example in the manual runs its Job", async () => {
+  const [, source = ""] = /```ts\n(.*?)```/s.exec(read("../../../docs/library/nestjs.md")) ?? [];
+  let printed = "";
+  launch(source, "example.mjs").child.stdout?.on("data", (chunk) => {
+    printed += chunk;
+  });
+  await expect.poll(() => printed, wait).toContain("Welcome, Ada");
+});

@@ -1,0 +1,124 @@
+import type { JobContext, Scheduler } from "@mesh/scheduler";
+import { memoryStore } from "@mesh/scheduler/testing";
+import { type DynamicModule, Inject, Injectable, type Provider } from "@nestjs/common";
+import { NestFactory, REQUEST } from "@nestjs/core";
+import { beforeEach, expect, it, onTestFinished } from "vitest";
+import { MeshModule, SCHEDULER, Schedule, Work } from "../src/index.ts";
+
+const seen: unknown[] = [];
+const poll = () => expect.poll(() => seen, { timeout: 20_000 });
+beforeEach(() => void seen.splice(0));
+
+const mesh = (options = {}) =>
+  MeshModule.forRoot({ store: memoryStore(Date.now), owner: "shop", onEvent() {}, ...options });
+
+async function boot(providers: Provider[], imports: DynamicModule[] = [mesh()]) {
+  const root = { module: class App {}, providers, imports };
+  const app = await NestFactory.createApplicationContext(root, {
+    logger: false,
+    abortOnError: false,
+  });
+  onTestFinished(() => app.close());
+  return { app, scheduler: app.get<Scheduler>(SCHEDULER) };
+}
+
+class Mail {
+  @Work("mail", { defaults: { backoffLimit: 1, backoff: { kind: "Constant", delaySeconds: 0 } } })
+  send({ attempt }: JobContext) {
+    seen.push(attempt);
+    throw new Error("failed");
+  }
+}
+
+class Reports {
+  @Schedule({ name: "yearly", key: "a", schedule: "0 0 1 1 *", jobTemplate: { input: "A" } })
+  @Schedule({ name: "yearly", key: "b", schedule: "0 0 1 1 *", jobTemplate: { input: "B" } })
+  run({ input }: JobContext) {
+    seen.push(input);
+  }
+}
+
+it.each<[string, Provider[]]>([
+  ["a class with an alias", [Mail, { provide: "alias", useExisting: Mail }]],
+  ["a subclass", [class Sub extends Mail {}]],
+  ["a value", [{ provide: "mail", useValue: new Mail() }]],
+  ["a factory", [{ provide: Mail, useFactory: async () => new Mail() }]],
+])("runs the handler of %s with its options", async (_, providers) => {
+  const { scheduler } = await boot(providers);
+  await scheduler.enqueue({ work: "mail", input: null });
+  await poll().toEqual([1, 2]);
+});
+
+it("creates a request-scoped provider for each attempt", async () => {
+  @Injectable()
+  class Scoped {
+    constructor(@Inject(REQUEST) readonly context: JobContext) {}
+    @Work("scoped")
+    run() {
+      seen.push(this.context.input);
+    }
+  }
+  const { scheduler } = await boot([Scoped], [mesh({ concurrency: 1 })]);
+  for (const input of [1, 2]) await scheduler.enqueue({ work: "scoped", input });
+  await poll().toEqual([1, 2]);
+});
+
+it("removes schedules that left the code, unless the process only enqueues", async () => {
+  const store = memoryStore(Date.now);
+  const { scheduler } = await boot([Reports], [mesh({ store })]);
+  await boot([Mail], [mesh({ store, enqueueOnly: true })]);
+  expect(await scheduler.workers()).toHaveLength(1);
+  await scheduler.trigger("yearly", { key: "b" });
+  await poll().toEqual(["B"]);
+  await boot([], [mesh({ store })]);
+  expect(await scheduler.schedules()).toEqual([]);
+});
+
+it("ends handlers before any provider is destroyed, even one of the root module", async () => {
+  class Slow {
+    @Work("slow")
+    async run({ signal }: JobContext) {
+      seen.push("started");
+      await new Promise((resolve) => signal.addEventListener("abort", resolve));
+      seen.push("ended");
+    }
+    onModuleDestroy() {
+      seen.push("destroyed");
+    }
+  }
+  const { app, scheduler } = await boot([Slow], [mesh({ drainSeconds: 0.1 })]);
+  await scheduler.enqueue({ work: "slow", input: null });
+  await poll().toEqual(["started"]);
+  await app.close();
+  expect(seen).toEqual(["started", "ended", "destroyed"]);
+});
+
+it.each<[string, () => unknown]>([
+  ["Mail.send in App and Sub.send in App", () => boot([Mail, class Sub extends Mail {}])],
+  ["the work option and Mail.send", () => boot([Mail], [mesh({ work: { mail() {} } })])],
+  ["the factory of x hides", () => boot([{ provide: "x", useFactory: () => new Mail() }])],
+  ["need an owner", () => boot([Reports], [mesh({ owner: undefined })])],
+  ["imported twice", () => boot([], [mesh(), mesh()])],
+  ["drainSeconds must be", () => boot([], [mesh({ drainSeconds: "5" })])],
+  ["enqueueOnly must be", () => boot([], [mesh({ enqueueOnly: "false" })])],
+  ["colour", () => boot([], [mesh({ colour: 1 })])],
+  [
+    "only singletons",
+    () =>
+      boot(
+        [],
+        [
+          MeshModule.forRootAsync({
+            inject: [REQUEST],
+            useFactory: () => ({ store: memoryStore(Date.now) }),
+          }),
+        ],
+      ),
+  ],
+  ["takes a useFactory", () => MeshModule.forRootAsync({ useClass: Mail } as never)],
+  ["@Schedule takes a name", () => Schedule("* * * * *" as never)],
+  ["@Work takes a name", () => Work({} as never)],
+  ["use an instance method", () => Work("a")(Mail, "a", { value() {} })],
+])("refuses a mistake with: %s", async (message, mistake) => {
+  await expect(async () => mistake()).rejects.toThrow(message);
+});
