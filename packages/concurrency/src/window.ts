@@ -75,6 +75,7 @@ export function following(window: Window, after: Instant): Instant | undefined {
 
 /** The occurrences after `after`, up to and including `through`, as one interval. */
 export function intervalOf(window: Window, after: Instant, through: Instant): Interval | undefined {
+  if (after >= through) return undefined;
   const { limit } = window;
   const found = earliest(window, after, through);
   const firstAt = found[0];

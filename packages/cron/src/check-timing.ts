@@ -30,7 +30,7 @@ export function checkTiming(
   if (field === undefined) return [];
   // Without its end, the search has a horizon even if `endAt` is thousands of years away.
   const first = timetable({ ...timing, endAt: undefined }, options).first(options.after ?? -1);
-  if (first !== undefined && first <= (boundOf(timing, "endAt") ?? first)) return [];
+  if (first !== undefined && first <= (boundOf(timing.endAt, "endAt") ?? first)) return [];
   const cause = first === undefined && timing.monthlyPosition ? "monthlyPosition" : field;
   const [why, help] = NEVER[cause];
   const found = quote(timing[cause]);

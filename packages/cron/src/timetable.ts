@@ -35,8 +35,8 @@ export function timetable(
 ): Timetable {
   const { everySeconds, monthlyPosition: position, excludedDates } = timing;
   const zoned = { timeZone: timing.timezone, dst: timing.dst, zones: options?.zones };
-  const start = boundOf(timing, "startAt");
-  const end = boundOf(timing, "endAt");
+  const start = boundOf(timing.startAt, "startAt");
+  const end = boundOf(timing.endAt, "endAt");
   const cron = everySeconds === undefined ? parseCron(timing.schedule ?? "") : undefined;
   const source = cron ? cronTimetable(cron, zoned) : interval(everySeconds as number, start ?? 0);
   if (position === undefined && excludedDates === undefined) return clamp(source, start, end);
@@ -72,21 +72,17 @@ export function timetable(
 
 const noExclusions = (): readonly Timetable[] => [];
 
-function cronTimetable(cron: CronExpression, { timeZone, dst, zones }: Zoned): Timetable {
-  const within = (ms: number) => ({
-    timeZone,
-    dst,
-    zones,
-    horizonMinutes: Math.ceil(ms / 60_000) + 2,
-  });
+function cronTimetable(cron: CronExpression, zoned: Zoned): Timetable {
+  const { timeZone, dst, zones } = zoned;
   return {
     first(after, through = Infinity) {
-      const at = after < through ? nextOccurrence(cron, after, within(through - after)) : undefined;
+      const at =
+        after < through ? nextOccurrence(cron, after, within(zoned, through - after)) : undefined;
       return isInstant(at) && at <= through ? at : undefined;
     },
     last(after, through) {
       if (after >= through) return undefined;
-      const at = previousOccurrence(cron, through + 1, within(through - after));
+      const at = previousOccurrence(cron, through + 1, within(zoned, through - after));
       return at !== undefined && at > after ? at : undefined;
     },
     between: (after, through, limit) =>
@@ -95,6 +91,10 @@ function cronTimetable(cron: CronExpression, { timeZone, dst, zones }: Zoned): T
         : [],
     excluded: noExclusions,
   };
+}
+
+function within({ timeZone, dst, zones }: Zoned, ms: number) {
+  return { timeZone, dst, zones, horizonMinutes: Math.ceil(ms / 60_000) + 2 };
 }
 
 function interval(everySeconds: number, start: Instant): Timetable {

@@ -35,8 +35,7 @@ export interface Sequence {
 }
 
 /** The instant of `startAt` or `endAt`. Throws a `RangeError` if it is invalid. */
-export function boundOf(timing: Timing, field: "startAt" | "endAt"): Instant | undefined {
-  const text = timing[field];
+export function boundOf(text: string | undefined, field: string): Instant | undefined {
   if (text === undefined) return undefined;
   const parsed = parseInstant(String(text));
   if (parsed.ok) return parsed.value;
