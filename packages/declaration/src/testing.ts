@@ -206,9 +206,13 @@ export function jobManifests(): Arbitrary<JobManifest> {
 
 const POLICIES = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;
 
-/** Random valid CronJobs. Any optional field can be absent. */
+/** Random valid CronJobs timed by an expression alone. Any optional field can be absent. */
 export function cronJobManifests(): Arbitrary<CronJobManifest> {
-  return parts<CronJobManifest, "kind" | "name" | "schedule" | "jobTemplate">(
+  type TimingField = "everySeconds" | "monthlyPosition" | "excludedDates" | "startAt" | "endAt";
+  return parts<
+    Omit<CronJobManifest, TimingField | "spreadSeconds">,
+    "kind" | "name" | "schedule" | "jobTemplate"
+  >(
     {
       kind: fc.constant("CronJob"),
       name: labels(),
