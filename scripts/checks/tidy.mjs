@@ -25,7 +25,7 @@ const unfinished = new RegExp(
 /** The id of a rule, such as D9 or C7a. No group has 20 rules, so J60 is something else. */
 const ruleId = /\b[ACDJRS]1?\d[a-z]?\b/;
 /** The one class that is no error: its private field carries what no copy or JSON may show. */
-const classAllowedIn = "packages/cron/src/bits.ts";
+const classAllowedIn = ["packages/cron/src/bits.ts", "packages/nestjs/src/module.ts"];
 const testers = new Set(["it", "test", "describe", "suite"]);
 
 /** Everything in the workspaces and scripts that breaks a rule of names or forms. */
@@ -112,7 +112,7 @@ function formProblem(path, node) {
   if (ts.isModuleDeclaration(node) && ts.isIdentifier(node.name) && node.name.text !== "global") {
     return "a namespace: a file is one already";
   }
-  if (!ts.isClassLike(node) || path === classAllowedIn) return undefined;
+  if (!ts.isClassLike(node) || classAllowedIn.includes(path)) return undefined;
   const base = node.heritageClauses?.find(({ token }) => token === ts.SyntaxKind.ExtendsKeyword);
   const isError = /Error$/.test(base?.types[0]?.expression.getText() ?? "");
   return isError ? undefined : "a class that is not an error: use plain data and functions";

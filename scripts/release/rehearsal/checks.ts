@@ -58,7 +58,7 @@ export async function checkNest(project: Project, prefix = "@mesh/"): Promise<vo
       const { NestFactory } = ${load}("@nestjs/core");
       const root = MeshModule.forRoot({ store: memoryStore(Date.now), work: { ping() {} } });
       const app = await NestFactory.createApplicationContext(root, { logger: ["error"] });
-      console.log((await app.get(SCHEDULER).workers())[0].works.join());
+      console.log((await app.get(SCHEDULER).workers())[0].handlers.join());
       await app.close();
     })()`;
     assert.equal(await run(process.execPath, ["-e", script], project), "ping\n");
