@@ -24,7 +24,7 @@ const unfinished = new RegExp(
 );
 /** The id of a rule, such as D9 or C7a. No group has 20 rules, so J60 is something else. */
 const ruleId = /\b[ACDJRS]1?\d[a-z]?\b/;
-/** The one class that is no error: its private field carries what no copy or JSON may show. */
+/** Classes that are not errors: one hides a field from copies and JSON; Nest needs the other. */
 const classAllowedIn = ["packages/cron/src/bits.ts", "packages/nestjs/src/module.ts"];
 const testers = new Set(["it", "test", "describe", "suite"]);
 
