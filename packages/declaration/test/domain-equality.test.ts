@@ -82,7 +82,12 @@ const TEMPLATE: Required<JobTemplate> = {
   },
 };
 
-const SCHEDULE: Required<ScheduleSpec> = {
+const SCHEDULE: Required<Omit<ScheduleSpec, "everySeconds">> = {
+  monthlyPosition: -1,
+  excludedDates: ["2027-12-31"],
+  startAt: "2027-01-01T00:00Z",
+  endAt: "2028-01-01T00:00Z",
+  spreadSeconds: 60,
   name: "report",
   schedule: "0 9 * * 1-5",
   timezone: "Europe/Belgrade",

@@ -52,6 +52,22 @@ export function timingContract(name: string, storeAt: StoreAt): void {
       expect(await runAt(61)).toEqual([45]);
     });
 
+    it("syncs a keyed interval, also after its end", async () => {
+      const { scheduler, runAt } = setUp();
+      const list = [
+        {
+          name: "s".repeat(40),
+          key: "a@example.com",
+          everySeconds: 15,
+          endAt: at(30),
+          jobTemplate: { work: "a" },
+        },
+      ];
+      await scheduler.sync(list, { owner: "app" });
+      expect([await runAt(15), await runAt(99)]).toEqual([[15], [30]]);
+      expect(await scheduler.sync(list, { owner: "app" })).toMatchObject({ unchanged: 1 });
+    });
+
     it("reserves the ids of runs with seconds", async () => {
       const enqueued = setUp().scheduler.enqueue({ work: "a", id: "s-202610230000s15" });
       await expect(enqueued).rejects.toThrow("use s:202610230000s15");
