@@ -8,7 +8,7 @@ export type { InputSchema } from "./handlers/schema.ts";
 export type { Stored } from "./handlers/values.ts";
 export { toExpress } from "./http/handler.ts";
 export type { Authorize, Permission } from "./http/routes.ts";
-export type { BatchCalls, Handlers, JobCalls, JobFor } from "./jobs/client.ts";
+export type { BatchCalls, Handlers, JobCalls, JobFor, TypedJobView } from "./jobs/client.ts";
 export type { EnqueuedJob, JobView } from "./jobs/enqueue.ts";
 export type { FinishedJob, JobId, WaitCalls, WaitOptions } from "./jobs/wait-for.ts";
 export type { BulkFilter } from "./manage/bulk.ts";

@@ -129,6 +129,7 @@ it("a restricted role is told of missing grants and due migrations, then works",
   await admin.query(grantsSql({ schema, role }));
   await expect(scheduler.start()).rejects.toThrow(/needs a migration.*\nhelp: run migrate/);
   await migrate(admin, { schema });
+  await admin.query(grantsSql({ schema, role }));
   await scheduler.start();
   await scheduler.apply({ name: "tick", schedule: "0 0 1 1 *", jobTemplate: { work: "mail" } });
   await scheduler.trigger("tick");

@@ -17,23 +17,33 @@ import { NO_GROUP } from "./keys.ts";
 const SPARE_GROUPS = 8;
 /** The page size while searching among many blocked groups. */
 const SEARCH_GROUPS = 2_000;
-const PROMOTED_JOBS = 1_000;
+const PROMOTED_JOBS = 5_000;
 /** Other processes only need a rough position, and each write leaves a dead row. */
 const SAVE_TURN_MS = 1_000;
 /**
  * A handler starts a little after its claim, so a start counts this much longer than its window.
  */
 const RATE_MARGIN = { fraction: 0.05, maxMs: 50 };
+/** Starts are rounded up to share at most about this many rows per window. */
+const RATE_ROWS = 1_000;
+const CLOCK_SKEW_MS = 1_000;
 
 /** One process's position among the groups of a handler. */
 export interface Turn {
   after: string | undefined;
   /** Wrap-arounds since the last claim that was not left short; undefined if that was the last. */
   search: { laps: number; nextAt: Instant } | undefined;
+  /** The most blocked groups in a row on the last page. */
+  blocked: number;
   savedAt: number;
 }
 
-export const newTurn = (): Turn => ({ after: undefined, search: undefined, savedAt: -Infinity });
+export const newTurn = (): Turn => ({
+  after: undefined,
+  search: undefined,
+  blocked: 0,
+  savedAt: -Infinity,
+});
 
 export interface FlowClaim {
   readonly jobs: readonly JobRecord[];
@@ -74,11 +84,15 @@ export async function claimWithinLimits(
     tx,
     request,
     state,
-    total + (turn.search ? SEARCH_GROUPS : SPARE_GROUPS),
+    total + (turn.search ? SEARCH_GROUPS : SPARE_GROUPS + turn.blocked),
   );
   const usages = await groups(page.keys);
   const decisions = usages.map((group) => decideStarts({ limits, handler, group, now: at }));
-  const allowed = decisions.map(({ count }) => count);
+  const stalled = new Set(limits.ordered ? await tx.stalledGroups(work, page.keys) : []);
+  const allowed = decisions.map(({ count }, i) =>
+    stalled.has(page.keys[i] as string) ? 0 : count,
+  );
+  turn.blocked = Math.min(longestRunOfZeros(allowed), SEARCH_GROUPS);
   const claimed = await claimInTurns(tx, request, { keys: page.keys, allowed, total, limits });
   const jobs = interleave([...claimed.values()]);
   if (jobs.length > 0) await recordClaim(tx, request, limits, claimed);
@@ -90,6 +104,15 @@ export async function claimWithinLimits(
     nextAt: jobs.length > 0 ? at : Math.min(nextAt, state.nextDelayedAt ?? Infinity),
     hasLeases: handler.running + jobs.length > 0,
   };
+}
+
+function longestRunOfZeros(counts: readonly number[]): number {
+  let [run, longest] = [0, 0];
+  for (const count of counts) {
+    run = count === 0 ? run + 1 : 0;
+    longest = Math.max(longest, run);
+  }
+  return longest;
 }
 
 interface Usage {
@@ -108,6 +131,8 @@ export async function readUsage(
 ): Promise<Usage> {
   const limits = JSON.parse(state.limits ?? "{}") as FlowLimits;
   const { rateLimit } = limits;
+  // Starts that expire later were counted under a longer window, or by a clock that was ahead.
+  const through = Math.ceil(at + 2 * (rateLimit?.perSeconds ?? 0) * 1000 + CLOCK_SKEW_MS);
   const leases = await tx.countLeases(work);
   const read = async (
     keys: readonly string[],
@@ -115,7 +140,7 @@ export async function readUsage(
   ): Promise<readonly FlowUsage[]> => {
     const pauses = state.hasPauses ? await tx.pauses(work, keys) : undefined;
     const starts = groupBy(
-      isMetered ? await tx.starts(work, keys, at) : [],
+      isMetered ? await tx.starts(work, keys, { after: at, through }) : [],
       ({ groupKey }) => groupKey,
     );
     return keys.map((key) => {
@@ -203,7 +228,8 @@ async function recordClaim(
   if (rateLimit === undefined) return;
   const windowMs = rateLimit.perSeconds * 1000;
   const marginMs = startsAtOnce ? 0 : Math.min(windowMs * RATE_MARGIN.fraction, RATE_MARGIN.maxMs);
-  const expiresAt = Math.ceil(now() + windowMs + marginMs);
+  const stepMs = startsAtOnce ? 1 : Math.ceil(windowMs / RATE_ROWS);
+  const expiresAt = Math.ceil((now() + windowMs + marginMs) / stepMs) * stepMs;
   const starts = Array.from(claimed, ([groupKey, { length }]) => ({
     groupKey,
     count: length,

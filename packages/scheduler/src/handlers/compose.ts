@@ -5,6 +5,7 @@ import type {
   Middleware,
   WorkDefinition,
 } from "../worker/handler.ts";
+import { TOOL_NAMES } from "../worker/handler.ts";
 import { PermanentError } from "./permanent-error.ts";
 import { parseInput } from "./schema.ts";
 import { encodeOutcome } from "./values.ts";
@@ -53,6 +54,9 @@ export function composeHandler(
     return own === undefined ? result : own;
   };
   return async (context): Promise<object | undefined> => {
+    // As own properties, they survive `{ ...context }`.
+    if (!isPlain)
+      for (const name of TOOL_NAMES) Reflect.set(context, name, Reflect.get(context, name));
     const value = await runFrom(0, context as JobContext);
     if (isPlain || value === undefined) return undefined;
     const token = {};

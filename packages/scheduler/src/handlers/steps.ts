@@ -4,7 +4,7 @@ import { describeProblems, quote } from "@mesh/input";
 import { readJob } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
-import { isStoreError } from "../stores/errors.ts";
+import { isStoreError, StoreError } from "../stores/errors.ts";
 import { keyName } from "../validation/input.ts";
 import type { AttemptHandle } from "./attempt.ts";
 import { leaseLost, requireJobData } from "./attempt.ts";
@@ -25,8 +25,7 @@ export function stepRunner(
   let loading: Promise<Map<string, string | undefined>> | undefined;
   return async (name, run) => {
     checkStep(name, run, used);
-    if (isCompleting())
-      throw new PermanentError(`the step ${quote(name)} follows complete: move it before`);
+    if (isCompleting()) throw new Error(`the step ${quote(name)} follows complete: move it before`);
     used.add(name);
     loading ??= duringOutage(handle, () => data.read(handle.attempt.record, "step")).then(
       (entries) => new Map(entries.map((entry) => [entry.name, entry.value])),
@@ -97,6 +96,15 @@ async function duringOutage<T>({ signal }: AttemptHandle, call: () => Promise<T>
       return await inNeutralContext(call);
     } catch (error) {
       if (!isStoreError(error) || signal().aborted) throw error;
+      // The handler itself may be holding the lock or the last connection.
+      if (error.code === "locked" || error.code === "poolExhausted") {
+        throw new StoreError(
+          error.code,
+          error.reason,
+          "call step outside your own transaction",
+          error,
+        );
+      }
       await sleep(RETRY_MS);
     }
   }

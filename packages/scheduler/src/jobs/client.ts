@@ -42,12 +42,15 @@ type InputOf<H> = H extends (context: infer C) => unknown
       ? InputOf<F>
       : never;
 
-/**
- * What `enqueue` returns for a handler. The id of a definition's Job knows the type of its result.
- */
-type ViewOf<H> = [H] extends [{ readonly handler: (context: never) => infer R }]
-  ? JobView & { readonly id: JobId<Stored<Exclude<Awaited<R>, Snoozed>>> }
-  : JobView;
+/** What is stored of a handler's return value. */
+type ResultOf<H> = H extends { readonly handler: (context: never) => infer R }
+  ? Stored<Exclude<Awaited<R>, Snoozed>>
+  : unknown;
+
+/** The result of `enqueue`, whose id tells `waitFor` the type of the Job's result. */
+export interface TypedJobView<Result> extends JobView {
+  readonly id: JobId<Result>;
+}
 
 /** `input` must be there where the handler reads one. */
 type InputMember<I> = undefined extends I ? { readonly input?: I } : { readonly input: I };
@@ -68,7 +71,7 @@ export interface JobCalls<W extends JobHandlers> {
   enqueue<K extends keyof W & string>(
     job: Omit<EnqueuedJob, "input"> & { readonly work: K } & InputMember<InputOf<W[K]>>,
     options?: InNamespace & { readonly transaction?: unknown },
-  ): Promise<ViewOf<W[K]>>;
+  ): Promise<TypedJobView<ResultOf<W[K]>>>;
   /** Returns a Job's status, or `undefined` if it does not exist or is no longer retained. */
   job(jobId: string, options?: InNamespace): Promise<(JobDetails & JobReports) | undefined>;
   /** Cancels a Job. Returns false if it had already finished. */
@@ -104,7 +107,7 @@ export function jobCalls<W extends JobHandlers>(
       await runtime.definitions?.checkInput(job);
       if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
       if (transaction !== undefined)
-        return (await insertAll(store, [record], transaction))[0] as ViewOf<W[typeof job.work]>;
+        return (await insertAll(store, [record], transaction))[0] as JobView;
       insertShared ??= batched((records) =>
         insertRecords(records, {
           insert: worker()?.insert ?? ((jobs, how) => store.insertJobs(jobs, undefined, how)),
@@ -112,7 +115,7 @@ export function jobCalls<W extends JobHandlers>(
           transact: (work) => requireFlow(store).transact(work),
         }),
       );
-      return insertShared(record) as Promise<ViewOf<W[typeof job.work]>>;
+      return insertShared(record);
     },
     async enqueueMany(jobs, options) {
       checkCallOptions("enqueueMany", options);

@@ -90,7 +90,7 @@ export async function resolveDependencies(runtime: Runtime): Promise<"more" | "w
 }
 
 /** The least time between two passes, so that a stream of completions costs few queries. */
-const PAUSE_MS = { more: 5, waiting: 25, none: 250 };
+const PAUSE_MS = { more: 10, waiting: 25, none: 250 };
 /** A Job can end in a process that runs no such pass. */
 const POLL_MS = 1_000;
 

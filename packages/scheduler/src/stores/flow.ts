@@ -69,7 +69,13 @@ export interface FlowTransaction {
   countLeases(work: string): Promise<ReadonlyMap<string, number>>;
   pauses(work: string, groupKeys: readonly string[]): Promise<ReadonlyMap<string, WorkPause>>;
   /** Starts may be summed under their earliest expiry, so the result holds only at `at`. */
-  starts(work: string, groupKeys: readonly string[], at: Instant): Promise<readonly RateStarts[]>;
+  starts(
+    work: string,
+    groupKeys: readonly string[],
+    expiry: { readonly after: Instant; readonly through: Instant },
+  ): Promise<readonly RateStarts[]>;
+  /** Those of the groups whose first waiting Job in enqueue order is not due. */
+  stalledGroups(work: string, groupKeys: readonly string[]): Promise<readonly string[]>;
   /**
    * Leases up to a quota of Jobs from each group, and returns them by group in start order. It
    * skips Jobs that have a predecessor, as `predecessors` finds them.

@@ -173,6 +173,8 @@ export function reclaimer(worker: WorkerState): () => Promise<Instant | undefine
       expired.map((job) => endOf(job, LOST, at)),
     );
     const nextAt = await store.nextDueAt(works, "claimed");
-    return nextAt === undefined || records.length > 0 ? nextAt : Math.max(nextAt, at + LOCKED_MS);
+    // A lease that is taken from now on ends no sooner than this.
+    const latest = Math.min(nextAt ?? Infinity, at + leaseMs);
+    return records.length > 0 ? latest : Math.max(latest, at + LOCKED_MS);
   };
 }

@@ -1,4 +1,6 @@
 import { describe, expect, it, onTestFinished } from "vitest";
+import { claimWithinLimits, newTurn } from "../../src/flow/claim.ts";
+import { NO_GROUP } from "../../src/flow/keys.ts";
 import {
   createScheduler,
   type JobContext,
@@ -6,6 +8,7 @@ import {
   type Store,
   type WorkDefinition,
 } from "../../src/index.ts";
+import type { GroupClaim } from "../../src/stores/flow.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 import { gate, started } from "../support/started.ts";
 import { settled } from "./jobs.ts";
@@ -213,6 +216,46 @@ export function flowContract(name: string, storeAt?: StoreAt): void {
       await Promise.all([first, second].map(({ scheduler }) => scheduler.stop()));
       await producer.enqueue({ work: "a", id: "4" });
       expect(await producer.whyJob("4")).toMatchObject({ reason: "noWorker" });
+    });
+
+    it("forgets the long window of a rate limit that was shortened", async () => {
+      const store = newStore();
+      for (const perSeconds of [3_600, 1]) {
+        const a = { handler: () => {}, rateLimit: { starts: 1, perSeconds } };
+        const { scheduler } = await started({ a }, { store });
+        const { id } = await scheduler.enqueue({ work: "a" });
+        expect(await scheduler.waitFor(id, { timeoutSeconds: 10 })).toMatchObject({ attempts: 1 });
+      }
+    });
+
+    it("sends no claim for ordered groups whose first Job is not due", async () => {
+      const store = newStore();
+      const scheduler = createScheduler({
+        store,
+        work: { a: { handler: () => {}, ordered: true } },
+      });
+      onTestFinished(() => scheduler.stop());
+      await scheduler.runDue();
+      const jobs = ["x", "y", "z"].map((group) => ({ work: "a" as const, group }));
+      await scheduler.enqueueMany([
+        ...jobs.map((job) => ({ ...job, startAt: Date.now() + 1e6 })),
+        ...jobs,
+      ]);
+      const asked: string[] = [];
+      const claim = async ({ quotas }: GroupClaim) => {
+        asked.push(...quotas.keys());
+        return new Map();
+      };
+      const request = {
+        work: "a",
+        worker: "w",
+        limit: 1,
+        leaseMs: 1,
+        turn: newTurn(),
+        now: Date.now,
+      };
+      await store.flow?.transact((tx) => claimWithinLimits({ ...tx, claim }, request));
+      expect(asked.filter((key) => key !== NO_GROUP)).toEqual([]);
     });
 
     it("keeps the limit per process, and leaves the other slots to other handlers", async () => {

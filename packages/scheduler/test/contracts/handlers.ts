@@ -285,6 +285,32 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
       await settled(async () => (await store.jobData?.settle(1)) === undefined);
     });
 
+    it("keeps steps across a retry, which also frees any number of dependents", async () => {
+      let charges = 0;
+      const a = ({ step, attempt }: JobContext) =>
+        step("s", () => ++charges).then(() => attempt === 1 && fail());
+      const { client, run, store } = await setUp({ a });
+      await run({ id: "p" });
+      await client.enqueueMany(Array(2_100).fill({ work: "other", after: ["p"] }));
+      await client.retry("p");
+      await settled(
+        async () =>
+          (await store.listJobs({ limit: 3_000 })).filter(({ dueAt }) => dueAt).length === 2_100,
+      );
+      expect(charges).toBe(1);
+    });
+
+    it("lets a function clone its context, and a definition copy it", async () => {
+      const { run } = await setUp({
+        a: ({ signal: _, ...rest }) => structuredClone(rest),
+        b: { handler: (context) => ({ ...context }).step("s", () => 7) },
+      });
+      expect([await run(), await run({ work: "b" })]).toMatchObject([
+        { status: "succeeded" },
+        { result: 7 },
+      ]);
+    });
+
     it("runs middleware from the outside in, and keeps the result that it does not return", async () => {
       const order: string[] = [];
       const named =

@@ -184,8 +184,15 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
       const found = pausesOf(tables, work, now()).filter(({ groupKey }) => keys.includes(groupKey));
       return new Map(found.map((pause) => [pause.groupKey, pause]));
     },
-    starts: async (work, keys) =>
-      [...starts].filter((entry) => entry.work === work && keys.includes(entry.groupKey)),
+    async stalledGroups(work, keys) {
+      const waiting = groupBy(unfinished(work).filter(isFree), groupOf);
+      return keys.filter((key) => key !== NO_GROUP && (waiting.get(key)?.[0]?.dueAt ?? 0) > now());
+    },
+    starts: async (work, keys, { through }) =>
+      [...starts].filter(
+        (entry) =>
+          entry.work === work && entry.expiresAt <= through && keys.includes(entry.groupKey),
+      ),
     async addStarts(work, added) {
       for (const entry of added) starts.add({ ...entry, work });
     },

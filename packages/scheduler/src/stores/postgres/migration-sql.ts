@@ -84,16 +84,17 @@ export function grantStatements(set: PostgresMigrations, role: string): readonly
   const schema = quote(set.schema);
   const declared = (kind: "tables" | "views" | "sequences") =>
     set.migrations.flatMap((migration) => migration[kind] ?? []);
-  const grant = (privileges: string, names: readonly string[]) => {
-    const objects = names.map((name) => `${schema}.${name}`).join(", ");
-    return names.length === 0 ? [] : [`grant ${privileges} ${objects} to ${quote(role)}`];
-  };
+  const grant = (privileges: string, name: string): string =>
+    `grant ${privileges} ${schema}.${name} to ${quote(role)}`;
+  const grants = [
+    ...declared("views").map((view) => grant("select on", view)),
+    ...declared("tables").map((table) => grant("select, insert, update, delete on", table)),
+    ...declared("sequences").map((sequence) => grant("usage on sequence", sequence)),
+  ];
   return [
     `grant usage on schema ${schema} to ${quote(role)}`,
-    ...grant("select on", [set.stepsTable]),
-    ...declared("views").flatMap((view) => grant("select on", [view]).map(ifExists)),
-    ...grant("select, insert, update, delete on", declared("tables")),
-    ...grant("usage on sequence", declared("sequences")),
+    grant("select on", set.stepsTable),
+    ...grants.map(ifExists),
   ];
 }
 

@@ -44,7 +44,7 @@ export function flowStatements(dialect: Dialect) {
   const startable = `due_at <= $3 and worker is null
     and (debounce_key is null or (${sameKeyAhead}) is null)`;
   const candidate = `select ${address} as address, priority, due_at, ${seq} as seq from ${jobs} c`;
-  const byPriority = `${candidate}
+  const byPriority = `${candidate} ${isPostgres ? "" : "indexed by mesh_jobs_sorted"}
     where work = $2 and lane = 'sorted' and group_key = i."groupKey" and ${startable}
     order by priority desc, due_at, ${seq}
     limit i."count"${skipLocked}`;
@@ -103,13 +103,20 @@ export function flowStatements(dialect: Dialect) {
       join ${table("work_pauses")} p on p.work = $2 and p.group_key = i."groupKey"
       where p.until_at > $3`,
 
-    /** $2 is the handler, $3 now. A group's starts are summed, and dated by the first to expire. */
+    /**
+     * $2 is the handler, $3 and $4 bound the expiry. A group's starts are summed, and dated by the
+     * first to expire.
+     */
     starts: `select s.group_key as "groupKey", sum(s.count) as count,
         min(s.expires_at) as "expiresAt"
       from ${rows(GROUP)} i
       join ${table("rate_starts")} s on s.work = $2 and s.group_key = i."groupKey"
-      where s.expires_at > $3
+      where s.expires_at > $3 and s.expires_at <= $4
       group by s.group_key`,
+
+    /** $2 is the handler, $3 now. */
+    stalledGroups: `select i."groupKey" as found from ${rows(GROUP)} i
+      where (${firstOfGroup("due_at", "$2", 'i."groupKey"')}) > $3`,
 
     claimByPriority: claim(byPriority),
 

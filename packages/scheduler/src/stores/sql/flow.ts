@@ -134,8 +134,17 @@ function claimOperations(send: Run, sql: FlowStatements, now: () => Instant) {
         ({ until: row.until_at, reason: row.reason ?? undefined }) as WorkPause;
       return new Map(rows.map((row) => [row.group_key as string, pauseOf(row)]));
     },
-    starts: async (work, keys, at) =>
-      (await send(sql.starts, [groupRows(keys), work, at])) as unknown as readonly RateStarts[],
+    starts: async (work, keys, { after, through }) =>
+      (await send(sql.starts, [
+        groupRows(keys),
+        work,
+        after,
+        through,
+      ])) as unknown as readonly RateStarts[],
+    stalledGroups: async (work, keys) =>
+      (await send(sql.stalledGroups, [groupRows(keys), work, now()])).map(
+        ({ found }) => found as string,
+      ),
     async claim({ work, quotas, isOrdered, worker, leaseMs }) {
       const at = now();
       const hold = { worker, at, until: at + leaseMs };

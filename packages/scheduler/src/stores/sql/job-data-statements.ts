@@ -63,7 +63,7 @@ export function jobDataStatements({ table, rows, isPostgres, skipLocked }: Diale
     /** $1 is the limit. */
     takeEnded: `update ${jobs} set is_awaited = false
       where (namespace, id) in (
-        select namespace, id from ${jobs}
+        select namespace, id from ${jobs} ${isPostgres ? "" : "indexed by mesh_jobs_awaited"}
         where is_awaited and status in ('succeeded', 'cancelled')
         limit $1${skipLocked})
       returning namespace, id, status`,
@@ -72,7 +72,15 @@ export function jobDataStatements({ table, rows, isPostgres, skipLocked }: Diale
     setState: `update ${edges} as e set state = i."status"
       from ${rows(JOB_STATUS)} i
       where e.namespace = i."namespace" and e.after_id = i."id"
-        and e.state in ('new', 'watched') and e.state <> i."status"`,
+        and e.state in ('new', 'watched')`,
+
+    /** Moves at most $3 such edges from the state $2 to $4: any number of Jobs can wait for one. */
+    advance: `update ${edges} set state = $4
+      where (namespace, id, after_id) in (
+        select e.namespace, e.id, e.after_id from ${rows(JOB_KEY)} i
+        join ${edges} e on e.namespace = i."namespace" and e.after_id = i."id" and e.state = $2
+        limit $3)
+      returning 1 as "changed"`,
 
     settled: `select namespace, id, after_id as "afterId" from ${edges}
       where state <> 'watched' and state in ('succeeded', 'cancelled', 'expired')

@@ -1,8 +1,9 @@
+import { groupBy } from "../../runtime/lists.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
 import type { JobKey, JobRecord } from "../records.ts";
 import type { Row } from "./builder.ts";
 import type { Database, Run } from "./database.ts";
-import { EDGE, JOB_STATUS } from "./job-data-statements.ts";
+import { EDGE } from "./job-data-statements.ts";
 import { JOB_KEY } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import type { JobDriver } from "./jobs.ts";
@@ -10,6 +11,8 @@ import { writeAndWake } from "./jobs.ts";
 
 /** No handler has an empty name, so this lock is free for the pass over dependencies. */
 const DEPENDENCY_LOCK = "";
+/** The most edges that one statement of that pass changes. */
+const EDGES = 2_000;
 
 /** Steps, reports and dependencies on a SQL database. */
 export function sqlJobData(database: Database, driver: JobDriver): JobDataStore {
@@ -48,20 +51,27 @@ export function sqlJobData(database: Database, driver: JobDriver): JobDataStore 
       return database.transact(async (send) => {
         if ((await driver.tryLock?.(send, DEPENDENCY_LOCK)) === false)
           return { settled: [], hasMore: true };
-        const setState = async (jobs: readonly Row[], status?: string): Promise<void> => {
-          const items = jobs.map((job) => ({ ...job, status: status ?? job.status }));
-          if (items.length > 0) await send(sql.setState, [{ columns: JOB_STATUS, items }]);
-        };
-        const items = await send(sql.newlyAwaited, [limit]);
-        const marked =
-          items.length === 0 ? [] : await send(sql.markAwaited, [{ columns: JOB_KEY, items }]);
-        await setState(marked, "watched");
-        await setState(
-          items.filter(({ status }) => status === null),
+        const on = async (
+          text: string,
+          jobs: readonly Row[],
+          ...values: unknown[]
+        ): ReturnType<Run> =>
+          jobs.length === 0 ? [] : send(text, [{ columns: JOB_KEY, items: jobs }, ...values]);
+        const awaited = await send(sql.newlyAwaited, [limit]);
+        const marked = await on(sql.markAwaited, awaited);
+        await on(sql.advance, marked, "new", EDGES, "watched");
+        await on(
+          sql.advance,
+          awaited.filter(({ status }) => status === null),
+          "new",
+          EDGES,
           "expired",
         );
         const ended = await send(sql.takeEnded, [limit]);
-        await setState(ended);
+        for (const [status, jobs] of groupBy(ended, (job) => job.status as string)) {
+          const changed = await on(sql.advance, jobs, "watched", EDGES, status);
+          if (changed.length >= EDGES) await on(sql.markAwaited, jobs);
+        }
         const settled = (await send(sql.settled, [limit])) as unknown as readonly Edge[];
         return { settled, hasMore: marked.length > 0 || ended.length === limit };
       });

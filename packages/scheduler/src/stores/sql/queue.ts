@@ -37,7 +37,7 @@ export interface Queue extends Required<Pick<Store, "claimJobs" | "reserveJobs">
   nextDueAt(works: readonly string[]): Promise<Instant | undefined>;
 }
 
-/** Claims and reserves due Jobs: handlers take turns, and each gets its oldest Jobs first. */
+/** Claims and reserves due Jobs: handlers take turns. */
 export function queue({ run, now }: Database, sql: QueueStatements, flow: FlowStore): Queue {
   const lanesOf = laneCache();
 

@@ -27,7 +27,7 @@ export const jobData = (schema: string): PostgresMigration => ({
       after_id text not null,
       state text not null,
       primary key (namespace, id, after_id))`,
-    `create index dependencies_after on ${schema}.dependencies (namespace, after_id)`,
+    `create index dependencies_after on ${schema}.dependencies (namespace, after_id, state)`,
     `create index dependencies_open on ${schema}.dependencies (state) where state <> 'watched'`,
   ],
 });

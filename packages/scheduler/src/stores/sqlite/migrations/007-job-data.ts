@@ -22,7 +22,7 @@ export const jobData: Migration = {
       after_id text not null,
       state text not null,
       primary key (namespace, id, after_id))`,
-    "create index mesh_dependencies_after on mesh_dependencies (namespace, after_id)",
+    "create index mesh_dependencies_after on mesh_dependencies (namespace, after_id, state)",
     "create index mesh_dependencies_open on mesh_dependencies (state) where state <> 'watched'",
   ],
 };

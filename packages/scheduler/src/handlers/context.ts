@@ -1,0 +1,98 @@
+import { createHash } from "node:crypto";
+import { currentTask } from "@mesh/jobs";
+import type { WorkSpec } from "../jobs/record.ts";
+import { factsOf, readJob } from "../jobs/record.ts";
+import type { JobRecord } from "../stores/records.ts";
+import { DEFAULT_NAMESPACE } from "../stores/records.ts";
+import type { JobContext, WorkContext } from "../worker/handler.ts";
+import { TOOL_NAMES } from "../worker/handler.ts";
+import type { AttemptHandle } from "./attempt.ts";
+import type { Tools } from "./tools.ts";
+import { toolsOf } from "./tools.ts";
+
+/** What an attempt's context is made of. */
+export interface AttemptSource extends AttemptHandle {
+  readonly spec: WorkSpec;
+  tools: Tools | undefined;
+}
+
+const SOURCE = Symbol("source");
+type WithSource = { readonly [SOURCE]: AttemptSource };
+
+// Each costs more than the rest of an attempt, so it is computed on first use. They are own
+// properties, to survive `{ ...context }`, and share their getters, to keep contexts cheap.
+const SIGNAL: PropertyDescriptor = {
+  enumerable: true,
+  configurable: true,
+  get(this: WithSource): AbortSignal {
+    return this[SOURCE].signal();
+  },
+};
+const IDEMPOTENCY_KEY: PropertyDescriptor = {
+  enumerable: true,
+  configurable: true,
+  get(this: WithSource): string {
+    return idempotencyKeyOf(this[SOURCE].attempt.record);
+  },
+};
+
+/** The functions are inherited, so that the rest of a plain handler's context can be cloned. */
+const TOOLS: object = /* @__PURE__ */ toolGetters();
+
+function toolGetters(): object {
+  const prototype = {};
+  for (const name of TOOL_NAMES) {
+    Object.defineProperty(prototype, name, {
+      get(this: WithSource & WorkContext): unknown {
+        const source = this[SOURCE];
+        return (...values: unknown[]): unknown => {
+          source.tools ??= toolsOf(source, this.attempt);
+          return Reflect.apply(source.tools[name], undefined, values);
+        };
+      },
+      set(this: object, value: unknown): void {
+        Object.defineProperty(this, name, {
+          value,
+          enumerable: true,
+          writable: true,
+          configurable: true,
+        });
+      },
+    });
+  }
+  return prototype;
+}
+
+/** The argument of a handler. */
+export function contextOf(source: AttemptSource): JobContext {
+  const { record } = source.attempt;
+  const { scheduledAt, standsFor } = factsOf(record);
+  const context: { -readonly [K in keyof JobContext]: JobContext[K] } = Object.create(TOOLS);
+  context.input = source.spec.input;
+  context.runId = runIdOf(record);
+  context.namespace = record.namespace;
+  context.work = record.work;
+  context.attempt =
+    record.history === undefined ? 1 : currentTask(readJob(record)).restartCount + 1;
+  context.scheduledAt = scheduledAt === undefined ? undefined : new Date(scheduledAt);
+  context.missed = standsFor && { since: new Date(standsFor.firstAt), count: standsFor.count };
+  Object.defineProperty(context, SOURCE, { value: source });
+  Object.defineProperty(context, "idempotencyKey", IDEMPOTENCY_KEY);
+  return Object.defineProperty(context, "signal", SIGNAL);
+}
+
+/** An id is one Job's within its namespace only, and may itself look like one with a namespace. */
+function runIdOf({ namespace, id }: JobRecord): string {
+  return namespace === DEFAULT_NAMESPACE && !id.includes("/") ? id : `${namespace}/${id}`;
+}
+
+/**
+ * A version 8 UUID of what identifies the Job. The derivation must never change: attempts before
+ * and after an upgrade need the same key.
+ */
+function idempotencyKeyOf(record: JobRecord): string {
+  const { namespace, id, scheduleUid, createdAt } = record;
+  const identity = JSON.stringify([namespace, id, scheduleUid ?? factsOf(record).uid ?? createdAt]);
+  const hex = createHash("sha256").update(identity).digest("hex");
+  return hex.replace(/^(.{8})(.{4})(.{3})(.{3})(.{12}).*/, "$1-$2-8$3-8$4-$5");
+}
