@@ -5,16 +5,13 @@ import type {
   Middleware,
   WorkDefinition,
 } from "../worker/handler.ts";
-import { TOOL_NAMES } from "../worker/handler.ts";
 import { PermanentError } from "./permanent-error.ts";
 import { parseInput } from "./schema.ts";
-import { encodeOutcome } from "./values.ts";
 
-/**
- * The encoded result for each token that a composed handler resolves to. A plain function can
- * resolve to anything, and this way its value is never touched.
- */
-export const storedResults = /* @__PURE__ */ new WeakMap<object, string>();
+const ofDefinitions = /* @__PURE__ */ new WeakSet<Handler>();
+
+/** Whether the handler was composed from a definition, whose return value is the Job's result. */
+export const isDefinition = (handler: Handler): boolean => ofDefinitions.has(handler);
 
 /** One function that runs the middleware, outermost first, then checks the input and handles it. */
 export function composeHandler(
@@ -53,14 +50,9 @@ export function composeHandler(
     if (!isSettled) await inner;
     return own === undefined ? result : own;
   };
-  return async (context): Promise<object | undefined> => {
-    // As own properties, they survive `{ ...context }`.
-    if (!isPlain)
-      for (const name of TOOL_NAMES) Reflect.set(context, name, Reflect.get(context, name));
-    const value = await runFrom(0, context as JobContext);
-    if (isPlain || value === undefined) return undefined;
-    const token = {};
-    storedResults.set(token, encodeOutcome(value));
-    return token;
-  };
+  const isDirect = schema === undefined && chain.length === 0;
+  const composed: Handler<unknown> = (context) =>
+    isDirect ? definition.handler(context as JobContext) : runFrom(0, context as JobContext);
+  if (!isPlain) ofDefinitions.add(composed);
+  return composed;
 }

@@ -4,8 +4,7 @@ import type { WorkSpec } from "../jobs/record.ts";
 import { factsOf, readJob } from "../jobs/record.ts";
 import type { JobRecord } from "../stores/records.ts";
 import { DEFAULT_NAMESPACE } from "../stores/records.ts";
-import type { JobContext, WorkContext } from "../worker/handler.ts";
-import { TOOL_NAMES } from "../worker/handler.ts";
+import type { JobContext } from "../worker/handler.ts";
 import type { AttemptHandle } from "./attempt.ts";
 import type { Tools } from "./tools.ts";
 import { toolsOf } from "./tools.ts";
@@ -36,19 +35,30 @@ const IDEMPOTENCY_KEY: PropertyDescriptor = {
   },
 };
 
-/** The functions are inherited, so that the rest of a plain handler's context can be cloned. */
-const TOOLS: object = /* @__PURE__ */ toolGetters();
+type Functions = Omit<Tools, "finish">;
 
-function toolGetters(): object {
+function functionsOf(source: AttemptSource): Functions {
+  const tools = (): Tools => {
+    source.tools ??= toolsOf(source, attemptNumber(source.attempt.record));
+    return source.tools;
+  };
+  return {
+    step: (name, run) => tools().step(name, run),
+    progress: (value) => tools().progress(value),
+    log: (text) => tools().log(text),
+    snooze: (options) => tools().snooze(options),
+    complete: (options) => tools().complete(options),
+  };
+}
+
+const INHERITED: object = /* @__PURE__ */ inheritedFunctions();
+
+function inheritedFunctions(): object {
   const prototype = {};
-  for (const name of TOOL_NAMES) {
+  for (const name of ["step", "progress", "log", "snooze", "complete"] as const) {
     Object.defineProperty(prototype, name, {
-      get(this: WithSource & WorkContext): unknown {
-        const source = this[SOURCE];
-        return (...values: unknown[]): unknown => {
-          source.tools ??= toolsOf(source, this.attempt);
-          return Reflect.apply(source.tools[name], undefined, values);
-        };
+      get(this: WithSource): unknown {
+        return functionsOf(this[SOURCE])[name];
       },
       set(this: object, value: unknown): void {
         Object.defineProperty(this, name, {
@@ -63,17 +73,24 @@ function toolGetters(): object {
   return prototype;
 }
 
-/** The argument of a handler. */
-export function contextOf(source: AttemptSource): JobContext {
+const attemptNumber = (record: JobRecord): number =>
+  record.history === undefined ? 1 : currentTask(readJob(record)).restartCount + 1;
+
+/**
+ * The argument of a handler. A definition's has its functions as own properties, which survive
+ * `{ ...context }`. A plain function's inherits them, because released programs clone the rest.
+ */
+export function contextOf(source: AttemptSource, ownsFunctions: boolean): JobContext {
   const { record } = source.attempt;
   const { scheduledAt, standsFor } = factsOf(record);
-  const context: { -readonly [K in keyof JobContext]: JobContext[K] } = Object.create(TOOLS);
+  const context: { -readonly [K in keyof JobContext]: JobContext[K] } = ownsFunctions
+    ? functionsOf(source)
+    : Object.create(INHERITED);
   context.input = source.spec.input;
   context.runId = runIdOf(record);
   context.namespace = record.namespace;
   context.work = record.work;
-  context.attempt =
-    record.history === undefined ? 1 : currentTask(readJob(record)).restartCount + 1;
+  context.attempt = attemptNumber(record);
   context.scheduledAt = scheduledAt === undefined ? undefined : new Date(scheduledAt);
   context.missed = standsFor && { since: new Date(standsFor.firstAt), count: standsFor.count };
   Object.defineProperty(context, SOURCE, { value: source });

@@ -1,11 +1,12 @@
 import type { Instant } from "@mesh/input";
 import type { TransitionEvent } from "@mesh/jobs";
 import { currentTask, type TaskEnding } from "@mesh/jobs";
-import { storedResults } from "../handlers/compose.ts";
+import { isDefinition } from "../handlers/compose.ts";
 import type { AttemptSource } from "../handlers/context.ts";
 import { contextOf } from "../handlers/context.ts";
 import { isPermanentError } from "../handlers/permanent-error.ts";
 import type { AttemptEnding } from "../handlers/tools.ts";
+import { encodeOutcome } from "../handlers/values.ts";
 import { readJob } from "../jobs/record.ts";
 import type { Sending } from "../jobs/transitions.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
@@ -30,7 +31,8 @@ export function runHandler(
 ): void {
   const { record } = source.attempt;
   const around = source.runtime.telemetry?.around;
-  const context = contextOf(source);
+  const isOfDefinition = isDefinition(handler);
+  const context = contextOf(source, isOfDefinition);
   const run = (): unknown => (handler as Handler<unknown>)(context);
   const result = inNeutralContext(() => {
     try {
@@ -43,14 +45,15 @@ export function runHandler(
   const end = (ending: AttemptEnding): unknown =>
     source.tools === undefined ? onEnd(ending) : source.tools.finish(ending).then(onEnd);
   void result.then(
-    (value) => end(successOf(value)),
+    (value) => end(isOfDefinition ? successOf(value) : SUCCESS),
     (error: unknown) => end(failureOf(error)),
   );
 }
 
 function successOf(value: unknown): AttemptEnding {
-  const result = storedResults.get(value as object);
-  return result === undefined ? SUCCESS : { status: "stopped", exitCode: 0, result };
+  return value === undefined
+    ? SUCCESS
+    : { status: "stopped", exitCode: 0, result: encodeOutcome(value) };
 }
 
 function failureOf(error: unknown): AttemptEnding {

@@ -48,8 +48,6 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
   readonly complete: <T = undefined>(options: CompleteOptions<T>) => Promise<T>;
 }
 
-export const TOOL_NAMES = ["step", "progress", "log", "snooze", "complete"] as const;
-
 /** The argument of `complete`. */
 export interface CompleteOptions<Result = unknown> {
   /** An open transaction on the store's database, as for `enqueue`. */
