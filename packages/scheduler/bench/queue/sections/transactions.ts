@@ -4,7 +4,8 @@ import { withStorage } from "../storage.ts";
 import { CALLERS } from "../tasks/load.ts";
 
 const ROWS = [
-  { name: "insert", title: "a bare `INSERT`" },
+  { name: "minimal", title: "a bare `INSERT` into a minimal table" },
+  { name: "insert", title: "a bare `INSERT` into `mesh.jobs`" },
   { name: "enqueue", title: "`enqueue(job, { transaction })`" },
 ] as const;
 
@@ -26,14 +27,14 @@ export const transactions: Section = {
     const figures = ROWS.map(({ name, title }) => [
       title,
       summary(results(name)),
-      ratio(results(name), [results("insert")]),
+      ratio(results("enqueue"), [results(name)]),
     ]);
     return [
-      table(["Job written by", "commits per second", "ratio"], figures),
+      table(["Job written by", "commits per second", "`enqueue` / this"], figures),
       "",
       `${CALLERS} callers with a connection each share ${formatNumber(commits)} transactions.`,
       "Each transaction writes one application row and one Job; no worker runs.",
-      "The bare insert writes the same input to a table with a primary key and one other index.",
+      "The minimal table has four columns, a primary key and one other index.",
     ];
   },
 };

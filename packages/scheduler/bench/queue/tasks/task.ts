@@ -10,7 +10,7 @@ export interface Work extends Load {
 }
 
 export interface Transactions {
-  readonly statement: "enqueue" | "insert";
+  readonly statement: "enqueue" | "minimal" | "insert";
   readonly commits: number;
 }
 

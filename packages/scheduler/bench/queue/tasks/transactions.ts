@@ -16,7 +16,11 @@ const CREATE_TABLES = `
   );
   create index on bare_jobs (work, due_at)`;
 
-const INSERT_BARE_JOB = "insert into bare_jobs (id, work, input) values ($1, $2, $3)";
+const INSERTS = {
+  minimal: "insert into bare_jobs (id, work, input) values ($1, $2, $3)",
+  insert: `insert into mesh.jobs (namespace, id, version, work, status, spec, created_at, due_at)
+    values ('default', $1, 1, $2, 'pending', $3, 0, 0)`,
+};
 
 /** Commits transactions that each write one application row and one Job. */
 export async function commitTransactions(assignment: Assignment<Transactions>): Promise<Sample> {
@@ -26,10 +30,9 @@ export async function commitTransactions(assignment: Assignment<Transactions>): 
   await pool.query(CREATE_TABLES);
   const clients = await Promise.all(Array.from({ length: CALLERS }, () => pool.connect()));
   for (const client of clients) client.release();
-  const isBare = task.statement === "insert";
   const addJob = (client: pg.PoolClient, job: Job): Promise<unknown> =>
-    isBare
-      ? client.query(INSERT_BARE_JOB, [randomUUID(), job.work, JSON.stringify(job.input)])
+    task.statement !== "enqueue"
+      ? client.query(INSERTS[task.statement], [randomUUID(), job.work, JSON.stringify(job.input)])
       : scheduler.enqueue(job, { transaction: client });
 
   const stop = await startStopwatch(profileFile);
@@ -43,7 +46,8 @@ export async function commitTransactions(assignment: Assignment<Transactions>): 
   });
   const sample = await stop(task.commits);
 
-  const { rowCount } = await pool.query(`select from ${isBare ? "bare_jobs" : "mesh.jobs"}`);
+  const table = task.statement === "minimal" ? "bare_jobs" : "mesh.jobs";
+  const { rowCount } = await pool.query(`select from ${table}`);
   if (rowCount !== task.commits) throw new Error(`${task.commits} commits stored ${rowCount} Jobs`);
   return sample;
 }
