@@ -28,11 +28,11 @@ export {
   type WorkState,
 } from "./jobs/record.ts";
 export { type Sending, type Sent, sendEvents } from "./jobs/transitions.ts";
+export { runtimeOf } from "./open-runtime.ts";
 export type { Naming } from "./queries/jobs.ts";
 export { batched as gather } from "./runtime/batcher.ts";
 export type { Runtime } from "./runtime/context.ts";
 export { randomId } from "./runtime/ids.ts";
-export { runtimeOf } from "./scheduler.ts";
 export { scheduleCalls } from "./schedules/client.ts";
 export { type JobTemplate, stateOf } from "./schedules/decide.ts";
 export {

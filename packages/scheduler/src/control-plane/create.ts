@@ -1,9 +1,10 @@
 import type { ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import type { SchedulerEvent } from "../events.ts";
+import { runtimeOf } from "../open-runtime.ts";
+import type { SchedulerOptions } from "../options.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
-import { runtimeOf, type SchedulerOptions } from "../scheduler.ts";
 import { controlPlaneSql } from "../stores/sql/control-plane.ts";
 import { type AssignmentOperations, assignmentOperations } from "./assignments.ts";
 import { type Connection, connectionOf, type Topic } from "./connection.ts";

@@ -8,10 +8,7 @@ import { advanceJob, expiryOf, isOver, removal } from "./writes.ts";
 
 const PROBLEM_MS = 60_000;
 
-/**
- * The states of Jobs. One that cannot be read, as a newer release may write it, is put off by what
- * `later` says, so that it holds up no other.
- */
+/** The states of Jobs. An unreadable one, as from a newer release, is postponed by `later`. */
 export async function readJobs(
   { store, emit }: Runtime,
   records: readonly JobRecord[],
@@ -34,7 +31,7 @@ export async function readJobs(
   return read;
 }
 
-/** The same Job, to be looked at when it wants it. */
+/** The record with another wake time. */
 function laterRecord(record: JobRecord, wakeAt: number | undefined): JobRecord {
   return { ...record, version: record.version + 1, wakeAt };
 }
@@ -45,13 +42,10 @@ function expire(record: JobRecord, expiresAt: Instant, now: Instant): JobWrite {
   return { before: record, next: laterRecord(record, expiresAt) };
 }
 
-/** How many Jobs one turn looks at, so that others get theirs. */
+/** Jobs per pass, so that other passes get a turn. */
 const PAGE = 200;
 
-/**
- * Does what time alone brings: deadlines, and the removal of what is no longer kept. Answers when
- * to look again.
- */
+/** Applies deadlines and deletes expired Jobs. Returns when to run again. */
 export async function passTime(runtime: Runtime): Promise<number | undefined> {
   const { store } = runtime;
   const due = await store.wakingJobs(PAGE);
@@ -75,10 +69,7 @@ export async function passTime(runtime: Runtime): Promise<number | undefined> {
 /** How long a Job may wait before it is asked whether any process knows its work. */
 const UNCLAIMED_MS = 60_000;
 
-/**
- * A pass that says once of each kind of work that Jobs wait for it in vain, while this process has
- * no handler for it: another one may, and would have taken them.
- */
+/** A pass that reports once for each handler that its Jobs wait while no worker has it. */
 export function unknownWork(
   { store, emit }: Runtime,
   handlers: ReadonlyMap<string, unknown>,

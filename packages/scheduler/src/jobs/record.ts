@@ -17,7 +17,7 @@ import type { FlowColumns, JobRecord } from "../stores/records.ts";
 export interface WorkSpec extends JobPolicy {
   readonly work: string;
   readonly input?: unknown;
-  /** The loss of whoever does the work counts as a failure of it. */
+  /** An attempt that is lost with its worker counts against `backoffLimit`. */
   readonly countsLost?: boolean | undefined;
   /** Higher starts first, among the due Jobs of its handler and group. 0 by default. */
   readonly priority?: number | undefined;
@@ -35,7 +35,7 @@ export interface RunFacts {
   readonly standsFor?: Interval | undefined;
   /** Not to be started before this instant. */
   readonly startAt?: Instant | undefined;
-  /** The trace of whoever enqueued it (`traceparent`). */
+  /** The `traceparent` of the enqueuing span. */
   readonly trace?: string | undefined;
   /** Tells Jobs apart that had the same id one after the other. */
   readonly uid?: string | undefined;
@@ -66,7 +66,7 @@ const DEFAULT_POLICY: FailurePolicy = { rules: [FORGIVE_LOST] };
 const forgiving = (policy?: FailurePolicy): FailurePolicy =>
   policy === undefined ? DEFAULT_POLICY : { ...policy, rules: [...policy.rules, FORGIVE_LOST] };
 
-/** What `read` answers for a record, which never changes: it is often asked for several times. */
+/** Memoizes `read` by record; records are immutable. */
 function once<Given extends object, T>(read: (given: Given) => T): (given: Given) => T {
   const known = new WeakMap<Given, T>();
   return (given) => {

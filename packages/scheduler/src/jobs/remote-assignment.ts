@@ -3,10 +3,7 @@ import type { JobRecord } from "../stores/records.ts";
 
 // Jobs that are done elsewhere, by workers that no process of this library is.
 
-/**
- * When the lease of a Job ends that a worker elsewhere has: never, for whoever placed it there
- * watches over that worker. A Job that is to stop has another value, by which it is found.
- */
+/** The `dueAt` of a remotely assigned Job, which has no lease, and of one that must stop. */
 export const PLACED: Instant = 8.64e15;
 export const TO_STOP: Instant = PLACED - 1;
 

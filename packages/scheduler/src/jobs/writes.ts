@@ -193,7 +193,7 @@ function nextRecord(
   const { startAt = 0 } = factsOf(record);
   return {
     ...base,
-    // Whoever has the task keeps its lease until the end is reported.
+    // The worker keeps its lease until it reports the end.
     dueAt: isHeld ? leaseOf(record, desiredStatus) : startable && Math.max(startable, startAt),
     worker: isHeld ? record.worker : undefined,
     claimedAt: undefined,
@@ -221,7 +221,7 @@ const withoutOldMessages = (tasks: WorkState["tasks"]): WorkState["tasks"] =>
     return rest;
   });
 
-/** Whether the Job has ended and nobody works on it any more. */
+/** Whether both the Job and its last attempt have ended. */
 export function isOver(state: WorkState): boolean {
   return isTerminalJob(state.job.status) && isTerminalTask(currentTask(state).actualStatus);
 }

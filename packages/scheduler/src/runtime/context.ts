@@ -27,7 +27,7 @@ export interface Runtime {
 
 /** Traces and metrics through OpenTelemetry. They cost next to nothing while no SDK is set up. */
 export interface Telemetry {
-  /** The active span of whoever calls, as a `traceparent`. */
+  /** The caller's active span, as a `traceparent`. */
   trace(): string | undefined;
   /** Makes one span of each attempt. */
   readonly around: Around;

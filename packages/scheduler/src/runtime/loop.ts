@@ -18,10 +18,7 @@ export interface Loop {
 const IDLE_MS = 10_000;
 const RETRY_MS = 1_000;
 
-/**
- * Runs `pass` at once, when asked, and at the instant that the last pass named. Between two passes
- * others get their turn, so that a backlog of any length blocks nobody.
- */
+/** Runs `pass` at once, when woken, and at the instant that the last pass returned. */
 export function startLoop(
   runtime: Pick<Runtime, "store" | "emit" | "failing">,
   pass: () => Promise<Instant | undefined>,
@@ -44,13 +41,13 @@ export function startLoop(
   };
   const run = async (): Promise<void> => {
     while (isWanted && !isStopped) {
-      // Others get their turn between two passes, and what happens together is one reason to look.
+      // Yields to the event loop, which also merges the wake-ups of one tick.
       await setImmediate();
       isWanted = false;
       clearTimeout(timer);
       const next = await once();
       if (isStopped) break;
-      // Processes that started together need not look together for ever.
+      // Jitter keeps processes that started together from polling together.
       const idle = IDLE_MS * (1 - Math.random() / 4);
       const wait = next === undefined ? idle : Math.min(Math.max(0, next - now()), idle);
       if (wait === 0) isWanted = true;

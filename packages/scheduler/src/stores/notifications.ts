@@ -5,8 +5,8 @@ import { isFree } from "./records.ts";
 /** What may concern those who wait: due Jobs, due schedules, or a change of a claimed Job. */
 export type News = "jobs" | "schedules" | "changes" | "events" | "output";
 
-/** Whom changes concern: there is a Job to claim, or one that somebody has may have to stop. */
-export function newsOf(writes: readonly JobWrite[]): readonly News[] {
+/** The notifications for writes: a Job became claimable, or a running one may have to stop. */
+export function notificationsOf(writes: readonly JobWrite[]): readonly News[] {
   const news: News[] = [];
   // A waiting Job that ends may have been the first of an ordered group.
   if (
@@ -18,7 +18,7 @@ export function newsOf(writes: readonly JobWrite[]): readonly News[] {
   return news;
 }
 
-/** Whether somebody works on the Job who should look at it. */
+/** Whether a worker holds the Job and must learn of a change. */
 const isHeld = ({ worker, dueAt }: JobRecord): boolean =>
   worker !== undefined && dueAt !== undefined && dueAt !== PLACED;
 

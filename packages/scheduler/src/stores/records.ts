@@ -24,7 +24,7 @@ export interface ScheduleKey {
  * attempt, and the columns say all about it; everything else is in `history`.
  */
 export interface JobRecord extends JobKey {
-  /** Every write raises it, and takes place only where nobody else wrote since the read. */
+  /** For optimistic concurrency: a write increments it, and fails if it has changed. */
   readonly version: number;
   readonly work: string;
   readonly status: string;
@@ -39,7 +39,7 @@ export interface JobRecord extends JobKey {
   readonly worker?: string | undefined;
   readonly claimedAt?: Instant | undefined;
   readonly endedAt?: Instant | undefined;
-  /** The state without its spec, as JSON, where the members above do not say all. */
+  /** The state without its spec, as JSON, if the fields above do not determine it. */
   readonly history?: string | undefined;
   /** The schedule that created it, and the facts of this run as JSON. */
   readonly scheduleUid?: string | undefined;
@@ -62,7 +62,7 @@ export interface FlowColumns {
   readonly debounceKey?: string | undefined;
 }
 
-/** Whether somebody can claim the Job, now or later. */
+/** Whether a worker can claim the Job, now or later. */
 export const isFree = ({ worker, dueAt }: JobRecord): boolean =>
   worker === undefined && dueAt !== undefined;
 

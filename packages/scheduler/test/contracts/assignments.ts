@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import { readJob } from "../../src/jobs/record.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
-import { runtimeOf } from "../../src/scheduler.ts";
+import { runtimeOf } from "../../src/open-runtime.ts";
 import type { JobRecord } from "../../src/stores/records.ts";
 import type { StoreUnderTest } from "./jobs.ts";
 

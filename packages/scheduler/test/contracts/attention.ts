@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
+import { runtimeOf } from "../../src/open-runtime.ts";
 import { attentionOf, forgetShared, stripsOf } from "../../src/queries/attention.ts";
 import { jobPage, jobRows, PLAIN } from "../../src/queries/jobs.ts";
-import { runtimeOf } from "../../src/scheduler.ts";
 import { applySchedule, resume, suspend } from "../../src/schedules/manage.ts";
 import { backfill, doAgain, repeatJob, withoutRun } from "../../src/schedules/manual-runs.ts";
 import type { Trouble } from "../../src/stores/filters.ts";

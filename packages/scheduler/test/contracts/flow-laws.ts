@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { definitionsOf } from "../../src/flow/definitions.ts";
 import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
-import { runtimeOf } from "../../src/scheduler.ts";
+import { runtimeOf } from "../../src/open-runtime.ts";
 import type { JobRecord } from "../../src/stores/records.ts";
 import { endOf, LOST } from "../../src/worker/execute.ts";
 import type { StoreAt } from "./flow.ts";

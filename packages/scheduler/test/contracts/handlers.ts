@@ -12,7 +12,7 @@ import {
 } from "../../src/index.ts";
 import { passTime } from "../../src/jobs/maintenance.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
-import { runtimeOf } from "../../src/scheduler.ts";
+import { runtimeOf } from "../../src/open-runtime.ts";
 import { endOf, LOST } from "../../src/worker/execute.ts";
 import { gate, started } from "../support/started.ts";
 import { type StoreUnderTest, settled } from "./jobs.ts";

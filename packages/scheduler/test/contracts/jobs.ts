@@ -7,7 +7,7 @@ import {
 } from "../../src/index.ts";
 import { readJob } from "../../src/jobs/record.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
-import { runtimeOf } from "../../src/scheduler.ts";
+import { runtimeOf } from "../../src/open-runtime.ts";
 import type { JobRecord } from "../../src/stores/records.ts";
 import type { Store } from "../../src/stores/store.ts";
 import { endOf } from "../../src/worker/execute.ts";

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { CronJob, SchedulerEvent } from "../../src/index.ts";
+import { runtimeOf } from "../../src/open-runtime.ts";
 import { explainWhy } from "../../src/queries/why.ts";
-import { runtimeOf } from "../../src/scheduler.ts";
 import {
   applySchedule,
   removeSchedule,

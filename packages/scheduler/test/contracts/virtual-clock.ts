@@ -3,7 +3,7 @@ import type { JobContext, SchedulerOptions } from "../../src/index.ts";
 import { jobCalls } from "../../src/jobs/client.ts";
 import { passTime } from "../../src/jobs/maintenance.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
-import { runtimeOf } from "../../src/scheduler.ts";
+import { runtimeOf } from "../../src/open-runtime.ts";
 import { scheduleCalls } from "../../src/schedules/client.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
 import type { JobRecord } from "../../src/stores/records.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { CronJob, SchedulerEvent } from "../../src/index.ts";
-import { runtimeOf } from "../../src/scheduler.ts";
+import { runtimeOf } from "../../src/open-runtime.ts";
 import { applySchedule } from "../../src/schedules/manage.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type SchedulerEvent } from "../../src/index.ts";
 import { passTime, unknownWork } from "../../src/jobs/maintenance.ts";
-import { runtimeOf } from "../../src/scheduler.ts";
+import { runtimeOf } from "../../src/open-runtime.ts";
 import { applySchedule, resumeAll, suspendAll } from "../../src/schedules/manage.ts";
 import { decideDue, scheduleDecider } from "../../src/schedules/tick.ts";
 import { sqliteStore } from "../../src/sqlite.ts";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it, onTestFinished } from "vitest";
-import { runtimeOf } from "../../src/scheduler.ts";
+import { runtimeOf } from "../../src/open-runtime.ts";
 import { applySchedule } from "../../src/schedules/manage.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
 import { sqliteStore } from "../../src/sqlite.ts";

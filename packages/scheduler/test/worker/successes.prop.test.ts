@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { firstSuccessEvent, jobEvents } from "../../src/events.ts";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import { advanceJob, firstSuccess } from "../../src/jobs/writes.ts";
-import { runtimeOf } from "../../src/scheduler.ts";
+import { runtimeOf } from "../../src/open-runtime.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { endOf } from "../../src/worker/execute.ts";
 

@@ -33,7 +33,11 @@ export function dueInTurn(
   return turns.flat().slice(0, limit);
 }
 
-export function placeCalls({ jobs }: Tables, now: () => Instant, notify: (news: News) => void) {
+export function assignmentMethods(
+  { jobs }: Tables,
+  now: () => Instant,
+  notify: (news: News) => void,
+) {
   const placedBy = (workers: readonly string[]) =>
     [...jobs.values()].filter(
       ({ worker, dueAt = 0 }) => workers.includes(worker ?? "") && dueAt >= TO_STOP,

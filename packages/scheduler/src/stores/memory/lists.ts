@@ -10,7 +10,7 @@ const IS: Readonly<Record<Trouble, (row: LedgerRecord) => boolean>> = {
 };
 
 /** What can be asked of schedules and their runs. */
-export function listCalls(tables: Tables) {
+export function listMethods(tables: Tables) {
   const { schedules, ledger, jobs, evidence } = tables;
   const key = ({ namespace, name }: ScheduleKey) => `${namespace} ${name}`;
   return {

@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import { isHeldRun } from "../../schedules/held-runs.ts";
 import { withNames } from "../name-conflicts.ts";
 import type { News } from "../notifications.ts";
-import { newsOf } from "../notifications.ts";
+import { notificationsOf } from "../notifications.ts";
 import type {
   JobRecord,
   JobWrite,
@@ -15,10 +15,10 @@ import type {
 } from "../records.ts";
 import { isFree, KEPT_RUNS, keyText } from "../records.ts";
 import type { Store } from "../store.ts";
-import { dueBy, placeCalls } from "./assignments.ts";
+import { assignmentMethods, dueBy } from "./assignments.ts";
 import { memoryFlow } from "./flow.ts";
 import { memoryJobData, removeJobData } from "./job-data.ts";
-import { listCalls } from "./lists.ts";
+import { listMethods } from "./lists.ts";
 import { isKeyTaken, memoryManage } from "./manage.ts";
 import type { Tables } from "./tables.ts";
 
@@ -33,10 +33,10 @@ export function memoryStore(now: () => Instant): Store {
     evidence: new Map(),
   };
   const listeners = new Set<(news: News) => void>();
-  const tell = (news: News): void => {
+  const notify = (news: News): void => {
     for (const listener of listeners) listener(news);
   };
-  const ofJobs = jobCalls(tables, now, tell);
+  const ofJobs = jobMethods(tables, now, notify);
   return {
     open: async () => {},
     openWithin: async () => {},
@@ -49,11 +49,11 @@ export function memoryStore(now: () => Instant): Store {
     },
     ...ofJobs,
     jobData: memoryJobData(tables, ofJobs.saveJobs),
-    ...placeCalls(tables, now, tell),
-    ...scheduleCalls(tables, now, tell),
+    ...assignmentMethods(tables, now, notify),
+    ...scheduleMethods(tables, now, notify),
     manage: memoryManage(tables),
-    ...listCalls(tables),
-    ...retentionCalls(tables, now),
+    ...listMethods(tables),
+    ...retentionMethods(tables, now),
   };
 }
 
@@ -63,7 +63,7 @@ const earliest = (instants: Iterable<Instant | undefined>): Instant | undefined 
   return least;
 };
 
-function jobCalls({ jobs, ...tables }: Tables, now: () => Instant, notify: (news: News) => void) {
+function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (news: News) => void) {
   const keyOf = ({ namespace, id }: JobRecord) => ({ namespace, id });
   const { flow, insertJobs, claimJobs, nextDueAt } = memoryFlow({ jobs, ...tables }, now, notify);
   return {
@@ -96,7 +96,7 @@ function jobCalls({ jobs, ...tables }: Tables, now: () => Instant, notify: (news
       }
       // The end of an attempt can free a Job that waits for a limit.
       if (written.some(({ endsRun }) => endsRun)) notify("jobs");
-      for (const news of newsOf(written)) notify(news);
+      for (const news of notificationsOf(written)) notify(news);
       return written.map(({ before }) => keyOf(before));
     },
     async keepJobs(records, leaseMs) {
@@ -144,7 +144,7 @@ const rowKey = ({
   origin,
 }: Pick<LedgerRecord, "scheduleUid" | "lastAt" | "origin">) => `${scheduleUid} ${lastAt} ${origin}`;
 
-function scheduleCalls(tables: Tables, now: () => Instant, notify: (news: News) => void) {
+function scheduleMethods(tables: Tables, now: () => Instant, notify: (news: News) => void) {
   const { schedules, jobs, ledger } = tables;
   const factsOf = (record: ScheduleRecord): ScheduleFacts => ({
     record,
@@ -169,7 +169,8 @@ function scheduleCalls(tables: Tables, now: () => Instant, notify: (news: News) 
   const heldBack = () => (pause !== undefined && pause.until > now() ? pause : undefined);
   const commit = (change: ScheduleChange): void => {
     applyChange(tables, change);
-    if (change.jobs?.length || newsOf(change.writes ?? []).includes("jobs")) notify("jobs");
+    if (change.jobs?.length || notificationsOf(change.writes ?? []).includes("jobs"))
+      notify("jobs");
     if (change.writes?.length) notify("changes");
   };
   return {
@@ -251,7 +252,7 @@ function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (news: News
   }
 }
 
-function retentionCalls(
+function retentionMethods(
   tables: Tables,
   now: () => Instant,
 ): Pick<Store, "longKeptJobs" | "pruneHistory"> {

@@ -145,6 +145,6 @@ export function recordOf<T>(columns: Columns, row: Row, prefix = ""): T {
 }
 
 /** The only value of a query for an instant. */
-export function instantOf([row]: readonly Row[]): Instant | undefined {
+export function firstInstant([row]: readonly Row[]): Instant | undefined {
   return (row?.at as Instant | null | undefined) ?? undefined;
 }

@@ -16,7 +16,7 @@ export interface Database extends Dialect {
   readonly writers: number;
   /** One statement, committed by itself. */
   readonly run: Run;
-  /** The same, on a connection that nobody else can use up. */
+  /** The same, on a reserved connection. */
   readonly urgent: Run;
   /**
    * Commits all that `work` sends, or nothing. `work` may be called again after a lost race.
@@ -26,7 +26,7 @@ export interface Database extends Dialect {
     work: (run: Run) => Promise<T>,
     options?: { readonly isMigration: boolean },
   ): Promise<T>;
-  /** Sends, in a transaction, statements that need nothing of each other, and then the news. */
+  /** Sends independent statements and then notifications, in a transaction. */
   sendAll(run: Run, statements: readonly Statement[], news: readonly News[]): Promise<void>;
   /** Sends in a transaction of the caller's. */
   within(transaction: unknown): Run;

@@ -1,6 +1,6 @@
 import type { FlowStore } from "../flow.ts";
 import { statusAfterRemoval } from "../job-data.ts";
-import { newsOf } from "../notifications.ts";
+import { notificationsOf } from "../notifications.ts";
 import {
   isFree,
   type JobKey,
@@ -10,7 +10,7 @@ import {
   type WaitingWork,
 } from "../records.ts";
 import type { Store } from "../store.ts";
-import { instantOf, type Row, type Rows, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
+import { firstInstant, type Row, type Rows, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
 import type { Database, Run } from "./database.ts";
 import { JOB_STATUS } from "./job-data-statements.ts";
 import {
@@ -70,7 +70,7 @@ export function jobMethods(database: Database, driver: JobDriver, flow: FlowStor
     },
     async saveJobs(writes) {
       const written = await saveJobs(database, sql, driver, writes);
-      for (const news of newsOf(writes)) void database.notify(news);
+      for (const news of notificationsOf(writes)) void database.notify(news);
       return written;
     },
     async keepJobs(jobs, leaseMs) {
@@ -82,7 +82,7 @@ export function jobMethods(database: Database, driver: JobDriver, flow: FlowStor
     nextDueAt: async (works, of) =>
       of === "waiting"
         ? nextDueAt(works)
-        : instantOf(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
+        : firstInstant(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
     wakingJobs: async (limit) => (await run(sql.waking, [now(), limit])).map(jobOf),
     async listJobs({ namespace, only, since, after, limit }) {
       const jobs = database.table("jobs");
@@ -98,7 +98,7 @@ export function jobMethods(database: Database, driver: JobDriver, flow: FlowStor
         order by created_at desc, id desc limit $${query.values.length + 1}`;
       return (await run(text, [...query.values, limit])).map(jobOf);
     },
-    nextWakeAt: async () => instantOf(await run(sql.nextWake, [])),
+    nextWakeAt: async () => firstInstant(await run(sql.nextWake, [])),
     waitingWorks: async () =>
       (await run(sql.waitingHandlers, [])) as unknown as readonly WaitingWork[],
   } satisfies Partial<Store>;

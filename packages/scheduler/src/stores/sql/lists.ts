@@ -7,7 +7,7 @@ import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { LEDGER_FIELDS, SCHEDULE_FIELDS } from "./schedule-statements.ts";
 
 /** The read-only store calls for schedules and their runs. */
-export function listCalls(database: Database) {
+export function listMethods(database: Database) {
   const { run } = database;
   const sql = listStatements(database);
   return {

@@ -4,7 +4,7 @@ import { type Dialect, PAUSE, recordOf } from "./builder.ts";
 import type { Database } from "./database.ts";
 
 /** The store calls for the pause of all schedules. Its table has at most one row. */
-export function pauseCalls(database: Database) {
+export function pauseMethods(database: Database) {
   const { run, now } = database;
   const sql = pauseStatements(database);
   return {

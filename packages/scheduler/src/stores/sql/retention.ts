@@ -4,7 +4,7 @@ import type { Database } from "./database.ts";
 import { IS_HELD, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 
 /** The store calls that apply retention settings to existing rows. */
-export function retentionCalls(database: Database): Pick<Store, "longKeptJobs" | "pruneHistory"> {
+export function retentionMethods(database: Database): Pick<Store, "longKeptJobs" | "pruneHistory"> {
   const { run, now } = database;
   const sql = retentionStatements(database);
   return {

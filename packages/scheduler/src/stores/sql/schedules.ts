@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import { LostRaceError } from "../errors.ts";
 import { withNames } from "../name-conflicts.ts";
 import type { News } from "../notifications.ts";
-import { newsOf } from "../notifications.ts";
+import { notificationsOf } from "../notifications.ts";
 import { checkOpen } from "../postgres/transaction.ts";
 import type {
   EditResult,
@@ -19,7 +19,7 @@ import type { Store } from "../store.ts";
 import {
   type Columns,
   EVIDENCE,
-  instantOf,
+  firstInstant,
   LEDGER,
   type Row,
   recordOf,
@@ -40,7 +40,7 @@ import {
 const CLOCK_SKEW_MS = 1_000;
 
 /** The store calls that decide and edit schedules. */
-export function scheduleCalls(database: Database) {
+export function scheduleMethods(database: Database) {
   const sql = scheduleStatements(database);
   const { run, transact, now } = database;
   return {
@@ -61,7 +61,7 @@ export function scheduleCalls(database: Database) {
         });
         return due.length;
       });
-      return { count, nextAt: instantOf(await run(sql.getNextWake, [])) };
+      return { count, nextAt: firstInstant(await run(sql.getNextWake, [])) };
     },
     async editSchedule(key, edit, transaction) {
       if (transaction === undefined) {
@@ -231,7 +231,7 @@ export async function writeChanges(
     ...batch(sql.deleteSchedules, SCHEDULE_KEY, removed),
     ...cleanup,
   ];
-  const hasClaimable = jobs.length > 0 || newsOf(writes).includes("jobs");
+  const hasClaimable = jobs.length > 0 || notificationsOf(writes).includes("jobs");
   const enqueued: readonly News[] = hasClaimable ? ["jobs"] : [];
   const changed: readonly News[] = writes.length > 0 ? ["changes"] : [];
   await database.sendAll(run, statements, [...notifications, ...enqueued, ...changed]);

@@ -6,12 +6,12 @@ import { sqlFlow } from "./flow.ts";
 import { sqlJobData } from "./job-data.ts";
 import type { JobDriver } from "./jobs.ts";
 import { jobMethods } from "./jobs.ts";
-import { listCalls } from "./lists.ts";
+import { listMethods } from "./lists.ts";
 import { sqlManage } from "./manage.ts";
-import { pauseCalls } from "./pauses.ts";
-import { retentionCalls } from "./retention.ts";
+import { pauseMethods } from "./pauses.ts";
+import { retentionMethods } from "./retention.ts";
 import { scheduleSyncCalls } from "./schedule-sync.ts";
-import { scheduleCalls } from "./schedules.ts";
+import { scheduleMethods } from "./schedules.ts";
 
 /** The store over a database that speaks SQL. Several schedulers of one process can share it. */
 export function sqlStore(given: Database, driver: JobDriver): Store {
@@ -30,7 +30,7 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     await closed;
   };
   const flow = sqlFlow(database, driver);
-  const schedules = scheduleCalls(database);
+  const schedules = scheduleMethods(database);
   /** What a wrong clock has put off is still to be woken. */
   let isAhead = false;
   return {
@@ -56,12 +56,12 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     flow,
     jobData: sqlJobData(database, driver),
     ...assignmentMethods(database),
-    ...retentionCalls(database),
+    ...retentionMethods(database),
     ...schedules,
     manage: sqlManage(database),
     ...scheduleSyncCalls(database),
-    ...listCalls(database),
-    ...pauseCalls(database),
+    ...listMethods(database),
+    ...pauseMethods(database),
     async wakeAhead() {
       isAhead = wentBack() || isAhead;
       if (!isAhead) return;

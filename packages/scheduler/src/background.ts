@@ -1,0 +1,77 @@
+import { startResolver } from "./jobs/dependencies.ts";
+import { passTime, unknownWork } from "./jobs/maintenance.ts";
+import type { SchedulerOptions } from "./options.ts";
+import type { Runtime } from "./runtime/context.ts";
+import { startLoop } from "./runtime/loop.ts";
+import { waitAtMost } from "./runtime/timers.ts";
+import { scheduleDecider } from "./schedules/tick.ts";
+import type { Handler } from "./worker/handler.ts";
+import type { WorkerOptions } from "./worker/state.ts";
+import { startWorker, type Worker } from "./worker/worker.ts";
+
+// What a started scheduler runs: its worker, and the loops for schedules and maintenance.
+
+/** How long stopping may take beyond the grace period. */
+const LATE_MS = 5_000;
+export const GRACE_SECONDS = 20;
+
+/** Bounds a shutdown on an unresponsive database. Unreleased leases expire by themselves. */
+export function withinGrace(done: Promise<unknown>, graceSeconds = GRACE_SECONDS): Promise<void> {
+  return waitAtMost(done, graceSeconds * 1000 + LATE_MS);
+}
+
+export interface Background {
+  readonly worker: Worker;
+  stop(drainMs: number): Promise<void>;
+}
+
+type RunOptions = Pick<SchedulerOptions, "leaseSeconds" | "graceSeconds"> & {
+  readonly concurrency: number;
+};
+
+export function workerOptions(
+  handlers: ReadonlyMap<string, Handler>,
+  { concurrency, leaseSeconds = 30, graceSeconds = GRACE_SECONDS }: RunOptions,
+): WorkerOptions {
+  return {
+    handlers,
+    concurrency,
+    leaseMs: Math.round(leaseSeconds * 1000),
+    graceMs: graceSeconds * 1000,
+  };
+}
+
+export function startBackground(
+  runtime: Runtime,
+  handlers: ReadonlyMap<string, Handler>,
+  options: RunOptions,
+): Background {
+  const { graceSeconds = GRACE_SECONDS } = options;
+  const { store } = runtime;
+  // First, for a pool may be too small for it.
+  let endNews: (() => void) | undefined = store.onNews((news) => {
+    if (news === "jobs") for (const listener of [worker, resolver]) listener.wake();
+    if (news === "changes") worker.renewSoon();
+    if (news === "schedules") for (const decider of deciders) decider.wake();
+  });
+  const worker = startWorker(runtime, workerOptions(handlers, options));
+  const deciders = Array.from({ length: store.writers }, () =>
+    startLoop(runtime, scheduleDecider(runtime)),
+  );
+  const resolver = startResolver(runtime);
+  const times = startLoop(runtime, () => passTime(runtime));
+  const unknown = startLoop(runtime, unknownWork(runtime, handlers));
+  return {
+    worker,
+    async stop(drainMs) {
+      const loops = [...deciders, times, resolver, unknown].map((loop) => loop.stop());
+      await withinGrace(
+        Promise.all([...loops, worker.stop(drainMs)]),
+        graceSeconds + drainMs / 1000,
+      );
+      // Last: cancellations and heartbeats use this connection during the drain.
+      endNews?.();
+      endNews = undefined;
+    },
+  };
+}

@@ -1,0 +1,103 @@
+import type { SchedulerEvent } from "./events.ts";
+import type { SchedulerOptions } from "./options.ts";
+import type { Runtime } from "./runtime/context.ts";
+import { timedId } from "./runtime/ids.ts";
+import { inNeutralContext } from "./runtime/neutral-context.ts";
+import { withTelemetry } from "./runtime/telemetry.ts";
+import type { JobHandlers } from "./worker/handler.ts";
+
+const DAY = 86_400;
+
+/** What all parts share, with the defaults of the options. */
+export function runtimeOf({
+  store,
+  onEvent,
+  keepDays = {},
+  zones,
+  work = {},
+}: Pick<
+  SchedulerOptions<JobHandlers>,
+  "store" | "onEvent" | "keepDays" | "zones" | "work"
+>): Runtime {
+  const { jobs = 7, ledger = 90, evidence = 30 } = keepDays;
+  const hasHandlers = Object.keys(work).length > 0;
+  const watchers = new Set<() => void>();
+  return {
+    store,
+    zones,
+    retention: {
+      jobSeconds: Math.round(jobs * DAY),
+      // One service must not delete what another one on the same store is set to keep.
+      mayShorten: (name) =>
+        Object.hasOwn(work, name) || (!hasHandlers && keepDays.jobs !== undefined),
+    },
+    keep: {
+      ledgerMs: Math.round(ledger * DAY) * 1000,
+      evidenceMs: Math.round(evidence * DAY) * 1000,
+    },
+    watchers,
+    emit(event) {
+      for (const watcher of watchers) watcher();
+      if (onEvent === undefined) return warn(event);
+      try {
+        const result: unknown = inNeutralContext(() => onEvent(event));
+        if (typeof result === "object") Promise.resolve(result).catch(() => undefined);
+      } catch {
+        // An error of the listener stops no Job.
+      }
+    },
+    newId: () => timedId(store.now()),
+    failing: new Set(),
+  };
+}
+
+const PROBLEMS =
+  /^(job\.(failed|problem|notStopping)|schedule\.problem|work\.unknown|worker\.|store\.)/;
+
+/** Without `onEvent`, problems become process warnings. */
+function warn({ type, message }: SchedulerEvent): void {
+  if (PROBLEMS.test(type)) inNeutralContext(() => process.emitWarning(message, "SchedulerWarning"));
+}
+
+/** Opens the store on first use, and again after `close`. */
+export function storeOpener(runtime: Runtime): {
+  open(transaction?: unknown): Promise<Runtime>;
+  close(): Promise<void>;
+} {
+  const { store } = runtime;
+  let observed: Promise<Runtime> | undefined;
+  let opened: Promise<void> | undefined;
+  let endWarnings: (() => void) | undefined;
+  /**
+   * The tables are made at the first use. A failure is tried again at the next. A caller's
+   * transaction waits for no other connection: it may hold the last one.
+   */
+  const open = async (transaction?: unknown): Promise<Runtime> => {
+    observed ??= withTelemetry(runtime);
+    if (opened === undefined) {
+      endWarnings ??= store.onWarning?.((warning) => {
+        const event = { type: "store.warning", at: store.now(), ...warning } as const;
+        void observed?.then(({ emit }) => emit(event));
+      });
+      const opening = inNeutralContext(() => store.open()).catch((error: unknown) => {
+        if (opened === opening) opened = undefined;
+        throw error;
+      });
+      opened = opening;
+    }
+    if (transaction === undefined) await opened;
+    else {
+      opened.catch(() => undefined);
+      await store.openWithin(transaction);
+    }
+    return observed;
+  };
+  const close = async (): Promise<void> => {
+    endWarnings?.();
+    endWarnings = undefined;
+    const opening = opened;
+    opened = undefined;
+    await opening?.then(store.close, () => undefined);
+  };
+  return { open, close };
+}
