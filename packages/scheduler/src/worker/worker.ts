@@ -80,13 +80,22 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const prefetch = createPrefetch(worker);
   const claim = claimer(worker, prefetch);
   const observers: ((pass: Promise<Instant | undefined>) => void)[] = [];
-  const loop = startLoop(runtime, () => {
+  let isListed = false;
+  const loop = startLoop(runtime, async () => {
+    // `start()` waits for the listing, and no handler may run before it has resolved.
+    if (!isListed) return undefined;
     const pass = watchingForOutage(worker, claim);
     for (const observe of observers.splice(0)) observe(pass);
     return pass;
   });
   const presence = presenceOf(runtime.store, worker);
-  const listed = presence.beat().catch(() => undefined);
+  const listed = presence
+    .beat()
+    .catch(() => undefined)
+    .then(() => {
+      isListed = true;
+      loop.wake();
+    });
   const beats = startLoop(runtime, () => listed.then(presence.beat));
   const reclaims = startLoop(runtime, reclaimer(worker));
   const stalls = startLoop(runtime, stallWatcher(worker));
