@@ -1,4 +1,3 @@
-import { scheduleOfRun } from "@mesh/concurrency";
 import { isLabel, quote } from "@mesh/input";
 import type { Fault } from "./finding.ts";
 
@@ -41,7 +40,7 @@ export function checkLabel(
 /** Checks a Job's name. A schedule names its runs itself, so such names are not allowed. */
 export function checkJobName(name: string): Fault | undefined {
   const invalid = checkLabel(name, "a Job's name");
-  if (invalid !== undefined || scheduleOfRun(name) === undefined) return invalid;
+  if (invalid !== undefined || !OF_SCHEDULES.test(name)) return invalid;
   return {
     code: "name.reserved",
     message: "names that end in a hyphen and 12 digits are reserved for the runs of schedules",

@@ -68,9 +68,22 @@ export function timingContract(name: string, storeAt: StoreAt): void {
       expect(await scheduler.sync(list, { owner: "app" })).toMatchObject({ unchanged: 1 });
     });
 
-    it("reserves the ids of runs with seconds", async () => {
-      const enqueued = setUp().scheduler.enqueue({ work: "a", id: "s-202610230000s15" });
+    it("reserves ids with seconds only while an interval has that name", async () => {
+      const { scheduler, apply } = setUp();
+      await scheduler.enqueue({ work: "a", id: "s-202610230000s13" });
+      await apply({ schedule: "* * * * *" });
+      await scheduler.enqueue({ work: "a", id: "s-202610230000s14" });
+      await apply({ everySeconds: 15 });
+      const enqueued = scheduler.enqueue({ work: "a", id: "s-202610230000s15" });
       await expect(enqueued).rejects.toThrow("use s:202610230000s15");
+    });
+
+    it("goes on after an occurrence whose id an earlier Job has", async () => {
+      const { scheduler, apply, runAt } = setUp();
+      await scheduler.enqueue({ work: "a", id: "s-202610230000s15" });
+      await runAt(0);
+      await apply({ everySeconds: 15 });
+      expect([await runAt(15), await runAt(90)]).toEqual([[], [90]]);
     });
 
     it("moves the last working day before a holiday, and records the holiday", async () => {
