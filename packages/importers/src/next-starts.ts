@@ -34,9 +34,9 @@ function startsHere({ manifests }: Entry, { after, limit, zones }: Search) {
   return found.sort((a, b) => a.at - b.at).slice(0, limit);
 }
 
-/** Whether Mesh starts something at another time than the other program did. */
+/** Whether Mesh is known to start something at another time than the other program did. */
 export function hasMoved({ there, here }: NextStart): boolean {
-  return there !== here;
+  return there !== undefined && there !== here;
 }
 
 function utcText(at: number): string {

@@ -1,6 +1,6 @@
 import type { ScheduleSpec, SimulatedStep } from "@mesh/concurrency";
 import { createSchedule, explainReason, simulate } from "@mesh/concurrency";
-import { checkTiming, describeTiming } from "@mesh/cron";
+import { checkTiming, describeTiming, timetable, type ZoneSource } from "@mesh/cron";
 import { type Manifest, scheduleFromContainer, scheduleFromManifest } from "@mesh/declaration";
 import type { Command } from "commander";
 import { badInput } from "../errors/command-error.ts";
@@ -20,6 +20,11 @@ interface SimulateOptions extends Looking {
   readonly runTime: string;
   readonly limit: string;
 }
+
+/** A step of the simulation, or the occurrences from `at` to `lastAt` on one excluded date. */
+type Step =
+  | SimulatedStep
+  | { readonly at: number; readonly step: "excluded"; readonly lastAt: number };
 
 /** `mesh simulate FILE`: what a schedule would do, decision by decision, without running it. */
 export function addSimulateCommand(program: Command, s: Surroundings): void {
@@ -56,8 +61,11 @@ export function addSimulateCommand(program: Command, s: Surroundings): void {
         if (checkTiming(spec, { after: from, zones: s.zones }).length > 0)
           return { spec, steps: [] };
         const schedule = createSchedule(spec, { uid: "simulated", now: from });
-        const steps = simulate(schedule, { through, runSeconds, limit, zones: s.zones });
-        return { spec, steps };
+        const steps = [
+          ...simulate(schedule, { through, runSeconds, limit, zones: s.zones }),
+          ...excludedSteps(spec, { from, through }, s.zones),
+        ];
+        return { spec, steps: steps.sort((a, b) => a.at - b.at).slice(0, limit) };
       });
       show(context, simulated, () =>
         simulated.flatMap(({ spec, steps }, at) => [
@@ -69,6 +77,21 @@ export function addSimulateCommand(program: Command, s: Surroundings): void {
         ]),
       );
     });
+}
+
+function excludedSteps(
+  spec: ScheduleSpec,
+  { from, through }: { readonly from: number; readonly through: number },
+  zones: ZoneSource,
+): readonly Step[] {
+  if (spec.suspended) return [];
+  return timetable(spec, { zones })
+    .excluded(from, through)
+    .map((date) => ({
+      at: date.first(from) as number,
+      step: "excluded",
+      lastAt: date.last(from, through) as number,
+    }));
 }
 
 /** Why the table is empty: nothing can come, or what comes lies beyond the span looked at. */
@@ -94,9 +117,9 @@ function titleOf(spec: ScheduleSpec): string {
   return `${name}  ${schedule}  ${timezone ?? "UTC"}  ${concurrencyPolicy ?? "Allow"}`;
 }
 
-function columnsFor(spec: ScheduleSpec, s: Surroundings): readonly Column<SimulatedStep>[] {
+function columnsFor(spec: ScheduleSpec, s: Surroundings): readonly Column<Step>[] {
   const timeZone = spec.timezone ?? "UTC";
-  const local: Column<SimulatedStep> = {
+  const local: Column<Step> = {
     title: timeZone,
     text: ({ at }) => localText(at, { timeZone, zones: s.zones }),
   };
@@ -108,14 +131,19 @@ function columnsFor(spec: ScheduleSpec, s: Surroundings): readonly Column<Simula
       text: whatText,
       colour: (step) => (step.step === "decided" ? statusColour(step.outcome.outcome) : undefined),
     },
-    {
-      title: "REASON",
-      text: (step) => (step.step === "decided" ? explainReason(step.outcome.reason) : undefined),
-    },
+    { title: "REASON", text: reasonText },
   ];
 }
 
-function whatText(step: SimulatedStep): string {
+function reasonText(step: Step): string | undefined {
+  if (step.step === "excluded") return explainReason("excluded");
+  return step.step === "decided" ? explainReason(step.outcome.reason) : undefined;
+}
+
+function whatText(step: Step): string {
+  if (step.step === "excluded") {
+    return `skip ${step.lastAt === step.at ? "" : "through "}${utcText(step.lastAt)}`;
+  }
   if (step.step === "ended") return `${step.runName} ends`;
   if (step.step === "stopRequested") return `${step.runName} is asked to stop`;
   const { outcome } = step;

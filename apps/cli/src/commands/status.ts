@@ -25,11 +25,12 @@ export function addStatusCommand(program: Command, s: Surroundings): void {
       const context = contextOf(command, s);
       const { client } = context;
       const [{ pause }, attention] = await Promise.all([client.about(), client.attention()]);
+      const problems = await Promise.all(attention.map((one) => linesOf(context, one)));
       show(context, { ...(pause && { pause }), attention }, () => [
         ...pauseLines(context, pause),
         ...(pause === undefined ? [] : [`  to resume: ${context.lineFor("resume --all")}`]),
         ...(attention.length === 0 ? ["nothing needs attention"] : []),
-        ...attention.flatMap((one) => linesOf(context, one)),
+        ...problems.flat(),
       ]);
       if (check && attention.length > 0) {
         const message = "something needs attention";
@@ -38,7 +39,7 @@ export function addStatusCommand(program: Command, s: Surroundings): void {
     });
 }
 
-function linesOf(context: Context, one: AttentionView): readonly string[] {
+async function linesOf(context: Context, one: AttentionView): Promise<readonly string[]> {
   const { paint, reader, s } = context;
   const { subject, summary, exit, detail } = describeAttention(one, {
     time: (at) => localText(at, reader),
@@ -49,28 +50,42 @@ function linesOf(context: Context, one: AttentionView): readonly string[] {
   return [
     `${paint(printable(subject), colour)} ${summary}`,
     ...(reason.length === 0 ? [] : [`  ${reason.join(": ")}`]),
-    ...fieldLines(nextSteps(context, one), paint).map((line) => `  ${line}`),
+    ...fieldLines(await nextSteps(context, one), paint).map((line) => `  ${line}`),
   ];
 }
 
 /** A backfill within the command's limits: of a gap that may exceed them, only the end. */
-function backfillStep({ lineFor }: Context, one: AttentionView): readonly [string, string] {
+async function backfillStep(
+  context: Context,
+  one: AttentionView,
+): Promise<readonly [string, string]> {
   const [first, to] = [Date.parse(one.firstAt), Date.parse(one.lastAt)];
   const count = one.countIsExact ? one.count : Infinity;
-  // A cron expression occurs at most once a minute, and an interval once a second.
-  const stepMs = first % 60_000 === 0 && to % 60_000 === 0 ? 60_000 : 1000;
-  const from = count > MAX_BACKFILL ? Math.max(first, to - (MAX_BACKFILL - 1) * stepMs) : first;
+  const spanMs =
+    count > MAX_BACKFILL ? (MAX_BACKFILL - 1) * (await minimumGapMs(context, one)) : Infinity;
+  const from = Math.max(first, to - spanMs);
   const limit = count > DEFAULT_BACKFILL ? ` --at-most ${Math.min(count, MAX_BACKFILL)}` : "";
   const options = `--from ${utcText(from)} --to ${utcText(to)} --missed-only${limit}`;
   const label = from === first ? "backfill" : "backfill the latest";
-  return [label, lineFor(`backfill ${one.schedule} ${options}`, one.namespace)];
+  return [label, context.lineFor(`backfill ${one.schedule} ${options}`, one.namespace)];
+}
+
+/** The shortest time between two occurrences; a second if the schedule cannot be read. */
+function minimumGapMs(
+  { client }: Context,
+  { namespace, schedule = "" }: AttentionView,
+): Promise<number> {
+  return client.cronJob(namespace, schedule).then(
+    (view) => (view.schedule.spec.everySeconds ?? 60) * 1000,
+    () => 1000,
+  );
 }
 
 /** What to type next, as the page has buttons. */
-function nextSteps(
+async function nextSteps(
   context: Context,
   one: AttentionView,
-): readonly (readonly [string, string | undefined])[] {
+): Promise<readonly (readonly [string, string | undefined])[]> {
   const { kind, namespace, schedule, work, jobId, cordoned } = one;
   const { lineFor } = context;
   const line = (words: string) => lineFor(words, namespace);
@@ -103,7 +118,7 @@ function nextSteps(
         [one.count === 1 ? "details" : "oldest Job", line(`describe job ${jobId}`)],
       ];
     case "missed":
-      return [["explain", why], backfillStep(context, one)];
+      return [["explain", why], await backfillStep(context, one)];
     case "problem":
       return [
         ["details", line(`describe cronjob ${schedule}`)],

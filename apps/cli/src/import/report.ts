@@ -95,12 +95,17 @@ function comparison(
 ): readonly string[] {
   if (starts.length === 0) return [];
   const moved = starts.filter(hasMoved).length;
-  const result =
-    moved === 0 ? "All start times match." : `Changed: ${moved} of ${starts.length} start times.`;
+  const compared = starts.filter(({ there }) => there !== undefined).length;
+  const unknown = starts.length - compared;
+  const matching = unknown === 0 ? "All start times match." : "All compared start times match.";
+  const result = moved === 0 ? matching : `Changed: ${moved} of ${compared} start times.`;
   return [
     ...startLines(starts, { before, paint, reader: { timeZone, zones: s.zones } }),
     "",
-    paint(result, moved === 0 ? "green" : "yellow"),
+    ...(compared === 0 ? [] : [paint(result, moved === 0 ? "green" : "yellow")]),
+    ...(unknown === 0
+      ? []
+      : [`Not compared: ${unknown} of ${starts.length} start times; see the notes.`]),
   ];
 }
 

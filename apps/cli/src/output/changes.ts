@@ -1,3 +1,4 @@
+import { timetable } from "@mesh/cron";
 import {
   compareManifests,
   emptyAppliedState,
@@ -115,9 +116,15 @@ function timeLines(
     paint,
   );
   const resume = lineFor(`resume ${manifest.name}`);
+  const hasEnded =
+    manifest.endAt !== undefined &&
+    timetable(manifest, { zones: s.zones }).first(s.now()) === undefined;
+  const whyNone = hasEnded
+    ? "ended: no occurrence is left up to endAt"
+    : `suspended: ${resume} starts runs again`;
   return [
     ...table,
-    ...(first === undefined ? [`suspended: ${resume} starts runs again`] : []),
+    ...(first === undefined ? [whyNone] : []),
     "the change applies only to future occurrences",
     ...(passedOver === undefined ? [] : [passedOverLine(passedOver)]),
   ];

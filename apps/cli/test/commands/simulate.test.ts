@@ -39,6 +39,17 @@ describe("mesh simulate", () => {
     expect((await until("2026-01-01T00:00Z")).out).toContain("the schedule ends at");
   });
 
+  it("shows an excluded date between the runs around it, within the limit", async () => {
+    const text = stdin("Allow").replace("* * * * *", "0 9,18 * * *");
+    const { out } = await mesh([...ask, "--through", "3d", "--limit", "4"], {
+      stdin: `${text}excludedDates: ["2026-10-14", "2026-10-16"]`,
+    });
+    expect(out.split("\n").slice(4)).toEqual([
+      expect.stringMatching(/14T09:00:00Z +skip through 2026-10-14T18:00:00Z .*excluded/),
+      expect.stringContaining("report-202610150900 starts"),
+    ]);
+  });
+
   it("lets runs overlap under Allow (D4)", async () => {
     const { out } = await mesh([...ask, "--run-time", "90s"], { stdin: stdin("Allow") });
     expect(out.match(/ starts /g)).toHaveLength(3);

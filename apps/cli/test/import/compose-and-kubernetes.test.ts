@@ -73,7 +73,7 @@ describe("mesh import compose", () => {
     expect(manifestsIn(ran.out)).toMatchObject([{ name: "it", schedule: expected }]);
     const counts = schedule.startsWith("@every");
     expect(ran.err.split("\n").at(-1)).toBe(
-      counts ? "Changed: 3 of 3 start times." : "All start times match.",
+      counts ? "Not compared: 3 of 3 start times; see the notes." : "All start times match.",
     );
   });
 

@@ -42,8 +42,8 @@ export async function startScene() {
     },
     wait: (minutes: number) => advanceWith(bench, host, minutes * MINUTE),
     get: async (path: string) => (await fetch(url + path)).text(),
-    cli: (line: string) =>
-      mesh(line.split(" "), { env: { MESH_SERVER: url }, now: bench.clock.now }),
+    cli: (line: string, stdin = "") =>
+      mesh(line.split(" "), { env: { MESH_SERVER: url }, now: bench.clock.now, stdin }),
   };
 }
 

@@ -1,0 +1,71 @@
+import { expect, it } from "vitest";
+import { mesh } from "../support/mesh.ts";
+import { createDump, IMAGE, MINUTE, startScene } from "../support/problem-scenarios.ts";
+
+const INTERVAL = { schedule: "", everySeconds: 15 };
+
+it.each([
+  [INTERVAL, "every 15 seconds"],
+  [{ monthlyPosition: -1 }, "1 12 * * *, only on the last matching day of the month"],
+  [{ excludedDates: ["2026-12-24"] }, "except on 2026-12-24"],
+  [{ startAt: "2027-01-01T01:00+01:00" }, "from 2027-01-01T00:00Z"],
+  [{ endAt: "2027-01-01T00:00Z" }, "until 2027-01-01T00:00Z"],
+  [{ spreadSeconds: 600 }, "delayed by up to 10 minutes"],
+])("get shows %j", async (spec, text) => {
+  const scene = await startScene();
+  await createDump(scene, spec);
+  expect((await scene.cli("get cronjobs -n shop")).out).toContain(text);
+});
+
+it.each([
+  [INTERVAL, "dump-202610131200s30", "created dump-202610131200s30"],
+  [INTERVAL, "dump", "created dump-202610131201s45"],
+  [{ excludedDates: ["2026-10-13"] }, "dump-202610131201", "excluded"],
+  [{ excludedDates: ["2026-10-13"] }, "dump", "excluded"],
+  [{ startAt: "2027-01-01T00:00Z" }, "dump-202610131201", "2027-01-01"],
+])("with %j, why %s explains the occurrence", async (spec, words, text) => {
+  const scene = await startScene();
+  await createDump(scene, { ...spec, missed: "All" });
+  await scene.wait(2);
+  expect((await scene.cli(`why ${words} -n shop`)).out).toContain(text);
+});
+
+it("status suggests a backfill of 1000 occurrences for a long gap of an interval", async () => {
+  const scene = await startScene();
+  // The gap starts and ends on whole minutes, like that of a cron expression.
+  const startAt = "2026-10-13T12:01Z";
+  await createDump(scene, { ...INTERVAL, startAt, startingDeadlineSeconds: 1 });
+  scene.clock.step(600 * MINUTE + 5000);
+  await scene.host.beat();
+  const [line] = /(?<=mesh )backfill .*/.exec((await scene.cli("status")).out) ?? [];
+  expect(line).toContain("--from 2026-10-13T17:50:15Z --to 2026-10-13T22:00:00Z");
+  expect(await scene.cli(`${line} --dry-run`)).toMatchObject({ exitCode: 0 });
+});
+
+it("apply and why do not call a schedule suspended that has ended", async () => {
+  const scene = await startScene();
+  await createDump(scene);
+  const manifest = {
+    name: "dump",
+    schedule: "1 12 * * *",
+    endAt: "2026-10-01T00:00Z",
+    jobTemplate: { image: IMAGE },
+  };
+  const { out } = await scene.cli("apply -f - -n shop", JSON.stringify(manifest));
+  expect(out).toContain("ended: no occurrence is left");
+  expect(out + (await scene.cli("why dump -n shop")).out).not.toContain("suspended");
+});
+
+it("a Job's name may end like that of an interval's run", async () => {
+  const scene = await startScene();
+  const name = "once-202610130900s15";
+  await scene.mesh.createJob("shop", { kind: "Job", name, image: IMAGE });
+  expect((await scene.cli("get jobs -n shop")).out).toContain(name);
+});
+
+it.each(["@every 90s", "0 9 L * *"])("import does not report %s as changed", async (schedule) => {
+  const { out, err } = await mesh(["import", "crontab", "-", "--image", IMAGE], {
+    stdin: `${schedule} /bin/report\n0 2 * * * /bin/backup\n`,
+  });
+  expect(out + err).toContain("All compared start times match.\nNot compared: ");
+});
