@@ -1,6 +1,6 @@
 // Times as people read them: the viewer's zone unless another is given, no seconds without need.
 
-import { formatDuration } from "@mesh/views";
+import { formatDuration, type RunRow } from "@mesh/views";
 
 const formats = new Map<string, Intl.DateTimeFormat>();
 
@@ -57,4 +57,16 @@ export function fromNow(at: number, now: number): string {
   // Nobody asks for the seconds of a minute, or for the minutes of a day.
   const rough = ms >= DAY ? Math.round(ms / HOUR) * HOUR : ms >= MINUTE ? ms - (ms % MINUTE) : ms;
   return at > now ? `in ${formatDuration(rough)}` : `${formatDuration(rough)} ago`;
+}
+
+/** How long after its occurrence a run started, unless the schedule's spread allows that delay. */
+export function lateness(
+  { startedAt, lastAt, origin }: Pick<RunRow, "startedAt" | "lastAt" | "origin">,
+  spreadSeconds = 0,
+): string {
+  // What somebody asked for later is not late.
+  if (startedAt === undefined || origin !== "schedule") return "";
+  const ms = Date.parse(startedAt) - Date.parse(lastAt);
+  if (ms < MINUTE) return "on time";
+  return ms < spreadSeconds * 1000 + MINUTE ? "within spread" : formatDuration(ms);
 }

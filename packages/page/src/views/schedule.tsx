@@ -8,7 +8,7 @@ import { timingOf, useSchedules } from "../api/schedules.ts";
 import { ActionButton, Fault, Status, Time, to } from "../components/kit.tsx";
 import { Ticks } from "../components/schedule-table.tsx";
 import { type Drawn, Strip } from "../components/timeline.tsx";
-import { clock, DAY, fromNow, MINUTE, seconds, shortDay, viewerZone } from "../times.ts";
+import { clock, DAY, fromNow, lateness, MINUTE, seconds, shortDay, viewerZone } from "../times.ts";
 
 // Can I trust this schedule?
 
@@ -83,7 +83,7 @@ function Known({ row, now }: { readonly row: ScheduleRow; readonly now: number }
       <Fault error={error} />
       <Fortnight row={row} now={now} />
       <h2>History</h2>
-      <Runs runs={runs ?? []} zone={timezone} />
+      <Runs runs={runs ?? []} spec={spec} />
       <Coming row={row} now={now} />
       {why === undefined ? null : (
         <details>
@@ -179,7 +179,9 @@ function Coming({ row, now }: { readonly row: ScheduleRow; readonly now: number 
 /** Of a schedule that runs each minute, nobody wants to read a hundred lines at once. */
 const SHOWN = 12;
 
-function Runs({ runs, zone }: { readonly runs: readonly RunRow[]; readonly zone: string }) {
+type Spec = ScheduleRow["spec"];
+
+function Runs({ runs, spec }: { readonly runs: readonly RunRow[]; readonly spec: Spec }) {
   const [isWhole, setWhole] = useState(false);
   if (runs.length === 0) return <p class="card quiet">Nothing yet.</p>;
   const longest = Math.max(1, ...runs.map(took));
@@ -195,7 +197,7 @@ function Runs({ runs, zone }: { readonly runs: readonly RunRow[]; readonly zone:
         </thead>
         <tbody>
           {(isWhole ? runs : runs.slice(0, SHOWN)).map((run) => (
-            <Run key={`${run.origin}${run.lastAt}`} run={run} zone={zone} longest={longest} />
+            <Run key={`${run.origin}${run.lastAt}`} run={run} spec={spec} longest={longest} />
           ))}
         </tbody>
       </table>
@@ -211,18 +213,18 @@ function Runs({ runs, zone }: { readonly runs: readonly RunRow[]; readonly zone:
 const took = ({ startedAt, endedAt }: RunRow): number =>
   startedAt && endedAt ? Date.parse(endedAt) - Date.parse(startedAt) : 0;
 
-function Run(props: { readonly run: RunRow; readonly zone: string; readonly longest: number }) {
-  const { run, zone, longest } = props;
+function Run(props: { readonly run: RunRow; readonly spec: Spec; readonly longest: number }) {
+  const { run, spec, longest } = props;
   const { jobId, namespace, lastAt, outcome, count } = run;
   const status = <Status of={run.status ?? (outcome === "create" ? "pending" : outcome)} />;
   return (
     <tr>
       <td>
         {count > 1 ? `${count} up to ` : ""}
-        <Time at={lastAt} zone={zone} />
+        <Time at={lastAt} zone={spec.timezone ?? "UTC"} />
       </td>
       <td>{jobId === undefined ? status : <a href={to.job(namespace, jobId)}>{status}</a>}</td>
-      <td class="numbers">{lateness(run)}</td>
+      <td class="numbers">{lateness(run, spec.spreadSeconds)}</td>
       <td class="numbers">
         {took(run) === 0 ? null : (
           <>
@@ -241,13 +243,6 @@ function Run(props: { readonly run: RunRow; readonly zone: string; readonly long
       </td>
     </tr>
   );
-}
-
-function lateness({ startedAt, lastAt, origin }: RunRow): string {
-  // What somebody asked for later is not late.
-  if (startedAt === undefined || origin !== "schedule") return "";
-  const ms = Date.parse(startedAt) - Date.parse(lastAt);
-  return ms < MINUTE ? "on time" : formatDuration(ms);
 }
 
 function whyOf(run: RunRow): string {
