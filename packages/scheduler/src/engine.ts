@@ -5,10 +5,6 @@
  * @packageDocumentation
  */
 
-import type { Instant } from "@mesh/input";
-import type { Runtime } from "./runtime/context.ts";
-import { startLoop as startWakeLoop } from "./runtime/loop.ts";
-
 export type { SchedulerEvent } from "./events.ts";
 export { liveStreams, pageFile } from "./http/handler.ts";
 export {
@@ -32,6 +28,7 @@ export { runtimeOf } from "./open-runtime.ts";
 export type { Naming } from "./queries/jobs.ts";
 export { batched as gather } from "./runtime/batcher.ts";
 export type { Runtime } from "./runtime/context.ts";
+export { type Loop, startLoop } from "./runtime/engine-loop.ts";
 export { randomId } from "./runtime/ids.ts";
 export { scheduleCalls } from "./schedules/client.ts";
 export { type JobTemplate, stateOf } from "./schedules/decide.ts";
@@ -67,20 +64,3 @@ export { where } from "./stores/sql/lists.ts";
 export type { Store } from "./stores/store.ts";
 export { checkSize } from "./validation/input.ts";
 export { givenBack } from "./worker/report.ts";
-
-/** A repeated pass, never run twice at a time. */
-export interface Loop {
-  /** Runs a pass soon; several calls before it starts are one. */
-  look(): void;
-  /** Starts no further pass, and resolves when the last one has ended. */
-  stop(): Promise<void>;
-}
-
-/** Runs `pass` at once, on each `look`, and at the instant that the last pass returned. */
-export function startLoop(
-  runtime: Pick<Runtime, "store" | "emit" | "failing">,
-  pass: () => Promise<Instant | undefined>,
-): Loop {
-  const { wake, stop } = startWakeLoop(runtime, pass);
-  return { look: wake, stop };
-}

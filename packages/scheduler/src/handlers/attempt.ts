@@ -12,6 +12,9 @@ export interface AttemptHandle {
   readonly signal: () => AbortSignal;
 }
 
+/** What `snooze` returns. A step that returns it is left unfinished, and throws it. */
+export const SNOOZE: unknown = /* @__PURE__ */ new Error("the Job is snoozed");
+
 /** Throws for a store of the caller's own that keeps no data of handlers. */
 export function requireJobData({ jobData }: Store): JobDataStore {
   if (jobData !== undefined) return jobData;

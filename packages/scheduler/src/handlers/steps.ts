@@ -7,7 +7,7 @@ import { inNeutralContext } from "../runtime/neutral-context.ts";
 import { isStoreError, StoreError } from "../stores/errors.ts";
 import { keyName } from "../validation/input.ts";
 import type { AttemptHandle } from "./attempt.ts";
-import { leaseLost, requireJobData } from "./attempt.ts";
+import { leaseLost, requireJobData, SNOOZE } from "./attempt.ts";
 import { PermanentError } from "./permanent-error.ts";
 import { decodeOutcome, encodeOutcome } from "./values.ts";
 
@@ -40,7 +40,9 @@ export function stepRunner(
       }
       handle.signal().throwIfAborted();
       try {
-        json = encodeOutcome(await run(), MAX_STEP_BYTES);
+        const value = await run();
+        if (value === SNOOZE) throw value;
+        json = encodeOutcome(value, MAX_STEP_BYTES);
       } catch (error) {
         // A failed step stored nothing, so the handler may try it again.
         used.delete(name);

@@ -5,6 +5,7 @@ import type { JobWrite } from "../stores/records.ts";
 import { check } from "../validation/input.ts";
 import type { JobContext, Snoozed } from "../worker/handler.ts";
 import type { AttemptHandle } from "./attempt.ts";
+import { SNOOZE } from "./attempt.ts";
 import { completeWithin } from "./complete.ts";
 import { reporterOf } from "./progress.ts";
 import { stepRunner } from "./steps.ts";
@@ -42,7 +43,7 @@ export function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
     snooze(options) {
       check(options, snoozeShape, "snooze received invalid options");
       snoozeUntil = handle.runtime.store.now() + Math.ceil(options.seconds * 1000);
-      return {} as Snoozed;
+      return SNOOZE as Snoozed;
     },
     async complete(options) {
       const [earlier, write] = [completing, completeWithin(handle, options)];
@@ -53,7 +54,7 @@ export function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
     async finish(ending) {
       await reporter.close();
       const completion = await completing;
-      if (ending.status !== "stopped") return { ...ending, completion };
+      if (ending.status !== "stopped" && ending.error !== SNOOZE) return { ...ending, completion };
       // As a failure, it can never count as a late success.
       if (snoozeUntil !== undefined) return { status: "failed", snoozeUntil, completion };
       // Returning must not complete a Job whose writes were rolled back.

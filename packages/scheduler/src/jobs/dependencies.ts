@@ -1,6 +1,7 @@
 import type { Dependency, DependencyDecision } from "@mesh/jobs";
 import { decideDependencies } from "@mesh/jobs";
 import { rangeError } from "../errors.ts";
+import type { Enqueued } from "../flow/keyed-enqueue.ts";
 import { requireJobData } from "../handlers/attempt.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { groupBy } from "../runtime/lists.ts";
@@ -30,25 +31,39 @@ export async function checkDependencies(
   if (wanted.length === 0) return;
   const distinct = new Map(wanted.map((key) => [keyText(key), key]));
   const known = new Set((await tx.load([...distinct.values()])).map(keyText));
-  for (const request of requests) {
+  for (const [index, request] of requests.entries()) {
     const missing = dependencyKeys(request).find((key) => !known.has(keyText(key)));
     if (missing !== undefined) {
+      const field = requests.length > 1 ? `jobs[${index}].after` : "after";
       const fix = "enqueue it first, or leave it out if it is no longer retained";
       throw rangeError(
         "notFound",
-        `after: there is no Job ${missing.id} in ${missing.namespace}: ${fix}`,
+        `${field}: there is no Job ${missing.id} in ${missing.namespace}: ${fix}`,
       );
     }
-    // A request with a unique key may resolve to a Job with another id.
-    if (request.flow?.uniqueKey === undefined) known.add(keyText(request));
+    known.add(keyText(request));
   }
 }
 
-/** The rows for Jobs that were just stored. */
-export const edgesOf = (jobs: readonly JobRecord[]): readonly Edge[] =>
-  jobs.flatMap((job) =>
-    dependencyKeys(job).map(({ namespace, id }) => ({ namespace, id: job.id, afterId: id })),
-  );
+/**
+ * The rows for the new Jobs. A request whose unique key was taken stands for the Job that has it.
+ */
+export function edgesOf(
+  requests: readonly JobRecord[],
+  results: readonly Enqueued[],
+): readonly Edge[] {
+  const resolved = new Map(requests.map((request, i) => [keyText(request), results[i]?.record.id]));
+  return results.flatMap(({ record, isNew }) => {
+    const ids = isNew
+      ? dependencyKeys(record).map((key) => resolved.get(keyText(key)) ?? key.id)
+      : [];
+    return Array.from(new Set(ids), (afterId) => ({
+      namespace: record.namespace,
+      id: record.id,
+      afterId,
+    }));
+  });
+}
 
 const dependencyKeys = (job: JobRecord): readonly JobKey[] =>
   (factsOf(job).after ?? []).map((id) => ({ namespace: job.namespace, id }));

@@ -156,7 +156,7 @@ export async function insertRecords(
     const results = await store.transact(async (tx) => {
       await checkDependencies(tx, records);
       const enqueued = await enqueueKeyed(tx, records);
-      const edges = edgesOf(enqueued.flatMap(({ record, isNew }) => (isNew ? record : [])));
+      const edges = edgesOf(records, enqueued);
       if (edges.length > 0) await tx.addEdges(edges);
       return enqueued;
     });

@@ -29,7 +29,7 @@ import type {
   ScheduleRecord,
 } from "../stores/records.ts";
 import { checkCronJob, checkSize } from "../validation/input.ts";
-import { instantOf, type When } from "../validation/instants.ts";
+import { instantOf, optionalInstantOf, type When } from "../validation/instants.ts";
 import { type JobTemplate, stateOf } from "./decide.ts";
 import { isHeldRun } from "./held-runs.ts";
 import { identityOf, scheduleLabel } from "./identity.ts";
@@ -116,7 +116,7 @@ export interface PreparedSchedule {
 
 /** Throws for an invalid schedule, without reading the store. */
 export function prepareSchedule(
-  { zones }: Runtime,
+  { zones, store }: Runtime,
   cronJob: CronJobInput,
   namespace: string,
 ): PreparedSchedule {
@@ -125,6 +125,9 @@ export function prepareSchedule(
   const template = checkTemplate(jobTemplate);
   const errors = checkSchedule(spec, { zones }).filter(({ severity }) => severity === "error");
   if (errors.length > 0) throw new ScheduleSpecError(errors);
+  // Refuses epoch seconds, which would be valid instants in 1970.
+  for (const field of ["startAt", "endAt"] as const)
+    optionalInstantOf(spec[field], field, store.now());
   const identity = identityOf(namespace, spec.name, key);
   const { name } = identity;
   return { identity, spec: { ...spec, name }, template, work: jobTemplate.work };

@@ -10,8 +10,9 @@ import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { rangeError } from "../errors.ts";
+import { begunOf } from "../events.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
-import { factsOf, historyOf, newRecord, type WorkSpec } from "../jobs/record.ts";
+import { factsOf, flowOf, historyOf, newRecord, readJob, type WorkSpec } from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
 import type { RunFilter } from "../stores/filters.ts";
@@ -190,9 +191,28 @@ export function repeatNames(id: string, count: number): readonly string[] {
 export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<string> {
   const { id, namespace, spec } = record;
   const { name: _, ...job } = JSON.parse(spec) as WorkSpec;
+  const { store } = runtime;
+  const { unique, debounce, after } = factsOf(record);
+  if (after !== undefined && begunOf(readJob(record).tasks).length === 0) {
+    throw rangeError(
+      "conflict",
+      `${id} never started, so its dependencies may not have succeeded: enqueue a new Job`,
+    );
+  }
   for (const again of repeatNames(id, MOST)) {
-    const next = recordOfJob(runtime, { ...job, id: again }, namespace);
-    if ((await runtime.store.insertJobs([next])).length > 0) return again;
+    let next = recordOfJob(runtime, { ...job, id: again, unique }, namespace);
+    // It takes its turn among the Jobs of the key, but replaces no newer request.
+    if (debounce !== undefined) {
+      const run = JSON.stringify({ ...factsOf(next), debounce });
+      next = { ...next, run, flow: { ...flowOf(record), uniqueKey: undefined } };
+    }
+    if ((await store.insertJobs([next])).length > 0) return again;
+    if (unique !== undefined && (await store.loadJobs([next])).length === 0) {
+      throw rangeError(
+        "conflict",
+        `the unique key of ${id} is in use: wait until that Job has ended`,
+      );
+    }
   }
   throw rangeError("limitExceeded", `${id} was rerun ${MOST} times: enqueue a new Job`);
 }

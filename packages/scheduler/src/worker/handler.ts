@@ -34,7 +34,7 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
   /**
    * Runs `run` and stores its result as JSON. Later attempts get that result without running it.
    */
-  readonly step: <T>(name: string, run: () => T) => Promise<Stored<Awaited<T>>>;
+  readonly step: <T>(name: string, run: () => T) => Promise<Stored<Exclude<Awaited<T>, Snoozed>>>;
   /** Publishes a JSON value of at most 4 KiB, which `job(id)` returns as `progress`. */
   readonly progress: (value: unknown) => void;
   /** Appends a line to the Job's log. */

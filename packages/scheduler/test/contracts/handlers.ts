@@ -311,6 +311,28 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
       ]);
     });
 
+    it("leaves a step unfinished that returns a snooze", async () => {
+      let calls = 0;
+      const handler = ({ step, snooze }: JobContext) =>
+        step("push", () => (++calls < 3 ? snooze({ seconds: 0 }) : "pushed"));
+      const { run } = await setUp({ a: { handler } });
+      expect(await run()).toMatchObject({ result: "pushed", attempts: 1 });
+    });
+
+    it("follows a unique key in after, and keeps keys and dependencies in a rerun", async () => {
+      const { client } = await setUp({});
+      await client.enqueueMany([
+        { work: "a", id: "p", unique: "k" },
+        { work: "a", id: "q", unique: "k" },
+        { work: "a", id: "r", after: ["p", "q"] },
+      ]);
+      expect(await client.whyJob("r")).toMatchObject({ blockedBy: ["p"] });
+      for (const id of "pr")
+        await expect(client.rerun(id)).rejects.toMatchObject({ code: "conflict" });
+      const { id } = await client.enqueue({ work: "a", debounce: { key: "k", seconds: 0 } });
+      expect(await client.whyJob(await client.rerun(id))).toMatchObject({ blockedBy: [id] });
+    });
+
     it("runs middleware from the outside in, and keeps the result that it does not return", async () => {
       const order: string[] = [];
       const named =

@@ -55,3 +55,10 @@ it("a misspelled handler is a compile error, and a warning in apply", async () =
   expect((await apply("reprot")).warnings).toMatchObject([{ help: 'did you mean "report"?' }]);
   expect((await apply("report")).warnings).toEqual([]);
 });
+
+it("a schedule's bounds in epoch seconds are refused", async () => {
+  const schedule = { name: "t", everySeconds: 5, jobTemplate: { work: "report" } };
+  await expect(scheduler.apply({ ...schedule, startAt: 1_900_000_000 })).rejects.toThrow(
+    "epoch seconds",
+  );
+});
