@@ -40,20 +40,27 @@ const isAway = (code) =>
   ["unreachable", "locked", "poolExhausted", "notWritable"].includes(code);
 
 const store = await openStore(place);
-const scheduler = createScheduler({
-  ...{ store, leaseSeconds, graceSeconds: 5 },
-  work: {
-    work,
-    ...flowHandlers({ random, note }),
-    ...(await creditHandler(place, store, { random, note })),
-  },
-  onEvent({ type, jobId, message, code }) {
-    if (type === "job.succeeded") note({ type: "succeeded", run: jobId });
-    if (type === "run.created") note({ type: "created", run: jobId });
-    const isFault = type === "store.unreachable" && !isAway(code);
-    if (type === "schedule.problem" || isFault) note({ type, message });
-  },
+const schedulerOf = (handlers) =>
+  createScheduler({
+    store,
+    leaseSeconds,
+    graceSeconds: 5,
+    work: handlers,
+    onEvent({ type, jobId, message, code }) {
+      if (type === "job.succeeded") note({ type: "succeeded", run: jobId });
+      if (type === "run.created") note({ type: "created", run: jobId });
+      const isFault = type === "store.unreachable" && !isAway(code);
+      if (type === "schedule.problem" || isFault) note({ type, message });
+    },
+  });
+const { burst, ...limited } = flowHandlers({ random, note });
+const scheduler = schedulerOf({
+  work,
+  ...limited,
+  ...(await creditHandler(place, store, { random, note })),
 });
+// A worker prefetches only while no slow handler has a backlog.
+const prefetching = schedulerOf({ burst });
 
 const POLICIES = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"];
 const STRICT = ["Skip", "Queue", "Supersede"];
@@ -148,13 +155,13 @@ process.on("message", async (message) => {
   if (message === "read-only") return turnReadOnly();
   isCalm = true;
   if (message !== "stop") return producing.then(() => process.send("calm"));
-  await scheduler.stop();
+  await Promise.all([scheduler.stop(), prefetching.stop()]);
   process.exit(0);
 });
 process.on("disconnect", () => process.exit(1));
 /** The database may be away just then; a service would be started anew. */
 const start = () =>
-  scheduler.start({ concurrency: 10 }).catch(async (error) => {
+  Promise.all([scheduler.start({ concurrency: 30 }), prefetching.start()]).catch(async (error) => {
     if (!isAway(error.code)) throw error;
     await pause(100);
     await start();
