@@ -1,8 +1,9 @@
 import pg from "pg";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
 import { settled } from "../test/contracts/jobs.ts";
+import { postgresFixture } from "./postgres-fixture.ts";
 
 const url = process.env.MESH_TEST_POSTGRES_URL;
 
@@ -63,3 +64,24 @@ it.skipIf(url === undefined)(
   },
   30_000,
 );
+
+it("a large insert is analyzed after its commit, and never as an empty table", async () => {
+  const { newPool, newScheduler, admin, schema } = postgresFixture();
+  const { scheduler } = newScheduler(newPool());
+  const statistics = async (table: string) => {
+    const text = `select reltuples, relpages, pg_stat_get_analyze_count(oid)::int as runs
+      from pg_class where oid = '${schema}.${table}'::regclass`;
+    return (await admin.query(text)).rows[0];
+  };
+  await scheduler.counts();
+  await admin.query(`alter table ${schema}.jobs set (autovacuum_enabled = off)`);
+  const transaction = await admin.connect();
+  onTestFinished(() => transaction.release(true));
+  await transaction.query("begin");
+  const jobs = Array.from({ length: 2_000 }, () => ({ work: "mail" as const }));
+  await scheduler.enqueueMany(jobs, { transaction });
+  await vi.waitFor(async () => expect((await statistics("decisions")).runs).toBe(1), 20_000);
+  expect(await statistics("jobs")).toMatchObject({ relpages: 0 });
+  await transaction.query("commit");
+  await vi.waitFor(async () => expect((await statistics("jobs")).reltuples).toBe(2_000), 20_000);
+});

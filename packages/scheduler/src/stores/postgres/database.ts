@@ -10,6 +10,7 @@ import { migrateWithin, migrateWithRetries, runMigration } from "./migrate.ts";
 import { quoteIfReserved } from "./names.ts";
 import { notifications } from "./notifications.ts";
 import { type PostgresPool, timeoutsOf } from "./pool.ts";
+import { statistics } from "./statistics.ts";
 import { within } from "./transaction.ts";
 import { limiter } from "./waiting.ts";
 
@@ -28,6 +29,7 @@ export function postgresDatabase(
   const clock = databaseClock(calls);
   const news = notifications({ pool, listen, schema, run, warn });
   const prefix = quoteIfReserved(schema);
+  const planner = statistics(run, prefix);
   /** Counts closes, and departures of the last scheduler: both end a migration's retries. */
   let cancellations = 0;
   return {
@@ -56,6 +58,7 @@ export function postgresDatabase(
     async close() {
       cancellations += 1;
       clock.stop();
+      planner.stop();
     },
     now: clock.now,
     writers: 2,
@@ -75,7 +78,7 @@ export function postgresDatabase(
         cancellations += 1;
       };
     },
-    grew: statistics(run, prefix),
+    grew: planner.grew,
     async notify(what, own) {
       if (own === undefined) news.notify(what);
       else await own(...news.statement(what));
@@ -131,30 +134,4 @@ function together(statements: readonly Statement[]): Statement {
   }
   const writes = parts.length === 0 ? "" : `with ${parts.join(", ")} `;
   return [`${writes}select ${answers.join(", ")}`, values];
-}
-
-const GROWN = 500;
-const FORGOTTEN_MS = 600_000;
-
-/**
- * PostgreSQL plans by what it last knew of a table. One that was empty then, and grows fast, would
- * be read as a whole by each statement, until the server looks again by itself. So it is told to
- * look, each time after twice as many rows.
- */
-function statistics(run: Run, schema: string): (rows: number) => void {
-  // One column of each is enough to see how many rows there are.
-  const tables = ["jobs (due_at)", "schedules (wake_at)", "ledger (last_at)", "decisions (at)"];
-  const text = `analyze (skip_locked) ${tables.map((table) => `${schema}.${table}`).join(", ")}`;
-  let grown = 0;
-  let next = GROWN;
-  let last = 0;
-  return (rows) => {
-    grown += rows;
-    if (performance.now() - last > FORGOTTEN_MS) next = GROWN;
-    if (grown < next) return;
-    grown = 0;
-    next *= 2;
-    last = performance.now();
-    run(text, []).catch(() => {});
-  };
 }

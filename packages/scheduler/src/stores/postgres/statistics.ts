@@ -1,0 +1,76 @@
+import { performance } from "node:perf_hooks";
+import type { Run } from "../sql/database.ts";
+
+/** Keeps the planner's statistics in step with tables that grow faster than autovacuum notices. */
+export interface Statistics {
+  /** Reports inserted rows, which need not be committed yet. */
+  grew(rows: number): void;
+  stop(): void;
+}
+
+/** One column is enough to count a table's rows. */
+const COLUMNS: Readonly<Record<string, string>> = {
+  jobs: "due_at",
+  schedules: "wake_at",
+  ledger: "last_at",
+  decisions: "at",
+};
+
+const FIRST_GROWTH = 500;
+const FEW_ROWS = 20;
+const RESET_MS = 600_000;
+/** After a minute of retries, autovacuum takes over. */
+const RETRY_MS = 500;
+const MAX_RETRIES = 120;
+
+/**
+ * A cached plan for an empty table reads all of it, so the tables are analyzed each time that twice
+ * as many rows have been inserted.
+ */
+export function statistics(run: Run, schema: string): Statistics {
+  let grown = 0;
+  let threshold = FIRST_GROWTH;
+  let lastAt = 0;
+  /** A newer round, or `stop`, ends the retries of an older one. */
+  let round = 0;
+
+  const analyze = async (tables: readonly string[], own: number, tries = 0): Promise<void> => {
+    if (own !== round) return;
+    const [isHollow = {}] = await run(findHollow(schema, tables), []);
+    const ready = tables.filter((table) => !isHollow[table]);
+    const targets = ready.map((table) => `${schema}.${table} (${COLUMNS[table]})`);
+    if (ready.length > 0) await run(`analyze (skip_locked) ${targets.join(", ")}`, []);
+    if (ready.length === tables.length || tries === MAX_RETRIES) return;
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MS).unref());
+    const left = tables.filter((table) => isHollow[table]);
+    return analyze(left, own, tries + 1);
+  };
+  return {
+    grew(rows) {
+      grown += rows;
+      if (performance.now() - lastAt > RESET_MS) threshold = FIRST_GROWTH;
+      if (grown < threshold) return;
+      grown = 0;
+      threshold *= 2;
+      lastAt = performance.now();
+      round += 1;
+      analyze(Object.keys(COLUMNS), round).catch(() => undefined);
+    },
+    stop() {
+      round += 1;
+    },
+  };
+}
+
+/**
+ * Finds tables that have pages but almost no committed rows. Once analyzed, such a table counts as
+ * empty at any size, and a batch is joined to it by comparing every pair of rows.
+ */
+function findHollow(schema: string, tables: readonly string[]): string {
+  const columns = tables.map((table) => {
+    const pages = `pg_relation_size('${schema}.${table}') / 8192`;
+    const rows = `select count(*) from (select from ${schema}.${table} limit ${FEW_ROWS}) visible`;
+    return `(${rows}) < least(${pages}, ${FEW_ROWS}) as ${table}`;
+  });
+  return `select ${columns.join(", ")}`;
+}
