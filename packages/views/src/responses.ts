@@ -15,6 +15,8 @@ export interface About {
   readonly isReadOnly: boolean;
   /** What this server has in addition to schedules and Jobs. */
   readonly parts: readonly ("nodes" | "output")[];
+  /** Whether it has handlers and workers, and all routes under `queue/`. */
+  readonly hasQueue?: boolean | undefined;
   /** Set while all schedules are paused. */
   readonly pause?: Pause | undefined;
 }
@@ -142,6 +144,20 @@ export interface JobRow {
   readonly occurrenceAt?: At | undefined;
   /** The earliest time at which it may start, if it has one. */
   readonly startAt?: At | undefined;
+  readonly group?: string | undefined;
+  readonly priority?: number | undefined;
+  /** When a queued Job is or was due. */
+  readonly dueAt?: At | undefined;
+  /** The start of the input as JSON; only in `queue/jobs` of a service. */
+  readonly inputPreview?: string | undefined;
+}
+
+/** A link to another Job. */
+export interface JobLink {
+  readonly namespace: string;
+  readonly id: string;
+  /** Absent if the Job is no longer stored. */
+  readonly status?: JobStatus | undefined;
 }
 
 /** `GET jobs/ID` */
@@ -152,6 +168,28 @@ export interface JobPage extends JobRow {
   readonly backoffLimit?: number | undefined;
   /** Why it ran when it did, and why it ended: one sentence for each fact. */
   readonly why: readonly string[];
+}
+
+/** `GET queue/jobs/ID` */
+export interface QueueJobPage extends JobPage {
+  readonly result?: unknown;
+  /** Why the result could not be stored. */
+  readonly resultError?: string | undefined;
+  readonly progress?: unknown;
+  readonly logs: readonly { readonly at: At; readonly attempt: number; readonly text: string }[];
+  readonly droppedLogs: number;
+  readonly steps: readonly { readonly name: string; readonly at: At; readonly result?: unknown }[];
+  /** The Jobs that must succeed first. */
+  readonly after: readonly JobLink[];
+  /** Set while it is queued; `reason` and `message` are those of `whyJob`. */
+  readonly wait?:
+    | {
+        readonly reason: string;
+        readonly message: string;
+        readonly until?: At | undefined;
+        readonly blockedBy: readonly JobLink[];
+      }
+    | undefined;
 }
 
 /** `GET runs?schedule=…`: the ledger, the newest occurrences first. */

@@ -1,0 +1,2 @@
+/** `12,400` */
+export const formatCount = (count: number): string => count.toLocaleString("en-US");

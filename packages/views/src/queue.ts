@@ -1,0 +1,176 @@
+// Responses under `api/queue/`. A fleet server has only `jobs`, `totals` and `failures`.
+
+import type { At, JobRow, JobStatus } from "./responses.ts";
+
+export type StatusCounts = Readonly<Record<JobStatus, number>>;
+
+/** A group of Jobs, typically a tenant. */
+export interface GroupName {
+  readonly namespace: string;
+  readonly name: string;
+}
+
+/** `GET queue/overview` */
+export interface Overview {
+  /** When it was computed. An expensive response is cached for a few seconds. */
+  readonly asOf: At;
+  readonly counts: StatusCounts;
+  readonly backlog: Backlog;
+  /** Every handler that has Jobs, a worker, a pause or recent activity, by name. */
+  readonly handlers: readonly HandlerOverview[];
+}
+
+export interface HandlerOverview {
+  readonly work: string;
+  readonly counts: StatusCounts;
+  /** Since when the oldest queued Job has been due; absent if none is due. */
+  readonly oldestDueAt?: At | undefined;
+  readonly backlog: Backlog;
+  readonly limits: readonly LimitUse[];
+  /** Up to ten groups with the most queued and running Jobs. */
+  readonly groups: readonly GroupLoad[];
+  readonly pauses: readonly HandlerPause[];
+  /** The number of live workers that have this handler. */
+  readonly workers: number;
+  readonly lastHour: Activity;
+}
+
+/** A limit per group or per process is shown with its highest use. */
+export interface LimitUse {
+  readonly kind: "global" | "perGroup" | "perProcess" | "ordered" | "rate" | "ratePerGroup";
+  readonly limit: number;
+  readonly used: number;
+  /** The window of a rate limit. */
+  readonly perSeconds?: number | undefined;
+}
+
+export interface GroupLoad {
+  readonly group: GroupName;
+  /** An estimate if the handler's backlog is one. */
+  readonly queued: number;
+  readonly running: number;
+}
+
+export interface HandlerPause {
+  /** Absent if the whole handler is paused. */
+  readonly group?: GroupName | undefined;
+  /** Absent if it lasts until resumed. */
+  readonly until?: At | undefined;
+  readonly reason?: string | undefined;
+}
+
+/** Why the queued Jobs wait. */
+export interface Backlog {
+  readonly queued: number;
+  /** The largest first. Their counts add up to `queued`. */
+  readonly causes: readonly BacklogCause[];
+  /** The causes come from a sample. `queued` is always exact. */
+  readonly isEstimate: boolean;
+  /** All of it in one line. */
+  readonly summary: string;
+}
+
+export interface BacklogCause {
+  /** A reason of `whyJob`, or `unknown` for Jobs that were not examined. */
+  readonly reason: string;
+  readonly count: number;
+  /** Set if all of these Jobs have one handler. */
+  readonly work?: string | undefined;
+  /** Set if the cause lies in one group. */
+  readonly group?: GroupName | undefined;
+  /** Such as "11,900 at group acme's limit". */
+  readonly text: string;
+}
+
+/** What happened in a period. */
+export interface Activity {
+  readonly succeeded: number;
+  /** Jobs that failed with no attempt left. */
+  readonly failed: number;
+  /** Attempts that failed and were retried. */
+  readonly retried: number;
+  /** From due time to start. Absent if no attempt started. */
+  readonly waitMs?: Percentiles | undefined;
+  /** Absent if no attempt ended. */
+  readonly runMs?: Percentiles | undefined;
+}
+
+export interface Percentiles {
+  readonly p50: number;
+  readonly p95: number;
+}
+
+export type ChartRange = "hour" | "day" | "week";
+
+/** `GET queue/activity?range=…&work=…`; of all handlers without `work`. */
+export interface ActivitySeries {
+  readonly stepMs: number;
+  /** One for each step, by its start in epoch milliseconds. The last step is still in progress. */
+  readonly points: readonly (Activity & { readonly at: number })[];
+  readonly total: Activity;
+}
+
+/**
+ * `GET queue/jobs`, the newest first. It takes `cursor`, `limit` and a filter: `status`, `work`,
+ * `namespace`, `group`, `since`, `until`, `search`, and `error` from a `FailureGroup`.
+ */
+export interface JobList {
+  readonly items: readonly JobRow[];
+  /** Absent on the last page. */
+  readonly cursor?: string | undefined;
+  /** The search reached its bound at Jobs created at this time. Continue with `cursor`. */
+  readonly searchedBackTo?: At | undefined;
+}
+
+/** `GET queue/totals`, with `work`, `namespace`, `group`, `since` and `until`. */
+export interface JobTotals {
+  readonly counts: StatusCounts;
+  /** The statuses whose count is a lower bound. */
+  readonly capped: readonly JobStatus[];
+  /** All handlers that have Jobs, whatever the filter. */
+  readonly handlers: readonly string[];
+}
+
+/** `GET queue/failures`, with the filter of `queue/jobs` except `status` and `error`. */
+export interface FailureGroups {
+  /** The 50 largest. */
+  readonly groups: readonly FailureGroup[];
+  /** The failures in further groups. */
+  readonly others: number;
+  /** Only Jobs created since this time were read, so the counts are lower bounds. */
+  readonly searchedBackTo?: At | undefined;
+}
+
+export interface FailureGroup {
+  /** The error's first line, with `*` in place of ids and numbers. */
+  readonly error: string;
+  /** The newest failure's first line. */
+  readonly example: string;
+  readonly count: number;
+  readonly handlers: readonly string[];
+  readonly lastAt: At;
+}
+
+/**
+ * One step of `POST queue/retry` or `POST queue/cancel`, which take the filter of `queue/jobs` with
+ * a `status`, and `dryRun`, `asOf` and `cursor`. Repeat the request until it returns no cursor.
+ */
+export interface BulkStep {
+  /** The Jobs that this step changed, or with `dryRun` found. */
+  readonly count: number;
+  readonly cursor?: string | undefined;
+  /** Pass the first step's value to all others: it excludes Jobs created or failed since. */
+  readonly asOf: At;
+}
+
+/** `GET workers` */
+export interface WorkerRow {
+  readonly id: string;
+  readonly host: string;
+  readonly pid: number;
+  readonly handlers: readonly string[];
+  readonly concurrency: number;
+  readonly running: number;
+  readonly startedAt: At;
+  readonly lastHeartbeatAt: At;
+}
