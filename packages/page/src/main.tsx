@@ -1,14 +1,17 @@
 import "./styles/base.css";
 import "./styles/views.css";
+import "./styles/jobs.css";
 import { type About, describePause, type Pause } from "@mesh/views";
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { resumeAll } from "./api/actions.ts";
 import { follow, signIn, useData, useLink, useNow } from "./api/connection.ts";
-import { ActionButton, Actions, to, zoneName } from "./components/kit.tsx";
+import { Actions } from "./components/action-dialog.tsx";
+import { ActionButton, to, zoneName } from "./components/kit.tsx";
 import { TryView } from "./playground/view.tsx";
 import { clock, moment } from "./times.ts";
-import { JobsView, JobView } from "./views/jobs.tsx";
+import { JobView } from "./views/job.tsx";
+import { JobsView } from "./views/jobs.tsx";
 import { NodesView } from "./views/nodes.tsx";
 import { ScheduleView } from "./views/schedule.tsx";
 import { SchedulesView } from "./views/schedules.tsx";
@@ -91,7 +94,11 @@ function View({
   if (view === "try") return <TryView params={params} onParams={onParams} />;
   if (view === "nodes") return <NodesView />;
   if (view === "jobs") {
-    return name === "" ? <JobsView /> : <JobView namespace={namespace} id={name} about={about} />;
+    return name === "" ? (
+      <JobsView params={params} onParams={onParams} about={about} />
+    ) : (
+      <JobView namespace={namespace} id={name} about={about} />
+    );
   }
   return name === "" ? (
     <SchedulesView pause={about?.pause} />

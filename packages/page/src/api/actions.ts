@@ -2,13 +2,12 @@ import type { Attention, RunRow } from "@mesh/views";
 import type { Action } from "../components/kit.tsx";
 import { moment } from "../times.ts";
 import { post } from "./connection.ts";
+import { withQuery } from "./job-filter.ts";
 import { idOf, labelOf, type Named } from "./schedule-names.ts";
 
 // Everything that can be changed from here.
 
 const at = (instant: string): string => moment(Date.parse(instant), Date.now());
-const of = (path: string, query: Readonly<Record<string, string>>): string =>
-  `${path}?${new URLSearchParams(query)}`;
 const schedulePath = (row: Named, verb: string): string => `schedules/${idOf(row)}/${verb}`;
 
 const created = (jobId: string): string => `${jobId} was created, and starts when a slot is free.`;
@@ -17,7 +16,7 @@ export const runNow = (row: Named): Action => ({
   name: "Run now",
   will: `Starts a run of ${labelOf(row)} now, regardless of its concurrency policy.`,
   async run() {
-    const path = of(schedulePath(row, "trigger"), { namespace: row.namespace });
+    const path = withQuery(schedulePath(row, "trigger"), { namespace: row.namespace });
     const { jobId } = await post<{ jobId: string }>(path);
     return created(jobId);
   },
@@ -32,9 +31,8 @@ export function runAgain(
   return {
     name: `Run ${what} again`,
     will: `Repeats ${jobId} as a new run.${told}`,
-    isSure: true,
     async run() {
-      const path = of(`runs/${encodeURIComponent(jobId)}/rerun`, { namespace });
+      const path = withQuery(`runs/${encodeURIComponent(jobId)}/rerun`, { namespace });
       return created((await post<{ jobId: string }>(path)).jobId);
     },
   };
@@ -50,7 +48,7 @@ export function runMissed({ namespace, schedule = "", firstAt, lastAt, count }: 
     async run() {
       const path = schedulePath({ namespace, name: schedule }, "backfill");
       const { jobIds } = await post<{ jobIds: readonly string[] }>(
-        of(path, { namespace, from: firstAt, to: lastAt }),
+        withQuery(path, { namespace, from: firstAt, to: lastAt }),
       );
       if (jobIds.length === 0) return "All of them have a run already.";
       return `${jobIds.length === 1 ? jobIds[0] : `${jobIds.length} runs`} created.`;
@@ -73,7 +71,7 @@ async function forEach(
   const left = [...schedules];
   const next = async (): Promise<void> => {
     for (let one = left.pop(); one !== undefined; one = left.pop()) {
-      await post(of(schedulePath(one, verb), { namespace: one.namespace, ...query }));
+      await post(withQuery(schedulePath(one, verb), { namespace: one.namespace, ...query }));
     }
   };
   await Promise.all(Array.from({ length: AT_ONCE }, next));
@@ -112,7 +110,7 @@ export const suspendAll: Action = {
       ...(until === undefined ? {} : { until: new Date(until).toISOString() }),
       ...(reason === undefined ? {} : { reason }),
     };
-    await post(of("suspend-all", query));
+    await post(withQuery("suspend-all", query));
     return "All schedules are paused.";
   },
 };
@@ -131,8 +129,19 @@ export const remove = (row: Named): Action => ({
   will: "No more runs are scheduled. Active runs continue, and the history is kept.",
   isDanger: true,
   async run() {
-    await post(of(schedulePath(row, "remove"), { namespace: row.namespace }));
+    await post(withQuery(schedulePath(row, "remove"), { namespace: row.namespace }));
     return `${labelOf(row)} is deleted.`;
+  },
+});
+
+export const retry = ({ namespace, id }: { namespace: string; id: string }): Action => ({
+  name: "Retry",
+  will: `Queues ${id} again with a fresh retry budget.`,
+  isSure: true,
+  async run() {
+    const path = withQuery(`jobs/${encodeURIComponent(id)}/retry`, { namespace });
+    const { retried } = await post<{ retried: boolean }>(path);
+    return retried ? `${id} is queued again.` : `${id} is no longer failed, so it was not retried.`;
   },
 });
 
@@ -141,7 +150,7 @@ export const cancel = ({ namespace, id }: { namespace: string; id: string }): Ac
   will: "A running attempt is asked to stop, and the Job is not retried.",
   isDanger: true,
   async run() {
-    const path = of(`jobs/${encodeURIComponent(id)}/cancel`, { namespace });
+    const path = withQuery(`jobs/${encodeURIComponent(id)}/cancel`, { namespace });
     const { cancelled } = await post<{ cancelled: boolean }>(path);
     return cancelled ? `${id} is cancelled.` : `${id} had already finished.`;
   },

@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 
 // The link to the server: requests, and the stream by which it says that something has changed.
 
@@ -70,17 +70,31 @@ function messageOf(text: string): string | undefined {
   }
 }
 
-/** What is at this path of the API. */
+/** Without a timeout, one lost response would block every later refresh of its path. */
+const READ_TIMEOUT_MS = 60_000;
+
+/** Reads a path of the API. */
 export async function get<T>(path: string): Promise<T> {
-  return (await request(path)).json() as Promise<T>;
+  const response = await request(path, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) });
+  return response.json() as Promise<T>;
 }
 
-/** Changes something. Whatever is shown is read anew. */
+/** Changes something, and reloads all data that is shown. */
 export async function post<T>(path: string): Promise<T> {
-  const answer = await request(path, { method: "POST", body: "{}" });
-  change({ version: link.version + 1, own: link.own + 1 });
-  return answer.json() as Promise<T>;
+  const result = await postStep<T>(path);
+  reloadAll();
+  return result;
 }
+
+/** One of many requests of an action. Call `reloadAll` after the last. */
+export async function postStep<T>(path: string): Promise<T> {
+  return (await request(path, { method: "POST", body: "{}" })).json() as Promise<T>;
+}
+
+export const reloadAll = (): void => change({ version: link.version + 1, own: link.own + 1 });
+
+/** A hidden tab loads nothing, and catches up when it is shown. */
+const nextVersion = (): number => link.version + (document.hidden ? 0 : 1);
 
 let wake = (): void => undefined;
 const pause = (ms: number): Promise<void> =>
@@ -97,6 +111,7 @@ const SILENT_MS = 15_000;
 
 /** Follows the server for as long as the page is open, and comes back by itself. */
 export async function follow(): Promise<never> {
+  document.addEventListener("visibilitychange", () => change({ version: nextVersion() }));
   for (let tries = 0; ; tries += 1) {
     const gone = new AbortController();
     let late = setTimeout(() => gone.abort(), SILENT_MS);
@@ -109,7 +124,7 @@ export async function follow(): Promise<never> {
         tries = 0;
         clearTimeout(late);
         late = setTimeout(() => gone.abort(), SILENT_MS);
-        change({ state: "live", version: link.version + 1 });
+        change({ state: "live", version: nextVersion() });
       }
     } catch {
       // What is wrong is the link's state.
@@ -136,34 +151,82 @@ export interface Loaded<T> {
   readonly error?: RequestError | undefined;
 }
 
+export interface Refresh<T> {
+  /** With `false`, only a change made from this tab reloads it. For expensive requests. */
+  readonly isLive?: boolean | undefined;
+  /** Also reloads every second while this holds, for changes that send no notification. */
+  readonly pollWhile?: ((value: T) => boolean) | undefined;
+}
+
+const POLL_MS = 1_000;
+
 /**
- * What is at a path, read anew whenever the server has news. While that is under way, and while
- * the server is away, the last answer stays.
+ * The response of a path, reloaded on each notification. The last value stays during a reload and
+ * after an error, but never outlives its path.
  */
-export function useData<T>(path: string | undefined): Loaded<T> {
-  const { version } = useLink();
-  const [loaded, set] = useState<Loaded<T> & { readonly path?: string | undefined }>({});
-  const last = useRef("");
+export function useData<T>(path: string | undefined, refresh: Refresh<T> = {}): Loaded<T> {
+  return useLoaded(path, get<T>, refresh);
+}
+
+/** Like `useData`, for a value that takes several requests. `read` depends only on `key`. */
+export function useLoaded<T>(
+  key: string | undefined,
+  read: (key: string, signal: AbortSignal) => Promise<T>,
+  { isLive = true, pollWhile }: Refresh<T> = {},
+): Loaded<T> {
+  const { version, own } = useLink();
+  const [, render] = useState({});
+  const loader = useMemo(
+    () => (key === undefined ? undefined : createLoader((signal) => read(key, signal), render)),
+    [key],
+  );
+  const loaded = loader?.current() ?? {};
+  useEffect(() => loader?.close, [loader]);
+  useEffect(() => loader?.reload(), [loader, isLive ? version : own]);
+  // Even an expensive request is repeated after an outage.
   useEffect(() => {
-    if (path === undefined) return;
-    let isWanted = true;
-    get<T>(path).then(
-      (value) => {
-        const text = path + JSON.stringify(value);
-        if (!isWanted || text === last.current) return;
-        last.current = text;
-        set({ path, value });
-      },
-      (error: RequestError) => {
-        last.current = "";
-        if (isWanted) set((before) => ({ ...before, path, error }));
-      },
-    );
-    return () => {
-      isWanted = false;
-    };
-  }, [path, version]);
-  return loaded.path === path ? loaded : {};
+    if (!isLive && loaded.error && (loaded.error.status ?? 500) >= 500) loader?.reload();
+  }, [version]);
+  const isPolling = loaded.value !== undefined && !loaded.error && pollWhile?.(loaded.value);
+  useEffect(() => {
+    if (!isPolling) return;
+    const timer = setInterval(() => document.hidden || loader?.reload(), POLL_MS);
+    return () => clearInterval(timer);
+  }, [loader, isPolling]);
+  return loaded;
+}
+
+/** Keeps one read in flight. Reloads requested meanwhile become one more read after it. */
+function createLoader<T>(
+  read: (signal: AbortSignal) => Promise<T>,
+  onChange: (loaded: Loaded<T>) => void,
+) {
+  const closed = new AbortController();
+  let loaded: Loaded<T> = {};
+  let isReading = false;
+  let isStale = false;
+  const readUntilFresh = async (): Promise<void> => {
+    isReading = true;
+    while (isStale && !closed.signal.aborted) {
+      isStale = false;
+      const next: Loaded<T> = await read(closed.signal).then(
+        (value) => ({ value }),
+        (error: RequestError) => ({ value: loaded.value, error }),
+      );
+      if (!next.error && JSON.stringify(next) === JSON.stringify(loaded)) continue;
+      loaded = next;
+      onChange(loaded);
+    }
+    isReading = false;
+  };
+  return {
+    current: () => loaded,
+    close: () => closed.abort(),
+    reload(): void {
+      isStale = true;
+      if (!isReading) void readUntilFresh();
+    },
+  };
 }
 
 /** The time, anew every few seconds. */

@@ -1,17 +1,21 @@
 import { isTimeZone } from "@mesh/cron";
-import type { At } from "@mesh/views";
+import { type At, formatCount } from "@mesh/views";
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
 import { useNow } from "../api/connection.ts";
+import { type JobFilter, withQuery } from "../api/job-filter.ts";
 import { clock, fromNow, moment, viewerZone } from "../times.ts";
 
 // What all views are made of.
 
 /** Where a view is, as the part of the address after `#`. */
 export const to = {
-  schedules: "#/",
+  overview: "#/overview",
+  handler: (work: string) => withQuery("#/overview", { work }),
+  workers: "#/workers",
+  schedules: "#/schedules",
   schedule: (namespace: string, name: string) => `#/schedules/${namespace}/${name}`,
   jobs: "#/jobs",
+  jobList: (filter: JobFilter) => withQuery("#/jobs", filter),
   job: (namespace: string, id: string) => `#/jobs/${namespace}/${encodeURIComponent(id)}`,
   nodes: "#/nodes",
   try: (expression: string, zone: string, dst?: "Once") =>
@@ -24,6 +28,10 @@ export const workName = (work: string): string =>
     .replace(/^docker\.io\/(?:library\/)?/, "")
     .replace(/@sha256:([0-9a-f]{7})[0-9a-f]{57}$/, "@$1");
 
+/** `1 Job`, `1,200 Jobs` */
+export const countOf = (count: number, noun: string): string =>
+  `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;
+
 const INSTANT = /\d{4}-\d\d-\d\dT[\d:.]+Z(?: \([^)]*\))?/g;
 
 /** The same text with its instants as whoever reads it would say them. */
@@ -32,7 +40,7 @@ export const readable = (text: string, now: number): string =>
 
 /** How a status is said to people. */
 export const WORDS: Readonly<Record<string, string>> = {
-  pending: "waiting",
+  pending: "queued",
   running: "running",
   succeeded: "succeeded",
   failed: "failed",
@@ -72,35 +80,50 @@ interface Field {
   readonly type: "text" | "datetime-local";
 }
 
-/** Something that changes the server: it says what it will do, does it, and says what it did. */
+/** Lets a long operation report its progress, and the user stop it. */
+export interface Control {
+  readonly signal: AbortSignal;
+  readonly onProgress: (done: number) => void;
+}
+
+/** A change on the server, with the text of its confirmation. */
 export interface Action {
   readonly name: string;
   /** What will happen, in a sentence or two. */
   readonly will: string;
-  /** What may be said with it; left out where nothing is written. */
+  /** What it applies to, as labels and values. */
+  readonly scope?: readonly (readonly [string, string])[] | undefined;
+  /** Optional inputs. Empty ones are not passed to `run`. */
   readonly fields?: readonly Field[] | undefined;
-  /** Does it, and answers what happened. */
-  readonly run: (given: Readonly<Record<string, string>>) => Promise<string>;
+  /** The number of Jobs of a bulk action, which has a progress bar and can be stopped. */
+  readonly total?: number | undefined;
+  /** Resolves to a description of the result. */
+  readonly run: (given: Readonly<Record<string, string>>, control: Control) => Promise<string>;
   readonly isDanger?: boolean | undefined;
-  /** Its name says enough, and it can do no harm: nobody is asked again. */
+  /** Runs without a confirmation. */
   readonly isSure?: boolean | undefined;
 }
 
-interface Toast {
-  readonly text: string;
-  readonly isBad: boolean;
+/** An action that cannot be confirmed until its Jobs have been counted. */
+export interface UncountedAction extends Omit<Action, "run"> {
+  readonly count: (control: Control) => Promise<Action>;
 }
 
-let ask = (_: Action): void => undefined;
-/** Asks whether it is to be done. */
-export const propose = (action: Action): void => ask(action);
+export type Proposal = Action | UncountedAction;
+
+let propose = (_: Proposal): void => undefined;
+
+/** Registers the dialog that all action buttons open. */
+export function onPropose(listener: typeof propose): void {
+  propose = listener;
+}
 
 export function ActionButton({
   action,
   kind = "",
   children,
 }: {
-  readonly action: Action;
+  readonly action: Proposal;
   readonly kind?: "main" | "danger" | "plain" | "" | undefined;
   readonly children?: ComponentChildren;
 }) {
@@ -116,91 +139,6 @@ export function ActionButton({
   );
 }
 
-/** Does one thing at a time, and keeps what it said of itself. */
-function useCarryOut() {
-  const [isBusy, setBusy] = useState(false);
-  const [toast, setToast] = useState<Toast>();
-  const busy = useRef(false);
-  useEffect(() => {
-    if (toast === undefined || toast.isBad) return;
-    const timer = setTimeout(() => setToast(undefined), 12_000);
-    return () => clearTimeout(timer);
-  }, [toast]);
-  const carryOut = async (
-    action: Action,
-    given: Readonly<Record<string, string>>,
-  ): Promise<void> => {
-    // A second click means the first.
-    if (busy.current) return;
-    busy.current = true;
-    setBusy(true);
-    const told = await action.run(given).then(
-      (text) => ({ text, isBad: false }),
-      (error: Error) => ({ text: `Action failed: ${error.message}`, isBad: true }),
-    );
-    busy.current = false;
-    setBusy(false);
-    setToast(told);
-  };
-  return { isBusy, toast, setToast, carryOut };
-}
-
-/** The question and the answer of every action; one for the whole page. */
-export function Actions() {
-  const [action, setAction] = useState<Action>();
-  const dialog = useRef<HTMLDialogElement>(null);
-  const { isBusy, toast, setToast, carryOut } = useCarryOut();
-  useEffect(() => {
-    ask = (wanted) => {
-      setToast(undefined);
-      if (wanted.isSure) return void carryOut(wanted, {});
-      setAction(wanted);
-      dialog.current?.showModal();
-    };
-  }, []);
-  const onSubmit = (event: SubmitEvent): void => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget as HTMLFormElement);
-    const given = [...form].flatMap(([name, value]) => (value === "" ? [] : [[name, `${value}`]]));
-    if (action === undefined) return;
-    void carryOut(action, Object.fromEntries(given)).then(() => dialog.current?.close());
-  };
-  return (
-    <>
-      <dialog ref={dialog} class="card" aria-labelledby="action">
-        <h1 id="action">{action?.name}</h1>
-        <p>{action?.will}</p>
-        <form onSubmit={onSubmit} key={action?.name}>
-          {action?.fields?.map(({ name, label, type }) => (
-            <label key={name} class="field">
-              {label}
-              <input name={name} type={type} />
-            </label>
-          ))}
-          <div class="row end">
-            <button type="button" onClick={() => dialog.current?.close()}>
-              Go back
-            </button>
-            <button type="submit" class={action?.isDanger ? "danger" : "main"} disabled={isBusy}>
-              {isBusy ? "Working…" : action?.name}
-            </button>
-          </div>
-        </form>
-      </dialog>
-      <div class="toasts" role="status">
-        {toast === undefined ? null : (
-          <p class={`card ${toast.isBad ? "bad" : ""}`}>
-            {toast.text}{" "}
-            <button type="button" class="plain" onClick={() => setToast(undefined)}>
-              Close
-            </button>
-          </p>
-        )}
-      </div>
-    </>
-  );
-}
-
 /** A list that may not be there yet, or cannot be had. */
 export function Fault({ error }: { readonly error?: Error | undefined }) {
   if (error === undefined) return null;
@@ -212,3 +150,12 @@ export function Fault({ error }: { readonly error?: Error | undefined }) {
 }
 
 export const zoneName = viewerZone.replaceAll("_", " ");
+
+export const ProgressBar = ({ done, total }: { readonly done: number; readonly total: number }) => (
+  <div class="progress-bar">
+    <progress aria-label="Progress" max={total} value={done} />
+    <span class="numbers">
+      {formatCount(done)} of {formatCount(total)}
+    </span>
+  </div>
+);

@@ -1,0 +1,37 @@
+import { moment } from "../times.ts";
+
+/** The filter's parameters, which are the same in the dashboard's URL and in the API. */
+export const FILTER_LABELS = {
+  status: "Status",
+  work: "Handler",
+  group: "Group",
+  namespace: "Namespace",
+  since: "Created since",
+  until: "Created until",
+  search: "Search",
+  error: "Error",
+} as const;
+
+export type FilterField = keyof typeof FILTER_LABELS;
+export type JobFilter = { readonly [Field in FilterField]?: string | undefined };
+
+/** Appends the parameters that are defined. */
+export function withQuery(
+  path: string,
+  query: Readonly<Record<string, string | number | boolean | undefined>>,
+): string {
+  const pairs = Object.entries(query).flatMap(([name, value]) =>
+    value === undefined ? [] : [[name, `${value}`]],
+  );
+  return pairs.length === 0 ? path : `${path}?${new URLSearchParams(pairs)}`;
+}
+
+/** A label and a value for each condition other than the status. */
+export function describeFilter(filter: JobFilter): readonly (readonly [string, string])[] {
+  return (Object.keys(FILTER_LABELS) as FilterField[]).flatMap((field) => {
+    const value = filter[field];
+    if (value === undefined || field === "status") return [];
+    const at = field === "since" || field === "until" ? Date.parse(value) : Number.NaN;
+    return [[FILTER_LABELS[field], Number.isNaN(at) ? value : moment(at, Date.now())] as const];
+  });
+}

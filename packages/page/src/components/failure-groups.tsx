@@ -1,0 +1,83 @@
+import { type FailureGroup, type FailureGroups as Failures, formatCount } from "@mesh/views";
+import { useState } from "preact/hooks";
+import { changeMatching } from "../api/bulk-actions.ts";
+import { useData } from "../api/connection.ts";
+import { type JobFilter, withQuery } from "../api/job-filter.ts";
+import { ActionButton, Ago, countOf, Fault, Time, to, workName } from "./kit.tsx";
+import { useSteady } from "./steady.ts";
+
+interface Props {
+  readonly filter?: JobFilter | undefined;
+  /** How many groups are shown until the user asks for all. */
+  readonly limit?: number | undefined;
+  readonly canRetry?: boolean | undefined;
+}
+
+/** Failed Jobs by error, the largest group first. The caller supplies the heading. */
+export function FailureGroups({ filter = {}, limit = 5, canRetry = true }: Props) {
+  const path = withQuery("queue/failures", { ...filter, status: undefined, error: undefined });
+  const loaded = useData<Failures>(path, { isLive: filter.search === undefined });
+  const { value, listeners } = useSteady(loaded.value);
+  const [isExpanded, setExpanded] = useState(false);
+  if (value === undefined) {
+    return loaded.error ? <Fault error={loaded.error} /> : <p class="card quiet">Loading…</p>;
+  }
+  const { groups, others, searchedBackTo } = value;
+  const shown = isExpanded ? groups : groups.slice(0, limit);
+  const hidden = groups.length - shown.length;
+  return (
+    <div class="card failure-groups" {...listeners}>
+      <ul aria-label="Failures by error">
+        {shown.map((group) => (
+          <Group
+            key={group.error}
+            group={group}
+            filter={{ ...filter, status: "failed", error: group.error }}
+            isCapped={searchedBackTo !== undefined}
+            canRetry={canRetry}
+          />
+        ))}
+      </ul>
+      {groups.length === 0 && searchedBackTo === undefined && <p>No failed Jobs.</p>}
+      {groups.length > limit && (
+        <p>
+          <button type="button" class="plain" onClick={() => setExpanded(!isExpanded)}>
+            {isExpanded ? "Show fewer" : `Show ${countOf(hidden, "more error")}`}
+          </button>
+        </p>
+      )}
+      {hidden === 0 && others > 0 && <p>And {countOf(others, "failure")} with other errors.</p>}
+      {searchedBackTo !== undefined && (
+        <p>
+          Only Jobs created since <Time at={searchedBackTo} /> are counted.
+        </p>
+      )}
+    </div>
+  );
+}
+
+function Group(props: {
+  readonly group: FailureGroup;
+  readonly filter: JobFilter;
+  readonly isCapped: boolean;
+  readonly canRetry: boolean;
+}) {
+  const { group, filter, isCapped, canRetry } = props;
+  return (
+    <li>
+      <strong class="numbers bad">
+        {formatCount(group.count)}
+        {isCapped ? "+" : ""}
+      </strong>
+      <div>
+        <a class="code" href={to.jobList(filter)} title={group.example}>
+          {(group.count === 1 ? group.example : group.error) || "No error message"}
+        </a>
+        <small class="quiet">
+          {group.handlers.map(workName).join(", ")} · last <Ago at={group.lastAt} />
+        </small>
+      </div>
+      {canRetry && <ActionButton action={changeMatching("retry", filter)}>Retry</ActionButton>}
+    </li>
+  );
+}

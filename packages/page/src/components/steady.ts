@@ -1,0 +1,31 @@
+import { useRef, useState } from "preact/hooks";
+import { useLink } from "../api/connection.ts";
+
+/**
+ * Holds a live value still while the pointer or the keyboard focus is in an element, so that a
+ * click lands on the row it was aimed at. Spread `listeners` on that element. The result of the
+ * user's own action is not held back.
+ */
+export function useSteady<T>(latest: T | undefined, isLocked = false) {
+  const { own } = useLink();
+  // Each is the value of `own` at the time of the event, so an action ends the hold.
+  const [pointedAt, setPointedAt] = useState<number>();
+  const [focusedAt, setFocusedAt] = useState<number>();
+  const held = useRef({ value: latest, own });
+  const isHeld = isLocked || pointedAt === own || focusedAt === own;
+  const { value } = held.current;
+  const mustUpdate = value === undefined || latest === undefined || held.current.own !== own;
+  if (latest !== value && (mustUpdate || !isHeld)) held.current = { value: latest, own };
+  const listeners = {
+    onPointerMove: () => setPointedAt(own),
+    onPointerLeave: () => setPointedAt(undefined),
+    onKeyUp: () => setFocusedAt(own),
+    onFocusIn: ({ target }: FocusEvent) => {
+      if ((target as Element).matches(":focus-visible")) setFocusedAt(own);
+    },
+    onFocusOut: ({ currentTarget, relatedTarget }: FocusEvent) => {
+      if (!(currentTarget as Node).contains(relatedTarget as Node)) setFocusedAt(undefined);
+    },
+  };
+  return { value: held.current.value, isBehind: held.current.value !== latest, listeners };
+}
