@@ -23,6 +23,7 @@ export {
   resolveOccurrence,
 } from "./explain.ts";
 export { explainWait, type RunTimes } from "./explain-wait.ts";
+export { type BacklogDecision, type DueJobs, decideBacklog } from "./flow-backlog.ts";
 export { checkFlowLimits, type FlowLimits } from "./flow-limits.ts";
 export {
   compareQueued,
