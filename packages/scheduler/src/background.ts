@@ -61,9 +61,11 @@ export function startBackground(
   const resolver = startResolver(runtime);
   const times = startLoop(runtime, () => passTime(runtime));
   const unknown = startLoop(runtime, unknownWork(runtime, handlers));
+  const endGauges = runtime.telemetry?.observe?.(runtime);
   return {
     worker,
     async stop(drainMs) {
+      endGauges?.();
       const loops = [...deciders, times, resolver, unknown].map((loop) => loop.stop());
       await withinGrace(
         Promise.all([...loops, worker.stop(drainMs)]),

@@ -1,4 +1,5 @@
 import type { SchedulerEvent } from "./events.ts";
+import { createRecorder } from "./monitor/recorder.ts";
 import type { SchedulerOptions } from "./options.ts";
 import type { Runtime } from "./runtime/context.ts";
 import { timedId } from "./runtime/ids.ts";
@@ -49,6 +50,16 @@ export function runtimeOf({
     newId: () => timedId(store.now()),
     failing: new Set(),
   };
+}
+
+/** The same runtime, with its attempts and outcomes counted for the charts. */
+export function withRecorder(runtime: Runtime): Runtime {
+  const recorder = createRecorder(runtime.store);
+  const emit = (event: SchedulerEvent): void => {
+    recorder.count(event);
+    runtime.emit(event);
+  };
+  return { ...runtime, recorder, emit };
 }
 
 const PROBLEMS =

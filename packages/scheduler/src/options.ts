@@ -16,6 +16,11 @@ export interface SchedulerOptions<W extends JobHandlers = Handlers> {
   readonly authorize?: Authorize | undefined;
   /** The dashboard's title; `Mesh` by default. */
   readonly title?: string | undefined;
+  /**
+   * Fields of inputs, results, steps and progress that `handler` hides from display and search: names
+   * such as `password`, or path endings such as `card.number`, at any depth and in any letter case.
+   */
+  readonly redact?: readonly string[] | undefined;
   /** Receives this scheduler's events. Without it, problems become process warnings. */
   readonly onEvent?: ((event: SchedulerEvent) => void) | undefined;
   /** Retention in days of finished Jobs (7), occurrence outcomes (90) and evidence (30). */

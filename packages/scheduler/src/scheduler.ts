@@ -3,16 +3,14 @@ import { GRACE_SECONDS, startBackground, withinGrace, workerOptions } from "./ba
 import type { FlowCalls } from "./flow/client.ts";
 import { flowCalls } from "./flow/client.ts";
 import { definitionsOf } from "./flow/definitions.ts";
-import { pageHandler } from "./http/handler.ts";
-import { queueRoutes } from "./http/queue-routes.ts";
+import { serviceHandler } from "./http/service-handler.ts";
 import type { BatchCalls } from "./jobs/client.ts";
 import { type Handlers, type JobCalls, jobCalls } from "./jobs/client.ts";
 import type { WaitCalls } from "./jobs/wait-for.ts";
 import { jobWaiter } from "./jobs/wait-for.ts";
 import { type ManageCalls, manageCalls } from "./manage/client.ts";
-import { runtimeOf, storeOpener } from "./open-runtime.ts";
+import { runtimeOf, storeOpener, withRecorder } from "./open-runtime.ts";
 import type { SchedulerOptions } from "./options.ts";
-import { PLAIN } from "./queries/jobs.ts";
 import { inNeutralContext } from "./runtime/neutral-context.ts";
 import type { ScheduleCalls } from "./schedules/client.ts";
 import { scheduleCalls } from "./schedules/client.ts";
@@ -62,19 +60,19 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
 
   const inTurn = turns();
 
-  const { open, close } = storeOpener({ ...runtimeOf(options), definitions });
+  const { open, close } = storeOpener(withRecorder({ ...runtimeOf(options), definitions }));
   const waiter = jobWaiter(open);
+  const works = [...handlers.keys()];
+  const onCancelled = (): void => running?.worker.renewSoon();
   const calls = {
     waitFor: waiter.waitFor,
-    ...scheduleCalls(open, [...handlers.keys()]),
-    ...manageCalls(open, () => running?.worker.renewSoon()),
+    ...scheduleCalls(open, works),
+    ...manageCalls(open, onCancelled),
     ...syncCalls(open),
     ...flowCalls<W>(open),
     ...jobCalls<W>(open, () => running?.worker),
   };
-  const about = { title: options.title ?? "Mesh", parts: [] };
-  const page = { calls, ready: open, naming: PLAIN, about, more: queueRoutes(calls) };
-  const handler = pageHandler(page, options.authorize);
+  const handler = serviceHandler({ open, works, cancel: calls.cancel, onCancelled }, options);
   return {
     ...calls,
     handler,

@@ -30,7 +30,7 @@ import { passOnce } from "./worker/run-once.ts";
 export { memoryStore } from "./stores/memory/store.ts";
 
 /** Accepted with a warning, so that a test can spread the options of its service. */
-const SERVICE_OPTIONS = ["store", "authorize", "title", "leaseSeconds", "graceSeconds"];
+const SERVICE_OPTIONS = ["store", "authorize", "title", "redact", "leaseSeconds", "graceSeconds"];
 
 /** A scheduler with a virtual clock. */
 export interface TestScheduler<W extends JobHandlers>

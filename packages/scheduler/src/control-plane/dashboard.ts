@@ -1,5 +1,6 @@
 import type { Attention } from "@mesh/views";
 import { liveStreams, pageFile } from "../http/handler.ts";
+import { LIST_ROUTES } from "../http/list-routes.ts";
 import type { ApiRequest } from "../http/request.ts";
 import { type ApiParts, answerApi, type Permission, ROUTES, type Route } from "../http/routes.ts";
 import { attentionOf } from "../queries/attention.ts";
@@ -41,14 +42,14 @@ export interface DashboardRoute extends Omit<Route, "answer"> {
 export function dashboardOperations(runtime: Runtime): DashboardOperations {
   const ready = async (): Promise<Runtime> => runtime;
   return {
-    routes: ROUTES,
+    routes: [...ROUTES, ...LIST_ROUTES],
     calls: () => scheduleCalls(ready),
     asset: pageFile,
     respond({ routes, ...options }, request, permission) {
       const more = routes.map(
         ({ handle, ...route }): Route => ({ ...route, answer: (_, name) => handle(name) }),
       );
-      return answerApi({ ...options, ready, more }, request, permission);
+      return answerApi({ ...options, ready, more: [...LIST_ROUTES, ...more] }, request, permission);
     },
     liveStreams: () => liveStreams(ready),
     // The cache is keyed by the runtime's identity.

@@ -16,6 +16,12 @@ export function groupKeyOf(namespace: string, group: string | undefined): string
   return `${(hash >>> 16).toString(16).padStart(4, "0")}:${name}`;
 }
 
+/** The inverse of `groupKeyOf`. A namespace contains no slash. */
+export function groupOfKey(key: string): { readonly namespace: string; readonly name: string } {
+  const slash = key.indexOf("/");
+  return { namespace: key.slice(key.indexOf(":") + 1, slash), name: key.slice(slash + 1) };
+}
+
 /** The flow-control columns of a new Job; undefined if it uses none. */
 export function flowColumns(
   namespace: string,

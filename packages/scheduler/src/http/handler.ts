@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import { Readable } from "node:stream";
+import { clearCache } from "../queries/cache.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { NOT_FOR_ROUTES } from "./request.ts";
 import {
@@ -55,7 +56,12 @@ export async function pageFile(path: string): Promise<Response | undefined> {
   return new Response(text, { headers });
 }
 
-export function pageHandler(parts: ApiParts, authorize?: Authorize): PageHandler {
+/** `writer` serves the POST routes. */
+export function pageHandler(
+  parts: ApiParts,
+  authorize?: Authorize,
+  writer: ApiParts = parts,
+): PageHandler {
   const live = liveStreams(parts.ready);
   const respond = async (request: Request, method: string): Promise<Response> => {
     const type = request.headers.get("content-type") ?? "";
@@ -88,7 +94,10 @@ export function pageHandler(parts: ApiParts, authorize?: Authorize): PageHandler
       const url = await (own === undefined
         ? withoutCredentials(request, authorize, permission)
         : withoutEachCredential(request, authorize, permission, own));
-      return answerApi(parts, { method, url, headers, body }, permission);
+      if (method === "GET") return answerApi(parts, { method, url, headers, body }, permission);
+      const response = await answerApi(writer, { method, url, headers, body }, permission);
+      if (response.ok) clearCache(await parts.ready());
+      return response;
     }
     return refuse(404, `no route matches ${pathname}`);
   };

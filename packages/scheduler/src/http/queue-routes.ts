@@ -1,17 +1,63 @@
+import { mapOf, oneOf } from "@mesh/input";
+import type { ChartRange } from "@mesh/views";
 import type { FlowCalls } from "../flow/client.ts";
 import type { BulkFilter } from "../manage/bulk.ts";
+import { bulkStep } from "../manage/bulk.ts";
 import type { ManageCalls } from "../manage/client.ts";
-import { FILTER_FIELDS } from "../manage/filter.ts";
+import { DASHBOARD_FIELDS, FILTER_FIELDS } from "../manage/filter.ts";
+import { RANGES, readSeries } from "../monitor/activity.ts";
+import { formatPrometheus, readGauges } from "../monitor/gauges.ts";
+import { readOverview } from "../monitor/overview.ts";
+import { cached } from "../queries/cache.ts";
+import { readQueueJob } from "../queries/queue-job.ts";
+import { check, namespaceOf, whatever, workName } from "../validation/input.ts";
+import { optionalInstantOf } from "../validation/instants.ts";
 import type { JobHandlers } from "../worker/handler.ts";
 import type { Query } from "./request.ts";
+import type { ApiParts } from "./routes.ts";
 import { flagOf, get, limitOf, post, type Route } from "./routes.ts";
 
 const NAMESPACE = ["namespace"];
 const SCOPE = ["namespace", "group"];
+const BULK = [...Object.keys(DASHBOARD_FIELDS), "dryRun", "asOf"];
+
+const MONITOR_ROUTES: readonly Route[] = [
+  get(/^queue\/overview$/, [], async ({ ready }) => {
+    const runtime = await ready();
+    return cached(runtime, "overview", () => readOverview(runtime.store));
+  }),
+  get(/^queue\/activity$/, ["range", "work"], async ({ ready }, _, query) => {
+    const shape = mapOf({}, { range: oneOf(Object.keys(RANGES)), work: workName });
+    check(query, shape, "this query is not valid");
+    const { range = "hour", work } = query;
+    const runtime = await ready();
+    return cached(runtime, `activity ${range} ${work ?? ""}`, () =>
+      readSeries(runtime.store, range as ChartRange, work),
+    );
+  }),
+  get(/^queue\/jobs\/([^/]+)$/, NAMESPACE, async ({ ready }, id, query) =>
+    readQueueJob(await ready(), { namespace: namespaceOf(query), id }),
+  ),
+  get(/^metrics$/, [], async ({ ready }) => {
+    const headers = {
+      "content-type": "text/plain; version=0.0.4; charset=utf-8",
+      "cache-control": "no-store",
+    };
+    return new Response(formatPrometheus(await readGauges(await ready())), { headers });
+  }),
+];
 
 /** The routes that only the library's handler serves. `jobs/NAME` would hide a Job with that id. */
-export function queueRoutes(calls: ManageCalls & FlowCalls<JobHandlers>): readonly Route[] {
+export function queueRoutes(
+  calls: ManageCalls & FlowCalls<JobHandlers>,
+  onCancelled: () => void,
+): readonly Route[] {
   return [
+    ...MONITOR_ROUTES,
+    post(/^queue\/retry$/, BULK, ({ ready }, _, query) => stepOf(ready, query, ["failed"])),
+    post(/^queue\/cancel$/, BULK, ({ ready }, _, query) =>
+      stepOf(ready, query, ["pending", "running"]).finally(onCancelled),
+    ),
     get(/^job-list$/, Object.keys(FILTER_FIELDS.jobs), (_, __, query) =>
       calls.jobs({ ...query, ...limitOf(query) }),
     ),
@@ -38,6 +84,20 @@ export function queueRoutes(calls: ManageCalls & FlowCalls<JobHandlers>): readon
       return {};
     }),
   ];
+}
+
+async function stepOf(
+  ready: ApiParts["ready"],
+  query: Query,
+  statuses: readonly string[],
+): Promise<unknown> {
+  const { status: _, ...fields } = DASHBOARD_FIELDS;
+  const shape = mapOf({ status: oneOf(statuses) }, { ...fields, dryRun: whatever, asOf: whatever });
+  check(query, shape, "this filter is not valid");
+  const runtime = await ready();
+  const now = runtime.store.now();
+  const asOf = optionalInstantOf(query.asOf, "asOf", now) ?? now;
+  return bulkStep(runtime, { ...bulkFilterOf(query), asOf });
 }
 
 const bulkFilterOf = (query: Query): BulkFilter => ({ ...query, dryRun: flagOf(query, "dryRun") });

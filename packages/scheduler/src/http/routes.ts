@@ -3,7 +3,8 @@ import { type Instant, quote } from "@mesh/input";
 import type { About, Attention } from "@mesh/views";
 import { rangeError, typeError } from "../errors.ts";
 import type { JobCalls } from "../jobs/client.ts";
-import { attentionOf, forgetShared, stripsOf } from "../queries/attention.ts";
+import { attentionOf, stripsOf } from "../queries/attention.ts";
+import { clearCache } from "../queries/cache.ts";
 import { isoText, jobPage, jobRows, type Naming } from "../queries/jobs.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { BackfillQuery, ScheduleCalls } from "../schedules/client.ts";
@@ -29,7 +30,7 @@ export interface ApiParts {
   readonly ready: () => Promise<Runtime>;
   readonly naming: Naming;
   /** What the page is told of its server. */
-  readonly about: Pick<About, "title" | "parts">;
+  readonly about: Pick<About, "title" | "parts" | "hasQueue">;
   /** What else a person has to look at. */
   readonly attention?: (() => Promise<readonly Attention[]>) | undefined;
   /** What this server can do beside all that. */
@@ -222,8 +223,8 @@ export async function answerApi(
     const query = queryOf(url, route.parameters);
     if (route.method === "POST") await checkEmptyBody(request);
     const answer = await route.answer(parts, name, query, permission);
-    if (route.method === "POST") forgetShared(await parts.ready());
-    return respond(200, answer);
+    if (route.method === "POST") clearCache(await parts.ready());
+    return answer instanceof Response ? answer : respond(200, answer);
   } catch (error) {
     return parts.errorResponse?.(error) ?? refusalOf(error);
   }

@@ -119,6 +119,15 @@ export function flowOf(record: JobRecord): FlowColumns {
   return flow ?? { groupKey: NO_GROUP, priority: 0 };
 }
 
+/** How long a claimed Job has waited since its enqueue, its start time or the end of its backoff. */
+export function waitMsOf(record: JobRecord): number {
+  const { createdAt, notBefore = createdAt } =
+    record.history === undefined ? { createdAt: record.createdAt } : currentTask(readJob(record));
+  const startAt = record.run?.includes('"startAt"') ? factsOf(record).startAt : undefined;
+  const dueAt = Math.max(notBefore, startAt ?? notBefore);
+  return Math.max(0, (record.claimedAt ?? dueAt) - dueAt);
+}
+
 /** The state of a record, computed once. */
 export const readJob = once(replayJob);
 

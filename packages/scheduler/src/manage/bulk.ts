@@ -1,12 +1,15 @@
+import type { Instant } from "@mesh/input";
 import { isStateError } from "@mesh/jobs";
+import type { BulkStep } from "@mesh/views";
 import { readJob } from "../jobs/record.ts";
 import { type Sending, sendEvents } from "../jobs/transitions.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { sumOf } from "../runtime/lists.ts";
 import type { JobPosition, JobScan } from "../stores/manage.ts";
 import type { JobRecord } from "../stores/records.ts";
-import type { Store } from "../stores/store.ts";
-import { type JobsFilter, selectionOf } from "./filter.ts";
-import { requireManage } from "./list.ts";
+import type { DashboardFilter } from "./filter.ts";
+import { formatCursor, type JobsFilter, parseCursor, selectionOf } from "./filter.ts";
+import { findJobs, requireManage } from "./list.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 
 /** The argument of `retryMany` and `cancelMany`. */
@@ -23,7 +26,7 @@ const MAX_ROUNDS = 10;
 export async function retryMatching(runtime: Runtime, filter: BulkFilter): Promise<number> {
   const plannedKeys = new Map<string, string>();
   let count = 0;
-  for await (const records of batches(runtime.store, { ...filter, status: "failed" }, "asc")) {
+  for await (const records of batches(runtime, { ...filter, status: "failed" }, "asc")) {
     count += filter.dryRun
       ? (await planRetries(runtime, records, plannedKeys)).retries.length
       : (await retryJobs(runtime, records)).count;
@@ -38,21 +41,52 @@ export async function cancelMatching(runtime: Runtime, filter: BulkFilter): Prom
   const lastPass = filter.status || filter.dryRun ? [] : (["pending"] as const);
   let count = 0;
   for (const status of [...passes, ...lastPass]) {
-    for await (const records of batches(runtime.store, { ...filter, status }, "desc")) {
+    for await (const records of batches(runtime, { ...filter, status }, "desc")) {
       count += filter.dryRun ? records.length : await cancelBatch(runtime, records, filter.status);
     }
   }
   return count;
 }
 
+/**
+ * Retries one batch of failed Jobs, or cancels one of another status. The caller keeps the position,
+ * so it can show progress and stop, and any replica can serve the next step.
+ */
+export async function bulkStep(
+  runtime: Runtime,
+  query: DashboardFilter &
+    BulkFilter & { readonly asOf: Instant; readonly cursor?: string | undefined },
+): Promise<BulkStep> {
+  const { status, dryRun, cursor, search, error, since, until } = query;
+  const order = status === "failed" ? "asc" : "desc";
+  const step = (count: number, next: JobPosition | undefined): BulkStep => ({
+    count,
+    cursor: next && formatCursor(next),
+    asOf: new Date(query.asOf).toISOString(),
+  });
+  const isIndexed =
+    (search ?? error ?? (status === "failed" ? (since ?? until) : undefined)) === undefined;
+  if (dryRun && isIndexed) {
+    const after = cursor === undefined ? undefined : parseCursor(cursor);
+    const { scan } = selectionOf(runtime, query);
+    const { counts, next } = await requireManage(runtime.store).tally({ ...scan, order, after });
+    return step(sumOf(Object.values(counts), Number), next);
+  }
+  const limit = dryRun ? Infinity : BATCH;
+  const { records, next } = await findJobs(runtime, { ...query, limit }, order);
+  if (dryRun) return step(records.length, next);
+  if (status === "failed") return step((await retryJobs(runtime, records)).count, next);
+  return step(await cancelBatch(runtime, records, status), next);
+}
+
 /** Visits each Job at most once and none newer than the newest at the start, so it always ends. */
 async function* batches(
-  store: Store,
+  runtime: Runtime,
   filter: JobsFilter,
   order: JobScan["order"],
 ): AsyncGenerator<readonly JobRecord[]> {
-  const manage = requireManage(store);
-  const { scan, matches } = selectionOf(filter, store.now());
+  const manage = requireManage(runtime.store);
+  const { scan, matches } = selectionOf(runtime, filter);
   const newest = await manage.scan({ ...scan, hint: undefined, order: "desc", limit: 1 });
   const createdUntil = newest.records[0]?.createdAt;
   if (createdUntil === undefined) return;

@@ -29,7 +29,7 @@ export function manageCalls(ready: () => Promise<Runtime>, onCancelled?: () => v
   return {
     async jobs(query = {}) {
       checkFilter("jobs", query);
-      return listJobs((await ready()).store, query);
+      return listJobs(await ready(), query);
     },
     async counts(options = {}) {
       checkFilter("counts", options);

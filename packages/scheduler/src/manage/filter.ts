@@ -12,10 +12,12 @@ import type { JobStatus } from "@mesh/jobs";
 import { typeError } from "../errors.ts";
 import { groupKeyOf } from "../flow/keys.ts";
 import type { WorkState } from "../jobs/record.ts";
+import type { Runtime } from "../runtime/context.ts";
 import type { JobPosition, JobScan } from "../stores/manage.ts";
 import type { JobRecord } from "../stores/records.ts";
 import { being, check, namespaceOf, whatever } from "../validation/input.ts";
 import { checkOrder, optionalInstantOf, type When } from "../validation/instants.ts";
+import { errorLineOf, errorPatternOf } from "./error-pattern.ts";
 
 /** Selects the Jobs that match every given field. */
 export interface JobsFilter {
@@ -31,6 +33,14 @@ export interface JobsFilter {
   readonly search?: string | undefined;
 }
 
+/** The dashboard's routes take two more fields. */
+export interface DashboardFilter extends JobsFilter {
+  /** The result of `errorPatternOf` for the Job's last error. */
+  readonly error?: string | undefined;
+  /** Excludes Jobs that were created or have failed later. */
+  readonly asOf?: Instant | undefined;
+}
+
 /** A filter, split into what a store's indexes answer and a test for the rest. */
 export interface Selection {
   readonly scan: Omit<JobScan, "order" | "after" | "limit">;
@@ -42,6 +52,7 @@ const text = being(
   "a string of 1 to 1000 characters, without NUL characters",
 );
 const namespace: Check = (value) => void namespaceOf({ namespace: value });
+const anyStatus = oneOf(["pending", "running", "succeeded", "failed", "cancelled"]);
 const FILTER = {
   namespace,
   work: text,
@@ -55,13 +66,20 @@ const FILTER = {
 export const FILTER_FIELDS: Readonly<Record<FilterCall, Readonly<Record<string, Check>>>> = {
   jobs: {
     ...FILTER,
-    status: oneOf(["pending", "running", "succeeded", "failed", "cancelled"]),
+    status: anyStatus,
     cursor: whatever,
     limit: wholeNumber(1, 1000),
   },
   counts: { namespace },
   retryMany: { ...FILTER, status: oneOf(["failed"]), dryRun: flag },
   cancelMany: { ...FILTER, status: oneOf(["pending", "running"]), dryRun: flag },
+};
+
+export const DASHBOARD_FIELDS: Readonly<Record<string, Check>> = {
+  ...FILTER,
+  status: anyStatus,
+  error: text,
+  cursor: whatever,
 };
 
 type FilterCall = "jobs" | "counts" | "retryMany" | "cancelMany";
@@ -77,14 +95,24 @@ export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown):
   check(filter, mapOf({}, FILTER_FIELDS[call]), `${call} received an invalid filter`);
 }
 
-export function selectionOf(filter: JobsFilter, now: Instant): Selection {
-  const { work, status, group } = filter;
+export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilter): Selection {
+  const { work, status, group, error, asOf } = filter;
+  const now = asOf ?? store.now();
   const since = optionalInstantOf(filter.since, "since", now);
-  const until = optionalInstantOf(filter.until, "until", now);
-  checkOrder({ since, until }, "since", "until");
+  const given = optionalInstantOf(filter.until, "until", now);
+  checkOrder({ since, until: given }, "since", "until");
+  const until = asOf === undefined ? given : Math.min(asOf, given ?? asOf);
   const search = filter.search?.toLowerCase();
   const usesFailureTime = status === "failed" && (since ?? until) !== undefined;
   const isInSpan = (at: Instant): boolean => at >= (since ?? at) && at <= (until ?? at);
+  const hasText = (shown: JobRecord): boolean =>
+    (search === undefined || contains(shown, search)) &&
+    (error === undefined || errorPatternOf(errorLineOf(storedState(shown))) === error);
+  const showsText = (record: JobRecord): boolean => {
+    if (redactor === undefined || (search ?? error) === undefined) return hasText(record);
+    // Redacting is slower than searching.
+    return (search === undefined || contains(record, search)) && hasText(redactor.job(record));
+  };
   return {
     scan: {
       // A group's key contains its namespace.
@@ -94,11 +122,12 @@ export function selectionOf(filter: JobsFilter, now: Instant): Selection {
       status,
       createdSince: usesFailureTime ? undefined : since,
       createdUntil: until,
-      hint: filter.search && hintOf(filter.search),
+      // The store matches hidden fields too, which would show in how far a search gets.
+      hint: redactor ? undefined : filter.search && hintOf(filter.search),
     },
     matches: (record) =>
       (!usesFailureTime || isInSpan(storedState(record).job?.completedAt ?? record.createdAt)) &&
-      (search === undefined || contains(record, search)),
+      showsText(record),
   };
 }
 
@@ -109,7 +138,8 @@ function hintOf(search: string): string | undefined {
 }
 
 /** Not validated, which is several times faster than `readJob`. */
-const storedState = ({ history = "{}" }: JobRecord): Partial<WorkState> => JSON.parse(history);
+export const storedState = ({ history = "{}" }: JobRecord): Partial<WorkState> =>
+  JSON.parse(history);
 
 function contains(record: JobRecord, search: string): boolean {
   const input = JSON.stringify(JSON.parse(record.spec).input)?.toLowerCase() ?? "";

@@ -1,9 +1,12 @@
 import type { JobStatus } from "@mesh/jobs";
 import { typeError } from "../errors.ts";
 import { type JobDetails, jobDetails } from "../queries/why.ts";
-import type { ManageStore } from "../stores/manage.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { sumOf } from "../runtime/lists.ts";
+import type { JobScan, ManageStore, ScannedJobs } from "../stores/manage.ts";
 import type { JobRecord } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
+import type { DashboardFilter } from "./filter.ts";
 import { formatCursor, type JobsFilter, parseCursor, selectionOf } from "./filter.ts";
 
 /** The argument of `jobs`. */
@@ -26,30 +29,62 @@ export interface JobsPage {
 /** The number of stored Jobs by handler name and status. Handlers without Jobs are absent. */
 export type JobCounts = Readonly<Record<string, Readonly<Record<JobStatus, number>>>>;
 
-/** How many more Jobs a page reads if the store's first candidates do not fill it. */
+/** How much more is read if the store's first candidates do not fill the page. */
 const EXTRA_CANDIDATES = 3_000;
+const EXTRA_BYTES = 8_000_000;
 
-export async function listJobs(store: Store, query: JobsQuery): Promise<JobsPage> {
-  const { cursor, limit = 100 } = query;
-  const { scan, matches } = selectionOf(query, store.now());
+export const NO_JOBS: JobCounts[string] = {
+  pending: 0,
+  running: 0,
+  succeeded: 0,
+  failed: 0,
+  cancelled: 0,
+};
+
+export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<JobsPage> {
+  const { limit = 100 } = query;
+  const { records, next } = await findJobs(runtime, { ...query, limit });
+  const items = records.map((record) => listedJob(runtime.redactor?.job(record) ?? record));
+  if (next === undefined) return { items };
+  return { items, cursor: formatCursor(next), ...(items.length < limit && { isPartial: true }) };
+}
+
+/** Matching Jobs, unredacted, from a bounded read. A `limit` of `Infinity` returns all it finds. */
+export async function findJobs(
+  runtime: Runtime,
+  query: DashboardFilter & { readonly cursor?: string | undefined; readonly limit: number },
+  order: JobScan["order"] = "desc",
+): Promise<ScannedJobs> {
+  const { cursor, limit } = query;
+  const { scan, matches } = selectionOf(runtime, query);
   const found: JobRecord[] = [];
   let after = cursor === undefined ? undefined : parseCursor(cursor);
-  for (const size of [limit + 1, EXTRA_CANDIDATES]) {
-    const page = await requireManage(store).scan({ ...scan, order: "desc", after, limit: size });
+  let size = Number.isFinite(limit) ? limit + 1 : 100;
+  for (let round = 0; round < 2; round += 1) {
+    const page = await requireManage(runtime.store).scan({ ...scan, order, after, limit: size });
     found.push(...page.records.filter(matches));
     after = found.length > limit ? found[limit - 1] : page.next;
     if (found.length > limit || page.records.length < size) break;
+    const bytes = sumOf(
+      page.records,
+      ({ spec, history = "", result = "" }) => spec.length + history.length + result.length,
+    );
+    size = Math.min(EXTRA_CANDIDATES, Math.ceil((EXTRA_BYTES * size) / bytes));
   }
-  const items = found.slice(0, limit).map(listedJob);
-  if (after === undefined) return { items };
-  return { items, cursor: formatCursor(after), ...(items.length < limit && { isPartial: true }) };
+  return { records: found.slice(0, limit), next: after };
+}
+
+export function sumCounts(all: readonly JobCounts[string][]): JobCounts[string] {
+  const sum = { ...NO_JOBS };
+  for (const status of Object.keys(sum) as JobStatus[])
+    sum[status] = sumOf(all, (one) => one[status]);
+  return sum;
 }
 
 export async function countJobs(store: Store, namespace: string | undefined): Promise<JobCounts> {
-  const none = { pending: 0, running: 0, succeeded: 0, failed: 0, cancelled: 0 };
   const counts = new Map<string, JobCounts[string]>();
   for (const { work, status, count } of await requireManage(store).count(namespace)) {
-    counts.set(work, { ...(counts.get(work) ?? none), [status]: count });
+    counts.set(work, { ...(counts.get(work) ?? NO_JOBS), [status]: count });
   }
   return Object.fromEntries([...counts].sort(([a], [b]) => (a < b ? -1 : 1)));
 }

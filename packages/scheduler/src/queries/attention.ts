@@ -9,6 +9,7 @@ import type { ListedRun, RunCount, RunFilter, Steps } from "../stores/filters.ts
 import type { JobKey, JobRecord } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
+import { cached } from "./cache.ts";
 import { isoText, type Naming, summaryOf } from "./jobs.ts";
 
 // What the page shows that no single call of a scheduler answers.
@@ -19,44 +20,9 @@ const DAY = 86_400_000;
 const SHOWN = 1_000;
 const LOOKED_AT = 20;
 
-/**
- * Pages that ask for the same get the same answer, for ten times as long as it takes to find it. So
- * however many pages there are, or how long a history is, no question costs a service more than a
- * tenth of its time.
- */
-const SHARED = 10;
-
-interface Shared {
-  readonly answer: Promise<unknown>;
-  until: number;
-}
-
-const lately = new WeakMap<Runtime, Map<string, Shared>>();
-
-function share<T>(runtime: Runtime, question: string, find: () => Promise<T>): Promise<T> {
-  const all = lately.get(runtime) ?? new Map<string, Shared>();
-  lately.set(runtime, all);
-  const begin = performance.now();
-  for (const [key, { until }] of all) if (until <= begin) all.delete(key);
-  const known = all.get(question);
-  if (known !== undefined) return known.answer as Promise<T>;
-  const answer = find();
-  const shared: Shared = { answer, until: Number.POSITIVE_INFINITY };
-  all.set(question, shared);
-  const end = (): void => {
-    const now = performance.now();
-    shared.until = now + SHARED * (now - begin);
-  };
-  answer.then(end, () => all.delete(question));
-  return answer;
-}
-
-/** After a change from the page, its next look must show it. */
-export const forgetShared = (runtime: Runtime): void => void lately.delete(runtime);
-
 /** What a person has to look at: last runs that failed, occurrences that nobody started. */
 export const attentionOf = (runtime: Runtime, naming: Naming): Promise<readonly Attention[]> =>
-  share(runtime, "attention", () => findAttention(runtime, naming));
+  cached(runtime, "attention", () => findAttention(runtime, naming));
 
 async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly Attention[]> {
   const { store } = runtime;
@@ -240,7 +206,7 @@ export const stripsOf = (
   uids: readonly string[],
   steps: Steps,
 ): Promise<Strips> =>
-  share(runtime, JSON.stringify([uids, steps]), () => findStrips(runtime, uids, steps));
+  cached(runtime, JSON.stringify([uids, steps]), () => findStrips(runtime, uids, steps));
 
 /** How many schedules are counted at a time: others get their turn in between. */
 const TOGETHER = 4;

@@ -2,6 +2,7 @@ import { scheduleOfRun } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
 import type { At, Attempt, JobPage, JobRow } from "@mesh/views";
+import type { WorkSpec } from "../jobs/record.ts";
 import { factsOf, readJob, type WorkState } from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobFilter } from "../stores/filters.ts";
@@ -90,10 +91,11 @@ export async function jobRows(
   return [...all.values()].map((job) => jobRow(job, naming));
 }
 
-function jobRow(record: JobRecord, naming: Naming): JobRow {
+export function jobRow(record: JobRecord, naming: Naming): JobRow {
   const { namespace, id, createdAt } = record;
   const { scheduledAt, startAt } = factsOf(record);
   const { attempts = 0, message, startedAt, endedAt } = summaryOf(record);
+  const { group, priority } = JSON.parse(record.spec) as WorkSpec;
   return {
     namespace,
     id,
@@ -107,6 +109,9 @@ function jobRow(record: JobRecord, naming: Naming): JobRow {
     startAt: isoIfKnown(startAt),
     occurrenceAt: isoIfKnown(scheduledAt),
     message: message || undefined,
+    group,
+    priority,
+    dueAt: record.worker === undefined ? isoIfKnown(record.dueAt) : undefined,
   };
 }
 
@@ -117,7 +122,14 @@ export async function jobPage(
   key: JobKey,
 ): Promise<JobPage | undefined> {
   const [record] = await runtime.store.loadJobs([key]);
-  if (record === undefined) return undefined;
+  return record && pageOfJob(runtime, naming, record);
+}
+
+export async function pageOfJob(
+  runtime: Runtime,
+  naming: Naming,
+  record: JobRecord,
+): Promise<JobPage> {
   const row = jobRow(record, naming);
   const state = readJob(record);
   const { input, backoffLimit } = state.job.spec;

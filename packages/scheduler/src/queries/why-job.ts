@@ -1,4 +1,4 @@
-import type { FlowLimits, WaitReason } from "@mesh/concurrency";
+import type { FlowLimits, WaitFacts, WaitReason } from "@mesh/concurrency";
 import { decideWait } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { readUsage } from "../flow/claim.ts";
@@ -7,7 +7,7 @@ import { NO_GROUP } from "../flow/keys.ts";
 import { decideForJob } from "../jobs/dependencies.ts";
 import { factsOf, flowOf, readJob } from "../jobs/record.ts";
 import { groupBy } from "../runtime/lists.ts";
-import type { WorkPause } from "../stores/flow.ts";
+import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
 import type { JobKey, JobRecord } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
@@ -64,11 +64,7 @@ export async function explainJobWait(
             : "debounced",
     isBehindInGroup: ahead.inGroup !== undefined,
     isBehindSameKey: ahead.sameKey !== undefined,
-    workers: workers.map(({ id, concurrency }) => {
-      const held = byWorker.get(id) ?? [];
-      const running = held.filter((lease) => lease.work === work).length;
-      return { freeSlots: concurrency - held.length, running };
-    }),
+    workers: slotsFor(work, workers, byWorker),
   });
   if (reason === "ready" && (record.reservedUntil ?? now) > now) {
     const message = `${id} was prefetched; if that worker has died, it waits for the lease to end`;
@@ -103,6 +99,21 @@ export async function explainJobWait(
     ...(until !== undefined && { until: new Date(until) }),
     ...(blockedBy.length > 0 && { blockedBy }),
   };
+}
+
+/** The free slots of each worker that has the handler, and how many of its attempts it runs. */
+export function slotsFor(
+  work: string,
+  workers: readonly WorkerRecord[],
+  leasesByWorker: ReadonlyMap<string, readonly LeasedJob[]>,
+): WaitFacts["workers"] {
+  return workers
+    .filter(({ works }) => works.includes(work))
+    .map(({ id, concurrency }) => {
+      const held = leasesByWorker.get(id) ?? [];
+      const running = held.filter((lease) => lease.work === work).length;
+      return { freeSlots: concurrency - held.length, running };
+    });
 }
 
 async function explainDependencies(store: Store, record: JobRecord): Promise<JobWait> {

@@ -2,7 +2,8 @@ import type { ZoneSource } from "@mesh/cron";
 import type { SchedulerEvent } from "../events.ts";
 import type { Definitions } from "../flow/definitions.ts";
 import type { Retention } from "../jobs/writes.ts";
-import type { KeptRecords } from "../stores/records.ts";
+import type { Redactor } from "../manage/redactor.ts";
+import type { JobRecord, KeptRecords } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
 import type { Around } from "../worker/handler.ts";
 
@@ -21,6 +22,9 @@ export interface Runtime {
   readonly newId: () => string;
   /** The passes that failed when they last ran: together they are one outage of the store. */
   readonly failing: Set<unknown>;
+  readonly recorder?: Recorder | undefined;
+  /** Present for requests to a dashboard that hides fields. */
+  readonly redactor?: Redactor | undefined;
   /** Present where OpenTelemetry is installed. */
   readonly telemetry?: Telemetry | undefined;
 }
@@ -32,4 +36,15 @@ export interface Telemetry {
   /** Makes one span of each attempt. */
   readonly around: Around;
   count(event: SchedulerEvent): void;
+  /** Reports the queue's gauges until the returned function is called. */
+  observe?(runtime: Runtime): () => void;
+}
+
+/** Counts in memory what this process does, so that the charts cost a Job no write. */
+export interface Recorder {
+  started(record: JobRecord): void;
+  ended(record: JobRecord, runMs: number): void;
+  count(event: SchedulerEvent): void;
+  /** Adds the counts to the stored roll-ups. After an error they are kept for the next call. */
+  flush(): Promise<void>;
 }

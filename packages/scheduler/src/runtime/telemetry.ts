@@ -1,6 +1,14 @@
-import type { Attributes, Link, MeterProvider } from "@opentelemetry/api";
+import type {
+  Attributes,
+  BatchObservableResult,
+  Link,
+  Meter,
+  MeterProvider,
+  Observable,
+} from "@opentelemetry/api";
 import type { SchedulerEvent } from "../events.ts";
-import { factsOf } from "../jobs/record.ts";
+import { factsOf, waitMsOf } from "../jobs/record.ts";
+import { GAUGES, readGauges } from "../monitor/gauges.ts";
 import type { JobRecord } from "../stores/records.ts";
 import type { WorkContext } from "../worker/handler.ts";
 import { messageOf, summaryOf } from "../worker/thrown.ts";
@@ -71,6 +79,7 @@ function telemetryOf({
         attributes: attributesOf(context, record),
       };
       return trace.getTracer(NAME).startActiveSpan(`work ${record.work}`, options, async (span) => {
+        meters().wait.record(waitMsOf(record) / 1000, { "mesh.work": record.work });
         const began = performance.now();
         let outcome = "failed";
         try {
@@ -89,11 +98,44 @@ function telemetryOf({
         }
       });
     },
+    observe(runtime) {
+      let { meter } = meters();
+      let end = observeGauges(meter, runtime);
+      // An SDK may be set up later, while no Job runs.
+      const timer = setInterval(() => {
+        if (meters().meter === meter) return;
+        end();
+        meter = meters().meter;
+        end = observeGauges(meter, runtime);
+      }, 1_000).unref();
+      return () => {
+        clearInterval(timer);
+        end();
+      };
+    },
     count({ type, work }) {
       if (!hasMetrics()) return;
       meters().events.add(1, { "mesh.event": type, ...(work && { "mesh.work": work }) });
     },
   };
+}
+
+/** The store is read only when an SDK collects. Returns the function that ends this. */
+function observeGauges(meter: Meter, runtime: Runtime): () => void {
+  const gauges = new Map(
+    Object.entries(GAUGES).map(([name, options]) => [
+      name,
+      meter.createObservableGauge(name, options),
+    ]),
+  );
+  const collect = async (result: BatchObservableResult): Promise<void> => {
+    for (const { name, value, labels } of await readGauges(runtime)) {
+      const attributes = Object.entries(labels).map(([label, text]) => [`mesh.${label}`, text]);
+      result.observe(gauges.get(name) as Observable, value, Object.fromEntries(attributes));
+    }
+  };
+  meter.addBatchObservableCallback(collect, [...gauges.values()]);
+  return () => meter.removeBatchObservableCallback(collect, [...gauges.values()]);
 }
 
 /** An SDK may be set up after the scheduler; meters of before would stay silent. */
@@ -110,6 +152,10 @@ function metersOf(current: () => MeterProvider) {
       provider,
       meter,
       events: meter.createCounter("mesh.events", events),
+      wait: meter.createHistogram("mesh.attempt.wait", {
+        ...duration,
+        description: "How long attempts waited to start",
+      }),
       duration: meter.createHistogram("mesh.attempt.duration", duration),
     };
   };

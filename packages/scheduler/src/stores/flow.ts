@@ -115,6 +115,10 @@ export interface FlowStore {
   handlers(transaction?: unknown): Promise<readonly HandlerRecord[]>;
   saveHandlers(handlers: readonly HandlerRecord[]): Promise<void>;
   setPause(scope: Scope, pause: WorkPause | undefined): Promise<void>;
+  /** The pauses that have not ended. */
+  pauses(): Promise<readonly (Scope & WorkPause)[]>;
+  /** The starts that count against the handler's rate limit now. */
+  starts(work: string): Promise<readonly RateStarts[]>;
   leases(): Promise<readonly LeasedJob[]>;
   /** The workers whose heartbeat has not expired, the oldest first. */
   workers(): Promise<readonly WorkerRecord[]>;

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
+import { groupKeyOf } from "../flow/keys.ts";
 import type { JobRecord } from "./records.ts";
 
 /** The part of a store that lists and counts Jobs. */
@@ -8,6 +9,11 @@ export interface ManageStore {
   count(namespace: string | undefined): Promise<readonly StatusCount[]>;
   /** Jobs in the order of their positions. */
   scan(query: JobScan): Promise<ScannedJobs>;
+  /** Counts a bounded number of Jobs by status. `next` is set if it has reached that bound. */
+  tally(query: Omit<JobScan, "hint" | "limit">): Promise<{
+    readonly counts: Partial<Record<JobStatus, number>>;
+    readonly next?: JobPosition | undefined;
+  }>;
 }
 
 export interface StatusCount {
@@ -38,4 +44,16 @@ export interface ScannedJobs {
   readonly records: readonly JobRecord[];
   /** Where to continue. Set with fewer than `limit` records if a search has reached its bound. */
   readonly next?: JobPosition | undefined;
+}
+
+/** Whether the Job meets the conditions of a scan, apart from its hint and position. */
+export function isInScan(job: JobRecord, query: Partial<JobScan>): boolean {
+  const { groupKey, createdSince = -Infinity, createdUntil = Infinity } = query;
+  const fields = ["namespace", "work", "status"] as const;
+  return (
+    fields.every((field) => query[field] === undefined || query[field] === job[field]) &&
+    job.createdAt >= createdSince &&
+    job.createdAt <= createdUntil &&
+    (groupKey === undefined || groupKey === groupKeyOf(job.namespace, JSON.parse(job.spec).group))
+  );
 }

@@ -11,6 +11,7 @@ import type {
 import type { FlowStore } from "./flow.ts";
 import type { JobDataStore } from "./job-data.ts";
 import type { ManageStore } from "./manage.ts";
+import type { MonitorStore } from "./monitor.ts";
 import type { News, StoreWarning } from "./notifications.ts";
 import type {
   EditResult,
@@ -38,6 +39,7 @@ export interface Store {
   readonly flow?: FlowStore | undefined;
   /** Needed by `jobs`, `counts`, `retryMany` and `cancelMany`. */
   readonly manage?: ManageStore | undefined;
+  readonly monitor?: MonitorStore | undefined;
   readonly jobData?: JobDataStore | undefined;
   /** Creates or migrates the tables. Refuses those of a newer release. */
   open(): Promise<void>;

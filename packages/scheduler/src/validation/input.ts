@@ -70,6 +70,14 @@ const handlers: Check = (value, pointer, problems) => {
 const days = numberFrom(0, 100_000);
 const seconds = numberFrom(0.1, 1_000_000);
 
+const fieldPath = being(
+  (value) =>
+    typeof value === "string" &&
+    value.length <= 200 &&
+    value.split(".").every((name) => /^(?!\d+$|\$$|\s)[^*[\],]+(?<!\s)$/.test(name)),
+  'a field name or path without wildcards or indexes, such as "password" or "card.number"',
+);
+
 const optionsShape = mapOf(
   {
     store: being(hasCall("claimJobs"), "what postgresStore(pool) or sqliteStore(file) returns"),
@@ -79,6 +87,7 @@ const optionsShape = mapOf(
     middleware: listOf(callable),
     authorize: callable,
     title: nameUpTo(100),
+    redact: listOf(fieldPath),
     onEvent: callable,
     keepDays: mapOf({}, { jobs: days, ledger: days, evidence: days }),
     leaseSeconds: seconds,

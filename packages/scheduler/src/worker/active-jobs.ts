@@ -40,6 +40,7 @@ export function startAttempt(
   worker.busy += 1;
   worker.countStarted += 1;
   worker.progressAt = startedAt;
+  worker.runtime.recorder?.started(record);
   if (spec.activeDeadlineSeconds || spec.attemptDeadlineSeconds) watchDeadline(worker, attempt);
   const handler = worker.handlers.get(record.work) as Handler;
   const signal = (): AbortSignal => signalOf(attempt);
@@ -59,7 +60,9 @@ function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
   attempt.ending = ending;
   clearTimers(attempt);
   worker.busy -= 1;
-  recordAttempt(worker.pace, attempt.record, performance.now() - attempt.startedAt);
+  const runMs = performance.now() - attempt.startedAt;
+  recordAttempt(worker.pace, attempt.record, runMs);
+  worker.runtime.recorder?.ended(attempt.record, runMs);
   if (isFirstSuccess(attempt, ending)) worker.succeed(attempt);
   else void storeEnding(worker, attempt, ending);
   // The next attempt can start while this ending is stored.

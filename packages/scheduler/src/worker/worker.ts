@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
 import { sendEvents } from "../jobs/transitions.ts";
+import { startFlushing } from "../monitor/recorder.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
@@ -97,6 +98,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       loop.wake();
     });
   const beats = startLoop(runtime, () => listed.then(presence.beat));
+  const rollups = startFlushing(runtime);
   const reclaims = startLoop(runtime, reclaimer(worker));
   const stalls = startLoop(runtime, stallWatcher(worker));
   const renewals = startLoop(runtime, () => renewLeases(worker));
@@ -108,7 +110,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       clearInterval(heartbeat);
       clearInterval(watch);
     });
-    await Promise.all([renewals.stop(), beats.stop().then(presence.leave)]);
+    await Promise.all([renewals.stop(), beats.stop().then(presence.leave), rollups.stop()]);
   };
   let stopped: Promise<void> | undefined;
   let markAborted = (): void => undefined;

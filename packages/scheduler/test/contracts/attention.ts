@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import { runtimeOf } from "../../src/open-runtime.ts";
-import { attentionOf, forgetShared, stripsOf } from "../../src/queries/attention.ts";
+import { attentionOf, stripsOf } from "../../src/queries/attention.ts";
+import { clearCache } from "../../src/queries/cache.ts";
 import { jobPage, jobRows, PLAIN } from "../../src/queries/jobs.ts";
 import { applySchedule, resume, suspend } from "../../src/schedules/manage.ts";
 import { backfill, doAgain, repeatJob, withoutRun } from "../../src/schedules/manual-runs.ts";
@@ -49,7 +50,7 @@ export function overviewContract(name: string, make: () => Promise<StoreUnderTes
         );
       };
       const attention = async () => {
-        forgetShared(runtime);
+        clearCache(runtime);
         const all = await attentionOf(runtime, PLAIN);
         return all
           .filter((one) => one.namespace === namespace)

@@ -115,6 +115,9 @@ export function memoryFlow(
         else pauses.set(key, { ...scope, ...pause });
         notify("jobs");
       },
+      pauses: async () => [...pauses.values()].filter(({ until }) => until > now()),
+      starts: async (work) =>
+        [...starts].filter((one) => one.work === work && one.expiresAt > now()),
       leases: async () =>
         [...jobs.values()]
           .filter(isLeased)

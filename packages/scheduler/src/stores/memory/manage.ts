@@ -1,6 +1,7 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { groupKeyOf } from "../../flow/keys.ts";
-import type { JobPosition, JobScan, ManageStore, StatusCount } from "../manage.ts";
+import { groupBy } from "../../runtime/lists.ts";
+import type { JobPosition, ManageStore, StatusCount } from "../manage.ts";
+import { isInScan } from "../manage.ts";
 import type { JobRecord } from "../records.ts";
 import type { Tables } from "./tables.ts";
 
@@ -16,11 +17,16 @@ export function memoryManage({ jobs }: Tables): ManageStore {
       }
       return [...counts.values()];
     },
+    async tally(query) {
+      const { records } = await this.scan({ ...query, limit: Infinity });
+      const byStatus = [...groupBy(records, ({ status }) => status)];
+      return { counts: Object.fromEntries(byStatus.map(([status, own]) => [status, own.length])) };
+    },
     async scan(query) {
       const { after, limit } = query;
       const sign = query.order === "asc" ? 1 : -1;
       const records = [...jobs.values()]
-        .filter((job) => matches(job, query) && (!after || sign * byPosition(job, after) > 0))
+        .filter((job) => isInScan(job, query) && (!after || sign * byPosition(job, after) > 0))
         .sort((a, b) => sign * byPosition(a, b))
         .slice(0, limit);
       return { records, next: records[limit - 1] };
@@ -36,17 +42,6 @@ export function isKeyTaken(jobs: Tables["jobs"], { work, flow }: JobRecord): boo
       job.work === work &&
       job.flow?.uniqueKey === flow.uniqueKey &&
       !isTerminalJob(job.status as JobStatus),
-  );
-}
-
-function matches(job: JobRecord, query: JobScan): boolean {
-  const { groupKey, createdSince = -Infinity, createdUntil = Infinity } = query;
-  const fields = ["namespace", "work", "status"] as const;
-  return (
-    fields.every((field) => query[field] === undefined || query[field] === job[field]) &&
-    job.createdAt >= createdSince &&
-    job.createdAt <= createdUntil &&
-    (groupKey === undefined || groupKey === groupKeyOf(job.namespace, JSON.parse(job.spec).group))
   );
 }
 

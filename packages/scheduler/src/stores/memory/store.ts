@@ -20,6 +20,7 @@ import { memoryFlow } from "./flow.ts";
 import { memoryJobData, removeJobData } from "./job-data.ts";
 import { listMethods } from "./lists.ts";
 import { isKeyTaken, memoryManage } from "./manage.ts";
+import { memoryMonitor } from "./monitor.ts";
 import type { Tables } from "./tables.ts";
 
 /** An in-memory store for tests. It ignores a caller's transaction. */
@@ -68,6 +69,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (ne
   const { flow, insertJobs, claimJobs, nextDueAt } = memoryFlow({ jobs, ...tables }, now, notify);
   return {
     flow,
+    monitor: memoryMonitor(jobs, flow, now),
     insertJobs,
     claimJobs,
     loadJobs: async (keys) => keys.flatMap((key) => jobs.get(keyText(key)) ?? []),

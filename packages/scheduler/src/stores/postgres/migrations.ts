@@ -7,6 +7,7 @@ import { flowControl } from "./migrations/005-flow-control.ts";
 import { jobCounts } from "./migrations/006-job-counts.ts";
 import { jobData } from "./migrations/007-job-data.ts";
 import { scheduleKeys } from "./migrations/008-schedule-keys.ts";
+import { rollups } from "./migrations/009-rollups.ts";
 import { quote } from "./names.ts";
 
 /** Append only: a released migration never changes. Each is given the quoted schema name. */
@@ -19,6 +20,7 @@ const MIGRATIONS = [
   jobCounts,
   jobData,
   scheduleKeys,
+  rollups,
 ];
 
 /** The migrations of the scheduler's tables in `schema`. */

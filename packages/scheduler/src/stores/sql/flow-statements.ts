@@ -25,12 +25,7 @@ export function flowStatements(dialect: Dialect) {
   const among = (query: string): string =>
     isPostgres ? `= any(array(${query}))` : `in (${query})`;
   const waiting = "due_at is not null and worker is null";
-  /** Of the Job `c`: one with its debounce key that runs, or is earlier and unfinished. */
-  const sameKeyAhead = `select o.id from ${jobs} o
-    where o.work = c.work and o.debounce_key = c.debounce_key and o.id <> c.id
-      and coalesce(o.due_at, o.lease_expires_at) is not null
-      and (o.${seq} < c.${seq} or o.lease_expires_at is not null)
-    limit 1`;
+  const sameKeyAhead = sameKeyAheadOf(dialect);
   const firstOfGroup = (column: string, work: string, groupKey: string): string =>
     `select ${column} from ${jobs}
       where work = ${work} and group_key = ${groupKey} and group_key <> '' and ${waiting}
@@ -176,6 +171,18 @@ export function flowStatements(dialect: Dialect) {
 
     resume: `delete from ${table("work_pauses")} where work = $1 and group_key = $2`,
 
+    /** $1 is now. */
+    allPauses: `select work, group_key as "groupKey", until_at as until, reason
+      from ${table("work_pauses")}
+      where until_at > $1
+      order by work, group_key`,
+
+    /** $1 is the handler, $2 now. */
+    allStarts: `select group_key as "groupKey", sum(count) as count, min(expires_at) as "expiresAt"
+      from ${table("rate_starts")}
+      where work = $1 and expires_at > $2
+      group by group_key`,
+
     leases: `select namespace, id, work, group_key as "groupKey", worker from ${jobs}
       where lease_expires_at is not null
       order by work, lease_expires_at`,
@@ -199,4 +206,14 @@ export function flowStatements(dialect: Dialect) {
       `delete from ${table("rate_starts")} where expires_at <= $1`,
     ],
   };
+}
+
+/** Of the Job `c`: one with its debounce key that runs, or is earlier and unfinished. */
+export function sameKeyAheadOf({ table, isPostgres }: Dialect): string {
+  const seq = isPostgres ? "seq" : "rowid";
+  return `select o.id from ${table("jobs")} o
+    where o.work = c.work and o.debounce_key = c.debounce_key and o.id <> c.id
+      and coalesce(o.due_at, o.lease_expires_at) is not null
+      and (o.${seq} < c.${seq} or o.lease_expires_at is not null)
+    limit 1`;
 }

@@ -7,6 +7,7 @@ import type {
   HandlerRecord,
   LeasedJob,
   RateStarts,
+  Scope,
   WorkerRecord,
   WorkPause,
 } from "../flow.ts";
@@ -74,6 +75,12 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
       else await run(sql.pause, [work, groupKey, pause.until, pause.reason ?? null]);
       await database.notify("jobs");
     },
+    pauses: async () =>
+      (await run(sql.allPauses, [now()])).map(
+        (row) => ({ ...row, reason: row.reason ?? undefined }) as Scope & WorkPause,
+      ),
+    starts: async (work) =>
+      (await run(sql.allStarts, [work, now()])) as unknown as readonly RateStarts[],
     leases: async () => (await run(sql.leases, [])) as unknown as readonly LeasedJob[],
     workers: async () =>
       (await run(sql.workers, [now()])).map(

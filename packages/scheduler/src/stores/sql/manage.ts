@@ -1,3 +1,4 @@
+import { sumOf } from "../../runtime/lists.ts";
 import type { JobPosition, JobScan, ManageStore, StatusCount } from "../manage.ts";
 import { INDEX_ORDER } from "../postgres/session.ts";
 import { type ManageSources, SQLITE_SOURCES } from "../sqlite/manage-sources.ts";
@@ -24,6 +25,17 @@ export function sqlManage(database: Database): ManageStore {
   return {
     count: async (namespace) =>
       (await run(...countJobs(database, namespace))) as unknown as readonly StatusCount[],
+    async tally(conditions) {
+      const query = { ...conditions, limit: SEARCHED_JOBS };
+      const dialect = await withJobSource(database, query);
+      const [jobs, values] = selectInOrder(dialect, query, { columns: "status", offset: 0 });
+      const text = `select status, count(*) as count from (${jobs}) j group by status ${INDEX_ORDER}`;
+      const rows = (await run(text, values)) as unknown as readonly StatusCount[];
+      const isFull = sumOf(rows, ({ count }) => count) === SEARCHED_JOBS;
+      const [next] = isFull ? await run(...endOfSearch(dialect, query)) : [];
+      const counts = Object.fromEntries(rows.map(({ status, count }) => [status, count]));
+      return { counts, next: next as JobPosition | undefined };
+    },
     async scan(query) {
       const dialect = await withJobSource(database, query);
       const [row] = query.hint === undefined ? [] : await run(...endOfSearch(dialect, query));

@@ -8,6 +8,7 @@ import type { JobDriver } from "./jobs.ts";
 import { jobMethods } from "./jobs.ts";
 import { listMethods } from "./lists.ts";
 import { sqlManage } from "./manage.ts";
+import { sqlMonitor } from "./monitor.ts";
 import { pauseMethods } from "./pauses.ts";
 import { retentionMethods } from "./retention.ts";
 import { scheduleSyncCalls } from "./schedule-sync.ts";
@@ -58,6 +59,7 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     ...assignmentMethods(database),
     ...retentionMethods(database),
     ...schedules,
+    monitor: sqlMonitor(database),
     manage: sqlManage(database),
     ...scheduleSyncCalls(database),
     ...listMethods(database),

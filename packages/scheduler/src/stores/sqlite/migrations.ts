@@ -7,6 +7,7 @@ import { flowControl } from "./migrations/005-flow-control.ts";
 import { jobCounts } from "./migrations/006-job-counts.ts";
 import { jobData } from "./migrations/007-job-data.ts";
 import { scheduleKeys } from "./migrations/008-schedule-keys.ts";
+import { rollups } from "./migrations/009-rollups.ts";
 
 /** Append only: a released migration never changes. */
 export const MIGRATIONS: readonly Migration[] = [
@@ -18,4 +19,5 @@ export const MIGRATIONS: readonly Migration[] = [
   jobCounts,
   jobData,
   scheduleKeys,
+  rollups,
 ];

@@ -1,0 +1,88 @@
+import { flowCalls } from "../flow/client.ts";
+import { manageCalls } from "../manage/client.ts";
+import { createRedactor, type Redactor } from "../manage/redactor.ts";
+import type { SchedulerOptions } from "../options.ts";
+import { PLAIN } from "../queries/jobs.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { scheduleCalls } from "../schedules/client.ts";
+import type { Store } from "../stores/store.ts";
+import { type PageHandler, pageHandler } from "./handler.ts";
+import { LIST_ROUTES } from "./list-routes.ts";
+import { queueRoutes } from "./queue-routes.ts";
+import type { ApiParts } from "./routes.ts";
+
+/** What the handler needs from its scheduler. */
+interface Service {
+  readonly open: () => Promise<Runtime>;
+  readonly works: readonly string[];
+  readonly cancel: ApiParts["calls"]["cancel"];
+  readonly onCancelled: () => void;
+}
+
+/** The dashboard of `createScheduler`. */
+export function serviceHandler(
+  { open, works, cancel, onCancelled }: Service,
+  {
+    title = "Mesh",
+    authorize,
+    redact = [],
+  }: Pick<SchedulerOptions, "title" | "authorize" | "redact">,
+): PageHandler {
+  const partsOf = (adapt: (runtime: Runtime) => Runtime): ApiParts => {
+    let adapted: Runtime | undefined;
+    const ready = async (): Promise<Runtime> => {
+      const runtime = await open();
+      adapted ??= adapt(runtime);
+      return adapted;
+    };
+    const calls = { ...manageCalls(ready, onCancelled), ...flowCalls(ready) };
+    return {
+      ready,
+      calls: { ...scheduleCalls(ready, works), cancel },
+      naming: PLAIN,
+      about: { title, parts: [], hasQueue: true },
+      more: [...LIST_ROUTES, ...queueRoutes(calls, onCancelled)],
+    };
+  };
+  if (redact.length === 0)
+    return pageHandler(
+      partsOf((runtime) => runtime),
+      authorize,
+    );
+  // A GET route sees only redacted data. A POST route needs the real Job to retry or rerun it.
+  const redactor = createRedactor(redact);
+  const reader = partsOf((runtime) => ({
+    ...runtime,
+    redactor,
+    store: redactedStore(runtime.store, redactor),
+  }));
+  const writer = partsOf((runtime) => ({ ...runtime, redactor }));
+  return pageHandler(reader, authorize, writer);
+}
+
+/** `manage.scan` is left out: its callers discard most Jobs, and redact only the rest. */
+function redactedStore(store: Store, redactor: Redactor): Store {
+  const { jobData } = store;
+  return {
+    ...store,
+    loadJobs: async (keys) => (await store.loadJobs(keys)).map(redactor.job),
+    listJobs: async (filter) => (await store.listJobs(filter)).map(redactor.job),
+    listRuns: async (filter) =>
+      (await store.listRuns(filter)).map((run) => ({
+        ...run,
+        job: run.job && redactor.job(run.job),
+      })),
+    listSchedules: async (filter) =>
+      (await store.listSchedules(filter)).map((one) => ({
+        ...one,
+        template: redactor.template(one.template),
+      })),
+    jobData: jobData && {
+      ...jobData,
+      async read(job) {
+        const [stored] = await store.loadJobs([job]);
+        return stored ? redactor.entries(stored, await jobData.read(stored)) : [];
+      },
+    },
+  };
+}

@@ -1,0 +1,93 @@
+import type { WaitReason } from "@mesh/concurrency";
+import { type Backlog, type BacklogCause, formatCount } from "@mesh/views";
+import { groupOfKey, NO_GROUP } from "../flow/keys.ts";
+import { groupBy, sumOf } from "../runtime/lists.ts";
+import type { Scope } from "../stores/flow.ts";
+
+/** Queued Jobs with one reason. `groupKey` is empty unless the cause lies in their group. */
+export interface Waiting extends Scope {
+  readonly reason: WaitReason | "unknown";
+  readonly count: number;
+  readonly isEstimate: boolean;
+}
+
+/** A handler or group is named if it has this share of the Jobs with its reason. */
+const NAMED_SHARE = 0.2;
+const CAUSES_IN_SUMMARY = 4;
+
+/** `named` takes the handler or group in which the cause lies. */
+const PHRASES: Readonly<
+  Record<Waiting["reason"], { readonly plain: string; readonly named?: (name: string) => string }>
+> = {
+  groupLimit: { plain: "at their group's limit", named: (name) => `at ${name}'s limit` },
+  globalLimit: { plain: "at their handler's limit", named: (name) => `at ${name}'s limit` },
+  rateLimit: { plain: "at a rate limit", named: (name) => `at ${name}'s rate limit` },
+  paused: { plain: "paused", named: (name) => `paused in ${name}` },
+  ordered: { plain: "behind earlier Jobs", named: (name) => `behind earlier Jobs of ${name}` },
+  noWorker: { plain: "with no worker", named: (name) => `with no worker for ${name}` },
+  workersBusy: { plain: "waiting for a worker slot" },
+  backoff: { plain: "in backoff" },
+  delayed: { plain: "delayed" },
+  snoozed: { plain: "snoozed" },
+  debounced: { plain: "debounced" },
+  dependency: { plain: "waiting for other Jobs" },
+  ready: { plain: "ready to start" },
+  unknown: { plain: "not examined" },
+};
+
+export const WAIT_REASONS: readonly string[] = Object.keys(PHRASES);
+
+/** Merges the reasons into a few causes, and puts them in words. */
+export function backlogOf(waiting: readonly Waiting[]): Backlog {
+  const byReason = groupBy(waiting.filter(countOf), ({ reason }) => reason);
+  const causes = [...byReason.values()]
+    .flatMap(causesOf)
+    .sort((a, b) => b.count - a.count || (a.text < b.text ? -1 : 1));
+  const queued = sumOf(causes, countOf);
+  const texts = causes.slice(0, CAUSES_IN_SUMMARY).map(({ text }) => text);
+  const rest = sumOf(causes.slice(CAUSES_IN_SUMMARY), countOf);
+  if (rest > 0) texts.push(`${formatCount(rest)} for other reasons`);
+  return {
+    queued,
+    causes,
+    isEstimate: waiting.some(({ isEstimate }) => isEstimate),
+    summary: queued === 0 ? "Nothing queued" : `${formatCount(queued)} queued: ${texts.join(", ")}`,
+  };
+}
+
+function causesOf(sameReason: readonly Waiting[]): readonly BacklogCause[] {
+  const { plain, named } = PHRASES[(sameReason[0] as Waiting).reason];
+  if (named === undefined) return [causeOf(sameReason, plain)];
+  const least = NAMED_SHARE * sumOf(sameReason, countOf);
+  const causes: BacklogCause[] = [];
+  const unnamed: Waiting[][] = [];
+  for (const own of groupBy(sameReason, ({ work, groupKey }) => groupKey || work).values()) {
+    if (sumOf(own, countOf) < least) {
+      unnamed.push(own);
+      continue;
+    }
+    const { work, groupKey } = own[0] as Waiting;
+    const group = groupKey === NO_GROUP ? undefined : groupOfKey(groupKey);
+    const prefix = group?.namespace === "default" ? "" : `${group?.namespace}/`;
+    causes.push({ ...causeOf(own, named(group ? `group ${prefix}${group.name}` : work)), group });
+  }
+  return unnamed.length === 0 ? causes : [...causes, causeOf(unnamed.flat(), plain)];
+}
+
+function causeOf(waiting: readonly Waiting[], phrase: string): BacklogCause {
+  const { reason, work } = waiting[0] as Waiting;
+  const count = sumOf(waiting, countOf);
+  // Rounding down keeps a part from exceeding the total.
+  const unit = 10 ** Math.max(0, String(count).length - 2);
+  const amount = waiting.some(({ isEstimate }) => isEstimate)
+    ? `about ${formatCount(count - (count % unit))}`
+    : formatCount(count);
+  return {
+    reason,
+    count,
+    work: waiting.every((one) => one.work === work) ? work : undefined,
+    text: `${amount} ${phrase}`,
+  };
+}
+
+const countOf = ({ count }: { readonly count: number }): number => count;

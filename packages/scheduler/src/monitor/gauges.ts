@@ -1,0 +1,99 @@
+import type { Activity, HandlerOverview } from "@mesh/views";
+import { cached } from "../queries/cache.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { sumOf } from "../runtime/lists.ts";
+import { readRecent } from "./activity.ts";
+import { WAIT_REASONS } from "./backlog.ts";
+import { readOverview } from "./overview.ts";
+import { activityOf } from "./tally.ts";
+
+/** The overview's figures as metrics, for OpenTelemetry and Prometheus. */
+export const GAUGES = {
+  "mesh.queue.jobs": { unit: "", description: "Stored Jobs by status" },
+  "mesh.queue.waiting": { unit: "", description: "Queued Jobs by the reason for which they wait" },
+  "mesh.queue.oldest_age": {
+    unit: "s",
+    description: "How long the oldest queued Job has been due",
+  },
+  "mesh.queue.workers": { unit: "", description: "Live workers that have the handler" },
+  "mesh.queue.paused": { unit: "", description: "1 while the whole handler is paused" },
+  "mesh.queue.limit": { unit: "", description: "Configured limits" },
+  "mesh.queue.limit_used": { unit: "", description: "The highest current use of each limit" },
+  "mesh.queue.outcomes": { unit: "", description: "Successes, failures and retries in the window" },
+  "mesh.queue.wait": { unit: "s", description: "Time from due to start in the window" },
+  "mesh.queue.run": { unit: "s", description: "Run time of attempts in the window" },
+} as const;
+
+export interface Sample {
+  readonly name: keyof typeof GAUGES;
+  readonly value: number;
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+export async function readGauges(runtime: Runtime): Promise<readonly Sample[]> {
+  const { store } = runtime;
+  const { asOf, handlers } = await cached(runtime, "overview", () => readOverview(store));
+  const recent = await cached(runtime, "recent", () => readRecent(store, 5));
+  return handlers.flatMap((handler) => {
+    const { work } = handler;
+    return [
+      ...stateSamples(handler, asOf),
+      ...activitySamples(recent.get(work) ?? activityOf([]), "5m"),
+      ...activitySamples(handler.lastHour, "1h"),
+    ].map((one) => ({ ...one, labels: { work, ...one.labels } }));
+  });
+}
+
+/** Prometheus's text format, with the names that an OpenTelemetry collector would export. */
+export function formatPrometheus(samples: readonly Sample[]): string {
+  const lines = Object.entries(GAUGES).flatMap(([gauge, { unit, description }]) => {
+    const name = `${gauge.replaceAll(".", "_")}${unit === "s" ? "_seconds" : ""}`;
+    const series = samples
+      .filter((one) => one.name === gauge)
+      .map(({ labels, value }) => `${name}{${Object.entries(labels).map(formatLabel)}} ${value}`);
+    return [`# HELP ${name} ${description}`, `# TYPE ${name} gauge`, ...series];
+  });
+  return `${lines.join("\n")}\n`;
+}
+
+const formatLabel = ([name, value]: readonly [string, string]): string =>
+  `mesh_${name}="${value.replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`;
+
+const sample = (name: Sample["name"], value: number, labels: Sample["labels"] = {}): Sample => ({
+  name,
+  value,
+  labels,
+});
+
+/** Zeros are reported too, because an SDK repeats the last value of a series that is left out. */
+function stateSamples(handler: HandlerOverview, asOf: string): readonly Sample[] {
+  const { counts, backlog, oldestDueAt = asOf, limits, pauses, workers } = handler;
+  const waiting = (reason: string): number =>
+    sumOf(backlog.causes, (cause) => (cause.reason === reason ? cause.count : 0));
+  return [
+    ...Object.entries(counts).map(([status, count]) =>
+      sample("mesh.queue.jobs", count, { status }),
+    ),
+    ...WAIT_REASONS.map((reason) => sample("mesh.queue.waiting", waiting(reason), { reason })),
+    sample("mesh.queue.oldest_age", (Date.parse(asOf) - Date.parse(oldestDueAt)) / 1000),
+    sample("mesh.queue.workers", workers),
+    sample("mesh.queue.paused", Number(pauses.some(({ group }) => group === undefined))),
+    ...limits.flatMap(({ kind, limit, used }) => [
+      sample("mesh.queue.limit", limit, { kind }),
+      sample("mesh.queue.limit_used", used, { kind }),
+    ]),
+  ];
+}
+
+function activitySamples(activity: Activity, window: string): readonly Sample[] {
+  const { waitMs, runMs, ...outcomes } = activity;
+  return [
+    ...Object.entries(outcomes).map(([outcome, count]) =>
+      sample("mesh.queue.outcomes", count, { window, outcome }),
+    ),
+    ...(["p50", "p95"] as const).flatMap((percentile) => [
+      sample("mesh.queue.wait", (waitMs?.[percentile] ?? 0) / 1000, { window, percentile }),
+      sample("mesh.queue.run", (runMs?.[percentile] ?? 0) / 1000, { window, percentile }),
+    ]),
+  ];
+}

@@ -1,0 +1,76 @@
+import { FOREVER, type HandlerOverview, type HandlerPause, type Overview } from "@mesh/views";
+import { requireFlow } from "../flow/definitions.ts";
+import { groupOfKey, NO_GROUP } from "../flow/keys.ts";
+import { countJobs, NO_JOBS, sumCounts } from "../manage/list.ts";
+import { isoText } from "../queries/jobs.ts";
+import { slotsFor } from "../queries/why-job.ts";
+import { groupBy } from "../runtime/lists.ts";
+import type { Scope, WorkPause } from "../stores/flow.ts";
+import type { Store } from "../stores/store.ts";
+import { RANGES, readRecent, requireMonitor } from "./activity.ts";
+import { backlogOf, type Waiting } from "./backlog.ts";
+import { type Census, takeCensus } from "./census.ts";
+import { readLoad } from "./handler-load.ts";
+import { activityOf } from "./tally.ts";
+
+const NOTHING_QUEUED: Census = { rows: [], unexamined: 0, isEstimate: false };
+
+/** The state of every handler. It sends one statement at a time, to leave workers their clients. */
+export async function readOverview(store: Store): Promise<Overview> {
+  const flow = requireFlow(store);
+  const counts = new Map(Object.entries(await countJobs(store, undefined)));
+  const queued = new Map([...counts].map(([work, { pending }]) => [work, pending]));
+  const censuses = await takeCensus(requireMonitor(store), queued);
+  const leases = await flow.leases();
+  const leasesByHandler = groupBy(leases, ({ work }) => work);
+  const leasesByWorker = groupBy(leases, ({ worker }) => worker);
+  const workers = await flow.workers();
+  const limits = new Map((await flow.handlers()).map(({ work, limits }) => [work, limits]));
+  const pauses = groupBy(await flow.pauses(), ({ work }) => work);
+  const oldest = new Map((await store.waitingWorks()).map(({ work, since }) => [work, since]));
+  const recent = await readRecent(store, RANGES.hour.count);
+  const now = store.now();
+
+  const served = workers.flatMap(({ works }) => works);
+  const works = new Set([...counts.keys(), ...pauses.keys(), ...recent.keys(), ...served]);
+  const handlers: HandlerOverview[] = [];
+  const allWaiting: (readonly Waiting[])[] = [];
+  for (const work of [...works].sort()) {
+    const slots = slotsFor(work, workers, leasesByWorker);
+    const { waiting, ...load } = await readLoad(store, {
+      work,
+      limits: limits.get(work),
+      paused: new Set(pauses.get(work)?.map(({ groupKey }) => groupKey)),
+      census: censuses.get(work) ?? NOTHING_QUEUED,
+      leases: leasesByHandler.get(work) ?? [],
+      workers: slots,
+    });
+    const backlog = backlogOf(waiting);
+    const dueAt = oldest.get(work) ?? Infinity;
+    allWaiting.push(waiting);
+    handlers.push({
+      work,
+      counts: { ...(counts.get(work) ?? NO_JOBS), pending: backlog.queued },
+      oldestDueAt: dueAt <= now ? isoText(dueAt) : undefined,
+      backlog,
+      ...load,
+      pauses: pauses.get(work)?.map(pauseOf) ?? [],
+      workers: slots.length,
+      lastHour: recent.get(work) ?? activityOf([]),
+    });
+  }
+  return {
+    asOf: isoText(now),
+    counts: sumCounts(handlers.map(({ counts }) => counts)),
+    backlog: backlogOf(allWaiting.flat()),
+    handlers,
+  };
+}
+
+function pauseOf({ groupKey, until, reason }: Scope & WorkPause): HandlerPause {
+  return {
+    group: groupKey === NO_GROUP ? undefined : groupOfKey(groupKey),
+    until: until === FOREVER ? undefined : isoText(until),
+    reason,
+  };
+}

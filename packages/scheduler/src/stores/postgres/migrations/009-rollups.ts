@@ -1,0 +1,16 @@
+import type { PostgresMigration } from "../migration-sql.ts";
+
+/** Adds the roll-ups behind the dashboard's charts. */
+export const rollups = (schema: string): PostgresMigration => ({
+  isCompatible: true,
+  marker: "rollups_pkey",
+  tables: ["rollups"],
+  statements: [
+    `create table ${schema}.rollups (
+      step_ms int not null,
+      at bigint not null,
+      work text not null,
+      tally text not null,
+      primary key (step_ms, at, work)) with (fillfactor = 70)`,
+  ],
+});

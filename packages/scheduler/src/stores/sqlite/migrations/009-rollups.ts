@@ -1,0 +1,13 @@
+import type { Migration } from "../../sql/migrate.ts";
+
+/** Adds the roll-ups behind the dashboard's charts. */
+export const rollups: Migration = {
+  statements: [
+    `create table mesh_rollups (
+      step_ms int not null,
+      at int not null,
+      work text not null,
+      tally text not null,
+      primary key (step_ms, at, work))`,
+  ],
+};
