@@ -1,6 +1,8 @@
 import "./styles/base.css";
 import "./styles/views.css";
+import "./styles/actions.css";
 import "./styles/jobs.css";
+import "./styles/job-details.css";
 import { type About, describePause, type Pause } from "@mesh/views";
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";

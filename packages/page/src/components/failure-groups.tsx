@@ -11,13 +11,15 @@ interface Props {
   /** How many groups are shown until the user asks for all. */
   readonly limit?: number | undefined;
   readonly canRetry?: boolean | undefined;
+  /** Suspends updates, which could move what is below. */
+  readonly isHeld?: boolean | undefined;
 }
 
 /** Failed Jobs by error, the largest group first. The caller supplies the heading. */
-export function FailureGroups({ filter = {}, limit = 5, canRetry = true }: Props) {
+export function FailureGroups({ filter = {}, limit = 5, canRetry = true, isHeld }: Props) {
   const path = withQuery("queue/failures", { ...filter, status: undefined, error: undefined });
   const loaded = useData<Failures>(path, { isLive: filter.search === undefined });
-  const { value, listeners } = useSteady(loaded.value);
+  const { value, listeners } = useSteady(loaded.value, isHeld);
   const [isExpanded, setExpanded] = useState(false);
   if (value === undefined) {
     return loaded.error ? <Fault error={loaded.error} /> : <p class="card quiet">Loading…</p>;

@@ -14,7 +14,8 @@ export function useSteady<T>(latest: T | undefined, isLocked = false) {
   const held = useRef({ value: latest, own });
   const isHeld = isLocked || pointedAt === own || focusedAt === own;
   const { value } = held.current;
-  const mustUpdate = value === undefined || latest === undefined || held.current.own !== own;
+  const isAfterAction = held.current.own !== own && !isLocked;
+  const mustUpdate = value === undefined || latest === undefined || isAfterAction;
   if (latest !== value && (mustUpdate || !isHeld)) held.current = { value: latest, own };
   const listeners = {
     onPointerMove: () => setPointedAt(own),
@@ -27,5 +28,5 @@ export function useSteady<T>(latest: T | undefined, isLocked = false) {
       if (!(currentTarget as Node).contains(relatedTarget as Node)) setFocusedAt(undefined);
     },
   };
-  return { value: held.current.value, isBehind: held.current.value !== latest, listeners };
+  return { value: held.current.value, isHeld, isBehind: held.current.value !== latest, listeners };
 }

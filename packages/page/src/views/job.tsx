@@ -1,169 +1,212 @@
-import { type About, type Attempt, formatDuration, type JobPage, type JobRow } from "@mesh/views";
-import { cancel, runAgain } from "../api/actions.ts";
-import { useData, useNow } from "../api/connection.ts";
-import { ActionButton, Fault, readable, Status, Time, to, workName } from "../components/kit.tsx";
-import { clock, day, seconds } from "../times.ts";
+import type { About, JobLink, JobPage, QueueJobPage } from "@mesh/views";
+import type { ComponentChildren } from "preact";
+import { cancel, retry, runAgain } from "../api/actions.ts";
+import { useData } from "../api/connection.ts";
+import { withQuery } from "../api/job-filter.ts";
+import { ActionButton, Fault, readable, Status, to, workName } from "../components/kit.tsx";
+import { Attempts, ExactTime } from "../jobs/attempts.tsx";
+import { Logs, Output } from "../jobs/output.tsx";
+import { keyOf } from "../jobs/read-page.ts";
+import { Json, Progress, Steps } from "../jobs/values.tsx";
+import { clock, day, MINUTE, seconds } from "../times.ts";
 
-// What happened, what did it print, why then?
+/** A fleet server sends only the fields of `JobPage`. */
+type Job = JobPage & Partial<QueueJobPage>;
 
-const isOver = ({ status }: JobRow): boolean => /^(succeeded|failed|cancelled)$/.test(status);
+interface Props {
+  readonly job: Job;
+  readonly about: About;
+}
 
-export function JobView({
-  namespace,
-  id,
-  about,
-}: {
+const isUnfinished = ({ status }: Job): boolean => status === "pending" || status === "running";
+
+export function JobView(props: {
   readonly namespace: string;
   readonly id: string;
   readonly about: About | undefined;
 }) {
-  const now = useNow();
-  const path = `jobs/${encodeURIComponent(id)}?${new URLSearchParams({ namespace })}`;
-  const { value: job, error } = useData<JobPage>(path);
-  if (job === undefined) {
-    return error === undefined ? <p class="card quiet">Loading…</p> : <Fault error={error} />;
-  }
-  const { schedule, occurrenceAt, work, list } = job;
-  const due = occurrenceAt === undefined ? undefined : Date.parse(occurrenceAt);
-  const title = due === undefined ? id : `${clock(due)}, ${day(due, now)}`;
-  const last = list.at(-1);
-  const again = { namespace, jobId: id, ...(occurrenceAt ? { at: occurrenceAt } : {}) };
+  const { namespace, id, about } = props;
+  const path = `${about?.hasQueue ? "queue/" : ""}jobs/${encodeURIComponent(id)}`;
+  const { value: job, error } = useData<Job>(about && withQuery(path, { namespace }), {
+    pollWhile: ({ status }) => status === "running",
+  });
   return (
-    <>
+    <div class="job-details">
       <nav aria-label="Breadcrumb">
-        {schedule === undefined ? (
+        {job?.schedule === undefined ? (
           <a href={to.jobs}>Jobs</a>
         ) : (
-          <a href={to.schedule(namespace, schedule)}>{schedule}</a>
+          <a href={to.schedule(namespace, job.schedule)}>{job.schedule}</a>
         )}{" "}
         /
       </nav>
-      <header class="row">
-        <h1>{title}</h1>
-        <Status of={job.status} />
-        <div class="row push">
-          {isOver(job) ? null : (
-            <ActionButton kind="danger" action={cancel(job)}>
-              Cancel
-            </ActionButton>
-          )}
-          <ActionButton kind={job.status === "failed" ? "main" : ""} action={runAgain(again)} />
-        </div>
-      </header>
-      <p class="quiet">
-        <span title={work}>{workName(work)}</span> · <code>{id}</code> · created{" "}
-        <Time at={job.createdAt} />
-      </p>
-      <Attempts list={list} now={now} hasNodes={about?.parts.includes("nodes") ?? false} />
-      {last?.message === undefined ? null : (
-        <>
-          <h2>Last message</h2>
-          <pre class="card terminal">{last.message}</pre>
-        </>
-      )}
-      {about?.parts.includes("output") && last !== undefined ? <Output of={last} /> : null}
-      <h2>Why</h2>
-      <ol class="card why">
-        {job.why.map((fact) => (
-          <li key={fact} title={fact}>
-            {readable(fact, now)}
-          </li>
-        ))}
-      </ol>
-      {job.input === undefined ? null : <Given input={job.input} />}
-    </>
+      {job && about ? <Header job={job} about={about} /> : <h1>{id}</h1>}
+      <Fault error={error} />
+      {job && about && <Details job={job} about={about} />}
+      {!job && !error && <p class="card quiet">Loading…</p>}
+    </div>
   );
 }
 
-const Given = ({ input }: { readonly input: unknown }) => (
-  <details>
-    <summary>Input</summary>
-    <pre class="card">{JSON.stringify(input, null, 2)}</pre>
-  </details>
+function Header({ job, about }: Props) {
+  const { namespace, id, status, occurrenceAt } = job;
+  return (
+    <header class="row">
+      <h1>{titleOf(job)}</h1>
+      <Status of={status} />
+      <div class="row push">
+        {isUnfinished(job) ? (
+          <ActionButton kind="danger" action={cancel(job)}>
+            Cancel
+          </ActionButton>
+        ) : (
+          <ActionButton action={runAgain({ namespace, jobId: id, at: occurrenceAt })}>
+            Run again
+          </ActionButton>
+        )}
+        {status === "failed" && about.hasQueue && <ActionButton kind="main" action={retry(job)} />}
+      </div>
+    </header>
+  );
+}
+
+function titleOf({ id, occurrenceAt }: Job): string {
+  if (occurrenceAt === undefined) return id;
+  const at = Date.parse(occurrenceAt);
+  return `${at % MINUTE === 0 ? clock(at) : seconds(at)}, ${day(at, Date.now())}`;
+}
+
+const Section = (props: { readonly name: string; readonly children: ComponentChildren }) => (
+  <section aria-label={props.name}>
+    <h2>{props.name}</h2>
+    {props.children}
+  </section>
 );
 
-/** Each attempt on the same line of time, with the waits between them. */
-function Attempts(props: {
-  readonly list: readonly Attempt[];
-  readonly now: number;
-  /** Elsewhere a process has no name that says anything. */
-  readonly hasNodes: boolean;
-}) {
-  const { list, now, hasNodes } = props;
-  const begun = list.filter(({ startedAt }) => startedAt !== undefined);
-  if (begun.length === 0) return <p class="card quiet">Not started yet.</p>;
-  const times = begun.map(({ startedAt = "", endedAt }) => ({
-    from: Date.parse(startedAt),
-    to: endedAt === undefined ? now : Date.parse(endedAt),
-  }));
-  const from = Math.min(...times.map((one) => one.from));
-  const whole = Math.max(1, ...times.map((one) => one.to - from));
+function Details({ job, about }: Props) {
+  const { input, result, resultError, progress, wait } = job;
+  const { logs = [], droppedLogs = 0, steps = [], after = [] } = job;
+  const lastStarted = job.list.filter(({ startedAt }) => startedAt !== undefined).at(-1);
   return (
     <>
-      <h2>{begun.length === 1 ? "One attempt" : `${begun.length} attempts`}</h2>
-      <div class="card attempts">
-        {begun.map((attempt, i) => {
-          const { from: start, to: end } = times[i] as (typeof times)[number];
-          const left = `${(100 * (start - from)) / whole}%`;
-          const width = `${(100 * (end - start)) / whole}%`;
-          return (
-            <div key={attempt.id}>
-              <span class="numbers">{list.indexOf(attempt) + 1}</span>
-              <span class="bar">
-                <i class={attempt.endedAt ? kindOf(attempt) : "running"} style={{ left, width }} />
-              </span>
-              <span class="numbers" title={attempt.message}>
-                {said(attempt, end - start)}
-                {hasNodes && attempt.node !== undefined ? ` on ${attempt.node}` : ""}
-              </span>
-            </div>
-          );
-        })}
+      <Facts job={job} about={about} />
+      <div class="job-columns">
+        <div>
+          {wait && <Wait job={job} wait={wait} />}
+          {progress !== undefined && (
+            <Section name="Progress">
+              <Progress value={progress} />
+            </Section>
+          )}
+          <Attempts job={job} hasNodes={about.parts.includes("nodes")} />
+          {logs.length > 0 && <Logs logs={logs} droppedLogs={droppedLogs} />}
+          {about.parts.includes("output") && lastStarted && <Output of={lastStarted} />}
+          {job.why.length > 0 && (
+            <Section name="History">
+              <ol class="card job-items">
+                {job.why.map((fact) => (
+                  <li key={fact} title={fact}>
+                    {readable(fact, Date.now())}
+                  </li>
+                ))}
+              </ol>
+            </Section>
+          )}
+        </div>
+        <div>
+          {input !== undefined && (
+            <Section name="Input">
+              <Json value={input} />
+            </Section>
+          )}
+          {result !== undefined && (
+            <Section name="Result">
+              <Json value={result} />
+            </Section>
+          )}
+          {resultError !== undefined && (
+            <Section name="Result">
+              <p class="card bad">Not stored: {resultError}</p>
+            </Section>
+          )}
+          {steps.length > 0 && (
+            <Section name="Completed steps">
+              <Steps steps={steps} />
+            </Section>
+          )}
+          {after.length > 0 && (
+            <Section name="Depends on">
+              <JobLinks jobs={after} />
+            </Section>
+          )}
+        </div>
       </div>
     </>
   );
 }
 
-const kindOf = ({ exitCode, status }: Attempt): string =>
-  status === "stopped" && (exitCode ?? 0) === 0 ? "succeeded" : "failed";
-
-function said(attempt: Attempt, ms: number): string {
-  const { exitCode, endedAt } = attempt;
-  if (endedAt === undefined) return `running for ${formatDuration(ms)}`;
-  if (attempt.failure !== undefined)
-    return `failed after ${formatDuration(ms)}: ${attempt.failure}`;
-  const how = exitCode ? `exit ${exitCode}` : kindOf(attempt);
-  return `${how} after ${formatDuration(ms)}`;
-}
-
-interface Piece {
-  readonly number: number;
-  readonly at: number;
-  readonly text: string;
-  readonly cut?: number | undefined;
-}
-
-/** What the work printed is text, whatever it looks like. */
-function Output({ of }: { readonly of: Attempt }) {
-  const { value: pieces, error } = useData<readonly Piece[]>(`output/${encodeURIComponent(of.id)}`);
+function Facts({ job, about: { hasQueue } }: Props) {
+  const { namespace, id, work, group } = job;
+  const time = (at: string | undefined) => at && <ExactTime at={at} />;
+  const facts = {
+    Id: job.occurrenceAt && id,
+    Handler: hasQueue && <a href={to.handler(work)}>{work}</a>,
+    Image: !hasQueue && <span title={work}>{workName(work)}</span>,
+    Group: group && <a href={to.jobList({ namespace, group })}>{group}</a>,
+    Namespace: namespace !== "default" && namespace,
+    Priority: job.priority,
+    Created: time(job.createdAt),
+    Started: time(job.startedAt),
+    Due: job.status === "pending" && time(job.dueAt ?? job.startAt),
+    Ended: time(job.endedAt),
+    "Retry limit": job.backoffLimit?.toString(),
+  };
   return (
-    <>
-      <h2>Output</h2>
-      <Fault error={error} />
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, also without a mouse */}
-      <pre class="card terminal" tabIndex={0}>
-        {pieces?.length === 0 ? "nothing" : null}
-        {pieces?.map(({ number, at, text, cut }) => (
-          <span key={number}>
-            {cut === undefined ? null : (
-              <em>
-                … {cut} characters omitted …{"\n"}
-              </em>
-            )}
-            <time title={seconds(at)}>{text}</time>
-          </span>
+    <dl class="card job-facts">
+      {Object.entries(facts)
+        .filter(([, value]) => value)
+        .map(([label, value]) => (
+          <div key={label}>
+            <dt>{label}</dt>
+            <dd>{value}</dd>
+          </div>
         ))}
-      </pre>
-    </>
+    </dl>
   );
 }
+
+const WORKER_REASONS = ["noWorker", "workersBusy"];
+const HANDLER_REASONS = ["paused", "groupLimit", "globalLimit", "rateLimit", "ordered", "ready"];
+
+function Wait({ job, wait }: { readonly job: Job; readonly wait: NonNullable<Job["wait"]> }) {
+  const { reason, message, blockedBy } = wait;
+  const text = message.startsWith(`${job.id} `) ? `It${message.slice(job.id.length)}` : message;
+  return (
+    <Section name="Why it waits">
+      <div class="card job-wait">
+        <p>
+          {readable(text, Date.now())}.{" "}
+          {WORKER_REASONS.includes(reason) && <a href={to.workers}>View workers</a>}
+          {HANDLER_REASONS.includes(reason) && <a href={to.handler(job.work)}>View handler</a>}
+        </p>
+        {blockedBy.length > 0 && (
+          <>
+            <h3>Blocked by</h3>
+            <JobLinks jobs={blockedBy} />
+          </>
+        )}
+      </div>
+    </Section>
+  );
+}
+
+const JobLinks = ({ jobs }: { readonly jobs: readonly JobLink[] }) => (
+  <ul class="card job-items">
+    {jobs.map((job) => (
+      <li key={keyOf(job)} class="job-link">
+        {job.status ? <a href={to.job(job.namespace, job.id)}>{job.id}</a> : job.id}
+        {job.status ? <Status of={job.status} /> : <span class="quiet">no longer stored</span>}
+      </li>
+    ))}
+  </ul>
+);

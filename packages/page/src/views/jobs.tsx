@@ -1,78 +1,181 @@
-import type { About, JobRow } from "@mesh/views";
-import { useState } from "preact/hooks";
-import { useData, useNow } from "../api/connection.ts";
-import { Ago, Fault, Status, to, workName } from "../components/kit.tsx";
-import { moment } from "../times.ts";
+import type { About, JobList, JobTotals } from "@mesh/views";
+import { useRef } from "preact/hooks";
+import { changeMatching, verbFor } from "../api/bulk-actions.ts";
+import { reloadAll, useData } from "../api/connection.ts";
+import { describeFilter, type JobFilter, withQuery } from "../api/job-filter.ts";
+import { FailureGroups } from "../components/failure-groups.tsx";
+import { ActionButton, countOf, Time, to, WORDS } from "../components/kit.tsx";
+import { useSteady } from "../components/steady.ts";
+import { Filters, StatusTabs, totalOf } from "../jobs/filters.tsx";
+import {
+  formatListState,
+  type ListState,
+  MAX_ROUNDS,
+  parseListState,
+  useJobPage,
+} from "../jobs/list-state.ts";
+import { isSelectable, SelectAll, SelectionActions, useSelection } from "../jobs/selection.tsx";
+import { JobTable } from "../jobs/table.tsx";
 
-// What happened, what did it print, why then?
-
-const isOver = ({ status }: JobRow): boolean => /^(succeeded|failed|cancelled)$/.test(status);
-
-/** What runs now, what waits for what? */
-export function JobsView(_: {
+export function JobsView(props: {
   readonly params: URLSearchParams;
   readonly onParams: (next: URLSearchParams) => void;
   readonly about: About | undefined;
 }) {
-  const now = useNow();
-  const { value: jobs, error } = useData<readonly JobRow[]>("jobs?limit=200");
-  const running = jobs?.filter((job) => job.status === "running") ?? [];
-  const waiting = jobs?.filter((job) => job.status === "pending") ?? [];
-  const ended = jobs?.filter(isOver) ?? [];
+  const { params, onParams, about } = props;
+  const state = parseListState(params);
+  const { filter } = state;
+  const { work, namespace, group, since, until } = filter;
+  const totalsPath = withQuery("queue/totals", { work, namespace, group, since, until });
+  const { value: totals } = useData<JobTotals>(totalsPath);
+  // The options stay while the totals of another filter load.
+  const handlers = useRef<readonly string[]>([]);
+  handlers.current = totals?.handlers ?? handlers.current;
+  // Unlike following a link, this keeps the focus where it is.
+  const navigate = (next: ListState, isCorrection = false): void => {
+    if (!isCorrection) history.pushState(null, "", location.href);
+    onParams(formatListState(next));
+  };
+  if (about === undefined) return <p class="card quiet job-list">Loading…</p>;
   return (
     <>
-      <Fault error={error} />
-      <List name="Running" jobs={running} none="No running Jobs." now={now} />
-      <List name="Waiting" jobs={waiting} none="No waiting Jobs." now={now} />
-      <List name="Finished" jobs={ended} none="No finished Jobs." now={now} />
+      <StatusTabs filter={filter} totals={totals} />
+      <Filters
+        filter={filter}
+        handlers={about.hasQueue ? handlers.current : undefined}
+        onChange={(next, isCorrection) => navigate({ filter: next }, isCorrection)}
+      />
+      <Results state={state} navigate={navigate} about={about} total={totalOf(totals, filter)} />
     </>
   );
 }
 
-/** What ended long ago is looked for by its schedule. */
-const SHOWN = 20;
+interface Navigation {
+  readonly state: ListState;
+  readonly navigate: (next: ListState, isCorrection?: boolean) => void;
+}
 
-function List(props: {
-  readonly name: string;
-  readonly jobs: readonly JobRow[];
-  readonly none: string;
-  readonly now: number;
-}) {
-  const { name, jobs, none, now } = props;
-  const [isWhole, setWhole] = useState(false);
+function Results(
+  props: Navigation & { readonly about: About; readonly total: string | undefined },
+) {
+  const { state, navigate, total } = props;
+  const { hasQueue = false, isReadOnly } = props.about;
+  const { filter } = state;
+  const { value, partial, error, pageKey } = useJobPage(state);
+  const selection = useSelection(pageKey);
+  const selected = selection.keys.size;
+  const { value: page, isHeld, isBehind, listeners } = useSteady(value, selected > 0);
+  const jobs = (page ?? partial)?.items ?? [];
+  const selectable = jobs.filter((job) => isSelectable(job, hasQueue));
+  if (error !== undefined && page === undefined) {
+    return (
+      <p class="card job-list list-error" role="alert">
+        <span class="bad">{error.message}</span> <a href={to.jobs}>Clear all filters</a>
+      </p>
+    );
+  }
+  const isEmpty = page !== undefined && jobs.length === 0;
   return (
-    <section>
-      <h2>
-        {name} {jobs.length === 0 ? "" : `(${jobs.length})`}
-      </h2>
-      {jobs.length === 0 ? (
-        <p class="card quiet">{none}</p>
-      ) : (
-        <ul class="card jobs">
-          {(isWhole ? jobs : jobs.slice(0, SHOWN)).map((job) => (
-            <li key={`${job.namespace}/${job.id}`}>
-              <a href={to.job(job.namespace, job.id)}>{job.id}</a>
-              <Status of={job.status} />
-              <span class="quiet">{jobText(job, now)}</span>
-              <Ago at={job.endedAt ?? job.startedAt ?? job.createdAt} />
-            </li>
-          ))}
-        </ul>
+    <>
+      {filter.status === "failed" && filter.error === undefined && !isEmpty && (
+        <section>
+          <h2>Failures by error</h2>
+          <FailureGroups filter={filter} limit={4} canRetry={hasQueue} isHeld={isHeld} />
+        </section>
       )}
-      {isWhole || jobs.length <= SHOWN ? null : (
-        <button type="button" class="plain" onClick={() => setWhole(true)}>
-          Show {jobs.length} Jobs
-        </button>
-      )}
-    </section>
+      <div class="card job-list">
+        <div class="list-bar">
+          {!isReadOnly && <SelectAll jobs={selectable} selection={selection} />}
+          <strong role="status">
+            {selected > 0 ? `${selected} selected` : summaryOf(state, page, total)}
+          </strong>
+          <span class={`list-note ${error ? "bad" : "quiet"}`}>
+            {error?.message ?? (isBehind ? "Updates paused" : "")}
+          </span>
+          <SelectionActions jobs={selectable} selection={selection} />
+          {selected === 0 && page?.isLive === false && (
+            <button type="button" title="A search does not update by itself" onClick={reloadAll}>
+              Refresh
+            </button>
+          )}
+          {selected === 0 && hasQueue && jobs.length > 0 && <MatchingAction filter={filter} />}
+        </div>
+        <div {...listeners}>
+          {jobs.length > 0 && (
+            <JobTable
+              jobs={jobs}
+              filter={filter}
+              hasQueue={hasQueue}
+              selection={isReadOnly ? undefined : selection}
+            />
+          )}
+        </div>
+        {isEmpty && <p class="list-empty quiet">{emptyText(state, page)}</p>}
+        <Pager state={state} navigate={navigate} page={page} partial={partial} />
+      </div>
+    </>
   );
 }
 
-function jobText({ work, attempts, message, startAt, status }: JobRow, now: number): string {
-  const tries = attempts > 1 ? `${attempts} attempts` : undefined;
-  const later =
-    status === "pending" && startAt !== undefined && Date.parse(startAt) > now
-      ? `not before ${moment(Date.parse(startAt), now)}`
-      : undefined;
-  return [workName(work), tries, later, message?.split("\n")[0]].filter(Boolean).join(" · ");
+function MatchingAction({ filter }: { readonly filter: JobFilter }) {
+  const verb = verbFor(filter.status);
+  if (verb === undefined) return null;
+  return (
+    <ActionButton kind={verb === "cancel" ? "danger" : ""} action={changeMatching(verb, filter)}>
+      {verb === "cancel" ? "Cancel" : "Retry"} all matching
+    </ActionButton>
+  );
+}
+
+function summaryOf({ cursors = [] }: ListState, page?: JobList, total?: string): string {
+  if (page === undefined) return "Loading…";
+  const { length } = page.items;
+  if (cursors.length === 0 && page.cursor === undefined) return countOf(length, "Job");
+  return total === undefined ? `${length} shown` : `${length} of ${total}`;
+}
+
+function emptyText({ filter, cursors = [] }: ListState, { cursor }: JobList): string {
+  if (cursor !== undefined) return "No match so far.";
+  const words = ["No", cursors.length > 0 && "older", WORDS[filter.status ?? ""], "Jobs"];
+  if (describeFilter(filter).length > 0) words.push("match this filter");
+  return `${words.filter(Boolean).join(" ")}.`;
+}
+
+function Pager(
+  props: Navigation & { readonly page: JobList | undefined; readonly partial: JobList | undefined },
+) {
+  const { state, navigate, page, partial } = props;
+  const { filter, cursors = [], rounds = 1 } = state;
+  const searchedBackTo = (page ?? partial)?.searchedBackTo;
+  const next = page?.cursor;
+  if (cursors.length === 0 && next === undefined && searchedBackTo === undefined) return null;
+  const link = (label: string, trail: readonly string[]) => (
+    <a class="button" href={`${to.jobs}?${formatListState({ filter, cursors: trail })}`}>
+      {label}
+    </a>
+  );
+  const canExtend = searchedBackTo !== undefined && rounds < MAX_ROUNDS;
+  const extend = (): void => page && navigate({ ...state, rounds: rounds + 1 }, true);
+  return (
+    <nav class="row list-pager" aria-label="Pages">
+      <span class="quiet" role="status">
+        {searchedBackTo === undefined ? (
+          `Page ${cursors.length + 1}`
+        ) : (
+          <>
+            Searched Jobs created since <Time at={searchedBackTo} />. There are older ones.
+          </>
+        )}
+      </span>
+      {cursors.length > 1 && link("Newest", [])}
+      {cursors.length > 0 && link("Newer", cursors.slice(0, -1))}
+      {canExtend ? (
+        <button type="button" class="main" aria-disabled={page === undefined} onClick={extend}>
+          {page === undefined ? "Searching…" : "Search further"}
+        </button>
+      ) : (
+        next !== undefined && link("Older", [...cursors, next])
+      )}
+    </nav>
+  );
 }

@@ -1,0 +1,100 @@
+import { type Attempt, formatDuration, type JobPage } from "@mesh/views";
+import { useNow } from "../api/connection.ts";
+import { countOf } from "../components/kit.tsx";
+import { moment, SECOND, seconds } from "../times.ts";
+import { parseError } from "./error-text.ts";
+
+type Outcome = "running" | "succeeded" | "failed" | "cancelled";
+
+/** `03:00:12`, with the day unless it is today. */
+export function ExactTime({ at }: { readonly at: string }) {
+  const instant = Date.parse(at);
+  return (
+    <time class="numbers" dateTime={at} title={at}>
+      {moment(instant, Date.now()).replace(/\d\d:\d\d(:\d\d)?$/, seconds(instant))}
+    </time>
+  );
+}
+
+/** The attempts, the latest first, each with its error and its place on a shared timeline. */
+export function Attempts({ job, hasNodes }: { readonly job: JobPage; readonly hasNodes: boolean }) {
+  const now = useNow(SECOND);
+  // An attempt can fail before it starts, for example on a missing image.
+  const attempts = job.list.flatMap((attempt, i) => {
+    const { startedAt, endedAt, failure, status } = attempt;
+    const at = startedAt ?? (failure || status === "failed" ? endedAt : undefined);
+    if (at === undefined) return [];
+    const end = endedAt === undefined ? now : Date.parse(endedAt);
+    return [{ attempt, number: i + 1, at, start: Date.parse(at), end }];
+  });
+  if (attempts.length === 0) return null;
+  const from = Math.min(...attempts.map(({ start }) => start));
+  const span = Math.max(1, ...attempts.map(({ end }) => end - from));
+  const percent = (ms: number): string => `${(100 * ms) / span}%`;
+  return (
+    <section aria-label="Attempts">
+      <h2>{countOf(attempts.length, "attempt")}</h2>
+      <ol class="card job-items">
+        {attempts.reverse().map(({ attempt, number, at, start, end }) => {
+          const outcome = outcomeOf(attempt, job);
+          return (
+            <li key={attempt.id} class={`attempt ${outcome}`}>
+              <div class="attempt-head">
+                <strong class="numbers">#{number}</strong>
+                <span class="numbers">
+                  {describe(attempt, outcome, formatDuration(end - start), hasNodes)}
+                  {hasNodes && attempt.node !== undefined ? ` on ${attempt.node}` : ""}
+                </span>
+                {attempts.length > 1 && (
+                  <span class="attempt-span">
+                    <i style={{ left: percent(start - from), width: percent(end - start) }} />
+                  </span>
+                )}
+                <ExactTime at={at} />
+              </div>
+              {attempt.message && <ErrorText text={attempt.message} />}
+            </li>
+          );
+        })}
+      </ol>
+    </section>
+  );
+}
+
+function outcomeOf(attempt: Attempt, { list, status }: JobPage): Outcome {
+  if (attempt.endedAt === undefined) return "running";
+  const isFinal = attempt === list.at(-1) && (status === "succeeded" || status === "cancelled");
+  return isFinal ? status : "failed";
+}
+
+function describe(attempt: Attempt, outcome: Outcome, duration: string, hasNodes: boolean): string {
+  const { exitCode = 0, failure, startedAt } = attempt;
+  if (outcome === "running") return `running for ${duration}`;
+  const when = startedAt === undefined ? "before it started" : `after ${duration}`;
+  if (failure !== undefined) return `failed ${when}: ${failure}`;
+  if (outcome !== "failed" || exitCode === 0) return `${outcome} ${when}`;
+  if (hasNodes) return `exit ${exitCode} ${when}`;
+  // A thrown error is stored with the code 1, unless it has an `exitCode` of its own.
+  return exitCode === 1 ? `failed ${when}` : `failed ${when} with exitCode ${exitCode}`;
+}
+
+function ErrorText({ text }: { readonly text: string }) {
+  const { message, causes, frames } = parseError(text);
+  return (
+    <div class="error-text">
+      <pre>{message}</pre>
+      {causes.map((cause, i) => (
+        <pre key={i}>
+          <span class="quiet">Caused by: </span>
+          {cause}
+        </pre>
+      ))}
+      {frames.length > 0 && (
+        <details>
+          <summary>Stack trace</summary>
+          <pre class="quiet">{frames.join("\n")}</pre>
+        </details>
+      )}
+    </div>
+  );
+}

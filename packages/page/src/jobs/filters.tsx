@@ -1,0 +1,213 @@
+import { formatCount, type JobTotals } from "@mesh/views";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { FILTER_LABELS, type FilterField, type JobFilter } from "../api/job-filter.ts";
+import { to } from "../components/kit.tsx";
+import { DAY, HOUR, MINUTE } from "../times.ts";
+import { isSearch } from "./list-state.ts";
+
+const STATUSES = ["pending", "running", "failed", "succeeded", "cancelled"] as const;
+const TABS = ["All", "Queued", "Running", "Failed", "Succeeded", "Cancelled"];
+
+/** The number of matching Jobs, unless the filter has a condition that the totals ignore. */
+export function totalOf(totals: JobTotals | undefined, filter: JobFilter): string | undefined {
+  if (totals === undefined || isSearch(filter)) return undefined;
+  const statuses = STATUSES.filter((status) => status === (filter.status ?? status));
+  const sum = statuses.reduce((total, status) => total + totals.counts[status], 0);
+  const isCapped = statuses.some((status) => totals.capped.includes(status));
+  return `${formatCount(sum)}${isCapped ? "+" : ""}`;
+}
+
+export function StatusTabs(props: {
+  readonly filter: JobFilter;
+  readonly totals: JobTotals | undefined;
+}) {
+  const { filter, totals } = props;
+  return (
+    <nav class="status-tabs" aria-label="Status">
+      {[undefined, ...STATUSES].map((status, i) => {
+        const total = totalOf(totals, { ...filter, status });
+        return (
+          <a
+            key={TABS[i]}
+            href={to.jobList({ ...filter, status, error: undefined })}
+            aria-current={status === filter.status ? "true" : undefined}
+            title={total?.endsWith("+") ? "At least this many: the count is capped" : undefined}
+          >
+            {TABS[i]}{" "}
+            {total && (
+              <span class={status === "failed" && total !== "0" ? "bad" : ""}>{total}</span>
+            )}
+          </a>
+        );
+      })}
+    </nav>
+  );
+}
+
+interface FilterProps {
+  readonly filter: JobFilter;
+  /** A correction replaces the current entry of the browser's history. */
+  readonly onChange: (filter: JobFilter, isCorrection?: boolean) => void;
+}
+
+/** `handlers` is undefined if the server has neither handlers nor groups. */
+export function Filters({
+  handlers,
+  ...props
+}: FilterProps & { readonly handlers: readonly string[] | undefined }) {
+  const { filter, onChange } = props;
+  const { status, work, error } = filter;
+  const isFiltered = Object.keys(filter).some((field) => field !== "status");
+  const hint = handlers ? "Job id, error or input" : "Job id or error";
+  return (
+    <search class="job-filters">
+      <Field {...props} field="search" type="search" placeholder={hint} />
+      {handlers && (
+        <>
+          <label>
+            <span>Handler</span>
+            <select
+              value={work ?? ""}
+              onChange={(event) =>
+                onChange({ ...filter, work: event.currentTarget.value || undefined })
+              }
+            >
+              <option value="">All</option>
+              {[...new Set([...handlers, ...(work ? [work] : [])])].map((name) => (
+                <option key={name} value={name}>
+                  {name}
+                </option>
+              ))}
+            </select>
+          </label>
+          <Field {...props} field="group" type="text" placeholder="All" />
+        </>
+      )}
+      <Field {...props} field="namespace" type="text" placeholder="All" />
+      <TimeRange {...props} />
+      <button type="button" disabled={!isFiltered} onClick={() => onChange({ status })}>
+        Clear
+      </button>
+      {error !== undefined && (
+        <p class="error-filter">
+          <span class="quiet">Error</span> <code>{error || "No error message"}</code>
+          <button
+            type="button"
+            class="plain"
+            onClick={() => onChange({ ...filter, error: undefined })}
+          >
+            Show all errors
+          </button>
+        </p>
+      )}
+    </search>
+  );
+}
+
+const PERIODS: Readonly<Record<string, number>> = {
+  "Last 15 minutes": 15 * MINUTE,
+  "Last hour": HOUR,
+  "Last 24 hours": DAY,
+  "Last 7 days": 7 * DAY,
+};
+
+/** A period becomes a fixed start, so that a shared link keeps showing the same Jobs. */
+function TimeRange(props: FilterProps) {
+  const { filter, onChange } = props;
+  const [isOpen, setOpen] = useState(false);
+  const [chosen, setChosen] = useState<{ name: string; since: string | undefined }>();
+  const isCustom = isOpen || (filter.since ?? filter.until) !== undefined;
+  const choose = (name: string): void => {
+    setOpen(name === "Custom");
+    if (name === "Custom") return;
+    const ms = PERIODS[name];
+    const minute = Math.floor(Date.now() / MINUTE) * MINUTE;
+    const since = ms === undefined ? undefined : new Date(minute - ms).toISOString();
+    setChosen({ name, since });
+    onChange({ ...filter, since, until: undefined });
+  };
+  const isChosen = chosen && !isOpen && chosen.since === filter.since && !filter.until;
+  const period = isChosen ? chosen.name : isCustom ? "Custom" : "Any time";
+  return (
+    <>
+      <label>
+        <span>Created</span>
+        <select value={period} onChange={(event) => choose(event.currentTarget.value)}>
+          {["Any time", ...Object.keys(PERIODS), "Custom"].map((name) => (
+            <option key={name} value={name}>
+              {name}
+            </option>
+          ))}
+        </select>
+      </label>
+      {isCustom && <Field {...props} field="since" type="datetime-local" />}
+      {isCustom && <Field {...props} field="until" type="datetime-local" />}
+    </>
+  );
+}
+
+const TYPING_MS = 400;
+
+interface FieldProps extends FilterProps {
+  readonly field: FilterField;
+  readonly type: "search" | "text" | "datetime-local";
+  readonly placeholder?: string;
+}
+
+/** Applies on Enter, on leaving, and after a pause in typing. A live update never resets it. */
+function Field(props: FieldProps) {
+  const { field, type, placeholder } = props;
+  const isTime = type === "datetime-local";
+  const input = useRef<HTMLInputElement>(null);
+  const timer = useRef<ReturnType<typeof setTimeout>>();
+  const isCorrection = useRef(false);
+  const latest = useRef(props);
+  latest.current = props;
+  const value = props.filter[field];
+  const typed = (): string | undefined => {
+    const text = input.current?.value.trim() || undefined;
+    return isTime && text ? (new Date(text).toJSON() ?? text) : text;
+  };
+  useLayoutEffect(() => {
+    if (input.current === null || typed() === value) return;
+    input.current.value = isTime ? localTime(value) : (value ?? "");
+    isCorrection.current = false;
+  }, [value]);
+  useEffect(() => () => clearTimeout(timer.current), []);
+  const apply = (isFinal: boolean): void => {
+    const { filter, onChange } = latest.current;
+    const isEdited = timer.current !== undefined && !input.current?.validity.badInput;
+    clearTimeout(timer.current);
+    timer.current = undefined;
+    if (isEdited && typed() !== filter[field]) {
+      onChange({ ...filter, [field]: typed() }, isCorrection.current);
+      isCorrection.current = true;
+    }
+    if (isFinal) isCorrection.current = false;
+  };
+  const onInput = (): void => {
+    clearTimeout(timer.current);
+    timer.current = setTimeout(() => apply(false), TYPING_MS);
+  };
+  return (
+    <label class={`filter-${field}`}>
+      <span>{FILTER_LABELS[field]}</span>
+      <input
+        ref={input}
+        type={type}
+        placeholder={placeholder}
+        autocapitalize="off"
+        spellcheck={false}
+        onInput={onInput}
+        onBlur={() => apply(true)}
+        onKeyDown={({ key }) => key === "Enter" && apply(true)}
+      />
+    </label>
+  );
+}
+
+/** An instant as the value of a `datetime-local` input; empty if it is invalid. */
+function localTime(instant = ""): string {
+  const date = new Date(instant);
+  return new Date(date.getTime() - date.getTimezoneOffset() * MINUTE).toJSON()?.slice(0, 16) ?? "";
+}

@@ -1,0 +1,67 @@
+import type { JobList } from "@mesh/views";
+import { useMemo, useState } from "preact/hooks";
+import { get, useLink, useLoaded } from "../api/connection.ts";
+import { type JobFilter, withQuery } from "../api/job-filter.ts";
+import { readPage } from "./read-page.ts";
+
+/** What the Job list keeps in the URL. */
+export interface ListState {
+  readonly filter: JobFilter;
+  /** The cursor of each page after the first, because the API only pages forward. */
+  readonly cursors?: readonly string[] | undefined;
+  /** How many rounds of requests a search may use for this page. */
+  readonly rounds?: number | undefined;
+}
+
+export const MAX_ROUNDS = 50;
+
+/** Unknown parameters stay in the filter, so that the server rejects a misspelled one. */
+export function parseListState(params: URLSearchParams): ListState {
+  // Only the name of a failure group can be empty.
+  const given = [...params].filter(([name, value]) => value !== "" || name === "error");
+  const { cursor: _, rounds, ...filter } = Object.fromEntries(given);
+  return {
+    filter: filter.status === "queued" ? { ...filter, status: "pending" } : filter,
+    cursors: params.getAll("cursor"),
+    rounds: Math.min(MAX_ROUNDS, Math.max(1, Number(rounds) || 1)),
+  };
+}
+
+export function formatListState({ filter, cursors = [], rounds = 1 }: ListState): URLSearchParams {
+  const params = new URLSearchParams(withQuery("", filter));
+  for (const cursor of cursors) params.append("cursor", cursor);
+  if (rounds > 1) params.set("rounds", `${rounds}`);
+  return params;
+}
+
+export const isSearch = ({ search, error }: JobFilter): boolean => (search ?? error) !== undefined;
+
+/**
+ * The page that the URL names. A search is expensive, so its responses are reused until the user
+ * acts or refreshes: a live update sends no request, and a further round only the new ones.
+ */
+export function useJobPage({ filter, cursors = [], rounds = 1 }: ListState) {
+  const { own } = useLink();
+  const cursor = cursors.at(-1);
+  const pageKey = withQuery("", { ...filter, cursor });
+  const cache = useMemo(() => ({ own, responses: new Map<string, JobList>() }), [pageKey]);
+  if (cache.own !== own) Object.assign(cache, { own, responses: new Map() });
+  const [partial, setPartial] = useState<{ readonly of: object; readonly page: JobList }>();
+  const loaded = useLoaded(`${rounds}${pageKey}`, async (_, signal) => {
+    const { responses } = cache;
+    const onPartial = (page: JobList): void => {
+      signal.throwIfAborted();
+      setPartial({ of: cache, page });
+    };
+    const read = async (query: object): Promise<JobList> => {
+      const path = withQuery("queue/jobs", { ...filter, ...query });
+      const response = responses.get(path) ?? (await get<JobList>(path));
+      const isScan = isSearch(filter) || response.searchedBackTo !== undefined;
+      if (isScan || responses.size > 0) responses.set(path, response);
+      return response;
+    };
+    const page = await readPage({ cursor, rounds, read, onPartial });
+    return { ...page, isLive: responses.size === 0 };
+  });
+  return { ...loaded, pageKey, partial: partial?.of === cache ? partial.page : undefined };
+}

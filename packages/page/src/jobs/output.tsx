@@ -1,0 +1,72 @@
+import type { Attempt, QueueJobPage } from "@mesh/views";
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { useData } from "../api/connection.ts";
+import { countOf, Fault } from "../components/kit.tsx";
+import { seconds } from "../times.ts";
+
+/** What a handler logged. It follows new lines unless the user has scrolled up. */
+export function Logs({ logs, droppedLogs }: Pick<QueueJobPage, "logs" | "droppedLogs">) {
+  const box = useRef<HTMLDivElement>(null);
+  const isFollowing = useRef(true);
+  useLayoutEffect(() => {
+    if (isFollowing.current) box.current?.scrollTo(0, box.current.scrollHeight);
+  }, [logs]);
+  const onScroll = ({ currentTarget }: Event): void => {
+    const { scrollHeight, scrollTop, clientHeight } = currentTarget as Element;
+    isFollowing.current = scrollHeight - scrollTop - clientHeight < 8;
+  };
+  const hasRetries = logs.some(({ attempt }) => attempt > 1);
+  return (
+    <section aria-label="Logs">
+      <h2>Logs</h2>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, also without a mouse */}
+      <div class="card terminal code log" tabIndex={0} ref={box} onScroll={onScroll}>
+        {droppedLogs > 0 && <em>{countOf(droppedLogs, "earlier line")} dropped</em>}
+        {logs.map(({ at, attempt, text }, i) => (
+          <div key={droppedLogs + i}>
+            {hasRetries && attempt !== logs[i - 1]?.attempt && <em>Attempt {attempt}</em>}
+            <time dateTime={at} title={at}>
+              {seconds(Date.parse(at))}
+            </time>
+            <span>{text}</span>
+          </div>
+        ))}
+      </div>
+    </section>
+  );
+}
+
+interface Piece {
+  readonly number: number;
+  readonly at: number;
+  readonly text: string;
+  readonly cut?: number | undefined;
+}
+
+/** What an attempt's container printed. */
+export function Output({ of }: { readonly of: Attempt }) {
+  const { value: pieces, error } = useData<readonly Piece[]>(
+    `output/${encodeURIComponent(of.id)}`,
+    { pollWhile: () => of.endedAt === undefined },
+  );
+  return (
+    <section>
+      <h2>Output</h2>
+      <Fault error={error} />
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, also without a mouse */}
+      <pre class="card terminal" tabIndex={0}>
+        {pieces?.length === 0 ? "No output." : null}
+        {pieces?.map(({ number, at, text, cut }) => (
+          <span key={number}>
+            {cut === undefined ? null : (
+              <em>
+                … {cut} characters omitted …{"\n"}
+              </em>
+            )}
+            <time title={seconds(at)}>{text}</time>
+          </span>
+        ))}
+      </pre>
+    </section>
+  );
+}

@@ -1,0 +1,107 @@
+import type { JobRow } from "@mesh/views";
+import { useNow } from "../api/connection.ts";
+import type { JobFilter } from "../api/job-filter.ts";
+import { Status, to, workName } from "../components/kit.tsx";
+import { fromNow } from "../times.ts";
+import { keyOf } from "./read-page.ts";
+import { isSelectable, type Selection } from "./selection.tsx";
+
+interface Props {
+  readonly filter: JobFilter;
+  readonly hasQueue: boolean;
+  /** Undefined for a read-only user. */
+  readonly selection: Selection | undefined;
+}
+
+export function JobTable({ jobs, ...props }: Props & { readonly jobs: readonly JobRow[] }) {
+  const now = Math.max(useNow(), Date.now());
+  return (
+    <table class="job-table" aria-label="Jobs">
+      <thead>
+        <tr>
+          {props.selection && (
+            <th class="job-select">
+              <span class="hidden">Selected</span>
+            </th>
+          )}
+          <th>Job</th>
+          <th class="job-handler">{props.hasQueue ? "Handler" : "Image"}</th>
+          {props.hasQueue && <th class="job-group">Group</th>}
+          <th class="job-status">Status</th>
+          <th class="job-attempts">Attempts</th>
+          <th class="job-time">Time</th>
+        </tr>
+      </thead>
+      <tbody>
+        {jobs.map((job) => (
+          <Row key={keyOf(job)} job={job} now={now} {...props} />
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
+  const { job, now, filter, hasQueue, selection } = props;
+  const { namespace, id, work, group, status, inputPreview } = job;
+  // A Job that has succeeded keeps the message of its last failed attempt.
+  const error = status === "succeeded" ? undefined : job.message?.split("\n", 1)[0];
+  const [event, at] = latestEvent(job, now);
+  return (
+    <tr>
+      {selection && (
+        <td class="job-select">
+          {isSelectable(job, hasQueue) && (
+            <input
+              type="checkbox"
+              aria-label={`Select ${id}`}
+              checked={selection.keys.has(keyOf(job))}
+              onChange={({ currentTarget }) => selection.set([job], currentTarget.checked)}
+            />
+          )}
+        </td>
+      )}
+      <td class="job-name">
+        <a href={to.job(namespace, id)} title={id}>
+          {namespace !== "default" && <span class="quiet">{namespace}/</span>}
+          {id}
+        </a>
+        {inputPreview && (
+          <code class="quiet" title={inputPreview}>
+            {inputPreview}
+          </code>
+        )}
+        {error && (
+          <code class={status === "cancelled" ? "quiet" : "bad"} title={error}>
+            {error}
+          </code>
+        )}
+      </td>
+      <td class="job-handler" title={work}>
+        {hasQueue ? <a href={to.jobList({ ...filter, work })}>{work}</a> : workName(work)}
+      </td>
+      {hasQueue && (
+        <td class="job-group" title={group}>
+          {group && <a href={to.jobList({ ...filter, namespace, group })}>{group}</a>}
+        </td>
+      )}
+      <td class="job-status">
+        <Status of={status} />
+      </td>
+      <td class="job-attempts numbers">{job.attempts}</td>
+      <td class="job-time numbers quiet">
+        <time dateTime={at} title={at}>
+          {event} {fromNow(Date.parse(at), now)}
+        </time>
+      </td>
+    </tr>
+  );
+}
+
+function latestEvent(job: JobRow, now: number): readonly [string, string] {
+  const { status, createdAt, startedAt, endedAt, dueAt = job.startAt } = job;
+  if (status === "pending") {
+    return dueAt && Date.parse(dueAt) > now ? ["due", dueAt] : ["created", createdAt];
+  }
+  return endedAt === undefined ? ["started", startedAt ?? createdAt] : ["ended", endedAt];
+}
