@@ -3,60 +3,57 @@ import "./styles/views.css";
 import "./styles/actions.css";
 import "./styles/jobs.css";
 import "./styles/job-details.css";
-import { type About, describePause, type Pause } from "@mesh/views";
+import { type About, describePause, type Pause, type ScheduleRow } from "@mesh/views";
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { resumeAll } from "./api/actions.ts";
-import { follow, signIn, useData, useLink, useNow } from "./api/connection.ts";
+import { follow, type Loaded, signIn, useData, useLink, useNow } from "./api/connection.ts";
 import { Actions } from "./components/action-dialog.tsx";
-import { ActionButton, to, zoneName } from "./components/kit.tsx";
+import { ActionButton, Fault, to, zoneName } from "./components/kit.tsx";
 import { TryView } from "./playground/view.tsx";
+import { type Router, useRouter } from "./route.ts";
 import { clock, moment } from "./times.ts";
 import { JobView } from "./views/job.tsx";
 import { JobsView } from "./views/jobs.tsx";
 import { NodesView } from "./views/nodes.tsx";
+import { OverviewView } from "./views/overview.tsx";
 import { ScheduleView } from "./views/schedule.tsx";
 import { SchedulesView } from "./views/schedules.tsx";
+import { WorkersView } from "./views/workers.tsx";
 
-/** The part of the address after `#`, so that the page works under any path. */
-function useRoute() {
-  const [hash, set] = useState(location.hash);
+/** Redirects the bare URL of a queue without schedules to the Overview. True until that is known. */
+function useLanding({ value: about, error }: Loaded<About>): boolean {
+  const isBare = location.hash === "";
+  const path = isBare && about?.hasQueue ? "schedules?limit=1" : undefined;
+  const schedules = useData<readonly ScheduleRow[]>(path, { isLive: false });
+  const isEmpty = schedules.value?.length === 0;
   useEffect(() => {
-    const read = (): void => {
-      set(location.hash);
-      scrollTo(0, 0);
-      document.querySelector<HTMLElement>("main")?.focus();
-    };
-    addEventListener("hashchange", read);
-    return () => removeEventListener("hashchange", read);
-  }, []);
-  const [path = "", query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
-  const [view = "", namespace = "", name = ""] = path.split("/").map(decodeURIComponent);
-  /** Changes what comes after the path, without a step back for each. */
-  const onParams = (next: URLSearchParams): void => {
-    const changed = `#/${path}?${next}`;
-    history.replaceState(null, "", changed);
-    set(changed);
-  };
-  return { view, namespace, name, params: new URLSearchParams(query), onParams };
+    if (isEmpty) location.replace(to.overview);
+  }, [isEmpty]);
+  if (!isBare || error || schedules.error) return false;
+  return about === undefined || (path !== undefined && !schedules.value?.length);
 }
 
 function App() {
-  const route = useRoute();
-  const { view, name } = route;
+  const route = useRouter();
+  const { view } = route;
+  const name = view === "overview" ? (route.params.get("work") ?? "") : route.name;
   const { state } = useLink();
-  const { value: about } = useData<About>("about");
+  const loaded = useData<About>("about");
+  const about = loaded.value;
+  const isLanding = useLanding(loaded);
   useEffect(() => {
     document.title = [name, about?.title].filter(Boolean).join(" · ") || "Mesh";
   }, [name, about]);
   const tabs = [
-    { name: "Schedules", href: to.schedules, isOn: view === "" || view === "schedules" },
-    { name: "Jobs", href: to.jobs, isOn: view === "jobs" },
-    ...(about?.parts.includes("nodes")
-      ? [{ name: "Nodes", href: to.nodes, isOn: view === "nodes" }]
-      : []),
-    { name: "Try an expression", href: "#/try", isOn: view === "try" },
-  ];
+    { name: "Overview", view: "overview", isShown: about?.hasQueue },
+    { name: "Schedules", view: "schedules", isShown: true },
+    { name: "Jobs", view: "jobs", isShown: true },
+    { name: "Workers", view: "workers", isShown: about?.hasQueue },
+    { name: "Nodes", view: "nodes", isShown: about?.parts.includes("nodes") },
+    { name: "Try an expression", view: "try", isShown: true },
+  ].filter(({ isShown }) => isShown);
+  const current = tabs.find((tab) => tab.view === (view || "schedules"));
   const isOpen = state !== "signedOut" || view === "try";
   return (
     <>
@@ -64,7 +61,11 @@ function App() {
         <strong>{about?.title ?? "Mesh"}</strong>
         <nav aria-label="Views">
           {tabs.map((tab) => (
-            <a key={tab.name} href={tab.href} aria-current={tab.isOn ? "page" : undefined}>
+            <a
+              key={tab.name}
+              href={`#/${tab.view}`}
+              aria-current={tab === current ? "page" : undefined}
+            >
               {tab.name}
             </a>
           ))}
@@ -75,38 +76,42 @@ function App() {
       <main tabIndex={-1} class={about?.isReadOnly ? "readonly" : ""}>
         {/* A list begins with what needs a person; its name is for those who hear the page. */}
         {isOpen && name === "" && view !== "try" ? (
-          <h1 class="hidden">{tabs.find(({ isOn }) => isOn)?.name}</h1>
+          <h1 class="hidden">{current?.name ?? "Dashboard"}</h1>
         ) : null}
         {about?.pause === undefined ? null : <PauseBanner pause={about.pause} />}
-        {isOpen ? <View {...route} about={about} /> : <SignIn />}
+        {isOpen ? !isLanding && <View route={route} loaded={loaded} /> : <SignIn />}
       </main>
       <Actions />
     </>
   );
 }
 
-function View({
-  view,
-  namespace,
-  name,
-  params,
-  onParams,
-  about,
-}: ReturnType<typeof useRoute> & { readonly about: About | undefined }) {
-  if (view === "try") return <TryView params={params} onParams={onParams} />;
-  if (view === "nodes") return <NodesView />;
+function View({ route, loaded }: { readonly route: Router; readonly loaded: Loaded<About> }) {
+  const { view, namespace, name, params, pushParams, replaceParams } = route;
+  const { value: about, error } = loaded;
+  if (view === "try") return <TryView params={params} onParams={replaceParams} />;
+  // Until then it is unknown which actions this user may see.
+  if (about === undefined) return <Fault error={error} />;
+  const { hasQueue = false } = about;
+  if (view === "nodes" && about.parts.includes("nodes")) return <NodesView />;
+  if (view === "workers" && hasQueue) return <WorkersView />;
+  if (view === "overview" && hasQueue)
+    return <OverviewView params={params} onParams={pushParams} />;
   if (view === "jobs") {
     return name === "" ? (
-      <JobsView params={params} onParams={onParams} about={about} />
+      <JobsView params={params} onParams={replaceParams} about={about} />
     ) : (
       <JobView namespace={namespace} id={name} about={about} />
     );
   }
-  return name === "" ? (
-    <SchedulesView pause={about?.pause} />
-  ) : (
-    <ScheduleView namespace={namespace} name={name} />
-  );
+  if (view === "" || view === "schedules") {
+    return name === "" ? (
+      <SchedulesView pause={about.pause} hasQueue={hasQueue} />
+    ) : (
+      <ScheduleView namespace={namespace} name={name} hasQueue={hasQueue} />
+    );
+  }
+  return <p class="card held">There is no view at this address. Choose one above.</p>;
 }
 
 /** That nothing starts must be seen wherever one looks. */

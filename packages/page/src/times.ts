@@ -19,8 +19,14 @@ export const clock = (at: number, timeZone = viewerZone): string =>
   format(at, { hour: "2-digit", minute: "2-digit", hourCycle: "h23", timeZone });
 
 /** `03:00:12` */
-export const seconds = (at: number): string =>
-  format(at, { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
+export const seconds = (at: number, timeZone = viewerZone): string =>
+  format(at, { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23", timeZone });
+
+/** `17 Dec 2026 03:00`, with seconds if it has any. */
+export function dateTime(at: number, timeZone = viewerZone): string {
+  const time = at % MINUTE < SECOND ? clock : seconds;
+  return `${format(at, { dateStyle: "medium", timeZone })} ${time(at, timeZone)}`;
+}
 
 /** `Thursday 17 December`; with the year where it is another one. */
 export function day(at: number, now: number, timeZone = viewerZone): string {
@@ -36,19 +42,29 @@ export const shortDay = (at: number): string =>
   format(at, { weekday: "short", day: "numeric", month: "short" }).replace(",", "");
 
 /** `03:00`, with the day in front of it where it is not today's. */
-export function moment(at: number, now: number, timeZone = viewerZone): string {
-  const dayOf = (one: number) => format(one, { dateStyle: "short", timeZone });
-  if (dayOf(at) === dayOf(now)) return clock(at, timeZone);
-  const isNear = Math.abs(at - now) < 6 * DAY;
-  const options = isNear ? { weekday: "short" } : { day: "numeric", month: "short" };
-  const date = format(at, { ...(options as Intl.DateTimeFormatOptions), timeZone });
-  return `${date} ${clock(at, timeZone)}`;
+export const moment = (at: number, now: number, timeZone = viewerZone): string =>
+  dayPrefix(at, now, timeZone) + clock(at, timeZone);
+
+/** Like `moment`, with seconds on request. */
+export const occurrenceTime = (at: number, now: number, hasSeconds: boolean): string =>
+  dayPrefix(at, now, viewerZone) + (hasSeconds ? seconds(at) : clock(at));
+
+function dayPrefix(at: number, now: number, timeZone: string): string {
+  const dateOf = (one: number) => format(one, { dateStyle: "medium", timeZone });
+  if (dateOf(at) === dateOf(now)) return "";
+  const days = Math.abs(at - now) / DAY;
+  if (days < 6) return `${format(at, { weekday: "short", timeZone })} `;
+  return `${days < 300 ? format(at, { day: "numeric", month: "short", timeZone }) : dateOf(at)} `;
 }
 
 export const SECOND = 1_000;
 export const MINUTE = 60 * SECOND;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
+
+/** A measured duration, with tenths below ten seconds: `850ms`, `1.4s`, `3m 20s`. */
+export const latency = (ms: number): string =>
+  ms >= SECOND && ms < 10 * SECOND ? `${Math.round(ms / 100) / 10}s` : formatDuration(ms);
 
 /** `in 17h 56m`, `4m ago` or `now`. */
 export function fromNow(at: number, now: number): string {

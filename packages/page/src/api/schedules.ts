@@ -1,7 +1,5 @@
-import { describeTiming, timetable } from "@mesh/cron";
 import type { ScheduleRow } from "@mesh/views";
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { Drawn } from "../components/timeline.tsx";
 import { get, useLink } from "./connection.ts";
 import { idOf } from "./schedule-names.ts";
 
@@ -43,29 +41,4 @@ export function useSchedules(): Listed {
     });
   }, [version, own]);
   return listed;
-}
-
-/** Its times in words, the next one, and marks for those to come, computed as the server does. */
-export function timingOf({ spec, nextAt }: ScheduleRow, now: number) {
-  try {
-    const times = timetable(spec);
-    const next = times.first(now);
-    return {
-      words: describeTiming(spec)
-        .replace(/^every/, "Every")
-        .replace(/^At ([\d:]+)$/, "$1 every day"),
-      next: spec.suspended ? undefined : next,
-      soon: (through: number, limit = 300): readonly Drawn[] =>
-        (spec.suspended ? [] : times.between(now, through, limit)).map((at) => ({
-          kind: "soon",
-          firstAt: at,
-          lastAt: at,
-          count: 1,
-        })),
-    };
-  } catch {
-    // An old browser may not know a new zone: then only the server can say what is next.
-    const next = nextAt === undefined ? undefined : Date.parse(nextAt);
-    return { words: describeTiming(spec, { keepExpression: true }), next, soon: () => [] };
-  }
 }

@@ -1,9 +1,9 @@
 import { type Attention, describeAttention, type ScheduleRow } from "@mesh/views";
 import { useState } from "preact/hooks";
-import { runAgain, runMissed } from "../api/actions.ts";
+import { retry, runAgain, runMissed } from "../api/actions.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
-import { timingOf } from "../api/schedules.ts";
-import { moment } from "../times.ts";
+import { needsSeconds, timingOf } from "../schedule-timing.ts";
+import { occurrenceTime } from "../times.ts";
 import { ActionButton, to, workName } from "./kit.tsx";
 
 /** After a bad night the schedules should still be in sight. */
@@ -19,10 +19,12 @@ export function AttentionList({
   attention,
   all,
   now,
+  hasQueue,
 }: {
   readonly attention?: readonly Attention[] | undefined;
   readonly all?: readonly ScheduleRow[] | undefined;
   readonly now: number;
+  readonly hasQueue: boolean;
 }) {
   const [isWhole, setWhole] = useState(false);
   if (attention === undefined || all === undefined) return null;
@@ -33,7 +35,7 @@ export function AttentionList({
         <h2>Needs attention</h2>
         <div class="needs">
           {shown.map((one) => (
-            <AttentionCard key={keyOf(one)} one={one} all={all} now={now} />
+            <AttentionCard key={keyOf(one)} one={one} all={all} now={now} hasQueue={hasQueue} />
           ))}
         </div>
         {shown.length === attention.length ? null : (
@@ -46,13 +48,11 @@ export function AttentionList({
   }
   const times = all.flatMap((row) => {
     const { next } = timingOf(row, now);
-    return next === undefined ? [] : [{ name: labelOf(row), next }];
+    return next === undefined ? [] : [{ row, next }];
   });
-  const first = times.reduce(
-    (a, b) => (b.next < a.next ? b : a),
-    times[0] ?? { name: "", next: 0 },
-  );
-  const next = times.length === 0 ? "" : ` Next: ${first.name} at ${moment(first.next, now)}.`;
+  const [first] = times.sort((a, b) => a.next - b.next);
+  const time = first && occurrenceTime(first.next, now, needsSeconds(first.row.spec));
+  const next = first === undefined ? "" : ` Next: ${labelOf(first.row)} at ${time}.`;
   return (
     <p class="card calm">
       {all.length === 0 ? "There are no schedules yet." : `Nothing needs attention.${next}`}
@@ -68,24 +68,33 @@ function AttentionCard({
   one,
   all,
   now,
+  hasQueue,
 }: {
   readonly one: Attention;
   readonly all: readonly ScheduleRow[];
   readonly now: number;
+  readonly hasQueue: boolean;
 }) {
-  const { kind, namespace, schedule, jobId } = one;
+  const { kind, namespace, schedule } = one;
   const row = all.find((each) => each.namespace === namespace && idOf(each) === schedule);
   const labelled = row === undefined ? one : { ...one, schedule: labelOf(row) };
-  const { subject, summary, exit, detail } = describeAttention(labelled, {
-    time: (at) => moment(at, now),
-    work: workName,
-  });
+  // A handler's thrown error is stored as exit code 1, unless it names another.
+  const exitCode = hasQueue && one.exitCode === 1 ? undefined : one.exitCode;
+  const time = (at: number) => occurrenceTime(at, now, row !== undefined && needsSeconds(row.spec));
+  const { subject, summary, exit, detail } = describeAttention(
+    { ...labelled, exitCode },
+    { time, work: workName },
+  );
+  const list =
+    hasQueue && kind === "failed" && schedule === undefined && one.count > 1
+      ? to.jobList({ status: "failed", work: one.work, namespace })
+      : undefined;
   // A Job's own output is shown unchanged.
   const why = kind === "missed" ? asSentence(detail) : detail;
   return (
     <article class={`card ${kind}`}>
       <div>
-        <a href={placeOf(one)}>
+        <a href={list ?? placeOf(one)}>
           <strong>{subject}</strong>
         </a>{" "}
         {summary}
@@ -95,25 +104,42 @@ function AttentionCard({
           <span class={kind === "failed" ? "code" : ""}>{why}</span>
         </p>
       </div>
-      <div class="row">
-        {jobId === undefined ? null : (
-          <a class="button" href={to.job(namespace, jobId)}>
-            {LINKS[kind] ?? "History"}
-          </a>
-        )}
-        {kind === "failed" && jobId !== undefined ? (
-          <ActionButton
-            kind="main"
-            action={runAgain({
-              namespace,
-              jobId,
-              ...(schedule === undefined ? {} : { at: one.lastAt }),
-            })}
-          />
-        ) : null}
-        {kind === "missed" ? <ActionButton action={runMissed(one)} /> : null}
-      </div>
+      {list === undefined ? (
+        <Remedies one={one} hasQueue={hasQueue} lastTime={time(Date.parse(one.lastAt))} />
+      ) : (
+        <a class="button" href={list}>
+          Show failed Jobs
+        </a>
+      )}
     </article>
+  );
+}
+
+function Remedies(props: {
+  readonly one: Attention;
+  readonly hasQueue: boolean;
+  readonly lastTime: string;
+}) {
+  const { one, hasQueue, lastTime } = props;
+  const { kind, namespace, schedule, jobId } = one;
+  const at = schedule === undefined ? undefined : one.lastAt;
+  return (
+    <div class="row">
+      {jobId === undefined ? null : (
+        <a class="button" href={to.job(namespace, jobId)}>
+          {LINKS[kind] ?? "History"}
+        </a>
+      )}
+      {kind === "failed" && jobId !== undefined ? (
+        <ActionButton
+          kind="main"
+          action={hasQueue ? retry({ namespace, id: jobId }) : runAgain({ namespace, jobId, at })}
+        >
+          {hasQueue && one.count > 1 ? `Retry ${lastTime}` : undefined}
+        </ActionButton>
+      ) : null}
+      {kind === "missed" ? <ActionButton action={runMissed(one)} /> : null}
+    </div>
   );
 }
 

@@ -1,15 +1,15 @@
-import type { Mark, ScheduleRow, Strips } from "@mesh/views";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { formatDuration, type Mark, type ScheduleRow, type Strips } from "@mesh/views";
+import { useMemo, useRef } from "preact/hooks";
 import { useData } from "../api/connection.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
-import { timingOf } from "../api/schedules.ts";
-import { clock, DAY, fromNow, HOUR, MINUTE, moment, viewerZone } from "../times.ts";
+import { describedZone, needsSeconds, TIMELINE_STEPS, timingOf } from "../schedule-timing.ts";
+import { fromNow, occurrenceTime, SECOND, viewerZone } from "../times.ts";
 import { to } from "./kit.tsx";
+import { Ticks } from "./ticks.tsx";
 import { type Span, Strip } from "./timeline.tsx";
+import { useVirtualRows } from "./virtual-rows.ts";
 
-const ROW = 52;
-/** Rows above and below what can be seen, so that scrolling shows no gap. */
-const SPARE = 6;
+const MIN_ROW_PX = 52;
 
 /** Only what can be seen is drawn and asked for, however many there are. */
 export function Table(props: {
@@ -20,29 +20,16 @@ export function Table(props: {
   readonly heldUntil: number;
 }) {
   const { rows, total, span, now, heldUntil } = props;
-  const list = useRef<HTMLUListElement>(null);
-  const [seen, setSeen] = useState({ from: 0, to: 40 });
-  useEffect(() => {
-    const look = (): void => {
-      const top = -(list.current?.getBoundingClientRect().top ?? 0);
-      const from = Math.max(0, Math.floor(top / ROW) - SPARE);
-      const end = Math.max(0, Math.ceil((top + innerHeight) / ROW) + SPARE);
-      setSeen((old) => (old.from === from && old.to === end ? old : { from, to: end }));
-    };
-    look();
-    addEventListener("scroll", look, { passive: true });
-    addEventListener("resize", look);
-    return () => {
-      removeEventListener("scroll", look);
-      removeEventListener("resize", look);
-    };
-  }, [rows.length]);
-  const visible = rows.slice(seen.from, seen.to);
+  const { list, range, offsets } = useVirtualRows(
+    rows.map(({ uid }) => uid),
+    MIN_ROW_PX,
+  );
+  const visible = rows.slice(range.from, range.to);
   const query = new URLSearchParams({
     uid: visible.map(({ uid }) => uid).join(","),
     from: new Date(span.from).toISOString(),
     to: new Date(span.to).toISOString(),
-    steps: "240",
+    steps: String(TIMELINE_STEPS),
   });
   const { value: strips } = useData<Strips>(visible.length === 0 ? undefined : `strips?${query}`);
   const last = useRef<Strips>({});
@@ -59,12 +46,12 @@ export function Table(props: {
         <Ticks span={span} />
         <span class="next">next</span>
       </div>
-      <ul ref={list} style={{ height: `${rows.length * ROW}px` }}>
+      <ul ref={list} style={{ height: `${offsets.at(-1)}px` }}>
         {visible.map((row, i) => (
           <Row
             key={row.uid}
             row={row}
-            place={{ index: seen.from + i, count: rows.length }}
+            place={{ index: range.from + i, count: rows.length, top: offsets[range.from + i] ?? 0 }}
             marks={last.current[row.uid] ?? []}
             span={span}
             now={now}
@@ -72,25 +59,6 @@ export function Table(props: {
           />
         ))}
       </ul>
-    </div>
-  );
-}
-
-export function Ticks({ span }: { readonly span: Span }) {
-  const every = span.to - span.from > 2 * DAY ? DAY : 3 * HOUR;
-  const ticks: number[] = [];
-  const offset = new Date(span.from).getTimezoneOffset() * MINUTE;
-  const local = span.from - offset;
-  for (let at = local - (local % every) + every + offset; at < span.to; at += every) ticks.push(at);
-  return (
-    <div class="ticks" aria-hidden="true">
-      {ticks.map((at) => (
-        <span key={at} style={{ left: `${(100 * (at - span.from)) / (span.to - span.from)}%` }}>
-          {every === DAY
-            ? new Date(at).toLocaleDateString("en-GB", { weekday: "short" })
-            : clock(at)}
-        </span>
-      ))}
     </div>
   );
 }
@@ -104,7 +72,7 @@ function Row({
   heldUntil,
 }: {
   readonly row: ScheduleRow;
-  readonly place: { readonly index: number; readonly count: number };
+  readonly place: { readonly index: number; readonly count: number; readonly top: number };
   readonly marks: readonly Mark[];
   readonly span: Span;
   readonly now: number;
@@ -112,17 +80,24 @@ function Row({
 }) {
   const { namespace, spec, problem, waitsForRun } = row;
   const name = labelOf(row);
-  const { words, next, soon } = timingOf(row, now);
-  const coming = soon(span.to).filter(({ firstAt }) => firstAt >= heldUntil);
+  const timing = timingOf(row, now);
+  const { next, hasEnded } = timing;
+  const coming = useMemo(
+    () => timing.marks(span, Math.max(now, heldUntil - 1)),
+    [row, span.from, span.to, now, heldUntil],
+  );
+  const hasSeconds = needsSeconds(spec);
+  const isScheduled = next !== undefined && next >= heldUntil;
+  const idle = spec.suspended ? "resume to see" : next ? "all are paused" : "no further runs";
   const isRunning = marks.some(({ kind }) => kind === "running");
-  const { timezone = "UTC" } = spec;
+  const timezone = describedZone(spec) ?? viewerZone;
   const zone = timezone === viewerZone ? "" : ` · ${timezone.replaceAll("_", " ")}`;
   return (
     <li
       class="schedule"
       aria-setsize={place.count}
       aria-posinset={place.index + 1}
-      style={{ top: `${place.index * ROW}px` }}
+      style={{ top: `${place.top}px` }}
     >
       <div class="name">
         <a href={to.schedule(namespace, idOf(row))}>
@@ -131,8 +106,9 @@ function Row({
         </a>
         {spec.suspended ? <span class="pill">paused</span> : null}
         {problem === undefined ? null : <span class="pill failed">problem</span>}
-        <small title={words}>
-          {words}
+        {hasEnded ? <span class="pill">ended</span> : null}
+        <small>
+          {timing.words()}
           {zone}
         </small>
       </div>
@@ -141,20 +117,19 @@ function Row({
         now={now}
         namespace={namespace}
         label={name}
+        hasSeconds={hasSeconds}
         marks={[...marks, ...coming]}
       />
       <div class="next numbers">
-        {next === undefined || next < heldUntil ? "–" : moment(next, now)}
+        {isScheduled ? occurrenceTime(next, now, hasSeconds) : "–"}
         <small>
-          {isRunning ? "running" : nextText(next, now, heldUntil)}
+          {isRunning ? "running" : isScheduled ? fromNow(next, now) : idle}
           {waitsForRun ? ", waiting for a run" : ""}
         </small>
+        {isScheduled && spec.spreadSeconds ? (
+          <small>+ up to {formatDuration(spec.spreadSeconds * SECOND)}</small>
+        ) : null}
       </div>
     </li>
   );
-}
-
-function nextText(next: number | undefined, now: number, heldUntil: number): string {
-  if (next === undefined) return "resume to see";
-  return next < heldUntil ? "all are paused" : fromNow(next, now);
 }

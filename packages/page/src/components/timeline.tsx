@@ -1,6 +1,6 @@
 import { formatDuration, type Mark } from "@mesh/views";
 import { useRef, useState } from "preact/hooks";
-import { clock, MINUTE, moment } from "../times.ts";
+import { clock, HOUR, MINUTE, occurrenceTime } from "../times.ts";
 import { to, WORDS } from "./kit.tsx";
 
 /** What a strip shows from its left to its right end. */
@@ -9,14 +9,21 @@ export interface Span {
   readonly to: number;
 }
 
+/** The last hour and the next ten minutes. It moves once a minute. */
+export function lastHour(now: number): Span {
+  const minute = now - (now % MINUTE);
+  return { from: minute - HOUR, to: minute + 10 * MINUTE };
+}
+
 /** A mark, or an occurrence that is to come. */
 export type Drawn = Omit<Mark, "kind"> & { readonly kind: Mark["kind"] | "soon" };
 
 /** Everything that is to be said of a mark, in one sentence. */
-export function markText(mark: Drawn, now: number): string {
+export function markText(mark: Drawn, now: number, hasSeconds = false): string {
   const { kind, firstAt, lastAt, count, why, startedAt, endedAt } = mark;
-  const first = moment(firstAt, now);
-  const when = firstAt === lastAt ? first : `${first} to ${moment(lastAt, now)}`;
+  const first = occurrenceTime(firstAt, now, hasSeconds);
+  const when =
+    firstAt === lastAt ? first : `${first} to ${occurrenceTime(lastAt, now, hasSeconds)}`;
   const many = count > 1 ? `${count} occurrences ` : "";
   const late = startedAt !== undefined && startedAt - lastAt >= MINUTE;
   const parts = [
@@ -50,12 +57,14 @@ export function Strip({
   now,
   namespace,
   label,
+  hasSeconds,
 }: {
   readonly marks: readonly Drawn[];
   readonly span: Span;
   readonly now: number;
   readonly namespace: string;
   readonly label: string;
+  readonly hasSeconds?: boolean | undefined;
 }) {
   const [chosen, choose] = useState<number>();
   const strip = useRef<HTMLDivElement>(null);
@@ -105,7 +114,7 @@ export function Strip({
       ))}
       {now > span.from && now < span.to ? <b style={{ left: `${place(now)}%` }} /> : null}
       <output class={pointed === undefined ? "hidden" : "hint"} style={hintPlace(pointed, place)}>
-        {pointed === undefined ? "" : markText(pointed, now)}
+        {pointed === undefined ? "" : markText(pointed, now, hasSeconds)}
       </output>
     </div>
   );

@@ -1,14 +1,16 @@
 import { isTimeZone } from "@mesh/cron";
-import { formatDuration, type RunRow, type ScheduleRow, type Strips } from "@mesh/views";
-import { useState } from "preact/hooks";
-import { remove, resume, runAgain, runNow, suspend } from "../api/actions.ts";
+import type { RunRow, ScheduleRow, Strips } from "@mesh/views";
+import { useRef } from "preact/hooks";
+import { remove, resume, runNow, suspend } from "../api/actions.ts";
 import { useData, useNow } from "../api/connection.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
-import { timingOf, useSchedules } from "../api/schedules.ts";
-import { ActionButton, Fault, Status, Time, to } from "../components/kit.tsx";
-import { Ticks } from "../components/schedule-table.tsx";
-import { type Drawn, Strip } from "../components/timeline.tsx";
-import { clock, DAY, fromNow, lateness, MINUTE, seconds, shortDay, viewerZone } from "../times.ts";
+import { useSchedules } from "../api/schedules.ts";
+import { ActionButton, Fault, to } from "../components/kit.tsx";
+import { RunHistory } from "../components/run-history.tsx";
+import { Ticks } from "../components/ticks.tsx";
+import { type Drawn, lastHour, type Span, Strip } from "../components/timeline.tsx";
+import { describedZone, needsSeconds, TIMELINE_STEPS, timingOf } from "../schedule-timing.ts";
+import { clock, DAY, dateTime, fromNow, seconds, shortDay, viewerZone } from "../times.ts";
 
 // Can I trust this schedule?
 
@@ -28,7 +30,12 @@ const MISSED: Readonly<Record<string, string>> = {
   None: "Missed occurrences are skipped after an outage.",
 };
 
-export function ScheduleView({ namespace, name }: { readonly namespace: string; name: string }) {
+export function ScheduleView(props: {
+  readonly namespace: string;
+  readonly name: string;
+  readonly hasQueue: boolean;
+}) {
+  const { namespace, name, hasQueue } = props;
   const now = useNow();
   const { all, error } = useSchedules();
   const row = all?.find((one) => one.namespace === namespace && idOf(one) === name);
@@ -40,18 +47,26 @@ export function ScheduleView({ namespace, name }: { readonly namespace: string; 
       </>
     );
   }
-  return <Known row={row} now={now} />;
+  return <Known hasQueue={hasQueue} row={row} now={now} />;
 }
 
-function Known({ row, now }: { readonly row: ScheduleRow; readonly now: number }) {
+function Known(props: {
+  readonly row: ScheduleRow;
+  readonly now: number;
+  readonly hasQueue: boolean;
+}) {
+  const { row, now, hasQueue } = props;
   const { namespace, spec, problem } = row;
-  const { timezone = "UTC", suspended, concurrencyPolicy = "Allow", missed = "All" } = spec;
+  const { timezone = "UTC", suspended, concurrencyPolicy = "Allow" } = spec;
+  const { missed = spec.everySeconds === undefined ? "All" : "Latest", excludedDates = [] } = spec;
+  const isFiltered = spec.monthlyPosition || excludedDates.length || spec.startAt || spec.endAt;
+  const zone = describedZone(spec)?.replaceAll("_", " ");
   const query = new URLSearchParams({ namespace, schedule: idOf(row), limit: "100" });
   const { value: runs, error } = useData<readonly RunRow[]>(`runs?${query}`);
   const { value: why } = useData<{ why: string }>(
     `schedules/${idOf(row)}/why?${new URLSearchParams({ namespace })}`,
   );
-  const { words } = timingOf(row, now);
+  const { words, hasEnded } = timingOf(row, now);
   return (
     <>
       <nav aria-label="Breadcrumb">
@@ -60,6 +75,7 @@ function Known({ row, now }: { readonly row: ScheduleRow; readonly now: number }
       <header class="row">
         <h1>{labelOf(row)}</h1>
         {suspended ? <span class="pill">paused</span> : null}
+        {hasEnded ? <span class="pill">ended</span> : null}
         <div class="row push">
           <ActionButton kind="main" action={runNow(row)} />
           <ActionButton action={suspended ? resume([row]) : suspend([row])}>
@@ -71,19 +87,26 @@ function Known({ row, now }: { readonly row: ScheduleRow; readonly now: number }
         </div>
       </header>
       <p>
-        {words}, in {timezone.replaceAll("_", " ")}. {POLICIES[concurrencyPolicy]} {MISSED[missed]}
+        {words()}
+        {zone && `, in ${zone}`}. {POLICIES[concurrencyPolicy]} {MISSED[missed]}
       </p>
+      {excludedDates.length > 2 ? (
+        <p class="quiet">Excluded dates: {excludedDates.toSorted().join(", ")}</p>
+      ) : null}
       {spec.schedule === "" ? null : (
         <p class="quiet">
           <code>{spec.schedule}</code> ·{" "}
-          <a href={to.try(spec.schedule, timezone, spec.dst)}>try it</a>
+          <a href={to.try(spec.schedule, timezone, spec.dst)}>
+            {isFiltered ? "try the expression alone" : "try it"}
+          </a>
         </p>
       )}
       {problem === undefined ? null : <Fault error={new Error(problem)} />}
       <Fault error={error} />
+      <LastHour row={row} now={now} />
       <Fortnight row={row} now={now} />
       <h2>History</h2>
-      <Runs runs={runs ?? []} spec={spec} />
+      <RunHistory runs={runs ?? []} spec={spec} now={now} hasQueue={hasQueue} />
       <Coming row={row} now={now} />
       {why === undefined ? null : (
         <details>
@@ -92,6 +115,42 @@ function Known({ row, now }: { readonly row: ScheduleRow; readonly now: number }
         </details>
       )}
     </>
+  );
+}
+
+/** The last marks stay while those of a moved span load. */
+function useMarks({ uid }: ScheduleRow, span: Span, steps: number): readonly Drawn[] {
+  const query = new URLSearchParams({
+    uid,
+    from: new Date(span.from).toISOString(),
+    to: new Date(span.to).toISOString(),
+    steps: String(steps),
+  });
+  const last = useRef<Strips>({});
+  last.current = useData<Strips>(`strips?${query}`).value ?? last.current;
+  return last.current[uid] ?? [];
+}
+
+/** Only for a schedule with several occurrences in this hour, which a day's timeline merges. */
+function LastHour({ row, now }: { readonly row: ScheduleRow; readonly now: number }) {
+  const span = lastHour(now);
+  const marks = [...useMarks(row, span, TIMELINE_STEPS), ...timingOf(row, now).marks(span)];
+  if (marks.length < 3) return null;
+  return (
+    <section>
+      <h2>The last hour</h2>
+      <div class="card days hour">
+        <Ticks span={span} />
+        <Strip
+          span={span}
+          now={now}
+          namespace={row.namespace}
+          label="The last hour"
+          hasSeconds={needsSeconds(row.spec)}
+          marks={marks}
+        />
+      </div>
+    </section>
   );
 }
 
@@ -107,15 +166,8 @@ function Fortnight({ row, now }: { readonly row: ScheduleRow; readonly now: numb
     return { from: from.getTime(), to: to.getTime() };
   });
   const [first, last] = [days.at(-1)?.from ?? 0, days[0]?.to ?? 0];
-  const query = new URLSearchParams({
-    uid: row.uid,
-    from: new Date(first).toISOString(),
-    to: new Date(last).toISOString(),
-    steps: "1000",
-  });
-  const { value: strips } = useData<Strips>(`strips?${query}`);
-  const marks = strips?.[row.uid] ?? [];
-  const soon = timingOf(row, now).soon(last - 1);
+  const marks = useMarks(row, { from: first, to: last }, 1_000);
+  const soon = timingOf(row, now).marks({ from: midnight, to: last - 1 });
   const { namespace } = row;
   return (
     <section>
@@ -137,6 +189,7 @@ function Fortnight({ row, now }: { readonly row: ScheduleRow; readonly now: numb
                 now={now}
                 namespace={namespace}
                 label={label}
+                hasSeconds={needsSeconds(row.spec)}
                 marks={[...marks, ...soon].filter(isIn)}
               />
             </div>
@@ -149,108 +202,31 @@ function Fortnight({ row, now }: { readonly row: ScheduleRow; readonly now: numb
 
 /** The next occurrences, with the first after a change of clock if one is near. */
 function Coming({ row, now }: { readonly row: ScheduleRow; readonly now: number }) {
-  const { timezone = "UTC", suspended } = row.spec;
-  if (suspended) return null;
-  const next = timingOf(row, now)
-    .soon(now + 400 * DAY, 10)
-    .map(({ firstAt }) => firstAt);
+  if (row.spec.suspended) return null;
+  const timezone = describedZone(row.spec) ?? viewerZone;
+  const timing = timingOf(row, now);
+  const next = timing.upcoming((timing.next ?? now) + 400 * DAY, 10);
+  const time = needsSeconds(row.spec) ? seconds : clock;
   const isElsewhere = timezone !== viewerZone && isTimeZone(timezone);
   return (
     <section>
       <h2>Upcoming runs</h2>
-      <ol class="card coming">
+      {next.length === 0 ? (
+        <p class="card quiet">{timing.hasEnded ? "This schedule has ended." : "None are known."}</p>
+      ) : null}
+      <ol class="card coming" hidden={next.length === 0}>
         {next.map((at) => (
           <li key={at}>
             <span class="numbers">
-              {shortDay(at)}, {at % MINUTE === 0 ? clock(at) : seconds(at)}
+              {at - now < 300 * DAY ? `${shortDay(at)}, ${time(at)}` : dateTime(at)}
             </span>{" "}
             <span class="quiet numbers">
-              {isElsewhere ? `(${clock(at, timezone)} in ${timezone}) ` : ""}
+              {isElsewhere ? `(${time(at, timezone)} in ${timezone}) ` : ""}
               {fromNow(at, now)}
             </span>
           </li>
         ))}
-        {next.length === 0 ? <li>Nothing within the next year.</li> : null}
       </ol>
     </section>
   );
-}
-
-/** Of a schedule that runs each minute, nobody wants to read a hundred lines at once. */
-const SHOWN = 12;
-
-type Spec = ScheduleRow["spec"];
-
-function Runs({ runs, spec }: { readonly runs: readonly RunRow[]; readonly spec: Spec }) {
-  const [isWhole, setWhole] = useState(false);
-  if (runs.length === 0) return <p class="card quiet">Nothing yet.</p>;
-  const longest = Math.max(1, ...runs.map(took));
-  return (
-    <div class="scroll card runs">
-      <table>
-        <thead>
-          <tr>
-            {["due", "outcome", "start", "took", "why", "again"].map((name) => (
-              <th key={name}>{name}</th>
-            ))}
-          </tr>
-        </thead>
-        <tbody>
-          {(isWhole ? runs : runs.slice(0, SHOWN)).map((run) => (
-            <Run key={`${run.origin}${run.lastAt}`} run={run} spec={spec} longest={longest} />
-          ))}
-        </tbody>
-      </table>
-      {isWhole || runs.length <= SHOWN ? null : (
-        <button type="button" class="plain" onClick={() => setWhole(true)}>
-          Show {runs.length} occurrences
-        </button>
-      )}
-    </div>
-  );
-}
-
-const took = ({ startedAt, endedAt }: RunRow): number =>
-  startedAt && endedAt ? Date.parse(endedAt) - Date.parse(startedAt) : 0;
-
-function Run(props: { readonly run: RunRow; readonly spec: Spec; readonly longest: number }) {
-  const { run, spec, longest } = props;
-  const { jobId, namespace, lastAt, outcome, count } = run;
-  const status = <Status of={run.status ?? (outcome === "create" ? "pending" : outcome)} />;
-  return (
-    <tr>
-      <td>
-        {count > 1 ? `${count} up to ` : ""}
-        <Time at={lastAt} zone={spec.timezone ?? "UTC"} />
-      </td>
-      <td>{jobId === undefined ? status : <a href={to.job(namespace, jobId)}>{status}</a>}</td>
-      <td class="numbers">{lateness(run, spec.spreadSeconds)}</td>
-      <td class="numbers">
-        {took(run) === 0 ? null : (
-          <>
-            <span class="took">{formatDuration(took(run))}</span>
-            <i class="length" style={{ width: `${(70 * took(run)) / longest}px` }} />
-          </>
-        )}
-      </td>
-      <td class="why">{whyOf(run)}</td>
-      <td>
-        {jobId === undefined ? null : (
-          <ActionButton kind="plain" action={runAgain({ ...run, at: lastAt })}>
-            Run again
-          </ActionButton>
-        )}
-      </td>
-    </tr>
-  );
-}
-
-function whyOf(run: RunRow): string {
-  const { message, outcome, why, origin, attempts = 0 } = run;
-  if (message !== undefined) return message.split("\n")[0] ?? "";
-  if (outcome !== "create") return why;
-  const how = { trigger: "triggered", rerun: "rerun", backfill: "backfilled" }[
-    origin.split(":")[0] as string
-  ];
-  return [how, attempts > 1 ? `${attempts} attempts` : undefined].filter(Boolean).join(", ");
 }

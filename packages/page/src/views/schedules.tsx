@@ -7,7 +7,8 @@ import { useSchedules } from "../api/schedules.ts";
 import { AttentionList } from "../components/attention.tsx";
 import { ActionButton, Fault } from "../components/kit.tsx";
 import { Table } from "../components/schedule-table.tsx";
-import { Legend, type Span } from "../components/timeline.tsx";
+import { Legend, lastHour, type Span } from "../components/timeline.tsx";
+import { BacklogBanner } from "../overview/backlog.tsx";
 import { DAY, HOUR, MINUTE } from "../times.ts";
 
 // What went wrong tonight, what comes next?
@@ -17,12 +18,17 @@ const evening = (now: number): number => new Date(now).setHours(-6, 0, 0, 0);
 
 const WINDOWS: Readonly<Record<string, (now: number) => Span>> = {
   "Last night and today": (now) => ({ from: evening(now), to: now + 6 * HOUR }),
+  "The last hour": lastHour,
   "The last 7 days": (now) => ({ from: now - 7 * DAY, to: now + 6 * HOUR }),
   "The next 24 hours": (now) => ({ from: now - HOUR, to: now + DAY }),
 };
 const [FIRST = ""] = Object.keys(WINDOWS);
 
-export function SchedulesView({ pause }: { readonly pause?: Pause | undefined }) {
+export function SchedulesView(props: {
+  readonly pause?: Pause | undefined;
+  readonly hasQueue: boolean;
+}) {
+  const { pause, hasQueue } = props;
   const now = useNow();
   /** Nothing starts before this. */
   const heldUntil = pause === undefined ? now : Date.parse(pause.until);
@@ -40,7 +46,8 @@ export function SchedulesView({ pause }: { readonly pause?: Pause | undefined })
   const isPaused = shown.length > 0 && active.length === 0;
   return (
     <>
-      <AttentionList attention={attention} all={all} now={now} />
+      {hasQueue ? <BacklogBanner /> : null}
+      <AttentionList attention={attention} all={all} now={now} hasQueue={hasQueue} />
       <Fault error={error} />
       <div class="row tools">
         <h2>Schedules</h2>

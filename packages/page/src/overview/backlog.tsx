@@ -1,0 +1,53 @@
+import { type Backlog, type BacklogCause, formatCount, type Overview } from "@mesh/views";
+import { useData } from "../api/connection.ts";
+import { to } from "../components/kit.tsx";
+import { groupFilter } from "./groups.ts";
+
+const TONES = ["strong", "warning", "faint", "teal"];
+const toneAt = (index: number): string => `tone-${TONES[index] ?? "rest"}`;
+
+/** The queued Jobs of a cause's handler and group, which may include some with another cause. */
+export const causeLink = (cause: BacklogCause, work = cause.work): string =>
+  to.jobList({ status: "pending", work, ...groupFilter(cause.group) });
+
+/** Why the queued Jobs wait, in one line over a bar of each cause's share. */
+export function BacklogCard(props: {
+  readonly backlog: Backlog;
+  readonly work?: string | undefined;
+}) {
+  const { queued, causes, isEstimate } = props.backlog;
+  if (queued === 0) return <p class="card calm">No Jobs are queued.</p>;
+  return (
+    <section class="card backlog" aria-label="Backlog">
+      <p>
+        <strong>{formatCount(queued)} queued:</strong>{" "}
+        {causes.map((cause, index) => (
+          <>
+            <span class="backlog-cause">
+              <i class={`swatch ${toneAt(index)}`} />
+              <a href={causeLink(cause, props.work)}>{cause.text}</a>
+              {index < causes.length - 1 ? "," : ""}
+            </span>{" "}
+          </>
+        ))}
+        {isEstimate ? <small class="quiet">(estimated from a sample)</small> : null}
+      </p>
+      <div class="backlog-bar">
+        {causes.map(({ count, text }, index) => (
+          <i key={index} class={toneAt(index)} title={text} style={{ flexGrow: count }} />
+        ))}
+      </div>
+    </section>
+  );
+}
+
+/** The backlog as a link to the Overview; nothing while no Job is queued. */
+export function BacklogBanner() {
+  const backlog = useData<Overview>("queue/overview").value?.backlog;
+  if (!backlog?.queued) return null;
+  return (
+    <a class="card backlog-banner" href={to.overview}>
+      <span>{backlog.summary}</span> <span aria-hidden="true">Overview →</span>
+    </a>
+  );
+}

@@ -1,0 +1,56 @@
+import type { HandlerOverview } from "@mesh/views";
+import { ActionButton, to } from "../components/kit.tsx";
+import { CountCell } from "./counts.tsx";
+import { groupFilter, groupKey, groupLabel } from "./groups.ts";
+import { PauseButton, pauseGroupByName, pauseOf } from "./pauses.tsx";
+
+/** The groups with the most queued and running Jobs of a handler. */
+export function GroupTable({ handler }: { readonly handler: HandlerOverview }) {
+  const { work, groups } = handler;
+  const { isEstimate } = handler.backlog;
+  const rows = groups.map(({ group, queued, running }) => {
+    const filter = { work, ...groupFilter(group) };
+    return (
+      <tr key={groupKey(group)}>
+        <th scope="row">
+          <a href={to.jobList(filter)}>{groupLabel(group)}</a>{" "}
+          {pauseOf(handler, group) ? <span class="pill paused">paused</span> : null}
+        </th>
+        <CountCell status="pending" count={queued} filter={filter} isEstimate={isEstimate} />
+        <CountCell status="running" count={running} filter={filter} />
+        <td class="record-action">
+          <PauseButton handler={handler} group={group} />
+        </td>
+      </tr>
+    );
+  });
+  return (
+    <section aria-label="Busiest groups">
+      <div class="row tools">
+        <h2>Busiest groups</h2>
+        <span class="push">
+          <ActionButton kind="plain" action={pauseGroupByName(work)} />
+        </span>
+      </div>
+      {rows.length === 0 ? (
+        <p class="card quiet">No group has queued or running Jobs.</p>
+      ) : (
+        <div class="card records">
+          <table>
+            <thead>
+              <tr>
+                <th>Group</th>
+                <th class="figure">Queued</th>
+                <th class="figure">Running</th>
+                <th>
+                  <span class="hidden">Actions</span>
+                </th>
+              </tr>
+            </thead>
+            <tbody>{rows}</tbody>
+          </table>
+        </div>
+      )}
+    </section>
+  );
+}

@@ -1,0 +1,122 @@
+import type { HandlerOverview, Overview } from "@mesh/views";
+import { useState } from "preact/hooks";
+import { to } from "../components/kit.tsx";
+import { causeLink } from "./backlog.tsx";
+import { ageOf, CountCell, STATUS_LABELS } from "./counts.tsx";
+import { HandlerBadges, Limits } from "./handler-state.tsx";
+import { PauseButton } from "./pauses.tsx";
+
+/** More rows would push the failures and charts out of sight. */
+const SHOWN_HANDLERS = 10;
+const SHOWN_CAUSES = 2;
+const STATUSES = ["running", "failed", "succeeded"] as const;
+
+const byUrgency = (a: HandlerOverview, b: HandlerOverview): number =>
+  b.counts.pending - a.counts.pending ||
+  b.counts.failed - a.counts.failed ||
+  b.pauses.length - a.pauses.length;
+
+/** The handlers, the most backed up first. */
+export function HandlerTable({ overview }: { readonly overview: Overview }) {
+  const { handlers, asOf } = overview;
+  const [search, setSearch] = useState("");
+  const [isExpanded, setExpanded] = useState(false);
+  const matches = handlers
+    .filter(({ work }) => work.toLowerCase().includes(search.trim().toLowerCase()))
+    .sort(byUrgency);
+  const shown = isExpanded ? matches : matches.slice(0, SHOWN_HANDLERS);
+  return (
+    <section aria-label="Handlers">
+      <div class="row tools">
+        <h2>Handlers</h2>
+        {handlers.length <= SHOWN_HANDLERS && search === "" ? null : (
+          <input
+            class="push"
+            type="search"
+            aria-label="Search handlers"
+            placeholder={`Search ${handlers.length} handlers`}
+            value={search}
+            onInput={(event) => setSearch(event.currentTarget.value)}
+          />
+        )}
+      </div>
+      {matches.length === 0 ? (
+        <p class="card quiet">
+          {search === ""
+            ? "A handler appears here once a worker starts or a Job is enqueued."
+            : "No handler matches this search."}
+        </p>
+      ) : (
+        <div class="card records">
+          <table>
+            <thead>
+              <tr>
+                <th>Handler</th>
+                <th class="figure">Queued</th>
+                <th class="figure">Oldest</th>
+                <th>Why Jobs wait</th>
+                <th>Limits</th>
+                {STATUSES.map((status) => (
+                  <th key={status} class="figure">
+                    {STATUS_LABELS[status]}
+                  </th>
+                ))}
+                <th>
+                  <span class="hidden">Actions</span>
+                </th>
+              </tr>
+            </thead>
+            <tbody>
+              {shown.map((handler) => (
+                <HandlerRow key={handler.work} handler={handler} asOf={asOf} />
+              ))}
+            </tbody>
+          </table>
+          {matches.length <= SHOWN_HANDLERS ? null : (
+            <button type="button" class="plain" onClick={() => setExpanded(!isExpanded)}>
+              {isExpanded ? "Show fewer" : `Show all ${matches.length} handlers`}
+            </button>
+          )}
+        </div>
+      )}
+    </section>
+  );
+}
+
+function HandlerRow(props: { readonly handler: HandlerOverview; readonly asOf: string }) {
+  const { handler, asOf } = props;
+  const { work, counts, oldestDueAt } = handler;
+  const { causes, isEstimate } = handler.backlog;
+  const notes = [
+    causes.length > SHOWN_CAUSES && "and other causes",
+    isEstimate && "(estimated)",
+  ].filter(Boolean);
+  return (
+    <tr>
+      <th scope="row">
+        <a href={to.handler(work)}>{work}</a> <HandlerBadges handler={handler} />
+      </th>
+      <CountCell status="pending" count={counts.pending} filter={{ work }} />
+      <td class={oldestDueAt ? "figure" : "figure quiet"} data-label="Oldest">
+        {ageOf(oldestDueAt, asOf)}
+      </td>
+      <td class="record-text record-causes">
+        {causes.slice(0, SHOWN_CAUSES).map((cause, index) => (
+          <a key={index} href={causeLink(cause, work)}>
+            {cause.text}
+          </a>
+        ))}
+        {notes.length === 0 ? null : <small class="quiet">{notes.join(" ")}</small>}
+      </td>
+      <td class="record-usage">
+        <Limits limits={handler.limits} />
+      </td>
+      {STATUSES.map((status) => (
+        <CountCell key={status} status={status} count={counts[status]} filter={{ work }} />
+      ))}
+      <td class="record-action">
+        <PauseButton handler={handler} />
+      </td>
+    </tr>
+  );
+}

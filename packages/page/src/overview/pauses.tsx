@@ -1,0 +1,108 @@
+import type { GroupName, HandlerOverview, HandlerPause } from "@mesh/views";
+import { post, useNow } from "../api/connection.ts";
+import { type Action, ActionButton } from "../components/kit.tsx";
+import { moment } from "../times.ts";
+import { groupFilter, groupKey, groupLabel } from "./groups.ts";
+
+/** The pause of one group, or without `group` that of the whole handler. */
+export const pauseOf = (handler: HandlerOverview, group?: GroupName): HandlerPause | undefined =>
+  handler.pauses.find((pause) => groupKey(pause.group) === groupKey(group));
+
+/** Pauses or resumes a handler, or one of its groups. */
+export function PauseButton(props: {
+  readonly handler: HandlerOverview;
+  readonly group?: GroupName | undefined;
+}) {
+  const { handler, group } = props;
+  const isPaused = pauseOf(handler, group) !== undefined;
+  return (
+    <ActionButton action={isPaused ? resume(handler, group) : pause(handler.work, group)}>
+      {isPaused ? "Resume" : "Pause"}
+      <span class="hidden"> {subjectOf(handler.work, group)}</span>
+    </ActionButton>
+  );
+}
+
+/** Every pause of a handler, including those of groups that have no Jobs. */
+export function PauseList({ handler }: { readonly handler: HandlerOverview }) {
+  const now = useNow();
+  if (handler.pauses.length === 0) return null;
+  return (
+    <ul class="card held pauses" aria-label="Pauses">
+      {handler.pauses.map(({ group, until, reason }) => (
+        <li key={groupKey(group)}>
+          <span>
+            <strong>{group ? `Group ${groupLabel(group)}` : "This handler"} is paused</strong> until{" "}
+            {until === undefined ? "resumed" : moment(Date.parse(until), now)}
+            {reason ? `: ${reason}` : ""}
+          </span>
+          <PauseButton handler={handler} group={group} />
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+/** For a group that is not among the busiest. */
+export const pauseGroupByName = (work: string): Action => ({
+  name: "Pause a group",
+  will: `No Job of this group starts in ${work} ${PAUSE_EFFECT}`,
+  fields: [
+    { name: "group", label: "Group", type: "text" },
+    { name: "namespace", label: "Namespace (optional)", type: "text" },
+    ...PAUSE_FIELDS,
+  ],
+  async run({ group, namespace = "default", ...fields }) {
+    // Without a group, the request would pause the whole handler.
+    if (group === undefined) throw new Error("Enter the name of the group to pause.");
+    return sendPause(work, { namespace, name: group }, fields);
+  },
+});
+
+const PAUSE_EFFECT = "until then, or until resumed. Running Jobs finish, and new ones are queued.";
+
+const PAUSE_FIELDS = [
+  { name: "until", label: "Until (optional)", type: "datetime-local" },
+  { name: "reason", label: "Reason (optional)", type: "text" },
+] as const;
+
+const subjectOf = (work: string, group: GroupName | undefined): string =>
+  group === undefined ? work : `group ${groupLabel(group)}`;
+
+const pause = (work: string, group: GroupName | undefined): Action => ({
+  name: `Pause ${subjectOf(work, group)}`,
+  will: `No Job of ${group ? `this group starts in ${work}` : `${work} starts`} ${PAUSE_EFFECT}`,
+  fields: PAUSE_FIELDS,
+  run: (fields) => sendPause(work, group, fields),
+});
+
+async function sendPause(
+  work: string,
+  group: GroupName | undefined,
+  { until, reason }: Readonly<Record<string, string>>,
+): Promise<string> {
+  const query = new URLSearchParams({
+    ...groupFilter(group),
+    ...(until && { until: new Date(until).toISOString() }),
+    ...(reason && { reason }),
+  });
+  await post(`work/${encodeURIComponent(work)}/pause?${query}`);
+  return `Paused ${subjectOf(work, group)}.`;
+}
+
+function resume(handler: HandlerOverview, group: GroupName | undefined): Action {
+  const { work, pauses } = handler;
+  const condition =
+    group === undefined
+      ? pauses.length > 1 && ", except those of paused groups"
+      : pauseOf(handler) && ` once ${work} is resumed too`;
+  return {
+    name: `Resume ${subjectOf(work, group)}`,
+    will: `Its queued Jobs start again${condition || ""}.`,
+    async run() {
+      const query = new URLSearchParams(groupFilter(group));
+      await post(`work/${encodeURIComponent(work)}/resume?${query}`);
+      return `Resumed ${subjectOf(work, group)}.`;
+    },
+  };
+}

@@ -1,0 +1,73 @@
+import { describeTiming, isTimeZone, type Timetable, timetable } from "@mesh/cron";
+import type { ScheduleRow } from "@mesh/views";
+import type { Drawn, Span } from "./components/timeline.tsx";
+import { dateTime, MINUTE, SECOND } from "./times.ts";
+
+type Spec = ScheduleRow["spec"];
+
+/** Occurrences that are closer than one step of a timeline share a mark. */
+export const TIMELINE_STEPS = 240;
+
+/** A schedule's description and its future occurrences, computed as the server does. */
+export function timingOf({ spec, nextAt }: Pick<ScheduleRow, "spec" | "nextAt">, now: number) {
+  try {
+    const times = timetable(spec);
+    const next = times.first(now);
+    return {
+      words: () => describe(spec),
+      next: spec.suspended ? undefined : next,
+      hasEnded: next === undefined && spec.endAt !== undefined,
+      upcoming: (through: number, limit: number): readonly number[] =>
+        spec.suspended ? [] : times.between(now, through, limit),
+      marks: (span: Span, after = now): readonly Drawn[] =>
+        spec.suspended ? [] : upcomingMarks(times, spec, span, after),
+    };
+  } catch {
+    // An old browser may not know a new zone: then only the server can say what is next.
+    return {
+      words: () => describeTiming(spec, { keepExpression: true }),
+      next: nextAt === undefined ? undefined : Date.parse(nextAt),
+      hasEnded: false,
+      upcoming: () => [],
+      marks: () => [],
+    };
+  }
+}
+
+/** Whether occurrences can fall between whole minutes. */
+export const needsSeconds = ({ everySeconds, startAt }: Spec): boolean =>
+  everySeconds !== undefined &&
+  (everySeconds % 60 !== 0 || (startAt !== undefined && Date.parse(startAt) % MINUTE !== 0));
+
+/** The zone of the times and dates in a description. A plain interval has none. */
+export function describedZone(spec: Spec): string | undefined {
+  const { schedule, excludedDates, startAt, endAt, timezone = "UTC" } = spec;
+  return schedule || excludedDates?.length || startAt || endAt ? timezone : undefined;
+}
+
+function describe(spec: Spec): string {
+  const { timezone = "UTC", monthlyPosition } = spec;
+  const local = (at: string | undefined) =>
+    at && isTimeZone(timezone) ? dateTime(Date.parse(at), timezone) : at;
+  const text = describeTiming({ ...spec, startAt: local(spec.startAt), endAt: local(spec.endAt) });
+  if (monthlyPosition !== undefined) return text;
+  return text
+    .replace(/^every/, "Every")
+    .replace(/^At ([\d:]+)(?=$|, (except|from|until|delayed))/, "$1 every day");
+}
+
+function upcomingMarks(times: Timetable, spec: Spec, span: Span, after: number): readonly Drawn[] {
+  if (after >= span.to) return [];
+  const stepMs = Math.ceil((span.to - span.from) / TIMELINE_STEPS);
+  const marks: Drawn[] = [];
+  for (let firstAt = times.first(after, span.to); firstAt !== undefined; ) {
+    const lastAt = times.last(firstAt, Math.min(span.to, firstAt + stepMs - 1)) ?? firstAt;
+    const further =
+      spec.everySeconds === undefined
+        ? times.between(firstAt, lastAt, Math.ceil(stepMs / MINUTE)).length
+        : (lastAt - firstAt) / (spec.everySeconds * SECOND);
+    marks.push({ kind: "soon", firstAt, lastAt, count: 1 + further });
+    firstAt = times.first(lastAt, span.to);
+  }
+  return marks;
+}

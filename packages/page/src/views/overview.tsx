@@ -1,0 +1,123 @@
+import "../styles/overview.css";
+import "../styles/records.css";
+import type { HandlerOverview, Overview } from "@mesh/views";
+import { useData } from "../api/connection.ts";
+import { ActivityCharts } from "../charts/activity.tsx";
+import { FailureGroups } from "../components/failure-groups.tsx";
+import { countOf, Fault, to } from "../components/kit.tsx";
+import { BacklogCard } from "../overview/backlog.tsx";
+import { ageOf, Totals } from "../overview/counts.tsx";
+import { GroupTable } from "../overview/group-table.tsx";
+import { HandlerBadges, Limits } from "../overview/handler-state.tsx";
+import { HandlerTable } from "../overview/handler-table.tsx";
+import { PauseButton, PauseList } from "../overview/pauses.tsx";
+
+const SHOWN_ERRORS = 3;
+
+/** The state of the whole queue, or of the handler in the parameter `work`. */
+export function OverviewView(props: {
+  readonly params: URLSearchParams;
+  readonly onParams: (next: URLSearchParams) => void;
+}) {
+  const work = props.params.get("work") || undefined;
+  const { value: overview, error } = useData<Overview>("queue/overview");
+  const handler = overview?.handlers.find((one) => one.work === work);
+  const counts = (work === undefined ? overview : handler)?.counts;
+  return (
+    <>
+      {work === undefined ? null : <HandlerHeader work={work} handler={handler} />}
+      <Fault error={error} />
+      {overview === undefined ? (
+        error === undefined && <p class="card quiet loading">Loading…</p>
+      ) : (
+        <div key={work}>
+          {work === undefined ? (
+            <AllHandlers overview={overview} />
+          ) : (
+            <OneHandler handler={handler} asOf={overview.asOf} />
+          )}
+          {counts?.failed ? (
+            <>
+              <h2>Failures by error</h2>
+              <FailureGroups filter={{ work }} limit={SHOWN_ERRORS} />
+            </>
+          ) : null}
+          <ActivityCharts params={props.params} onParams={props.onParams} />
+        </div>
+      )}
+    </>
+  );
+}
+
+function AllHandlers({ overview }: { readonly overview: Overview }) {
+  const [oldest] = overview.handlers.flatMap(({ oldestDueAt }) => oldestDueAt ?? []).sort();
+  return (
+    <>
+      <BacklogCard backlog={overview.backlog} />
+      <Totals counts={overview.counts} oldestAge={ageOf(oldest, overview.asOf)} />
+      <HandlerTable overview={overview} />
+    </>
+  );
+}
+
+function HandlerHeader(props: {
+  readonly work: string;
+  readonly handler: HandlerOverview | undefined;
+}) {
+  const { work, handler } = props;
+  return (
+    <>
+      <nav aria-label="Breadcrumb">
+        <a href={to.overview}>Overview</a> /
+      </nav>
+      <header class="row">
+        <h1>{work}</h1>
+        {handler === undefined ? null : (
+          <>
+            <HandlerBadges handler={handler} />
+            <div class="row push">
+              <a class="button" href={to.workers}>
+                {countOf(handler.workers, "worker")}
+              </a>
+              <PauseButton handler={handler} />
+            </div>
+          </>
+        )}
+      </header>
+    </>
+  );
+}
+
+function OneHandler(props: {
+  readonly handler: HandlerOverview | undefined;
+  readonly asOf: string;
+}) {
+  const { handler, asOf } = props;
+  if (handler === undefined) {
+    return <p class="card quiet">No Job or worker has a handler with this name.</p>;
+  }
+  const { work, backlog, counts, limits, oldestDueAt } = handler;
+  const isPartitioned = limits.some(({ kind }) => kind !== "global" && kind !== "rate");
+  return (
+    <>
+      <PauseList handler={handler} />
+      <BacklogCard backlog={backlog} work={work} />
+      <Totals counts={counts} oldestAge={ageOf(oldestDueAt, asOf)} work={work} />
+      <div class="handler-load">
+        <GroupTable handler={handler} />
+        <section aria-label="Limits">
+          <div class="row tools">
+            <h2>Limits</h2>
+          </div>
+          <div class="card">
+            <Limits limits={limits} />
+            {limits.length === 0 ? <p class="quiet">This handler has no limits.</p> : null}
+            {isPartitioned ? (
+              <small class="quiet">A limit per group or process shows its highest use.</small>
+            ) : null}
+          </div>
+        </section>
+      </div>
+    </>
+  );
+}

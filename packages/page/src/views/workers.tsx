@@ -1,0 +1,102 @@
+import "../styles/records.css";
+import { formatCount, type WorkerRow } from "@mesh/views";
+import { useState } from "preact/hooks";
+import { useData, useNow } from "../api/connection.ts";
+import { countOf, Fault, Time, to } from "../components/kit.tsx";
+import { Usage } from "../components/usage.tsx";
+import { fromNow, SECOND } from "../times.ts";
+
+const SHOWN_HANDLERS = 8;
+
+/** The live workers. One that stops sending heartbeats leaves the list when its lease ends. */
+export function WorkersView() {
+  const { value: workers, error } = useData<readonly WorkerRow[]>("workers");
+  return (
+    <>
+      <Fault error={error} />
+      {workers === undefined ? (
+        error === undefined && <p class="card quiet loading">Loading…</p>
+      ) : (
+        <WorkerTable workers={workers} />
+      )}
+    </>
+  );
+}
+
+function WorkerTable({ workers }: { readonly workers: readonly WorkerRow[] }) {
+  const now = useNow(SECOND);
+  if (workers.length === 0) {
+    return (
+      <p class="card held">
+        <strong>No worker is running.</strong> Jobs stay queued until a process with their handler
+        calls <code>start()</code> or <code>runDue()</code>.
+      </p>
+    );
+  }
+  const total = (field: "running" | "concurrency"): string =>
+    formatCount(workers.reduce((sum, worker) => sum + worker[field], 0));
+  return (
+    <>
+      <h2>
+        {countOf(workers.length, "worker")}, {total("running")} of {total("concurrency")} slots in
+        use
+      </h2>
+      <div class="card records">
+        <table>
+          <thead>
+            <tr>
+              <th>Process</th>
+              <th>Handlers</th>
+              <th>Slots</th>
+              <th class="figure">Started</th>
+              <th class="figure">Last heartbeat</th>
+            </tr>
+          </thead>
+          <tbody>
+            {workers.map((worker) => (
+              <Worker key={worker.id} worker={worker} now={now} />
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </>
+  );
+}
+
+function Worker({ worker, now }: { readonly worker: WorkerRow; readonly now: number }) {
+  const { id, host, pid, handlers, lastHeartbeatAt } = worker;
+  const [isExpanded, setExpanded] = useState(false);
+  return (
+    <tr>
+      <th scope="row" title={id}>
+        {host} <small class="quiet">pid {pid}</small>
+      </th>
+      <td class="record-text">
+        <div class="row">
+          {handlers.length === 0 ? <span class="quiet">No handlers</span> : null}
+          {(isExpanded ? handlers : handlers.slice(0, SHOWN_HANDLERS)).map((work) => (
+            <a key={work} class="record-tag" href={to.handler(work)}>
+              {work}
+            </a>
+          ))}
+          {handlers.length <= SHOWN_HANDLERS ? null : (
+            <button type="button" class="plain" onClick={() => setExpanded(!isExpanded)}>
+              {isExpanded ? "Show fewer" : `${handlers.length - SHOWN_HANDLERS} more`}
+            </button>
+          )}
+        </div>
+      </td>
+      <td class="record-usage">
+        <Usage used={worker.running} limit={worker.concurrency} label="in use" />
+      </td>
+      <td class="figure" data-label="Started">
+        <Time at={worker.startedAt} />
+      </td>
+      <td class="figure" data-label="Last heartbeat">
+        <time dateTime={lastHeartbeatAt} title={lastHeartbeatAt}>
+          {fromNow(Math.min(now, Date.parse(lastHeartbeatAt)), now)}
+        </time>
+      </td>
+    </tr>
+  );
+}

@@ -1,0 +1,53 @@
+import { expect, it } from "vitest";
+import { needsSeconds, TIMELINE_STEPS, timingOf } from "../src/schedule-timing.ts";
+import { DAY } from "../src/times.ts";
+
+const now = Date.parse("2027-01-01T00:00Z");
+const daily = { schedule: "0 9 * * *" };
+
+it.each([
+  [{ schedule: "", everySeconds: 15 }, "Every 15 seconds"],
+  [{ ...daily, monthlyPosition: -1 }, "At 09:00, only on the last matching day of the month"],
+  [{ ...daily, excludedDates: ["2027-01-07"] }, "09:00 every day, except on 2027-01-07"],
+  [{ ...daily, spreadSeconds: 300 }, "09:00 every day, delayed by up to 5 minutes"],
+  [
+    {
+      ...daily,
+      timezone: "Asia/Tokyo",
+      startAt: "2027-01-31T15:00Z",
+      endAt: "2027-02-28T14:59:59Z",
+    },
+    "09:00 every day, from 1 Feb 2027 00:00, until 28 Feb 2027 23:59:59",
+  ],
+])("%j reads %s", (spec, words) => {
+  expect(timingOf({ spec }, now).words()).toBe(words);
+});
+
+it.each([
+  [{ schedule: "", everySeconds: 1 }, 86_400],
+  [{ schedule: "* * * * *" }, 1_440],
+  [{ schedule: "* 9 * * *" }, 60],
+  [{ schedule: "", everySeconds: 15, endAt: "2027-01-01T01:00Z" }, 240],
+  [{ ...daily, excludedDates: ["2027-01-01"] }, 0],
+  [{ ...daily, suspended: true }, 0],
+])("a day's timeline of %j covers %i occurrences with few marks", (spec, total) => {
+  const marks = timingOf({ spec }, now).marks({ from: now, to: now + DAY });
+  expect(marks.reduce((sum, { count }) => sum + count, 0)).toBe(total);
+  expect(marks.length).toBeLessThanOrEqual(TIMELINE_STEPS);
+});
+
+it.each([
+  ["2027-01-01T08:59Z", true],
+  ["2027-01-01T09:00Z", false],
+])("a daily schedule until %s has ended: %s", (endAt, hasEnded) => {
+  expect(timingOf({ spec: { ...daily, endAt } }, now).hasEnded).toBe(hasEnded);
+});
+
+it.each([
+  [{ everySeconds: 90 }, true],
+  [{ everySeconds: 120 }, false],
+  [{ everySeconds: 120, startAt: "2027-01-01T00:00:30Z" }, true],
+  [{ ...daily, startAt: "2027-01-01T00:00:30Z" }, false],
+])("the times of %j need seconds: %s", (spec, expected) => {
+  expect(needsSeconds({ schedule: "", ...spec })).toBe(expected);
+});
