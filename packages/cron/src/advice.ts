@@ -58,8 +58,16 @@ function helpForCount(words: readonly string[]): string | undefined {
   });
   const written = rewrite(fields);
   if (!written) return `leave out seconds and years, then check ${fields.join(" ")}`;
-  const isWhole = /^0+$/.test(seconds);
-  return `write ${written}: ${isWhole ? "there are no seconds" : "a minute is the shortest step"}`;
+  if (/^0+$/.test(seconds)) return `write ${written}: there are no seconds`;
+  return `write ${written}: a minute is the shortest step${helpForSeconds(seconds, written)}`;
+}
+
+/** Suggests an interval for several runs a minute, with its length if the other fields are `*`. */
+function helpForSeconds(seconds: string, otherFields: string): string {
+  if (/^\d+$/.test(seconds)) return "";
+  const step = seconds === "*" ? "1" : /^(?:\*|0|0-59)\/([1-9]\d?)$/.exec(seconds)?.[1];
+  const value = step !== undefined && otherFields === "* * * * *" ? `: ${step}` : "";
+  return `; to run a CronJob more often, replace schedule with everySeconds${value}`;
 }
 
 /** The same five fields with numbers and without `?` and `#`, if there is such a text. */

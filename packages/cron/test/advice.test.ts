@@ -8,6 +8,9 @@ function only(text: string): Diagnostic {
   return found;
 }
 
+const USE_INTERVAL =
+  "a minute is the shortest step; to run a CronJob more often, replace schedule with everySeconds";
+
 describe("what admission says to an expression of another program", () => {
   it.each([
     // Words of a crontab.
@@ -25,7 +28,11 @@ describe("what admission says to an expression of another program", () => {
     ["0 9 * * * 2026", "write 0 9 * * *: there is no year"],
     ["0 0 9 * * *", "write 0 9 * * *: there are no seconds"],
     ["0 0 9 * * MON-FRI", "write 0 9 * * 1-5: there are no seconds"],
-    ["*/10 * * * * *", "write * * * * *: a minute is the shortest step"],
+    ["*/10 * * * * *", `write * * * * *: ${USE_INTERVAL}: 10`],
+    ["* * * * * *", `write * * * * *: ${USE_INTERVAL}: 1`],
+    ["0/5 * * * * ?", `write * * * * *: ${USE_INTERVAL}: 5`],
+    ["*/10 * 9 * * *", `write * 9 * * *: ${USE_INTERVAL}`],
+    ["30 0 9 * * *", "write 0 9 * * *: a minute is the shortest step"],
     // With a `?` it is Quartz, which counts weekdays from 1 and steps from a value.
     ["0 0 9 ? * 2-6 2026", "write 0 9 * * 1-5: there are no seconds"],
     ["0 0/15 9 * * ?", "write 0-59/15 9 * * *: there are no seconds"],
