@@ -28,16 +28,21 @@ export function postgresStore(
     readonly schema?: string | undefined;
     /** A direct pool to the same database, for notifications when `pool` leads to PgBouncer. */
     readonly listen?: PostgresPool | undefined;
+    /** False never creates or upgrades the schema: a missing or older one is an error. */
+    readonly migrate?: boolean | undefined;
     /** The time, for tests; the database's own clock unless given. */
     readonly now?: (() => Instant) | undefined;
   } = {},
 ): Store {
-  checkNames("postgresStore", options, ["schema", "listen", "now"]);
-  const { listen = pool, now } = options;
+  checkNames("postgresStore", options, ["schema", "listen", "migrate", "now"]);
+  const { listen = pool, migrate: mayMigrate = true, now } = options;
+  if (typeof mayMigrate !== "boolean") {
+    throw typeError("invalidArgument", `migrate must be true or false, found ${typeof mayMigrate}`);
+  }
   const schema = checkSchema(options.schema);
   adoptPool("pool", pool);
   adoptPool("listen", listen);
-  const database = postgresDatabase(pool, schema, listen);
+  const database = postgresDatabase(pool, schema, listen, mayMigrate);
   const caller = callerEnqueue(database);
   return sqlStore(
     { ...database, now: now ?? database.now, close: () => database.close().then(caller.close) },

@@ -6,7 +6,7 @@ import { type Calls, IMPATIENT, lockRetryMs, pooledCalls } from "./calls.ts";
 import { databaseClock } from "./clock.ts";
 import { LOCK_TIMEOUT, lockError, noResponse, sqlStateOf } from "./errors.ts";
 import { type Listener, listenerOf } from "./listener.ts";
-import { migrateWithin, migrateWithRetries, runMigration } from "./migrate.ts";
+import { checkMigrated, migrateWithin, migrateWithRetries, runMigration } from "./migrate.ts";
 import { quoteIfReserved } from "./names.ts";
 import { notifications } from "./notifications.ts";
 import { type PostgresPool, timeoutsOf } from "./pool.ts";
@@ -19,6 +19,7 @@ export function postgresDatabase(
   pool: PostgresPool,
   schema: string,
   listen: PostgresPool,
+  mayMigrate = true,
 ): Database {
   const warningListeners = new Set<(warning: StoreWarning) => void>();
   const warn = (warning: StoreWarning): void => {
@@ -47,12 +48,14 @@ export function postgresDatabase(
     async open() {
       const before = cancellations;
       const isCancelled = () => cancellations > before && warningListeners.size === 0;
-      await migrateWithRetries(calls, schema, { warn, isCancelled });
+      if (mayMigrate) await migrateWithRetries(calls, schema, { warn, isCancelled });
+      else await checkMigrated(run, schema);
       await clock.start();
     },
     async openWithin(transaction) {
       const own = within(transaction);
-      await migrateWithin(own, schema);
+      if (mayMigrate) await migrateWithin(own, schema);
+      else await checkMigrated(own, schema);
       await clock.read(own);
     },
     async close() {

@@ -99,6 +99,14 @@ export async function migrateWithin(run: Run, schema: string): Promise<void> {
   }
 }
 
+/** Rejects unless the schema is up to date. It only reads. */
+export async function checkMigrated(run: Run, schema: string): Promise<void> {
+  if (!(await isDue(run, schema))) return;
+  const reason = `the schema ${schema} is missing or needs a migration, and migrate is false`;
+  const help = "check the database and schema, or run migrate(pool, { schema }) or migrationSql()";
+  throw new StoreError("missingTables", reason, help);
+}
+
 const targetOf = (schema: string) => postgresTarget(schedulerMigrations(schema));
 const isDue = (run: Run, schema: string) => needsMigration(targetOf(schema), run);
 
