@@ -1,6 +1,6 @@
 import { Command, Help, Option } from "commander";
 import packageFile from "../package.json" with { type: "json" };
-import { failureLines, tellFailure } from "./errors/report.ts";
+import { failureLines, hideDatabaseUrl, tellFailure } from "./errors/report.ts";
 import { paintFor } from "./output/paint.ts";
 import { defaultServer } from "./runtime/command-context.ts";
 import type { Surroundings } from "./runtime/surroundings.ts";
@@ -21,6 +21,7 @@ const commandFiles: Readonly<Record<string, Readonly<Record<string, () => Promis
   {
     "Local commands:": {
       dev: async () => (await import("./dev/command.ts")).addDevCommand,
+      dashboard: async () => (await import("./dashboard/command.ts")).addDashboardCommand,
       cron: async () => (await import("./commands/cron.ts")).addCronCommand,
       validate: async () => (await import("./commands/validate.ts")).addValidateCommand,
       simulate: async () => (await import("./commands/simulate.ts")).addSimulateCommand,
@@ -123,7 +124,7 @@ function bareProgram(s: Surroundings): Command {
       writeOut: (text) => s.terminal.out(text.replace(/\n$/, "")),
       writeErr: (text) => s.terminal.err(text.replace(/\n$/, "")),
       outputError: (text, write) => {
-        const message = text.trim().replace(/^error: /, "");
+        const message = hideDatabaseUrl(text.trim().replace(/^error: /, ""));
         for (const line of failureLines(message, undefined, paintFor(s.terminal))) write(line);
       },
     })

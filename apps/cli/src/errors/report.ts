@@ -67,6 +67,11 @@ export function failureLines(
   return help === undefined ? lines : [...lines, `${paint("help:", "cyan")} ${printable(help)}`];
 }
 
+/** Errors quote misplaced arguments, and a database URL may contain a password. */
+export function hideDatabaseUrl(text: string): string {
+  return text.replace(/(postgres(?:ql)?:\/\/).*?('?)$/gim, "$1…$2");
+}
+
 /** Code frames with a blank line after each, their first word in the colour of its meaning. */
 export function frameLines(frames: readonly string[], paint: Paint): readonly string[] {
   return frames.flatMap((frame) => [

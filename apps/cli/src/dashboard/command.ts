@@ -1,0 +1,69 @@
+import type { Command } from "commander";
+import { badInput } from "../errors/command-error.ts";
+import { hideDatabaseUrl } from "../errors/report.ts";
+import { parseCount } from "../input/instants.ts";
+import { several } from "../input/options.ts";
+import { examples } from "../output/help.ts";
+import type { Surroundings } from "../runtime/surroundings.ts";
+import { parseDatabaseUrl } from "./database-url.ts";
+
+interface Flags {
+  readonly databaseUrl?: string;
+  readonly schema: string;
+  readonly port: string;
+  readonly readOnly?: boolean;
+  readonly redact?: readonly string[];
+}
+
+const NOTES = `
+It listens on 127.0.0.1 without authentication, runs no Jobs and never migrates.
+Your service's redact option does not apply here: repeat it with --redact.`;
+
+/** `mesh dashboard`: the dashboard of an existing PostgreSQL store of `@mesh/scheduler`. */
+export function addDashboardCommand(program: Command, s: Surroundings): void {
+  program
+    .command("dashboard")
+    .description("Serve the dashboard of a scheduler's PostgreSQL store")
+    .option("--database-url <url>", "PostgreSQL URL (default: MESH_DATABASE_URL)")
+    .option("--schema <name>", "schema of the store", "mesh")
+    .option("--port <n>", "loopback port, 0 for any", "7380")
+    .option("--read-only", "refuse all changes")
+    .option("--redact <field>", "hide a field from display and search; may be repeated", several)
+    .configureHelp({
+      ...program.configureHelp(),
+      visibleGlobalOptions: () => program.options.filter(({ long }) => long === "--output"),
+    })
+    .addHelpText("after", NOTES)
+    .addHelpText(
+      "after",
+      examples(
+        "mesh dashboard --database-url postgres://app@localhost/shop",
+        "mesh dashboard --read-only --redact password --redact card.number",
+      ),
+    )
+    .action(async (flags: Flags) => {
+      const { output, ...fleetFlags } = program.opts();
+      refuseFleetFlags(Object.keys(fleetFlags));
+      const bounds = { option: "--port", least: 0, most: 65_535, usual: 7381 };
+      const options = {
+        port: parseCount(hideDatabaseUrl(flags.port), bounds),
+        database: parseDatabaseUrl(flags.databaseUrl ?? s.env.MESH_DATABASE_URL ?? ""),
+        schema: flags.schema,
+        isReadOnly: flags.readOnly === true,
+        redact: flags.redact,
+        isJson: output === "json",
+      };
+      // Help and completion load this file too, and need neither the scheduler nor its driver.
+      const { runDashboard } = await import("./session.ts");
+      await runDashboard(s, options);
+    });
+}
+
+function refuseFleetFlags([flag]: readonly string[]): void {
+  if (flag === undefined) return;
+  const help =
+    flag === "namespace"
+      ? "remove it: the dashboard covers all namespaces"
+      : "remove it: this command connects to --database-url, not to a fleet server";
+  throw badInput("usage.dashboard", `--${flag} does not apply to mesh dashboard`, help);
+}

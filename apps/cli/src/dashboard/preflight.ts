@@ -1,0 +1,97 @@
+import { isStoreError, type Store } from "@mesh/scheduler";
+import type { Pool } from "pg";
+import { cannot, isCommandError } from "../errors/command-error.ts";
+
+/** A schema with the scheduler's tables, and what this connection may do in it. */
+export interface MeshSchema {
+  readonly name: string;
+  readonly isFleet: boolean;
+  readonly canRead: boolean;
+  readonly canWrite: boolean;
+  readonly isSessionReadOnly: boolean;
+}
+
+interface Target {
+  readonly schema: string;
+  readonly label: string;
+}
+
+/** Every release has these tables, and any role can read the catalog. */
+const LIST_SCHEMAS = `
+  select n.nspname as name,
+    exists (select from pg_class where relnamespace = n.oid and relname = 'fleet_steps')
+      as "isFleet",
+    has_schema_privilege(n.oid, 'usage')
+      and bool_and(has_table_privilege(c.oid, 'select')) as "canRead",
+    bool_or(has_table_privilege(c.oid, 'update')) as "canWrite",
+    current_setting('transaction_read_only') = 'on' as "isSessionReadOnly"
+  from pg_namespace n
+  join pg_class c on c.relnamespace = n.oid
+  where c.relname in ('steps', 'jobs', 'schedules', 'ledger', 'decisions')
+  group by n.oid, n.nspname
+  having count(*) = 5
+  order by n.nspname`;
+
+/** Returns the schema if the dashboard can serve it, and otherwise throws an error with a fix. */
+export async function preflight(pool: Pool, store: Store, target: Target): Promise<MeshSchema> {
+  try {
+    const found = selectSchema((await pool.query<MeshSchema>(LIST_SCHEMAS)).rows, target);
+    // Opening checks the version of the schema.
+    await store.open();
+    await store.close();
+    return found;
+  } catch (error) {
+    throw isCommandError(error) ? error : explain(error as Error, target);
+  }
+}
+
+function selectSchema(all: readonly MeshSchema[], { schema, label }: Target): MeshSchema {
+  const found = all.find(({ name }) => name === schema);
+  if (found === undefined) {
+    const names = all.map(({ name, isFleet }) => (isFleet ? `${name} (a fleet server's)` : name));
+    const message = `${label} has no Mesh tables in the schema ${schema}`;
+    const others = names.length === 0 ? ", or in any other" : `; found ${names.join(", ")}`;
+    const usable = all.find(({ isFleet }) => !isFleet);
+    const help = usable
+      ? `choose one, for example --schema ${usable.name}`
+      : "check the database name, or start your service once to create the tables";
+    throw cannot("schema.missing", message + others, help);
+  }
+  if (found.isFleet) {
+    const help = "open the server's URL in a browser: it serves its own dashboard";
+    throw cannot("schema.fleet", `the schema ${schema} belongs to a fleet server`, help);
+  }
+  if (!found.canRead) {
+    const help =
+      `as its owner, run: grant usage on schema "${schema}" to ROLE; ` +
+      `grant select on all tables in schema "${schema}" to ROLE`;
+    throw cannot("schema.forbidden", `this role may not read the schema ${schema}`, help);
+  }
+  return found;
+}
+
+function explain(error: Error & { readonly code?: string }, { schema, label }: Target): Error {
+  const { code = "" } = error;
+  if (code === "missingTables") {
+    const message = `the schema ${schema} is from an older release, and was left unchanged`;
+    const help = "upgrade @mesh/scheduler in your service, which migrates it, and try again";
+    return cannot("schema.older", message, help);
+  }
+  if (code === "newer") {
+    const help = "upgrade @mesh/cli to the release that your service uses";
+    return cannot("schema.newer", `the schema ${schema} is from a newer release`, help);
+  }
+  if (isStoreError(error)) return cannot("database.unusable", error.reason, error.help);
+  // The driver describes a missing password as a type error.
+  const isPasswordMissing = /client password must be/.test(error.message);
+  const reason = isPasswordMissing ? "the server requires a password" : error.message || code;
+  const message = `cannot connect to PostgreSQL at ${label}: ${reason}`;
+  // PgBouncer refuses a login without the SQLSTATE for it.
+  if (isPasswordMissing || code.startsWith("28") || /authentication failed/.test(reason)) {
+    const help = "check the user, password and sslmode in the URL, or set PGPASSWORD";
+    return cannot("database.authentication", message, help);
+  }
+  if (code === "3D000") return cannot("database.missing", message, "check the database name");
+  const help = "check that PostgreSQL is running, and the host, port and TLS settings in the URL";
+  return cannot("database.unusable", message, help);
+}
