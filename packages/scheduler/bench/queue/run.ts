@@ -10,6 +10,7 @@ import type { Bench, Section } from "./measure.ts";
 import { parseOptions, ROOT, USAGE } from "./options.ts";
 import { findNode } from "./peers.ts";
 import { replaceSection } from "./report.ts";
+import { dashboard } from "./sections/dashboard.ts";
 import { flow } from "./sections/flow.ts";
 import { manage } from "./sections/manage.ts";
 import { operations } from "./sections/operations.ts";
@@ -25,6 +26,7 @@ const SECTIONS: readonly Section[] = [
   scale,
   flow,
   manage,
+  dashboard,
   sqlite,
   operations,
 ];

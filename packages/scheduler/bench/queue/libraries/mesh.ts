@@ -72,21 +72,22 @@ function workOf({ handlers, load: { groups, hasIdleLimits } }: Setup): JobHandle
 export async function openScheduler(
   target: Target,
   options: Omit<SchedulerOptions<JobHandlers>, "store">,
+  now?: () => number,
 ): Promise<AnyBuild> {
   const entry: typeof import("@mesh/scheduler") = await import(entryUrl(target, "index"));
-  const scheduler = entry.createScheduler({ ...options, store: await openStore(target) });
+  const scheduler = entry.createScheduler({ ...options, store: await openStore(target, now) });
   await scheduler.schedules();
   return scheduler;
 }
 
-async function openStore(target: Target): Promise<Store> {
+async function openStore(target: Target, now?: () => number): Promise<Store> {
   if (!isPostgres(target.location)) {
     const { sqliteStore } = await import(entryUrl(target, "sqlite"));
-    return sqliteStore(target.location);
+    return sqliteStore(target.location, { now });
   }
   const { postgresStore } = await import(entryUrl(target, "postgres"));
   const pool = new pg.Pool({ connectionString: target.location, max: target.settings.poolSize });
-  return postgresStore(pool);
+  return postgresStore(pool, { now });
 }
 
 function entryUrl({ meshFolder }: Target, entry: string): string {

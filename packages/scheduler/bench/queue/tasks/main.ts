@@ -1,3 +1,4 @@
+import { drainWatched, seedIncident, timeViews } from "./dashboard.ts";
 import { enqueueInBulk, produceOnSignal } from "./enqueue.ts";
 import { timeQueries } from "./queries.ts";
 import type { Sample } from "./stopwatch.ts";
@@ -13,6 +14,12 @@ function perform({ task, ...rest }: Assignment): Promise<Sample> {
       return produceOnSignal({ ...rest, task });
     case "queries":
       return timeQueries(rest.target);
+    case "incident":
+      return seedIncident(rest.target, task.jobs);
+    case "views":
+      return timeViews(rest.target, task.redact);
+    case "watched":
+      return drainWatched(rest.target, task.jobs, task.isWatched);
     case "work":
       return work({ ...rest, task });
     case "transactions":

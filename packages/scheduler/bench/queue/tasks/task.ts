@@ -18,6 +18,9 @@ export interface Transactions {
 export type Task =
   | ({ readonly kind: "bulk" | "produce" } & Load)
   | { readonly kind: "queries" }
+  | { readonly kind: "incident"; readonly jobs: number }
+  | { readonly kind: "views"; readonly redact: readonly string[] }
+  | { readonly kind: "watched"; readonly jobs: number; readonly isWatched: boolean }
   | ({ readonly kind: "work" } & Work)
   | ({ readonly kind: "transactions" } & Transactions);
 

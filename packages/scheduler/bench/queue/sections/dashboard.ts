@@ -1,0 +1,83 @@
+import { type Bench, interleave, type Results, runTask, type Section } from "../measure.ts";
+import { formatNumber, ratio, summary, table } from "../report.ts";
+import { withStorage } from "../storage.ts";
+import { VIEWS } from "../tasks/dashboard.ts";
+import type { Task } from "../tasks/task.ts";
+
+const STORES = [
+  { name: "dashboard-postgres", kind: "postgres", title: "PostgreSQL" },
+  { name: "dashboard-sqlite", kind: "sqlite", title: "SQLite" },
+] as const;
+
+interface Measured {
+  readonly title: string;
+  readonly views: Results;
+  readonly drains: Results;
+}
+
+export const dashboard: Section = {
+  name: "dashboard",
+  title: "Dashboard",
+  workloads: STORES.map(({ name }) => name),
+  async run(bench) {
+    const stores: Measured[] = [];
+    for (const store of STORES) {
+      if (bench.workloads.includes(store.name)) stores.push(await measureStore(bench, store));
+    }
+    const header = stores.flatMap(({ title }) => [title, `${title}, \`redact\``]);
+    const times = Object.keys(VIEWS).map((name) => [
+      name,
+      ...stores.flatMap(({ views }) => [
+        summary(views("plain"), name),
+        summary(views("redact"), name),
+      ]),
+    ]);
+    const rates = stores.map(({ title, drains }) => [
+      title,
+      summary(drains("closed")),
+      summary(drains("open")),
+      ratio(drains("open"), [drains("closed")]),
+    ]);
+    return [
+      table(["milliseconds for", ...header], times),
+      "",
+      `Of ${formatNumber(bench.history)} Jobs of five handlers, 48% have succeeded, 2% have failed and 1% are in backoff.`,
+      "The rest is queued: four fifths in one group, and the others in a group each.",
+      "A time covers all requests of the view, on a new connection pool with nothing cached and no worker running.",
+      "",
+      table(["Jobs per second", "no dashboard", "overview open", "ratio"], rates),
+      "",
+      `Each run adds ${formatNumber(drainedJobs(bench))} Jobs to that store and drains them, in the process that serves the dashboard.`,
+    ];
+  },
+};
+
+/** A drain should last about as long as a response is cached. */
+const drainedJobs = ({ history }: Bench): number => history / 4;
+
+function measureStore(
+  bench: Bench,
+  { name, kind, title }: (typeof STORES)[number],
+): Promise<Measured> {
+  return withStorage(bench, kind, async (location) => {
+    const run = (task: Task) => runTask(bench, { name, location }, task);
+    const compare = (tasks: Readonly<Record<string, Task>>): Promise<Results> => {
+      const cases = Object.entries(tasks).map(([name, task]) => ({
+        name,
+        measure: () => run(task),
+      }));
+      return interleave(cases, bench.runs);
+    };
+    await run({ kind: "incident", jobs: bench.history });
+    const views = await compare({
+      plain: { kind: "views", redact: [] },
+      redact: { kind: "views", redact: ["text"] },
+    });
+    const jobs = drainedJobs(bench);
+    const drains = await compare({
+      closed: { kind: "watched", jobs, isWatched: false },
+      open: { kind: "watched", jobs, isWatched: true },
+    });
+    return { title, views, drains };
+  });
+}

@@ -1,0 +1,137 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { JobContext, JobHandlers, Scheduler, SchedulerOptions } from "@mesh/scheduler";
+import type { Target } from "../libraries/library.ts";
+import { openScheduler } from "../libraries/mesh.ts";
+import { BULK_SIZE, forEachIndex, jobAt } from "./load.ts";
+import { type Sample, startStopwatch } from "./stopwatch.ts";
+
+const OVERVIEW = ["queue/overview", "queue/activity?range=week", "queue/failures"];
+const list = (filter: string, totals = ""): readonly string[] => [
+  `queue/jobs?limit=50&${filter}`,
+  `queue/totals?${totals}`,
+];
+
+/** The requests of each view, which a browser sends together. */
+export const VIEWS: Readonly<Record<string, readonly string[]>> = {
+  overview: OVERVIEW,
+  "queued Jobs": list("status=pending"),
+  "failed Jobs, grouped by error": [...list("status=failed"), "queue/failures"],
+  "Jobs of the large group": list("group=acme", "group=acme"),
+  "a status that no Job has": list("status=cancelled"),
+  "one step of a search": ["queue/jobs?limit=50&search=nobody"],
+  "a Job that waits": ["queue/jobs/waiting"],
+  workers: ["workers"],
+  schedules: ["schedules", "attention", "queue/overview"],
+};
+
+const HOUR = 3_600_000;
+
+function fail({ input }: JobContext<{ index: number }>): never {
+  throw new Error(`order ${input.index} failed: HTTP ${500 + (input.index % 3)}`);
+}
+
+const WORK: JobHandlers = {
+  work0() {},
+  work1() {},
+  charge: fail,
+  webhook: fail,
+  sync: { concurrency: { perGroup: 2 }, handler() {} },
+};
+
+async function open(
+  target: Target,
+  options: Omit<SchedulerOptions<JobHandlers>, "store">,
+  now?: () => number,
+): Promise<Scheduler> {
+  return (await openScheduler(
+    target,
+    { authorize: () => true, onEvent() {}, ...options },
+    now,
+  )) as Scheduler;
+}
+
+function enqueue(
+  scheduler: Scheduler,
+  count: number,
+  fieldsOf: (index: number) => object,
+): Promise<void> {
+  return forEachIndex(count / BULK_SIZE, 1, (batch) => {
+    const indexes = Array.from({ length: BULK_SIZE }, (_, i) => batch * BULK_SIZE + i);
+    return scheduler.enqueueMany(
+      indexes.map((i) => ({ ...jobAt(i, { handlers: 2 }), ...fieldsOf(i) })),
+    );
+  });
+}
+
+/** Runs half of the Jobs over six days of the store's clock, and leaves the others queued. */
+export async function seedIncident(target: Target, jobs: number): Promise<Sample> {
+  let hoursAgo = 144;
+  const scheduler = await open(target, { work: WORK }, () => Date.now() - hoursAgo * HOUR);
+  for (let left = jobs * 0.48; left > 0; left -= 4 * BULK_SIZE) {
+    await enqueue(scheduler, 4 * BULK_SIZE, () => ({}));
+    await scheduler.runDue({ concurrency: 200 });
+    hoursAgo = Math.max(0, hoursAgo - 1);
+  }
+  hoursAgo = 0;
+  const backoff = { kind: "Constant", delaySeconds: 36_000 };
+  await enqueue(scheduler, jobs * 0.02, () => ({ work: "charge", backoffLimit: 0 }));
+  await enqueue(scheduler, jobs * 0.01, () => ({ work: "webhook", backoffLimit: 3, backoff }));
+  await scheduler.runDue({ concurrency: 200 });
+  await enqueue(scheduler, jobs * 0.49, (i) => ({
+    work: "sync",
+    group: i % 5 ? "acme" : `tenant-${i}`,
+  }));
+  await scheduler.enqueue({ work: "sync", group: "acme", id: "waiting" });
+  await scheduler.stop();
+  return {};
+}
+
+async function load({ handler }: Scheduler, paths: readonly string[]): Promise<void> {
+  const fetchOne = async (path: string): Promise<void> => {
+    const response = await handler(new Request(`http://localhost/api/${path}`));
+    const body = await response.text();
+    if (!response.ok) throw new Error(`${path}: ${body}`);
+  };
+  await Promise.all(["about", ...paths].map(fetchOne));
+}
+
+/** The milliseconds of each view. A new scheduler has nothing cached. */
+export async function timeViews(target: Target, redact: readonly string[]): Promise<Sample> {
+  const sample: Record<string, number> = {};
+  for (const [name, paths] of Object.entries(VIEWS)) {
+    const scheduler = await open(target, { redact });
+    await load(scheduler, []);
+    const startedAt = performance.now();
+    await load(scheduler, paths);
+    sample[name] = Math.ceil(performance.now() - startedAt);
+    await scheduler.stop();
+  }
+  return sample;
+}
+
+/** Drains new Jobs, while the same process serves an open overview if `isWatched`. */
+export async function drainWatched(
+  target: Target,
+  jobs: number,
+  isWatched: boolean,
+): Promise<Sample> {
+  let succeeded = 0;
+  const scheduler = await open(target, {
+    work: { work0() {}, work1() {} },
+    onEvent({ type }) {
+      if (type === "job.succeeded") succeeded += 1;
+    },
+  });
+  await enqueue(scheduler, jobs, () => ({}));
+  const stop = await startStopwatch(undefined);
+  if (isWatched) void watch(scheduler);
+  await scheduler.start({ concurrency: 200 });
+  while (succeeded < jobs) await sleep(5);
+  return stop(jobs, performance.now());
+}
+
+/** Reloads at each live update, as a browser does. */
+async function watch(scheduler: Scheduler): Promise<void> {
+  const { body } = await scheduler.handler(new Request("http://localhost/api/live"));
+  for await (const _ of body ?? []) await load(scheduler, OVERVIEW);
+}
