@@ -20,8 +20,11 @@ import type {
   About,
   Attention,
   ContainerStrip,
+  FailureGroups,
+  JobList,
   JobPage,
   JobRow,
+  JobTotals,
   RunRow,
   Strips,
 } from "@mesh/views";
@@ -52,6 +55,9 @@ export interface PageAnswers {
   readonly Attention: Attention;
   readonly ContainerStrip: ContainerStrip;
   readonly JobPage: JobPage;
+  readonly JobList: JobList;
+  readonly JobTotals: JobTotals;
+  readonly FailureGroups: FailureGroups;
   readonly JobRow: JobRow;
   /** What became of an occurrence, or of several in a row that were passed over. */
   readonly PageRun: PageRun & Pick<RunRow, "why">;

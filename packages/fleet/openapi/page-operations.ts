@@ -20,6 +20,13 @@ const gaps = {
     description: "Excludes occurrences skipped by a policy, a suspension or an edit.",
   },
 };
+const jobFilter = {
+  namespace: anyNamespace,
+  work: text,
+  group: text,
+  since: instant,
+  until: instant,
+};
 const needs = ["from", "to"];
 
 /** What the page can change. All options are in the query, so that the body is always `{}`. */
@@ -122,6 +129,28 @@ const JOBS: Operations = {
     does: "Lists running, waiting and recent Jobs, or only failed ones",
     query: { namespace: anyNamespace, only: { enum: ["failed"] }, since: instant, limit },
     answer: list(ref("JobRow")),
+  },
+  "GET /api/queue/jobs": {
+    does: "Lists a page of matching Jobs, newest first",
+    query: {
+      ...jobFilter,
+      status: { enum: ["pending", "running", "succeeded", "failed", "cancelled"] },
+      search: text,
+      error: text,
+      cursor: text,
+      limit,
+    },
+    answer: ref("JobList"),
+  },
+  "GET /api/queue/totals": {
+    does: "Counts matching Jobs by status",
+    query: jobFilter,
+    answer: ref("JobTotals"),
+  },
+  "GET /api/queue/failures": {
+    does: "Groups the newest failed Jobs by error",
+    query: { ...jobFilter, search: text },
+    answer: ref("FailureGroups"),
   },
   "GET /api/jobs/{id}": {
     does: "Returns a Job with its attempts, and why it ran and ended",

@@ -32,7 +32,7 @@ export function createRedactor(fields: readonly string[]): Redactor {
   // `name=value`, `name: value` and `"name":"value"`. An unquoted value may contain spaces.
   const assignment = new RegExp(
     String.raw`(?<!\w)((?:${names.join("|") || "(?!)"})\\?["']? ?[:=] ?)` +
-      String.raw`(?:"(?:[^"\\]|\\.)*"?|'[^']*'?|[{[].*|[^\n,;&]+)`,
+      String.raw`(?:"(?:[^"\\]|\\.)*"?|'[^']*'?|(?!\[redacted\])[{[].*|[^\n,;&]+)`,
     "gi",
   );
 
@@ -62,7 +62,7 @@ export function createRedactor(fields: readonly string[]): Redactor {
     const secrets = new Set<string>();
     copy(sources, String, (value) => addSecrets(secrets, value));
     const withoutSecrets = scrubberOf(secrets);
-    const scrub: Scrub = (text) => withoutSecrets(text.replace(assignment, `$1${MASK}`));
+    const scrub: Scrub = (text) => withoutSecrets(text).replace(assignment, `$1${MASK}`);
     return (value) => copy(value, scrub, () => undefined);
   };
 

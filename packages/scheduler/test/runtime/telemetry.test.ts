@@ -137,7 +137,16 @@ it("events are counted and attempts are timed, also by an SDK that comes later",
         attributes: { "mesh.work": "report", "mesh.outcome": "succeeded" },
       },
     ],
+    "mesh.attempt.wait": [{ value: { count: 2 }, attributes: { "mesh.work": "report" } }],
   });
+  const counts = async () => {
+    const { metrics = [] } = (await reader.collect()).resourceMetrics.scopeMetrics[0] ?? {};
+    return metrics.find(({ descriptor }) => descriptor.name === "mesh.queue.jobs")?.dataPoints;
+  };
+  const attributes = { "mesh.work": "report", "mesh.status": "succeeded" };
+  await expect
+    .poll(counts, { timeout: 20_000 })
+    .toContainEqual(expect.objectContaining({ value: 3, attributes }));
 });
 
 it("without the package nothing is traced, and nothing fails", async () => {

@@ -1,0 +1,210 @@
+import type { ActivitySeries, Overview } from "@mesh/views";
+import { describe, expect, it } from "vitest";
+import { defineWork } from "../../src/index.ts";
+import { failWith, hang, type MakeStore, START, serviceOn } from "../support/dashboard.ts";
+import { settled } from "./jobs.ts";
+
+const HOUR = 3_600_000;
+const BACKOFF = {
+  backoffLimit: 1,
+  backoff: { kind: "Constant" as const, delaySeconds: 300 },
+  input: { error: "down" },
+};
+const acme = { namespace: "default", name: "acme" };
+
+export function overviewContract(name: string, make: MakeStore): void {
+  describe(`the overview on ${name}`, () => overview(make));
+  describe(`the charts on ${name}`, () => charts(make));
+}
+
+function overview(make: MakeStore): void {
+  it("has true counts, limits, groups, and the backlog's causes in one line", async () => {
+    const work = {
+      mail: failWith,
+      sync: { concurrency: { perGroup: 2, global: 9 }, handler: hang },
+    };
+    const { scheduler, enqueue, get, send, clock } = await serviceOn(make, { work });
+    await enqueue(50, () => ({ work: "mail", ...BACKOFF }));
+    await scheduler.runDue();
+    await enqueue(1193, (i) => ({ work: "sync", group: i === 0 ? "small/one" : "acme" }));
+    await scheduler.start();
+    await settled(async () => (await scheduler.counts()).sync?.running === 3);
+    clock.now += 7_000;
+    const { backlog, counts, handlers }: Overview = await get("queue/overview");
+    expect(backlog.summary).toBe("1,240 queued: 1,190 at group acme's limit, 50 in backoff");
+    expect(backlog).toMatchObject({
+      isEstimate: false,
+      causes: [{ work: "sync", group: acme }, { work: "mail" }],
+    });
+    expect(counts).toEqual({ pending: 1240, running: 3, succeeded: 0, failed: 0, cancelled: 0 });
+    expect(handlers[0]).not.toHaveProperty("oldestDueAt");
+    expect(handlers[1]).toMatchObject({
+      oldestDueAt: new Date(START).toISOString(),
+      workers: 1,
+      limits: [
+        { kind: "global", limit: 9, used: 3 },
+        { kind: "perGroup", limit: 2, used: 2 },
+      ],
+      groups: [
+        { group: acme, queued: 1190, running: 2 },
+        { group: { name: "small/one" }, queued: 0 },
+      ],
+    });
+    expect((await (await send("GET", "metrics")).text()).split("\n")).toEqual(
+      expect.arrayContaining([
+        'mesh_queue_jobs{mesh_work="sync",mesh_status="pending"} 1190',
+        'mesh_queue_waiting{mesh_work="mail",mesh_reason="backoff"} 50',
+        'mesh_queue_oldest_age_seconds{mesh_work="sync"} 7',
+        'mesh_queue_limit_used{mesh_work="sync",mesh_kind="global"} 3',
+        'mesh_queue_outcomes{mesh_work="mail",mesh_window="5m",mesh_outcome="retried"} 50',
+      ]),
+    );
+  });
+
+  it("counts every reason as whyJob gives it", async () => {
+    const hasSnoozed = new Set<string>();
+    const work = {
+      flaky: defineWork({
+        handler({ runId, snooze }) {
+          if (hasSnoozed.has(runId)) throw new Error('not {"snoozedAt":1}');
+          hasSnoozed.add(runId);
+          return snooze({ seconds: runId === "long" ? 600 : 1 });
+        },
+      }),
+      inOrder: { ordered: true, handler: failWith },
+      single: { concurrency: { global: 1 }, handler: hang },
+      local: { concurrency: { perProcess: 1 }, handler: hang },
+      metered: { rateLimit: { starts: 2, perSeconds: 600, perGroup: true }, handler() {} },
+      slow: hang,
+    };
+    const { scheduler, enqueue, get, clock } = await serviceOn(make, { work });
+    await enqueue(2, (i) => ({ work: "flaky", id: i ? "long" : "short", ...BACKOFF }));
+    await enqueue(4, () => ({ work: "inOrder", group: "a", ...BACKOFF }));
+    await enqueue(7, () => ({ work: "metered", group: "a" }));
+    const debounced = { work: "slow", debounce: { key: "k", seconds: 1 } };
+    await scheduler.enqueue(debounced);
+    await scheduler.runDue();
+    clock.now += 2_000;
+    await scheduler.pauseWork("slow", { group: "acme", reason: "unpaid" });
+    await enqueue(6, () => ({ work: "slow", group: "acme" }));
+    await enqueue(2, () => ({ work: "slow", startAt: START + HOUR }));
+    await enqueue(3, () => ({ work: "slow", after: ["long"] }));
+    for (const name of ["single", "local", "nobody"]) await enqueue(5, () => ({ work: name }));
+    await scheduler.start();
+    await settled(async () => (await scheduler.whyJob("short"))?.reason === "backoff");
+    await settled(async () => (await scheduler.jobs({ status: "running" })).items.length === 3);
+    await scheduler.enqueue(debounced);
+    clock.now += 2_000;
+
+    const expected: Record<string, number> = {};
+    for (const { id } of (await scheduler.jobs({ status: "pending" })).items) {
+      const reason = String((await scheduler.whyJob(id))?.reason);
+      expected[reason] = (expected[reason] ?? 0) + 1;
+    }
+    const { backlog, handlers }: Overview = await get("queue/overview");
+    expect(Object.keys(expected)).toHaveLength(11);
+    expect(Object.fromEntries(backlog.causes.map(({ reason, count }) => [reason, count]))).toEqual(
+      expected,
+    );
+    expect(backlog.summary).toMatch(/^36 queued: 6 paused in group acme, .* 16 for other reasons$/);
+    expect(handlers.at(-1)?.pauses).toEqual([{ group: acme, reason: "unpaid" }]);
+    expect(handlers.find(({ work }) => work === "metered")?.limits).toEqual([
+      { kind: "ratePerGroup", limit: 2, used: 2, perSeconds: 600 },
+    ]);
+  });
+
+  it("estimates the causes of a large backlog, says so, and keeps small handlers exact", async () => {
+    const { scheduler, enqueue, get } = await serviceOn(make);
+    await enqueue(30_000, (i) => ({ work: "big", group: i >= 10_000 && i % 2 ? "acme" : `t${i}` }));
+    await enqueue(3, () => ({ work: "small", startAt: START + HOUR }));
+    await scheduler.pauseWork("big", { group: "acme" });
+    const { backlog, handlers }: Overview = await get("queue/overview");
+    expect(backlog.summary).toMatch(
+      /^30,003 queued: about [\d,]+ with no worker for big, about [\d,]+ paused in group acme, 3 delayed$/,
+    );
+    expect(Math.abs(Number(backlog.causes[1]?.count) - 10_000)).toBeLessThan(1_000);
+    expect(handlers.map(({ backlog }) => backlog.isEstimate)).toEqual([true, false]);
+    expect(handlers[0]?.groups[0]?.group).toEqual(acme);
+  });
+
+  it("links a waiting Job to what blocks it", async () => {
+    const work = { single: { concurrency: { global: 1 }, handler: hang } };
+    const { scheduler, get } = await serviceOn(make, { work });
+    const other = { namespace: "shop" };
+    await scheduler.enqueue({ work: "single", id: "a/1" }, other);
+    await scheduler.start();
+    await settled(async () => (await scheduler.job("a/1", other))?.status === "running");
+    await scheduler.enqueue({ work: "single", id: "b/2" });
+    await scheduler.enqueue({ work: "single", id: "c", after: ["b/2"] });
+    expect((await get("queue/jobs/b%2F2")).wait.blockedBy).toEqual([
+      { ...other, id: "a/1", status: "running" },
+    ]);
+    expect((await get("queue/jobs/c")).after).toEqual([
+      { namespace: "default", id: "b/2", status: "pending" },
+    ]);
+  });
+}
+
+function charts(make: MakeStore): void {
+  const work = { ok() {}, bad: failWith };
+
+  it("adds up the outcomes and waits of several processes, in every range", async () => {
+    const { connect, enqueue, get, clock } = await serviceOn(make, { work });
+    await enqueue(100, (i) => ({ work: "ok", startAt: START + i * 1000 }));
+    await enqueue(3, () => ({ work: "bad", backoffLimit: 2, input: { error: "no" } }));
+    clock.now += 100_000;
+    await Promise.all([connect().runDue(), connect().runDue(), connect().runDue()]);
+    for (const [range, length] of Object.entries({ hour: 60, day: 96, week: 168 })) {
+      const { points }: ActivitySeries = await get("queue/activity", { range });
+      expect(points).toHaveLength(length);
+      expect(points.at(-1)).toMatchObject({ succeeded: 100, failed: 3, retried: 6 });
+      expect(points.at(-2)).not.toHaveProperty("waitMs");
+    }
+    const { total } = await get("queue/activity", { work: "ok" });
+    expect(total.failed).toBe(0);
+    expect(total.waitMs.p50 / 50_000).toBeCloseTo(1, 1);
+    expect(total.waitMs.p95 / 95_000).toBeCloseTo(1, 1);
+  });
+
+  it("counts no backoff as waiting, and measures run time", async () => {
+    const slow = () => new Promise((_, reject) => setTimeout(reject, 60));
+    const { scheduler, get, clock } = await serviceOn(make, { work: { slow } });
+    const { id } = await scheduler.enqueue({ work: "slow", ...BACKOFF });
+    await scheduler.runDue();
+    clock.now = Number((await scheduler.whyJob(id))?.until) + 2_000;
+    await scheduler.runDue();
+    const { total } = await get("queue/activity");
+    expect(total.waitMs.p95 / 2_000).toBeCloseTo(1, 1);
+    expect(total.runMs.p50).toBeGreaterThan(50);
+  });
+
+  it("keeps each resolution only for its range, and outlives the Jobs", async () => {
+    const { scheduler, store, get, clock } = await serviceOn(make, { work, keepDays: { jobs: 0 } });
+    for (const hours of [0, 100, 198, 200]) {
+      clock.now = START + hours * HOUR;
+      await scheduler.enqueue({ work: "ok" });
+      await scheduler.runDue();
+    }
+    for (const [range, count] of Object.entries({ hour: 1, day: 2, week: 3 })) {
+      const { stepMs, total } = await get("queue/activity", { range });
+      expect(total.succeeded).toBe(count);
+      expect(await store.monitor?.rollups({ stepMs, since: 0 }, "ok")).toHaveLength(count);
+    }
+  });
+
+  it("warns if it cannot store its counts, and stores them later", async () => {
+    const codes: unknown[] = [];
+    const { scheduler, store, get } = await serviceOn(make, {
+      work,
+      onEvent: ({ code }) => codes.push(code),
+    });
+    const { monitor } = store;
+    Object.assign(store, { monitor: { addRollups: () => Promise.reject(new Error("denied")) } });
+    await scheduler.enqueue({ work: "ok" });
+    await scheduler.runDue();
+    expect(codes).toContain("rollupsNotStored");
+    Object.assign(store, { monitor });
+    await scheduler.runDue();
+    expect((await get("queue/activity")).total.succeeded).toBe(1);
+  });
+}

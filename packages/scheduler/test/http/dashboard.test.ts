@@ -1,0 +1,9 @@
+import { sqliteStore } from "../../src/sqlite.ts";
+import { memoryStore } from "../../src/testing.ts";
+import { jobListContract } from "../contracts/job-list.ts";
+import { overviewContract } from "../contracts/overview.ts";
+
+for (const contract of [overviewContract, jobListContract]) {
+  contract("memory", memoryStore);
+  contract("SQLite", (now) => sqliteStore(":memory:", { now }));
+}

@@ -1,0 +1,32 @@
+import { expect, it } from "vitest";
+import { createScheduler } from "../../src/index.ts";
+import { createRedactor } from "../../src/manage/redactor.ts";
+import { memoryStore } from "../../src/testing.ts";
+
+const X = "[redacted]";
+
+it.each([
+  [
+    "card.number",
+    { number: 1, a: { card: [{ number: 2 }] } },
+    { number: 1, a: { card: [{ number: X }] } },
+  ],
+  ["input.pin", { pin: 123, note: "123 or 1234" }, { pin: X, note: `${X} or 1234` }],
+  ["auth", { auth: { key: "a b/c+d" }, url: "?k=a%20b%2Fc%2Bd" }, { auth: X, url: `?k=${X}` }],
+  ["token", { body: '{"token":"a\\"b","n":1}' }, { body: `{"token":${X},"n":1}` }],
+  ["token", "GET /?Token=abc&n=1", `GET /?Token=${X}&n=1`],
+  ["token", { token: "ab,cdef", s: "token: ab,cdef" }, { token: X, s: `token: ${X}` }],
+  ["token", { token: null, tokens: 2 }, { token: X, tokens: 2 }],
+])("%s is hidden in %j", (field, input, shown) => {
+  expect(JSON.parse(createRedactor([field]).template(JSON.stringify({ input }))).input).toEqual(
+    shown,
+  );
+});
+
+it.each([["password"], [[""]], [["*.token"]], [["a[0].b"]], [["a.0.b"]], [["a,b"]], [[/key/]]])(
+  "redact: %j is refused, because it would hide nothing",
+  (redact) => {
+    const options = { store: memoryStore(Date.now), redact: redact as string[] };
+    expect(() => createScheduler(options)).toThrow(/redact/);
+  },
+);
