@@ -87,3 +87,37 @@ export async function expectAccessible(page: Page): Promise<void> {
   const found = violations.map(({ id, nodes }) => [id, ...nodes.map(({ html }) => html)]);
   expect(found).toEqual([]);
 }
+
+/** Checks axe and the absence of horizontal scrolling, at desktop and phone width in both themes. */
+export async function expectUsableInEveryLook(page: Page): Promise<void> {
+  for (const width of [NARROW, WIDE]) {
+    await page.setViewportSize({ width, height: 760 });
+    for (const colorScheme of ["dark", "light"] as const) {
+      await page.emulateMedia({ colorScheme });
+      await expectAccessible(page);
+    }
+    expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(width);
+  }
+}
+
+/** Checks that the Tab key reaches every control that is shown now and stays. */
+export async function expectKeyboardAccess(page: Page): Promise<void> {
+  const controls = page.locator(
+    ":is(a, button, input, select, summary, [tabindex='0']):visible:not(:disabled)",
+  );
+  await controls.evaluateAll((all) =>
+    all.map((one) => one.toggleAttribute("data-unreached", true)),
+  );
+  await page.evaluate(`for (const type of ["focusin", "focusout"])
+    addEventListener(type, ({ target }) => target.removeAttribute("data-unreached"))`);
+  const unreached = page.locator("[data-unreached]");
+  // A date field takes several presses.
+  for (
+    let left = 20 + 2 * (await controls.count());
+    left > 0 && (await unreached.count()) > 0;
+    left -= 1
+  ) {
+    await page.keyboard.press("Tab");
+  }
+  expect(await unreached.allTextContents()).toEqual([]);
+}

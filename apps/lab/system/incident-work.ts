@@ -30,6 +30,7 @@ export const INCIDENT = {
 
 export type IncidentScheduler = Scheduler<ReturnType<typeof incidentWork>>;
 
+type Job = Parameters<IncidentScheduler["enqueueMany"]>[0][number];
 type Context = JobContext<Readonly<Record<string, string | number>>>;
 
 const DAY = 86_400_000;
@@ -79,7 +80,7 @@ export function incidentWork(isRepaired: () => boolean) {
   };
 }
 
-function chargeError(order: number): Error {
+export function chargeError(order: number): Error {
   if (order % 10 < 6) {
     const cause = new Error("connect ETIMEDOUT 192.0.2.7:443");
     return new Error(`Payment gateway timed out for order ${order}`, { cause });
@@ -110,18 +111,29 @@ export async function causeIncident(scheduler: IncidentScheduler, now: number): 
   await applySchedules(scheduler, now);
 }
 
-async function enqueueJobs(scheduler: IncidentScheduler): Promise<void> {
-  type Job = Parameters<IncidentScheduler["enqueueMany"]>[0][number];
-  const enqueue = (length: number, jobOf: (index: number) => Job) =>
-    scheduler.enqueueMany(Array.from({ length }, (_, index) => jobOf(index)));
-  const email = (customer: number): string => `customer-${customer}@example.com`;
-  const tenant = (index: number): string => TENANTS[index % TENANTS.length] as string;
-  await enqueue(INCIDENT.atGroupLimit + GROUP_LIMIT, (index) => ({
+const email = (customer: number): string => `customer-${customer}@example.com`;
+const tenant = (index: number): string => TENANTS[index % TENANTS.length] as string;
+
+export const acmeJobs = (): readonly Job[] =>
+  Array.from({ length: INCIDENT.atGroupLimit + GROUP_LIMIT }, (_, index) => ({
     work: "sync-crm",
     id: `sync-${index}`,
     group: "acme",
     input: { tenant: "acme", email: email(5_000 + index) },
   }));
+
+export const chargeJobs = (): readonly Job[] =>
+  Array.from({ length: INCIDENT.failed }, (_, index) => ({
+    work: "charge-card",
+    id: `charge-${index}`,
+    group: tenant(index),
+    input: { email: email(1_000 + index), order: 70_000 + index, cents: 990 + 35 * index },
+  }));
+
+async function enqueueJobs(scheduler: IncidentScheduler): Promise<void> {
+  const enqueue = (length: number, jobOf: (index: number) => Job) =>
+    scheduler.enqueueMany(Array.from({ length }, (_, index) => jobOf(index)));
+  await scheduler.enqueueMany(acmeJobs());
   await enqueue(30, (index) => ({
     work: "sync-crm",
     id: `sync-other-${index}`,
@@ -139,12 +151,7 @@ async function enqueueJobs(scheduler: IncidentScheduler): Promise<void> {
     group: tenant(index),
     input: { event: "order.paid", order: 60_000 + index },
   }));
-  await enqueue(INCIDENT.failed, (index) => ({
-    work: "charge-card",
-    id: `charge-${index}`,
-    group: tenant(index),
-    input: { email: email(1_000 + index), order: 70_000 + index, cents: 990 + 35 * index },
-  }));
+  await scheduler.enqueueMany(chargeJobs());
   await scheduler.enqueueMany([
     { work: "export-report", id: INCIDENT.runningId, input: { month: "2026-12", format: "csv" } },
     {

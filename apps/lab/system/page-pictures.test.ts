@@ -1,42 +1,69 @@
 import { mkdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import type { Browser, Page } from "playwright-core";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
 import { inChromium, openPage, says, startBrowser, WIDE } from "./browser.ts";
+import { INCIDENT } from "./incident.ts";
+import { startIncidentWithHistory } from "./incident-history.ts";
 import { startPageService } from "./page-service.ts";
 import { MORNING, shopWork, writeShop } from "./shop.ts";
 
-// The pictures of the documentation; `npm run screenshots` says where they go.
+// `npm run screenshots` sets MESH_PICTURES to the documentation's folder.
 
-const PICTURES = {
-  "schedules.png": { at: "", text: "did not run 14 times" },
-  "run.png": { at: "#/jobs/default/invoices-202612170200", text: "3 attempts" },
-};
-const MOST_BYTES = 150_000;
+const MAX_BYTES = 200_000;
 
-inChromium("the pictures of the documentation", () => {
-  it("can be made again, and are small", async () => {
-    const kept = process.env.MESH_PICTURES;
-    const folder = kept ?? (await temporaryFolder("pictures"));
-    if (kept === undefined) onTestFinished(() => removeFolder(folder));
+inChromium("the documentation's screenshots", () => {
+  const kept = process.env.MESH_PICTURES;
+  let folder: string;
+  let browser: Browser;
+  beforeAll(async () => {
+    folder = kept ?? (await temporaryFolder("pictures"));
     await mkdir(folder, { recursive: true });
-    const service = await startPageService({
-      seed: writeShop,
-      startsAt: MORNING,
-      work: shopWork,
-    });
+    browser = await startBrowser();
+  });
+  afterAll(async () => {
+    await browser?.close();
+    if (kept === undefined) await removeFolder(folder);
+  });
+  const open = async (service: { url: string; now: () => number }, at: string, text: string) => {
+    const { page } = await openPage(browser, `${service.url}${at}`, { now: service.now() });
+    await says(page, text);
+    await says(page, /^live$/);
+    return page;
+  };
+  const save = async (page: Page, name: string, height?: number) => {
+    await page.setViewportSize({ width: WIDE, height: height ?? 400 });
+    const path = join(folder, name);
+    await page.screenshot({ path, fullPage: height === undefined });
+    await page.context().close();
+    expect((await stat(path)).size).toBeLessThan(MAX_BYTES);
+  };
+
+  it("show the schedules and a failed run", async () => {
+    const service = await startPageService({ seed: writeShop, startsAt: MORNING, work: shopWork });
     onTestFinished(service.stop);
-    const browser = await startBrowser();
-    onTestFinished(() => browser.close());
-    for (const [name, { at, text }] of Object.entries(PICTURES)) {
-      const { page } = await openPage(browser, `${service.url}${at}`, { now: service.now() });
-      await says(page, text);
-      await says(page, "live");
-      await page.locator(".strip i.failed, .attempts i.failed").first().waitFor();
-      await page.setViewportSize({ width: WIDE, height: 400 });
-      const path = join(folder, name);
-      await page.screenshot({ path, fullPage: true });
-      expect((await stat(path)).size).toBeLessThan(MOST_BYTES);
-    }
+    const schedules = await open(service, "", "did not run 14 times");
+    await schedules.locator(".strip i.failed").first().waitFor();
+    await save(schedules, "schedules.png");
+    await save(
+      await open(service, "#/jobs/default/invoices-202612170200", "ECONNREFUSED"),
+      "run.png",
+    );
+  });
+
+  it("show an incident and the activity before it", async () => {
+    const service = await startIncidentWithHistory(kept === undefined ? 3 : 60);
+    onTestFinished(service.stop);
+    const overview = await open(service, "#/overview", "was declined");
+    await overview.getByRole("figure").getByText("failed 300").waitFor({ timeout: 60_000 });
+    await save(overview, "overview.png");
+    const jobs = await open(service, "#/jobs?status=failed", "charge-299");
+    await jobs.getByRole("list", { name: "Failures by error" }).waitFor();
+    await save(jobs, "jobs.png", 900);
+    await save(
+      await open(service, `#/jobs/default/${INCIDENT.runningId}`, "Writing part"),
+      "job.png",
+    );
   });
 });

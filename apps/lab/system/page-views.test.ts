@@ -4,13 +4,12 @@ import type { AddressInfo } from "node:net";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import {
-  expectAccessible,
+  expectKeyboardAccess,
+  expectUsableInEveryLook,
   inChromium,
-  NARROW,
   openPage,
   says,
   startBrowser,
-  WIDE,
 } from "./browser.ts";
 import { type PageService, startPageService } from "./page-service.ts";
 import { MORNING, shopWork, writeShop } from "./shop.ts";
@@ -19,16 +18,11 @@ import { MORNING, shopWork, writeShop } from "./shop.ts";
 const VIEWS = {
   schedules: { at: "", text: "did not run 14 times, from Wed 22:40 to 00:50" },
   "a schedule": { at: "#/schedules/default/sync-media", text: "a run of this schedule is active" },
-  Jobs: { at: "#/jobs", text: "Running (1)" },
+  Jobs: { at: "#/jobs", text: "reindex-202612170730" },
   "a run that failed": { at: "#/jobs/default/invoices-202612170200", text: "3 attempts" },
   "a run under way": { at: "#/jobs/default/reindex-202612170730", text: "running for" },
   "an expression": { at: "#/try?e=30+2+*+*+*&tz=Europe/Belgrade", text: "28 March 2027" },
 } as const;
-
-const LOOKS = [WIDE, NARROW].flatMap((width) => [
-  [width, "light"] as const,
-  [width, "dark"] as const,
-]);
 
 inChromium("the page of a service", () => {
   let browser: Browser;
@@ -53,12 +47,7 @@ inChromium("the page of a service", () => {
     "%s: nothing for axe, the console or the network to complain of, in any look",
     async (view) => {
       const { page, faults } = await open(view);
-      for (const [width, colorScheme] of LOOKS) {
-        await page.setViewportSize({ width, height: 760 });
-        await page.emulateMedia({ colorScheme });
-        await expectAccessible(page);
-        expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(width);
-      }
+      await expectUsableInEveryLook(page);
       expect(faults).toEqual([]);
     },
   );
@@ -110,15 +99,32 @@ inChromium("the page of a service", () => {
   it("the keyboard reaches whatever can be pressed", async () => {
     for (const view of Object.keys(VIEWS) as (keyof typeof VIEWS)[]) {
       const { page } = await open(view);
-      // What scrolls can be reached as well, and the document itself is the end of a round.
-      const able = "a, button, input, select, summary, [tabindex='0']";
-      const wanted = await page.locator(`:is(${able}):visible`).count();
-      const reached = "document.activeElement.toggleAttribute('data-reached', true)";
-      for (let i = 0; i <= wanted; i += 1) {
-        await page.keyboard.press("Tab");
-        await page.evaluate(reached);
-      }
-      expect(await page.locator(`:is(${able}):visible:not([data-reached])`).count()).toBe(0);
+      await expectKeyboardAccess(page);
     }
+  });
+
+  it("a thrown error has no exit code, a failed run offers Retry, and only a finished one a rerun", async () => {
+    const { page } = await open("schedules");
+    const card = page.getByRole("article").filter({ hasText: "ECONNREFUSED" });
+    expect(await card.textContent()).not.toContain("exit");
+    expect(await card.getByRole("button").allTextContents()).toEqual(["Retry"]);
+    for (const [name, status, actions] of [
+      ["invoices", "failed", ["Retry"]],
+      ["invoices", "succeeded", ["Run again"]],
+      ["reindex", "running", []],
+    ] as const) {
+      await page.goto(`${service.url}#/schedules/default/${name}`);
+      const row = page.getByRole("row").filter({ hasText: status }).first();
+      await row.waitFor();
+      expect(await row.getByRole("button").allTextContents()).toEqual(actions);
+    }
+  });
+
+  it("the last hour shows only that hour's runs", async () => {
+    const { page } = await open("schedules");
+    await page.getByLabel("Time range").selectOption("The last hour");
+    await page.getByLabel(/^invoices: no occurrences/).waitFor();
+    await page.getByLabel(/^sync-media: (1 skipped, )?[56] succeeded/).waitFor();
+    expect(await page.locator(".ticks span").allTextContents()).toContain("08:40");
   });
 });

@@ -5,8 +5,8 @@ import { dateTime, MINUTE, SECOND } from "./times.ts";
 
 type Spec = ScheduleRow["spec"];
 
-/** Occurrences that are closer than one step of a timeline share a mark. */
-export const TIMELINE_STEPS = 240;
+/** Occurrences within one step of a timeline share a mark. In the last hour, a step is 15 s. */
+export const TIMELINE_STEPS = 280;
 
 /** A schedule's description and its future occurrences, computed as the server does. */
 export function timingOf({ spec, nextAt }: Pick<ScheduleRow, "spec" | "nextAt">, now: number) {

@@ -62,9 +62,11 @@ export const MINUTE = 60 * SECOND;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
 
-/** A measured duration, with tenths below ten seconds: `850ms`, `1.4s`, `3m 20s`. */
-export const latency = (ms: number): string =>
-  ms >= SECOND && ms < 10 * SECOND ? `${Math.round(ms / 100) / 10}s` : formatDuration(ms);
+/** A measured duration, with tenths where rounding would hide much: `0.3ms`, `1.4s`, `3m 20s`. */
+export function latency(ms: number): string {
+  if (ms < 1) return `${Math.round(ms * 10) / 10}ms`;
+  return ms >= SECOND && ms < 10 * SECOND ? `${Math.round(ms / 100) / 10}s` : formatDuration(ms);
+}
 
 /** `in 17h 56m`, `4m ago` or `now`. */
 export function fromNow(at: number, now: number): string {

@@ -1,14 +1,8 @@
 import "../styles/charts.css";
-import {
-  type Activity,
-  type ActivitySeries,
-  type ChartRange,
-  formatCount,
-  formatDuration,
-} from "@mesh/views";
+import { type Activity, type ActivitySeries, type ChartRange, formatCount } from "@mesh/views";
 import { useRef, useState } from "preact/hooks";
 import { useData, useNow } from "../api/connection.ts";
-import { Fault } from "../components/kit.tsx";
+import { countOf, Fault } from "../components/kit.tsx";
 import { clock, HOUR, latency, MINUTE, moment } from "../times.ts";
 import { Chart, type ChartData, type Series } from "./chart.tsx";
 import { countCeiling, durationCeiling } from "./scales.ts";
@@ -118,7 +112,9 @@ function ActivityTable(props: {
 }
 
 function chartsOf({ points, total, stepMs }: ActivitySeries): readonly ChartData[] {
-  const step = { [MINUTE]: "minute", [HOUR]: "hour" }[stepMs] ?? formatDuration(stepMs);
+  const length =
+    stepMs < HOUR ? countOf(stepMs / MINUTE, "minute") : countOf(stepMs / HOUR, "hour");
+  const step = length.replace(/^1 /, "");
   const series = (
     name: string,
     tone: Series["tone"],

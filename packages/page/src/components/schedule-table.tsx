@@ -91,7 +91,7 @@ function Row({
   const idle = spec.suspended ? "resume to see" : next ? "all are paused" : "no further runs";
   const isRunning = marks.some(({ kind }) => kind === "running");
   const timezone = describedZone(spec) ?? viewerZone;
-  const zone = timezone === viewerZone ? "" : ` · ${timezone.replaceAll("_", " ")}`;
+  const zone = timezone === viewerZone ? "" : ` ·\u00a0${timezone.replaceAll("_", " ")}`;
   return (
     <li
       class="schedule"

@@ -15,7 +15,8 @@ export function BacklogCard(props: {
   readonly backlog: Backlog;
   readonly work?: string | undefined;
 }) {
-  const { queued, causes, isEstimate } = props.backlog;
+  const { queued, isEstimate } = props.backlog;
+  const causes = mainCauses(props.backlog.causes);
   if (queued === 0) return <p class="card calm">No Jobs are queued.</p>;
   return (
     <section class="card backlog" aria-label="Backlog">
@@ -39,6 +40,14 @@ export function BacklogCard(props: {
       </div>
     </section>
   );
+}
+
+/** One cause for each color, and the sum of all others. */
+function mainCauses(causes: readonly BacklogCause[]): readonly BacklogCause[] {
+  if (causes.length <= TONES.length + 1) return causes;
+  const count = causes.slice(TONES.length).reduce((sum, cause) => sum + cause.count, 0);
+  const others = { reason: "unknown", count, text: `${formatCount(count)} for other reasons` };
+  return [...causes.slice(0, TONES.length), others];
 }
 
 /** The backlog as a link to the Overview; nothing while no Job is queued. */

@@ -1,6 +1,8 @@
-import type { HandlerOverview, Overview } from "@mesh/views";
-import { useState } from "preact/hooks";
+import { formatCount, type HandlerOverview, type Overview } from "@mesh/views";
+import { useMemo, useState } from "preact/hooks";
 import { to } from "../components/kit.tsx";
+import { useSteady } from "../components/steady.ts";
+import { latency } from "../times.ts";
 import { causeLink } from "./backlog.tsx";
 import { ageOf, CountCell, STATUS_LABELS } from "./counts.tsx";
 import { HandlerBadges, Limits } from "./handler-state.tsx";
@@ -21,9 +23,16 @@ export function HandlerTable({ overview }: { readonly overview: Overview }) {
   const { handlers, asOf } = overview;
   const [search, setSearch] = useState("");
   const [isExpanded, setExpanded] = useState(false);
+  const latestRanks = useMemo(
+    () => new Map(handlers.toSorted(byUrgency).map(({ work }, rank) => [work, rank])),
+    [handlers],
+  );
+  // Under the pointer the figures keep changing, but no row moves.
+  const { value: ranks, listeners } = useSteady(latestRanks);
+  const rankOf = ({ work }: HandlerOverview): number => ranks?.get(work) ?? handlers.length;
   const matches = handlers
     .filter(({ work }) => work.toLowerCase().includes(search.trim().toLowerCase()))
-    .sort(byUrgency);
+    .sort((a, b) => rankOf(a) - rankOf(b));
   const shown = isExpanded ? matches : matches.slice(0, SHOWN_HANDLERS);
   return (
     <section aria-label="Handlers">
@@ -47,7 +56,7 @@ export function HandlerTable({ overview }: { readonly overview: Overview }) {
             : "No handler matches this search."}
         </p>
       ) : (
-        <div class="card records">
+        <div class="card records" {...listeners}>
           <table>
             <thead>
               <tr>
@@ -85,7 +94,7 @@ export function HandlerTable({ overview }: { readonly overview: Overview }) {
 
 function HandlerRow(props: { readonly handler: HandlerOverview; readonly asOf: string }) {
   const { handler, asOf } = props;
-  const { work, counts, oldestDueAt } = handler;
+  const { work, counts, oldestDueAt, lastHour } = handler;
   const { causes, isEstimate } = handler.backlog;
   const notes = [
     causes.length > SHOWN_CAUSES && "and other causes",
@@ -95,6 +104,12 @@ function HandlerRow(props: { readonly handler: HandlerOverview; readonly asOf: s
     <tr>
       <th scope="row">
         <a href={to.handler(work)}>{work}</a> <HandlerBadges handler={handler} />
+        {lastHour.runMs === undefined ? null : (
+          <small class="quiet">
+            Last hour: {formatCount(lastHour.succeeded)} succeeded, run p95{" "}
+            {latency(lastHour.runMs.p95)}
+          </small>
+        )}
       </th>
       <CountCell status="pending" count={counts.pending} filter={{ work }} />
       <td class={oldestDueAt ? "figure" : "figure quiet"} data-label="Oldest">

@@ -104,7 +104,6 @@ function OneHandler(props: {
       <BacklogCard backlog={backlog} work={work} />
       <Totals counts={counts} oldestAge={ageOf(oldestDueAt, asOf)} work={work} />
       <div class="handler-load">
-        <GroupTable handler={handler} />
         <section aria-label="Limits">
           <div class="row tools">
             <h2>Limits</h2>
@@ -117,6 +116,7 @@ function OneHandler(props: {
             ) : null}
           </div>
         </section>
+        <GroupTable handler={handler} />
       </div>
     </>
   );
