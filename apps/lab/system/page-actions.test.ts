@@ -1,6 +1,7 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
 import { doAction, inChromium, openPage, says, startBrowser } from "./browser.ts";
+import { POLL } from "./job-pages.ts";
 import { type PageService, startPageService } from "./page-service.ts";
 import { MORNING, shopWork, writeShop } from "./shop.ts";
 
@@ -41,21 +42,27 @@ inChromium("what can be done from the page", () => {
     expect(schedule?.nextAt).toEqual(new Date("2026-12-18T01:30:00Z"));
   });
 
-  it("a run that failed is done again, and needs nobody when that succeeds", async () => {
+  it("a failed run is retried, and needs no attention once that succeeds", async () => {
     await open("");
     await says(page, "failed at 03:00, after 3 attempts");
-    const again03 = page.getByRole("button", { name: "Run 03:00 again" });
-    expect(await again03.getAttribute("title")).toBe(
-      "Repeats invoices-202612170200 as a new run. " + "It keeps the same scheduled time.",
-    );
-    // One click, with a second one in haste, is one run.
-    await again03.dblclick();
-    const did = await page.locator(".toasts p").textContent();
+    await page.getByRole("button", { name: "Retry" }).dblclick();
     await page.getByText("failed at 03:00").waitFor({ state: "detached" });
-    const runs = await runsOf("invoices", 2);
-    const again = runs.find(({ origin }) => origin.startsWith("rerun:"));
-    expect(again).toMatchObject({ status: "succeeded", lastAt: new Date("2026-12-17T02:00Z") });
-    expect(did).toContain(`${again?.jobId} was created`);
+    await expect
+      .poll(() => runsOf("invoices"), POLL)
+      .toMatchObject([{ jobId: "invoices-202612170200", status: "succeeded", attempts: 4 }]);
+  });
+
+  it("a rerun keeps the scheduled time, and a double click starts only one", async () => {
+    await open("#/jobs/default/invoices-202612170200");
+    await page.getByRole("button", { name: "Run again" }).click();
+    await says(page, "It keeps the same scheduled time.");
+    await page.getByRole("button", { name: "Run 03:00 again" }).dblclick();
+    const did = await page.locator(".toasts p").textContent();
+    const reruns = (await runsOf("invoices", 5)).filter(({ origin }) =>
+      origin.startsWith("rerun:"),
+    );
+    expect(reruns).toMatchObject([{ lastAt: new Date("2026-12-17T02:00Z") }]);
+    expect(did).toContain(`${reruns[0]?.jobId} was created`);
   });
 
   it("what an outage has missed is run, each occurrence once", async () => {
@@ -108,7 +115,7 @@ inChromium("what can be done from the page", () => {
   });
 
   it("a run that is under way is cancelled", async () => {
-    await open("#/jobs");
+    await open("#/jobs?status=running");
     await page.getByRole("link", { name: "reindex-202612170730" }).click();
     const { will, did } = await doAction(page, "Cancel");
     expect(will).toBe("A running attempt is asked to stop, and the Job is not retried.");

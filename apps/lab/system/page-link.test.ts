@@ -2,6 +2,7 @@ import type { CronJob } from "@mesh/scheduler";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { doAction, expectAccessible, inChromium, openPage, says, startBrowser } from "./browser.ts";
+import { expectIds, gate, link, liveUpdates, recordRequests } from "./job-pages.ts";
 import { type ServiceOptions, startPageService } from "./page-service.ts";
 
 const nightly = { name: "nightly", schedule: "0 2 * * *", jobTemplate: { work: "nightly" } };
@@ -17,7 +18,7 @@ inChromium("the page and its service", () => {
     const service = await startPageService({ work, ...options });
     onTestFinished(service.stop);
     for (const schedule of schedules) await service.scheduler.apply(schedule);
-    const opened = await openPage(browser, service.url);
+    const opened = await openPage(browser, `${service.url}#/schedules`);
     onTestFinished(() => opened.page.context().close());
     return { service, ...opened };
   };
@@ -37,12 +38,46 @@ inChromium("the page and its service", () => {
     await says(page, "since-then");
   });
 
+  it("a slow response is shown, and is not requested again meanwhile", async () => {
+    const { service, page } = await open({});
+    await service.scheduler.enqueue({ work: "nightly", id: "slow" });
+    const response = gate();
+    const requests = recordRequests(page, /queue\/jobs/);
+    // Only the first request is ever answered.
+    await page.route(/queue\/jobs/, async (route) => {
+      if (requests.length === 1) await response.opened.then(() => route.continue());
+    });
+    await link(page, "Jobs").click();
+    await liveUpdates(page);
+    expect(requests).toHaveLength(1);
+    response.open();
+    await expectIds(page).toEqual(["slow"]);
+  });
+
+  it("a hidden tab loads nothing until it is shown", async () => {
+    const { service, page } = await open({}, [nightly]);
+    await says(page, "nightly");
+    const setHidden = (isHidden: boolean) =>
+      page.evaluate(`Object.defineProperty(document, "hidden", { value: ${isHidden}, configurable: true });
+        document.dispatchEvent(new Event("visibilitychange"))`);
+    await setHidden(true);
+    const visible = await page.context().newPage();
+    await visible.goto(service.url);
+    await says(visible, "nightly");
+    const requests = recordRequests(page, /api\/(?!live)/);
+    await service.scheduler.apply({ ...nightly, name: "since-then" });
+    await liveUpdates(visible);
+    expect(requests).toEqual([]);
+    await setHidden(false);
+    await says(page, "since-then");
+  });
+
   it("without schedules it says so, and that nothing needs anybody", async () => {
     const { page, faults } = await open({});
     await says(page, "There are no schedules yet.");
     await expectAccessible(page);
     await page.getByRole("link", { name: "Jobs" }).click();
-    await says(page, "No finished Jobs.");
+    await says(page, "No Jobs.");
     await expectAccessible(page);
     expect(faults).toEqual([]);
   });
@@ -74,7 +109,6 @@ inChromium("the page and its service", () => {
     await says(page, `${markup}`);
     await page.getByRole("link", { name: "History" }).click();
     await says(page, `Error: ${markup}`);
-    await page.getByText("Input", { exact: true }).click();
     await says(page, JSON.stringify(markup));
     expect(await page.locator("img, body script").count()).toBe(0);
   });

@@ -130,10 +130,21 @@ inChromium("the page of a control plane", () => {
     await expectNoMarkup(page);
     await expectAccessible(page);
     await page.getByRole("link", { name: "Jobs" }).click();
+    await page.getByRole("link", { name: "Failed 1" }).click();
+    const group = page.getByRole("link", { name: markup("message") });
+    await group.waitFor();
+    await says(page, "1 Job");
+    expect(await page.getByRole("button", { name: "Retry" }).count()).toBe(0);
+    expect(await page.getByLabel(/Handler|Group/).count()).toBe(0);
+    await expectNoMarkup(page);
+    await expectAccessible(page);
+    await group.click();
+    await says(page, "Show all errors");
     await page.getByRole("link", { name: "report" }).click();
     await says(page, /^exit 3 after .* on attic$/);
     for (const where of ["message", "output"]) await says(page, markup(where));
-    await page.getByText("Input", { exact: true }).click();
+    await says(page, JSON.stringify(markup("input")));
+    expect(await page.getByRole("button").allTextContents()).toEqual(["Run again"]);
     await expectNoMarkup(page);
     await expectAccessible(page);
     expect(faults).toEqual([]);
@@ -147,7 +158,7 @@ inChromium("the page of a control plane", () => {
     const { did } = await doAction(page, "Run now");
     const [job] = await operator.jobs("default");
     expect(did).toContain(`${job?.state.job.id} was created`);
-    await page.getByRole("link", { name: "waiting" }).click();
+    await page.getByRole("link", { name: "queued" }).click();
     expect(await doAction(page, "Cancel")).toMatchObject({
       did: `${job?.state.job.id} is cancelled.`,
     });

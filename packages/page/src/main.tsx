@@ -99,7 +99,12 @@ function View({ route, loaded }: { readonly route: Router; readonly loaded: Load
     return <OverviewView params={params} onParams={pushParams} />;
   if (view === "jobs") {
     return name === "" ? (
-      <JobsView params={params} onParams={replaceParams} about={about} />
+      <JobsView
+        params={params}
+        pushParams={pushParams}
+        replaceParams={replaceParams}
+        about={about}
+      />
     ) : (
       <JobView namespace={namespace} id={name} about={about} />
     );

@@ -1,13 +1,14 @@
 import type { Attention, RunRow } from "@mesh/views";
 import type { Action } from "../components/kit.tsx";
-import { moment } from "../times.ts";
+import { MINUTE, occurrenceTime } from "../times.ts";
 import { post } from "./connection.ts";
 import { withQuery } from "./job-filter.ts";
 import { idOf, labelOf, type Named } from "./schedule-names.ts";
 
 // Everything that can be changed from here.
 
-const at = (instant: string): string => moment(Date.parse(instant), Date.now());
+const at = (instant: string): string =>
+  occurrenceTime(Date.parse(instant), Date.now(), Date.parse(instant) % MINUTE !== 0);
 const schedulePath = (row: Named, verb: string): string => `schedules/${idOf(row)}/${verb}`;
 
 const created = (jobId: string): string => `${jobId} was created, and starts when a slot is free.`;

@@ -66,7 +66,7 @@ export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
     const where = scope.length === 0 ? "across all handlers and groups" : "matching this filter";
     return {
       name: `${label} ${countOf(total, "Job")}`,
-      will: `Found ${countOf(total, noun)} to ${verb} ${where}. ${total === 0 ? "" : effect}`,
+      will: `Found ${countOf(total, noun)} ${where}. ${total === 0 ? "" : effect}`,
       scope,
       total,
       isDanger,
@@ -136,5 +136,5 @@ async function runSteps(
   if (changed >= total) return `${countOf(changed, "Job")} ${past}.`;
   const why = refusal === undefined ? "" : ` (${refusal})`;
   const rest = formatCount(total - changed);
-  return `${partial()}. Skipped ${rest} that could no longer be ${past}${why}.`;
+  return `${partial()}. Skipped ${rest} that had changed or could not be ${past}${why}.`;
 }

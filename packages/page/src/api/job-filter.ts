@@ -1,4 +1,4 @@
-import { moment } from "../times.ts";
+import { dateTime } from "../times.ts";
 
 /** The filter's parameters, which are the same in the dashboard's URL and in the API. */
 export const FILTER_LABELS = {
@@ -6,8 +6,8 @@ export const FILTER_LABELS = {
   work: "Handler",
   group: "Group",
   namespace: "Namespace",
-  since: "Created since",
-  until: "Created until",
+  since: "Since",
+  until: "Until",
   search: "Search",
   error: "Error",
 } as const;
@@ -32,6 +32,7 @@ export function describeFilter(filter: JobFilter): readonly (readonly [string, s
     const value = filter[field];
     if (value === undefined || field === "status") return [];
     const at = field === "since" || field === "until" ? Date.parse(value) : Number.NaN;
-    return [[FILTER_LABELS[field], Number.isNaN(at) ? value : moment(at, Date.now())] as const];
+    const text = Number.isNaN(at) ? value : dateTime(at);
+    return [[FILTER_LABELS[field], text || "None"] as const];
   });
 }

@@ -99,7 +99,9 @@ function useConfirmation({ proposal, onResult, onClose }: ConfirmationProps) {
     dialog.current?.querySelector("button")?.focus();
     void action.run(Object.fromEntries(given), control).then(success, failure).then(finish);
   };
-  const stop = (): void => {
+  const stop = ({ detail }: MouseEvent): void => {
+    // The second half of a double click on the submit button can land here.
+    if (detail > 1) return;
     stopped.abort();
     setPhase("stopping");
   };

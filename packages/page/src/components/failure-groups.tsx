@@ -19,7 +19,7 @@ interface Props {
 export function FailureGroups({ filter = {}, limit = 5, canRetry = true, isHeld }: Props) {
   const path = withQuery("queue/failures", { ...filter, status: undefined, error: undefined });
   const loaded = useData<Failures>(path, { isLive: filter.search === undefined });
-  const { value, listeners } = useSteady(loaded.value, isHeld);
+  const { value, isBehind, listeners } = useSteady(loaded.value, isHeld);
   const [isExpanded, setExpanded] = useState(false);
   if (value === undefined) {
     return loaded.error ? <Fault error={loaded.error} /> : <p class="card quiet">Loading…</p>;
@@ -29,6 +29,11 @@ export function FailureGroups({ filter = {}, limit = 5, canRetry = true, isHeld 
   const hidden = groups.length - shown.length;
   return (
     <div class="card failure-groups" {...listeners}>
+      {(isBehind || loaded.error) && (
+        <span class="stale-note quiet" title={loaded.error?.message}>
+          {loaded.error ? "Update failed" : "Updates paused"}
+        </span>
+      )}
       <ul aria-label="Failures by error">
         {shown.map((group) => (
           <Group

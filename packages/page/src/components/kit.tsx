@@ -3,7 +3,7 @@ import { type At, formatCount } from "@mesh/views";
 import type { ComponentChildren } from "preact";
 import { useNow } from "../api/connection.ts";
 import { type JobFilter, withQuery } from "../api/job-filter.ts";
-import { clock, fromNow, moment, viewerZone } from "../times.ts";
+import { clock, fromNow, MINUTE, moment, occurrenceTime, viewerZone } from "../times.ts";
 
 // What all views are made of.
 
@@ -36,7 +36,10 @@ const INSTANT = /\d{4}-\d\d-\d\dT[\d:.]+Z(?: \([^)]*\))?/g;
 
 /** The same text with its instants as whoever reads it would say them. */
 export const readable = (text: string, now: number): string =>
-  text.replace(INSTANT, (found) => moment(Date.parse(found.split(" ")[0] as string), now));
+  text.replace(INSTANT, (found) => {
+    const at = Date.parse(found.split(" ")[0] as string);
+    return occurrenceTime(at, now, at % MINUTE >= 1_000);
+  });
 
 /** How a status is said to people. */
 export const WORDS: Readonly<Record<string, string>> = {
@@ -70,8 +73,17 @@ export function Time({ at, zone }: { readonly at: At; readonly zone?: string | u
   );
 }
 
+/** `03:00:12`, with the day unless it is today. */
+export const ExactTime = ({ at }: { readonly at: At }) => (
+  <time class="numbers" dateTime={at} title={at}>
+    {occurrenceTime(Date.parse(at), Date.now(), true)}
+  </time>
+);
+
 export function Ago({ at }: { readonly at: At }) {
-  return <span class="quiet numbers">{fromNow(Date.parse(at), useNow())}</span>;
+  // The last tick can be older than an event that has just arrived.
+  const now = Math.max(useNow(), Date.now());
+  return <span class="quiet numbers">{fromNow(Date.parse(at), now)}</span>;
 }
 
 interface Field {

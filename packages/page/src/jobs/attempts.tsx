@@ -1,20 +1,10 @@
 import { type Attempt, formatDuration, type JobPage } from "@mesh/views";
 import { useNow } from "../api/connection.ts";
-import { countOf } from "../components/kit.tsx";
-import { moment, SECOND, seconds } from "../times.ts";
+import { countOf, ExactTime } from "../components/kit.tsx";
+import { SECOND } from "../times.ts";
 import { parseError } from "./error-text.ts";
 
 type Outcome = "running" | "succeeded" | "failed" | "cancelled";
-
-/** `03:00:12`, with the day unless it is today. */
-export function ExactTime({ at }: { readonly at: string }) {
-  const instant = Date.parse(at);
-  return (
-    <time class="numbers" dateTime={at} title={at}>
-      {moment(instant, Date.now()).replace(/\d\d:\d\d(:\d\d)?$/, seconds(instant))}
-    </time>
-  );
-}
 
 /** The attempts, the latest first, each with its error and its place on a shared timeline. */
 export function Attempts({ job, hasNodes }: { readonly job: JobPage; readonly hasNodes: boolean }) {

@@ -131,7 +131,7 @@ function TimeRange(props: FilterProps) {
   return (
     <>
       <label>
-        <span>Created</span>
+        <span title="When a Job failed, or else when it was created">Time</span>
         <select value={period} onChange={(event) => choose(event.currentTarget.value)}>
           {["Any time", ...Object.keys(PERIODS), "Custom"].map((name) => (
             <option key={name} value={name}>

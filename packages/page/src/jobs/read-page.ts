@@ -16,7 +16,7 @@ export interface PageSource {
 
 /** Fills one page, continuing a search where the server stopped at its bound. */
 export async function readPage({ cursor, rounds, read, onPartial }: PageSource): Promise<JobList> {
-  // An exact id match comes first, and again at its place in time.
+  // An exact id match comes first, so it must not repeat at its place in time.
   const rows = new Map<string, JobRow>();
   let page: JobList = { items: [], cursor };
   for (let request = 0; request < rounds * REQUESTS_PER_ROUND; request += 1) {

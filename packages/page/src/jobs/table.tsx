@@ -91,7 +91,7 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
       <td class="job-attempts numbers">{job.attempts}</td>
       <td class="job-time numbers quiet">
         <time dateTime={at} title={at}>
-          {event} {fromNow(Date.parse(at), now)}
+          <span>{event}</span> {fromNow(Date.parse(at), now)}
         </time>
       </td>
     </tr>

@@ -1,7 +1,6 @@
 import { formatCount, type QueueJobPage } from "@mesh/views";
 import { useState } from "preact/hooks";
-import { ProgressBar } from "../components/kit.tsx";
-import { ExactTime } from "./attempts.tsx";
+import { ExactTime, ProgressBar } from "../components/kit.tsx";
 
 /** Laying out a megabyte of text takes seconds on a phone. */
 const CHARACTERS_SHOWN = 10_000;

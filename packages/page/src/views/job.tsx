@@ -3,8 +3,16 @@ import type { ComponentChildren } from "preact";
 import { cancel, retry, runAgain } from "../api/actions.ts";
 import { useData } from "../api/connection.ts";
 import { withQuery } from "../api/job-filter.ts";
-import { ActionButton, Fault, readable, Status, to, workName } from "../components/kit.tsx";
-import { Attempts, ExactTime } from "../jobs/attempts.tsx";
+import {
+  ActionButton,
+  ExactTime,
+  Fault,
+  readable,
+  Status,
+  to,
+  workName,
+} from "../components/kit.tsx";
+import { Attempts } from "../jobs/attempts.tsx";
 import { Logs, Output } from "../jobs/output.tsx";
 import { keyOf } from "../jobs/read-page.ts";
 import { Json, Progress, Steps } from "../jobs/values.tsx";

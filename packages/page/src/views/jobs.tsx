@@ -16,13 +16,14 @@ import {
 } from "../jobs/list-state.ts";
 import { isSelectable, SelectAll, SelectionActions, useSelection } from "../jobs/selection.tsx";
 import { JobTable } from "../jobs/table.tsx";
+import type { Router } from "../route.ts";
 
-export function JobsView(props: {
-  readonly params: URLSearchParams;
-  readonly onParams: (next: URLSearchParams) => void;
-  readonly about: About | undefined;
-}) {
-  const { params, onParams, about } = props;
+export function JobsView(
+  props: Pick<Router, "params" | "pushParams" | "replaceParams"> & {
+    readonly about: About | undefined;
+  },
+) {
+  const { params, pushParams, replaceParams, about } = props;
   const state = parseListState(params);
   const { filter } = state;
   const { work, namespace, group, since, until } = filter;
@@ -32,10 +33,8 @@ export function JobsView(props: {
   const handlers = useRef<readonly string[]>([]);
   handlers.current = totals?.handlers ?? handlers.current;
   // Unlike following a link, this keeps the focus where it is.
-  const navigate = (next: ListState, isCorrection = false): void => {
-    if (!isCorrection) history.pushState(null, "", location.href);
-    onParams(formatListState(next));
-  };
+  const navigate = (next: ListState, isCorrection = false): void =>
+    (isCorrection ? replaceParams : pushParams)(formatListState(next));
   if (about === undefined) return <p class="card quiet job-list">Loading…</p>;
   return (
     <>
