@@ -21,7 +21,7 @@ const sections: readonly Section[] = [
     text: "Library",
     folders: ["library", "examples/embed"],
     order: `quickstart jobs handlers flow-control managing-jobs schedules transactions
-      workers postgres sqlite managing-jobs sql dashboard nestjs
+      workers postgres sqlite managing-jobs sql dashboard using-the-dashboard nestjs
       observability retention testing bundlers-and-tests production migrating`,
   },
   {
