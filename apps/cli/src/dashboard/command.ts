@@ -50,7 +50,7 @@ export function addDashboardCommand(program: Command, s: Surroundings): void {
         database: parseDatabaseUrl(flags.databaseUrl ?? s.env.MESH_DATABASE_URL ?? ""),
         schema: flags.schema,
         isReadOnly: flags.readOnly === true,
-        redact: flags.redact,
+        redact: flags.redact?.map(checkSingleField),
         isJson: output === "json",
       };
       // Help and completion load this file too, and need neither the scheduler nor its driver.
@@ -66,4 +66,11 @@ function refuseFleetFlags([flag]: readonly string[]): void {
       ? "remove it: the dashboard covers all namespaces"
       : "remove it: this command connects to --database-url, not to a fleet server";
   throw badInput("usage.dashboard", `--${flag} does not apply to mesh dashboard`, help);
+}
+
+/** A list would be read as one name, and hide nothing. */
+function checkSingleField(field: string): string {
+  if (!field.includes(",")) return field;
+  const help = "repeat the flag: --redact password --redact card.number";
+  throw badInput("usage.dashboard", "--redact takes one field, not a list", help);
 }

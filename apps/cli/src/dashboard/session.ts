@@ -73,7 +73,7 @@ async function openDashboard(
       authorize: () => (readOnlyReason === undefined ? true : "read"),
       // The dashboard shows its own errors, and the store's warnings are advice for workers.
       onEvent: () => undefined,
-      ...(redact && { redact }),
+      redact,
       zones,
     }),
   );

@@ -46,19 +46,29 @@ export async function seed(pool: pg.Pool, options: Parameters<typeof postgresSto
     store: postgresStore(pool, options),
     keepDays: { jobs: 30 },
     onEvent: () => undefined,
-    work: { mail: () => Promise.reject(new Error("mailbox full")) },
+    work: {
+      mail: {
+        concurrency: { perGroup: 1 },
+        rateLimit: { starts: 1, perSeconds: 60 },
+        handler: () => Promise.reject(new Error("mailbox full")),
+      },
+    },
   });
   await service.enqueue({ work: "mail", id: "failed" });
   await service.runDue();
-  await service.enqueue({ work: "mail", id: "queued" });
+  await service.enqueue({ work: "mail", id: "queued", group: "acme" });
   await service.apply({ name: "digest", schedule: "0 8 * * *", jobTemplate: { work: "mail" } });
   await service.stop();
   onTestFinished(() => service.stop());
   return service;
 }
 
-export function spawnDashboard(flags: readonly string[], env: NodeJS.ProcessEnv = {}) {
-  const child = spawn(process.execPath, [meshCommand, "dashboard", "--port", "0", ...flags], {
+export function spawnDashboard(
+  flags: readonly string[],
+  env: NodeJS.ProcessEnv = {},
+  bin = meshCommand,
+) {
+  const child = spawn(process.execPath, [bin, "dashboard", "--port", "0", ...flags], {
     env,
   });
   onTestFinished(() => void child.kill("SIGKILL"));
@@ -111,7 +121,14 @@ const VIEWS = [
   "counts",
   "job-list",
   "jobs/failed",
+  "jobs/queued",
   "jobs/queued/why",
+  "queue/activity?range=hour",
+  "queue/activity?range=week",
+  "queue/failures",
+  "queue/jobs?search=mailbox",
+  "queue/overview",
+  "queue/totals",
   "runs",
   "schedules",
   "schedules/digest/why",

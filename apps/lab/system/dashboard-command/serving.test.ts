@@ -1,12 +1,35 @@
 import { once } from "node:events";
+import { mkdir, readFile, symlink } from "node:fs/promises";
 import { get } from "node:http";
+import { dirname, join } from "node:path";
 import { createScheduler } from "@mesh/scheduler";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { startLink } from "../../src/link.ts";
+import { meshCommand } from "../../src/program.ts";
+import { execute } from "../../src/service-process.ts";
+import { removeFolder, temporaryFolder } from "../../src/temporary-folder.ts";
 import { POLL, seed, spawnDashboard, startCluster, startDashboard, urlWith } from "./harness.ts";
 
 const DAY_MS = 86_400_000;
+
+/** Unpacks the CLI's tarball beside only its declared dependencies, and returns its command. */
+async function packedCommand() {
+  const cwd = await temporaryFolder("packed-cli");
+  onTestFinished(() => removeFolder(cwd));
+  const workspace = join(meshCommand, "../..");
+  const { stdout } = await execute("npm", ["pack", "--offline", workspace], { cwd });
+  await execute("tar", ["-xzf", stdout.trim()], { cwd });
+  const { dependencies, bin } = JSON.parse(
+    await readFile(join(cwd, "package/package.json"), "utf8"),
+  );
+  for (const name of Object.keys(dependencies)) {
+    const link = join(cwd, "node_modules", name);
+    await mkdir(dirname(link), { recursive: true });
+    await symlink(join(workspace, "../../node_modules", name), link);
+  }
+  return join(cwd, "package", bin.mesh);
+}
 
 describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)("mesh dashboard", () => {
   const createDatabase = startCluster();
@@ -48,7 +71,7 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)("mesh dashboard", () => {
     const { post } = await startDashboard(url);
     expect((await post("jobs/failed/retry")).body).toEqual({ retried: true });
     expect((await post("jobs/failed/cancel")).body).toEqual({ cancelled: true });
-    expect((await post("cancel-many?work=mail")).status).toBe(200);
+    expect((await post("queue/cancel?status=pending")).status).toBe(200);
     const statusesAfter = async (days: number) => {
       const now = () => Date.now() + days * DAY_MS;
       const store = postgresStore(pool, { now });
@@ -63,6 +86,36 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)("mesh dashboard", () => {
     };
     expect(await statusesAfter(29)).toEqual(["cancelled", "cancelled"]);
     expect(await statusesAfter(31)).toEqual([undefined, undefined]);
+  });
+
+  it("runs from the packed CLI", async () => {
+    const { url, pool } = await createDatabase();
+    await seed(pool);
+    const { outcome } = spawnDashboard(
+      ["-o", "json"],
+      { MESH_DATABASE_URL: url },
+      await packedCommand(),
+    );
+    const announced = JSON.parse(String(await outcome));
+    expect(await (await fetch(`${announced.url}page.js`)).text()).toContain("Overview");
+    const overview = await (await fetch(`${announced.url}api/queue/overview`)).json();
+    expect(overview).toMatchObject({ counts: { pending: 1, failed: 1 } });
+  });
+
+  it("hides every --redact field from display and search", async () => {
+    const { url, pool } = await createDatabase();
+    const input = { password: "s3cret", card: { number: "4242-4242", brand: "visa" } };
+    await (await seed(pool)).enqueue({ work: "mail", id: "pay", input });
+    const dashboard = await startDashboard(url, "--redact", "password", "--redact", "card.number");
+    const details = JSON.stringify(await dashboard.get("jobs/pay"));
+    expect(details).toContain("visa");
+    expect(details).not.toMatch(/s3cret|4242-4242/);
+    expect((await dashboard.get("queue/jobs?search=visa")).body.items).toHaveLength(1);
+    expect((await dashboard.get("queue/jobs?search=s3cret")).body.items).toEqual([]);
+    await expect(startDashboard(url, "--redact", "")).rejects.toThrow("usage.dashboard");
+    await expect(startDashboard(url, "--redact", "password,pin")).rejects.toThrow(
+      "repeat the flag",
+    );
   });
 
   it("refuses changes with --read-only", async () => {
