@@ -43,20 +43,23 @@ inChromium("bulk actions of the dashboard", () => {
   });
 
   it("retries or cancels a selection, and reports what it skipped", async () => {
-    const { page, url, scheduler, repair, counts } = await open("#/jobs?status=failed");
+    const { page, url, scheduler, repair, counts } = await open(
+      "#/jobs?status=failed&search=charge",
+    );
     repair();
     await page.getByLabel("Select all on this page").check();
     const [kept = "", taken = ""] = await listedIds(page);
     await page.getByLabel(`Select ${kept}`, { exact: true }).uncheck();
     await button(page, "Retry 49").click();
     await scheduler.retry(taken);
-    const reloads = recordRequests(page, /api\/about/);
+    // Only an action reloads a search.
+    const reloads = recordRequests(page, /queue\/jobs/);
     await button(page, "Retry 49 Jobs").click();
     await says(page, "48 of 49 Jobs retried. Skipped 1");
-    expect(reloads.length).toBeLessThan(40);
     expect(await counts("charge-card")).toMatchObject({ failed: INCIDENT.failed - 49 });
     await expectIds(page).not.toContain(taken);
     expect(await listedIds(page)).toContain(kept);
+    expect(reloads).toHaveLength(1);
     expect(await page.getByRole("checkbox", { checked: true }).count()).toBe(0);
 
     await page.goto(`${url}#/jobs?search=webhook-42`);
