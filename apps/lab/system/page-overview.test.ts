@@ -50,6 +50,8 @@ inChromium("the dashboard of a queue", () => {
       let incident: Incident;
       beforeAll(async () => {
         incident = await startIncident({ postgresUrl: store === "SQLite" ? undefined : postgres });
+        // Each of its runs would join the backlog for a moment.
+        await incident.scheduler.suspend("poll-inbox");
       });
       afterAll(() => incident?.stop());
 

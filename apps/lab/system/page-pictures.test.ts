@@ -60,7 +60,7 @@ inChromium("the documentation's screenshots", () => {
     await save(overview, "overview.png");
     const jobs = await open(service, "#/jobs?status=failed", "charge-299");
     await jobs.getByRole("list", { name: "Failures by error" }).waitFor();
-    await save(jobs, "jobs.png", 900);
+    await save(jobs, "jobs.png", 871);
     await save(
       await open(service, `#/jobs/default/${INCIDENT.runningId}`, "Writing part"),
       "job.png",

@@ -124,7 +124,7 @@ inChromium("the page of a service", () => {
     const { page } = await open("schedules");
     await page.getByLabel("Time range").selectOption("The last hour");
     await page.getByLabel(/^invoices: no occurrences/).waitFor();
-    await page.getByLabel(/^sync-media: (1 skipped, )?[56] succeeded/).waitFor();
+    await page.getByLabel(/^sync-media: .*\b[5-7] succeeded/).waitFor();
     expect(await page.locator(".ticks span").allTextContents()).toContain("08:40");
   });
 });

@@ -21,7 +21,7 @@ import { ScheduleView } from "./views/schedule.tsx";
 import { SchedulesView } from "./views/schedules.tsx";
 import { WorkersView } from "./views/workers.tsx";
 
-/** Redirects the bare URL of a queue without schedules to the Overview. True until that is known. */
+/** Redirects the bare URL of a queue without schedules to the Overview. True while loading. */
 function useLanding({ value: about, error }: Loaded<About>): boolean {
   const isBare = location.hash === "";
   const path = isBare && about?.hasQueue ? "schedules?limit=1" : undefined;

@@ -6,10 +6,11 @@ import { pauseOf } from "./pauses.tsx";
 /** Badges for what keeps a handler's Jobs from starting. */
 export function HandlerBadges({ handler }: { readonly handler: HandlerOverview }) {
   const groups = handler.pauses.filter(({ group }) => group !== undefined).length;
+  const label = `${countOf(groups, "group")} paused`;
   return (
     <>
       {pauseOf(handler) ? <span class="pill paused">paused</span> : null}{" "}
-      {groups === 0 ? null : <span class="pill paused">{countOf(groups, "group")} paused</span>}{" "}
+      {groups === 0 ? null : <span class="pill paused">{label}</span>}{" "}
       {handler.workers > 0 ? null : (
         <span class={handler.counts.pending > 0 ? "pill failed" : "pill"}>no worker</span>
       )}

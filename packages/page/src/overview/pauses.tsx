@@ -26,13 +26,14 @@ export function PauseButton(props: {
 /** Every pause of a handler, including those of groups that have no Jobs. */
 export function PauseList({ handler }: { readonly handler: HandlerOverview }) {
   const now = useNow();
+  const scopeOf = (group?: GroupName) => (group ? `Group ${groupLabel(group)}` : "This handler");
   if (handler.pauses.length === 0) return null;
   return (
     <ul class="card held pauses" aria-label="Pauses">
       {handler.pauses.map(({ group, until, reason }) => (
         <li key={groupKey(group)}>
           <span>
-            <strong>{group ? `Group ${groupLabel(group)}` : "This handler"} is paused</strong> until{" "}
+            <strong>{scopeOf(group)} is paused</strong> until{" "}
             {until === undefined ? "resumed" : moment(Date.parse(until), now)}
             {reason ? `: ${reason}` : ""}
           </span>
