@@ -111,6 +111,10 @@ export interface Dialect {
  */
 export const fewRows = (column: string): string => `${column} = ${column} || ''`;
 
+/** SQLite has no statistics, and would read every Job of a status rather than this index. */
+export const indexedBy = (isPostgres: boolean, index: string): string =>
+  isPostgres ? "" : `indexed by mesh_${index}`;
+
 /** The columns under their members' names; `of` is the table's alias, where it has one. */
 export function members(columns: Columns, of?: string): string {
   const prefix = of === undefined ? "" : `${of}.`;

@@ -1,4 +1,4 @@
-import { type Columns, EVIDENCE, insert, LEDGER, SCHEDULE } from "./builder.ts";
+import { type Columns, EVIDENCE, indexedBy, insert, LEDGER, SCHEDULE } from "./builder.ts";
 import type { Database, Run } from "./database.ts";
 
 // The statements of `@mesh/scheduler/control-plane` that `Store` does not cover.
@@ -137,7 +137,7 @@ function scheduleStatements(database: Database) {
 }
 
 function historyStatements(database: Database) {
-  const { table } = database;
+  const { isPostgres, table } = database;
   const ledger = table("ledger");
   return {
     /** $1 schedule uid, $2 after, $3 limit. */
@@ -157,7 +157,8 @@ function historyStatements(database: Database) {
         and not exists (
           select 1 from ${table("jobs")} j
           where j.namespace = s.namespace and j.id = l.job_id and j.created_at >= coalesce((
-            select created_at from ${table("jobs")} where status = 'failed'
+            select created_at from ${table("jobs")} ${indexedBy(isPostgres, "jobs_failed")}
+            where status = 'failed'
             order by created_at desc limit 1 offset $3), 0))
         and not exists (
           select 1 from (${lastSuccesses}) ok

@@ -1,4 +1,5 @@
 import type { Columns, Dialect } from "./builder.ts";
+import { indexedBy } from "./builder.ts";
 import { JOB_KEY } from "./job-rows.ts";
 
 export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
@@ -63,7 +64,7 @@ export function jobDataStatements({ table, rows, isPostgres, skipLocked }: Diale
     /** $1 is the limit. */
     takeEnded: `update ${jobs} set is_awaited = false
       where (namespace, id) in (
-        select namespace, id from ${jobs} ${isPostgres ? "" : "indexed by mesh_jobs_awaited"}
+        select namespace, id from ${jobs} ${indexedBy(isPostgres, "jobs_awaited")}
         where is_awaited and status in ('succeeded', 'cancelled')
         limit $1${skipLocked})
       returning namespace, id, status`,

@@ -10,7 +10,15 @@ import {
   type WaitingWork,
 } from "../records.ts";
 import type { Store } from "../store.ts";
-import { firstInstant, type Row, type Rows, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
+import {
+  firstInstant,
+  indexedBy,
+  type Row,
+  type Rows,
+  RUN_KEY,
+  RUN_RESULT,
+  SCHEDULE_KEY,
+} from "./builder.ts";
 import type { Database, Run } from "./database.ts";
 import { JOB_STATUS } from "./job-data-statements.ts";
 import {
@@ -94,7 +102,9 @@ export function jobMethods(database: Database, driver: JobDriver, flow: FlowStor
         ["j.created_at >= ?", since],
         ["(j.created_at, j.id) < (?, ?)", after?.createdAt, after?.id],
       ]);
-      const text = `select ${JOB_COLUMNS} from ${only === "active" ? held : jobs} j ${query.text}
+      const index = only === "failed" ? indexedBy(database.isPostgres, "jobs_failed") : "";
+      const text = `select ${JOB_COLUMNS} from ${only === "active" ? held : jobs} j ${index}
+        ${query.text}
         order by created_at desc, id desc limit $${query.values.length + 1}`;
       return (await run(text, [...query.values, limit])).map(jobOf);
     },

@@ -1,5 +1,6 @@
 import type { Store } from "../store.ts";
 import type { Dialect } from "./builder.ts";
+import { indexedBy } from "./builder.ts";
 import type { Database } from "./database.ts";
 import { IS_HELD, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 
@@ -23,7 +24,7 @@ export function retentionMethods(database: Database): Pick<Store, "longKeptJobs"
   };
 }
 
-function retentionStatements({ table, skipLocked }: Dialect) {
+function retentionStatements({ table, skipLocked, isPostgres }: Dialect) {
   const jobs = table("jobs");
   const schedules = table("schedules");
   const ledger = table("ledger");
@@ -31,7 +32,7 @@ function retentionStatements({ table, skipLocked }: Dialect) {
   return {
     /** $1 is the newest creation time, $2 the retention, $3 to $5 the cursor, $6 the limit. */
     listJobsPastRetention: `select ${JOB_COLUMNS}
-      from ${jobs} j
+      from ${jobs} j ${indexedBy(isPostgres, "jobs_newest")}
       where created_at <= $1 and created_at >= $3 and (created_at, namespace, id) > ($3, $4, $5)
         and not ${IS_HELD} and status in ('succeeded', 'failed', 'cancelled')
         and wake_at > coalesce(ended_at, created_at) + $2
