@@ -46,10 +46,6 @@ inChromium("the documentation's screenshots", () => {
     const schedules = await open(service, "", "did not run 14 times");
     await schedules.locator(".strip i.failed").first().waitFor();
     await save(schedules, "schedules.png");
-    await save(
-      await open(service, "#/jobs/default/invoices-202612170200", "ECONNREFUSED"),
-      "run.png",
-    );
   });
 
   it("show an incident and the activity before it", async () => {

@@ -17,8 +17,8 @@ export interface SchedulerOptions<W extends JobHandlers = Handlers> {
   /** The dashboard's title; `Mesh` by default. */
   readonly title?: string | undefined;
   /**
-   * Fields of inputs, results, steps and progress that `handler` hides from display and search: names
-   * such as `password`, or path endings such as `card.number`, at any depth and in any letter case.
+   * Fields of inputs, results, steps and progress that `handler` hides from display and search.
+   * Each is a name such as `password` or the end of a path such as `card.number`, in any case.
    */
   readonly redact?: readonly string[] | undefined;
   /** Receives this scheduler's events. Without it, problems become process warnings. */

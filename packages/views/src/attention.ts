@@ -26,8 +26,10 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
   const firstAt = Date.parse(item.firstAt);
   const since = latestTime(firstAt);
   const last = latestTime(Date.parse(item.lastAt));
-  const total = `${item.countIsExact ? "" : "more than "}${count}`;
-  const span = count === 1 ? `at ${last}` : `${total} times, from ${time(firstAt)} to ${last}`;
+  const bound = item.kind === "failed" ? "at least " : "more than ";
+  const total = `${item.countIsExact ? "" : bound}${count}`;
+  const when = time(firstAt) === last ? `at ${last}` : `from ${time(firstAt)} to ${last}`;
+  const span = count === 1 ? `at ${last}` : `${total} times, ${when}`;
   const summaries = {
     failed: `failed ${span}${attempts > 1 ? `, after ${attempts} attempts` : ""}`,
     missed: `did not run ${span}`,

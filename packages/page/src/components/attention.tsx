@@ -10,7 +10,7 @@ import { ActionButton, to, workName } from "./kit.tsx";
 const SHOWN = 5;
 
 const LINKS: Partial<Record<Attention["kind"], string>> = {
-  waiting: "Waiting Jobs",
+  waiting: "Queued Jobs",
   problem: "Blocking run",
 };
 

@@ -38,7 +38,7 @@ export function serviceHandler(
     const calls = { ...manageCalls(ready, onCancelled), ...flowCalls(ready) };
     return {
       ready,
-      calls: { ...scheduleCalls(ready, works), cancel },
+      calls: { ...scheduleCalls(ready, works.length > 0 ? works : undefined), cancel },
       naming: PLAIN,
       about: { title, parts: [], hasQueue: true },
       more: [...LIST_ROUTES, ...queueRoutes(calls, onCancelled)],

@@ -119,7 +119,7 @@ export function flowOf(record: JobRecord): FlowColumns {
   return flow ?? { groupKey: NO_GROUP, priority: 0 };
 }
 
-/** How long a claimed Job has waited since its enqueue, its start time or the end of its backoff. */
+/** How long a claimed Job waited after its enqueue, its start time or the end of its backoff. */
 export function waitMsOf(record: JobRecord): number {
   const { createdAt, notBefore = createdAt } =
     record.history === undefined ? { createdAt: record.createdAt } : currentTask(readJob(record));

@@ -49,7 +49,7 @@ export async function cancelMatching(runtime: Runtime, filter: BulkFilter): Prom
 }
 
 /**
- * Retries one batch of failed Jobs, or cancels one of another status. The caller keeps the position,
+ * Retries one batch of failed Jobs, or cancels one of another status. The caller keeps the cursor,
  * so it can show progress and stop, and any replica can serve the next step.
  */
 export async function bulkStep(
@@ -73,7 +73,7 @@ export async function bulkStep(
     return step(sumOf(Object.values(counts), Number), next);
   }
   const limit = dryRun ? Infinity : BATCH;
-  const { records, next } = await findJobs(runtime, { ...query, limit }, order);
+  const { records, next } = await findJobs(runtime, { ...query, limit }, { order });
   if (dryRun) return step(records.length, next);
   if (status === "failed") return step((await retryJobs(runtime, records)).count, next);
   return step(await cancelBatch(runtime, records, status), next);

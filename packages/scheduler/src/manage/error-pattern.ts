@@ -4,9 +4,15 @@ import type { WorkState } from "../jobs/record.ts";
 const MAX_LENGTH = 300;
 
 /** The first line of the last attempt's error, or else why the Job ended. */
-export function errorLineOf({ job, tasks = [] }: Partial<WorkState>): string {
+export function errorLineOf(
+  { job, tasks = [] }: Partial<WorkState>,
+  redact: (text: string) => string = String,
+): string {
   const task = job?.status === "failed" ? tasks.at(-1) : tasks.findLast(({ message }) => message);
-  const line = task?.message?.trim().slice(0, MAX_LENGTH).split("\n", 1)[0];
+  const line = redact(task?.message ?? "")
+    .trim()
+    .slice(0, MAX_LENGTH)
+    .split("\n", 1)[0];
   if (line) return line.replace(/[\0\p{Cs}]/gu, "");
   if (task?.failureReason) return explainJobReason(task.failureReason);
   if (task?.exitCode) return `exit code ${task.exitCode}`;
@@ -18,7 +24,7 @@ const BEFORE_CODE = /(?:error|https?|smtp|status|code|errno|returned|responded(?
 
 /**
  * The line with `*` for what varies between failures with one cause: e-mail addresses, and words
- * with a digit. Status codes and names such as `S3` stay, because they tell causes apart.
+ * with a digit. Status codes and names such as `IPv6` stay, because they tell causes apart.
  */
 export function errorPatternOf(line: string): string {
   return line.replace(WORD, (word, at: number) => {

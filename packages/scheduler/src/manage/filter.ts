@@ -105,14 +105,13 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
   const search = filter.search?.toLowerCase();
   const usesFailureTime = status === "failed" && (since ?? until) !== undefined;
   const isInSpan = (at: Instant): boolean => at >= (since ?? at) && at <= (until ?? at);
-  const hasText = (shown: JobRecord): boolean =>
-    (search === undefined || contains(shown, search)) &&
-    (error === undefined || errorPatternOf(errorLineOf(storedState(shown))) === error);
-  const showsText = (record: JobRecord): boolean => {
-    if (redactor === undefined || (search ?? error) === undefined) return hasText(record);
-    // Redacting is slower than searching.
-    return (search === undefined || contains(record, search)) && hasText(redactor.job(record));
-  };
+  // Redacting is slower than searching, so it comes second.
+  const showsText = (record: JobRecord): boolean =>
+    search === undefined ||
+    (contains(record, search) && (!redactor || contains(redactor.job(record), search)));
+  const hasError = (record: JobRecord): boolean =>
+    error === undefined ||
+    errorPatternOf(errorLineOf(storedState(record), redactor?.textOf(record))) === error;
   return {
     scan: {
       // A group's key contains its namespace.
@@ -127,7 +126,8 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
     },
     matches: (record) =>
       (!usesFailureTime || isInSpan(storedState(record).job?.completedAt ?? record.createdAt)) &&
-      showsText(record),
+      showsText(record) &&
+      hasError(record),
   };
 }
 

@@ -53,7 +53,10 @@ export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<Jobs
 export async function findJobs(
   runtime: Runtime,
   query: DashboardFilter & { readonly cursor?: string | undefined; readonly limit: number },
-  order: JobScan["order"] = "desc",
+  {
+    order = "desc",
+    extra = EXTRA_CANDIDATES,
+  }: { readonly order?: JobScan["order"]; readonly extra?: number } = {},
 ): Promise<ScannedJobs> {
   const { cursor, limit } = query;
   const { scan, matches } = selectionOf(runtime, query);
@@ -69,7 +72,7 @@ export async function findJobs(
       page.records,
       ({ spec, history = "", result = "" }) => spec.length + history.length + result.length,
     );
-    size = Math.min(EXTRA_CANDIDATES, Math.ceil((EXTRA_BYTES * size) / bytes));
+    size = Math.min(extra, Math.ceil((EXTRA_BYTES * size) / bytes));
   }
   return { records: found.slice(0, limit), next: after };
 }

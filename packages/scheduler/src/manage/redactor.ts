@@ -4,6 +4,8 @@ import type { JobRecord } from "../stores/records.ts";
 /** Makes copies for display and search without the fields of the `redact` option. */
 export interface Redactor {
   job(record: JobRecord): JobRecord;
+  /** Returns a function that redacts an error of this Job. */
+  textOf(record: JobRecord): (text: string) => string;
   /** Takes the Job as it is stored. */
   entries(record: JobRecord, entries: readonly JobDataEntry[]): readonly JobDataEntry[];
   /** Takes and returns the JSON of a schedule's Job template. */
@@ -78,6 +80,7 @@ export function createRedactor(fields: readonly string[]): Redactor {
         history: history && JSON.stringify(history),
       };
     },
+    textOf: ({ spec, result }) => maskerFor([parse(spec).input, parse(result)?.value]) as Scrub,
     entries(record, entries) {
       const values = [record.result, ...entries.map(({ value }) => value)].map(parse);
       const mask = maskerFor([parse(record.spec).input, ...values.map((one) => one?.value)]);

@@ -19,6 +19,8 @@ const DAY = 86_400_000;
 /** Of how many schedules the troubles are shown, and how many of their last runs are looked at. */
 const SHOWN = 1_000;
 const LOOKED_AT = 20;
+/** Beyond this many failed Jobs, their counts are lower bounds. */
+const MAX_READ = 1_000;
 
 /** What a person has to look at: last runs that failed, occurrences that nobody started. */
 export const attentionOf = (runtime: Runtime, naming: Naming): Promise<readonly Attention[]> =>
@@ -28,15 +30,16 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   const { store } = runtime;
   const now = store.now();
   const [failed, missed, troubled] = await Promise.all([
-    store.listJobs({ only: "failed", since: now - 7 * DAY, limit: 1000 }),
+    store.listJobs({ only: "failed", since: now - 7 * DAY, limit: MAX_READ + 1 }),
     store.listRuns({ only: ["missed"], since: now - DAY, limit: 1000 }),
     store.listSchedules({ hasProblem: true, limit: SHOWN }),
   ]);
   // One at a time: after a bad night there are hundreds, and workers need connections too.
   const found: (Attention | undefined)[] = [];
-  for (const jobs of groups(failed, groupOf)) {
+  for (const jobs of groups(failed.slice(0, MAX_READ), groupOf)) {
     if (await isRemoved(store, jobs[0]?.scheduleUid)) continue;
-    found.push(await failureOf(runtime, jobs, naming));
+    const failure = await failureOf(runtime, jobs, naming);
+    found.push(failure && { ...failure, countIsExact: failed.length <= MAX_READ });
   }
   for (const runs of groups(missed, ({ row }) => row.scheduleUid)) {
     if (await isRemoved(store, runs[0]?.row.scheduleUid)) continue;
@@ -147,16 +150,22 @@ async function notMended(store: Store, scheduleUid: string, failures: readonly F
 
 /** How many times a Job may be done again before its success is overlooked here. */
 const TRIES = 5;
+const MANY = 100;
 
 /** Jobs stand for themselves: only the same work mends one. */
 async function notRepeated(
   store: Store,
   failures: readonly Failure[],
 ): Promise<readonly Failure[]> {
-  const keys = failures.flatMap(({ job: { namespace, id } }) =>
-    repeatNames(id, TRIES).map((again) => ({ namespace, id: again })),
-  );
-  const found = await store.loadJobs(keys);
+  const loadReruns = (jobs: readonly JobKey[], count: number): Promise<readonly JobRecord[]> =>
+    store.loadJobs(
+      jobs.flatMap(({ namespace, id }) =>
+        repeatNames(id, count).map((again) => ({ namespace, id: again })),
+      ),
+    );
+  const jobs = failures.map(({ job }) => job);
+  // Among many failures few were rerun, and those have a first rerun unless it was deleted.
+  const found = await loadReruns(jobs.length > MANY ? await loadReruns(jobs, 1) : jobs, TRIES);
   const doneAt = new Map(
     found.flatMap((job) => (job.status === "succeeded" ? [[keyText(job), job.createdAt]] : [])),
   );

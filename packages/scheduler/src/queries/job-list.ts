@@ -4,6 +4,7 @@ import { type DashboardFilter, formatCursor, selectionOf, storedState } from "..
 import { countJobs, findJobs, NO_JOBS, requireManage, sumCounts } from "../manage/list.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { groupBy, sumOf } from "../runtime/lists.ts";
+import type { ScannedJobs } from "../stores/manage.ts";
 import { isInScan } from "../stores/manage.ts";
 import type { JobRecord } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
@@ -72,7 +73,7 @@ export async function readTotals(runtime: Runtime, filter: DashboardFilter): Pro
   const capped = new Set(tally.next ? (Object.keys(counts) as JobStatus[]) : []);
   if (hasTime) {
     // A failed Job is selected by its failure time, which no index has.
-    const failed = await findJobs(runtime, { ...filter, status: "failed", limit: Infinity });
+    const failed = await newestFailures(runtime, filter);
     counts.failed = failed.records.length;
     capped[failed.next ? "add" : "delete"]("failed");
   }
@@ -84,16 +85,16 @@ export async function readFailureGroups(
   naming: Naming,
   filter: DashboardFilter,
 ): Promise<FailureGroups> {
-  const { records, next } = await findJobs(runtime, {
-    ...filter,
-    status: "failed",
-    limit: Infinity,
-  });
+  const { records, next } = await newestFailures(runtime, filter);
   const failures = records
     .map((record) => {
-      const state = storedState(runtime.redactor?.job(record) ?? record);
+      const state = storedState(record);
       const at = state.job?.completedAt ?? record.createdAt;
-      return { line: errorLineOf(state), at, work: naming.workOf(record) };
+      return {
+        line: errorLineOf(state, runtime.redactor?.textOf(record)),
+        at,
+        work: naming.workOf(record),
+      };
     })
     .sort((a, b) => b.at - a.at);
   const groups = [...groupBy(failures, ({ line }) => errorPatternOf(line))]
@@ -109,3 +110,7 @@ export async function readFailureGroups(
     searchedBackTo: next && isoText(next.createdAt),
   };
 }
+
+/** Reads up to 1500 Jobs. A failure has a long history, which makes it slow to read. */
+const newestFailures = (runtime: Runtime, filter: DashboardFilter): Promise<ScannedJobs> =>
+  findJobs(runtime, { ...filter, status: "failed", limit: Infinity }, { extra: 1_400 });

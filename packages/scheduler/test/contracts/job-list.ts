@@ -46,6 +46,19 @@ function listing(make: MakeStore): void {
     expect((await get("queue/totals")).counts).toMatchObject({ pending: 600, failed: 101 });
   });
 
+  it("says when it has read only the newest failures, and still counts all for a retry", async () => {
+    const { scheduler, enqueue, get, post } = await withSteps(make);
+    await enqueue(1600, () => failing("down"));
+    await scheduler.runDue({ concurrency: 200 });
+    expect(await get("queue/failures")).toMatchObject({
+      groups: [{ count: 1500 }],
+      searchedBackTo: iso(START),
+    });
+    expect(await get("attention")).toMatchObject([{ count: 1000, countIsExact: false }]);
+    const query = { status: "failed", error: "Error: down", dryRun: "true" };
+    expect((await post("queue/retry", query)).count).toBe(1600);
+  });
+
   it("cancels a group in steps, but no Job that came after the confirmation", async () => {
     const { enqueue, get, post, steps, clock } = await withSteps(make);
     await enqueue(1200, (i) => ({ work: "mail", group: i % 2 ? "acme" : "other" }));

@@ -41,7 +41,7 @@ export const dashboard: Section = {
     return [
       table(["milliseconds for", ...header], times),
       "",
-      `Of ${formatNumber(bench.history)} Jobs of five handlers, 48% have succeeded, 2% have failed and 1% are in backoff.`,
+      `Of ${formatNumber(bench.history)} Jobs, 48% have succeeded, 2% have failed and 1% are in backoff.`,
       "The rest is queued: four fifths in one group, and the others in a group each.",
       "A time covers all requests of the view, on a new connection pool with nothing cached and no worker running.",
       "",

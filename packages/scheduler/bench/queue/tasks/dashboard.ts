@@ -17,7 +17,7 @@ export const VIEWS: Readonly<Record<string, readonly string[]>> = {
   "queued Jobs": list("status=pending"),
   "failed Jobs, grouped by error": [...list("status=failed"), "queue/failures"],
   "Jobs of the large group": list("group=acme", "group=acme"),
-  "a status that no Job has": list("status=cancelled"),
+  "a handler with one old Job": list("work=rare", "work=rare"),
   "one step of a search": ["queue/jobs?limit=50&search=nobody"],
   "a Job that waits": ["queue/jobs/waiting"],
   workers: ["workers"],
@@ -67,6 +67,7 @@ function enqueue(
 export async function seedIncident(target: Target, jobs: number): Promise<Sample> {
   let hoursAgo = 144;
   const scheduler = await open(target, { work: WORK }, () => Date.now() - hoursAgo * HOUR);
+  await scheduler.enqueue({ work: "rare" });
   for (let left = jobs * 0.48; left > 0; left -= 4 * BULK_SIZE) {
     await enqueue(scheduler, 4 * BULK_SIZE, () => ({}));
     await scheduler.runDue({ concurrency: 200 });

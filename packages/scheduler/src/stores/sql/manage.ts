@@ -29,7 +29,9 @@ export function sqlManage(database: Database): ManageStore {
       const query = { ...conditions, limit: SEARCHED_JOBS };
       const dialect = await withJobSource(database, query);
       const [jobs, values] = selectInOrder(dialect, query, { columns: "status", offset: 0 });
-      const text = `select status, count(*) as count from (${jobs}) j group by status ${INDEX_ORDER}`;
+      const text = `select status, count(*) as count from (${jobs}) j
+        group by status
+        ${INDEX_ORDER}`;
       const rows = (await run(text, values)) as unknown as readonly StatusCount[];
       const isFull = sumOf(rows, ({ count }) => count) === SEARCHED_JOBS;
       const [next] = isFull ? await run(...endOfSearch(dialect, query)) : [];
@@ -37,6 +39,7 @@ export function sqlManage(database: Database): ManageStore {
       return { counts, next: next as JobPosition | undefined };
     },
     async scan(query) {
+      if (await isKnownEmpty(database, query)) return { records: [] };
       const dialect = await withJobSource(database, query);
       const [row] = query.hint === undefined ? [] : await run(...endOfSearch(dialect, query));
       const end = row as JobPosition | undefined;
@@ -44,6 +47,21 @@ export function sqlManage(database: Database): ManageStore {
       return { records, next: records[query.limit - 1] ?? end };
     },
   };
+}
+
+/** PostgreSQL would read a whole index to find that a handler or namespace has no such Job. */
+async function isKnownEmpty(
+  { isPostgres, run, table }: Database,
+  { work, namespace, status, after }: JobScan,
+): Promise<boolean> {
+  if (!isPostgres || after !== undefined || (work ?? namespace) === undefined) return false;
+  const { text, values } = where("true", [
+    ["work = ?", work],
+    ["namespace = ?", namespace],
+    ["status = ?", status],
+  ]);
+  const [row] = await run(`select sum(count) as total from ${table("job_counts")} ${text}`, values);
+  return Number(row?.total) === 0;
 }
 
 /**
@@ -144,7 +162,9 @@ function conditionsOf(dialect: Dialect, query: JobScan, end: JobPosition | undef
 /** A partial index serves only a statement that repeats its predicate. */
 function indexPredicate({ isPostgres }: Dialect, { groupKey, status }: JobScan): string {
   if (groupKey !== undefined) return "group_key <> ''";
-  return isPostgres && status === "failed" ? "status = 'failed'" : "true";
+  return isPostgres && (status === "failed" || status === "cancelled")
+    ? `status = '${status}'`
+    : "true";
 }
 
 const bytewise = ({ isPostgres }: Dialect): string => (isPostgres ? `collate "C"` : "");

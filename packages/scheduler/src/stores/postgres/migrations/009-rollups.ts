@@ -1,9 +1,10 @@
 import type { PostgresMigration } from "../migration-sql.ts";
 
-/** Adds the roll-ups behind the dashboard's charts. */
+/** Adds the roll-ups behind the dashboard's charts, and indexes cancelled Jobs for its list. */
 export const rollups = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "rollups_pkey",
+  locks: ["jobs"],
   tables: ["rollups"],
   statements: [
     `create table ${schema}.rollups (
@@ -12,5 +13,7 @@ export const rollups = (schema: string): PostgresMigration => ({
       work text not null,
       tally text not null,
       primary key (step_ms, at, work)) with (fillfactor = 70)`,
+    `create index jobs_cancelled on ${schema}.jobs (created_at, work, namespace)
+      where status = 'cancelled'`,
   ],
 });
