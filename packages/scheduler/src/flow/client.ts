@@ -43,9 +43,9 @@ export interface WorkerView {
 /** The scheduler's methods for flow control. */
 export interface FlowCalls<W extends JobHandlers> {
   /** Keeps all processes from starting Jobs of a handler or group. Running Jobs finish. */
-  pauseWork<K extends keyof W & string>(name: K, options?: PauseOptions): Promise<void>;
+  pauseWork(name: keyof W & string, options?: PauseOptions): Promise<void>;
   /** Ends the pause of exactly this handler or group. */
-  resumeWork<K extends keyof W & string>(name: K, options?: WorkScope): Promise<void>;
+  resumeWork(name: keyof W & string, options?: WorkScope): Promise<void>;
   /** Why a Job has not started; `undefined` if it is running or has finished. */
   whyJob(jobId: string, options?: InNamespace): Promise<JobWait | undefined>;
   /** Lists the live workers, the oldest first. */

@@ -7,6 +7,7 @@ import { inNeutralContext } from "../runtime/neutral-context.ts";
 import type { FlowStore, HandlerRecord } from "../stores/flow.ts";
 import type { Store } from "../stores/store.ts";
 import type {
+  AnyHandler,
   Handler,
   JobDefaults,
   JobHandlers,
@@ -41,7 +42,8 @@ export function definitionsOf(
   work: JobHandlers = {},
   middleware: readonly Middleware[] = [],
 ): Definitions {
-  const definitions = Object.entries(work).map(
+  const entries = Object.entries(work) as [string, AnyHandler][];
+  const definitions = entries.map(
     ([name, given]) =>
       [name, typeof given === "function" ? { handler: given, input: undefined } : given] as const,
   );
@@ -59,9 +61,7 @@ export function definitionsOf(
   const isKnown = (name: string): boolean =>
     own.has(name) || performance.now() - readAt < (stored.has(name) ? CACHE_MS : UNKNOWN_CACHE_MS);
   return {
-    handlers: new Map(
-      Object.entries(work).map(([name, given]) => [name, composeHandler(given, middleware)]),
-    ),
+    handlers: new Map(entries.map(([name, given]) => [name, composeHandler(given, middleware)])),
     checkInput(job, index) {
       const schema = schemas.get(job.work);
       if (schema === undefined) return undefined;

@@ -1,7 +1,7 @@
 import type {
+  AnyHandler,
   Handler,
   JobContext,
-  JobHandlers,
   Middleware,
   WorkDefinition,
 } from "../worker/handler.ts";
@@ -14,10 +14,7 @@ const ofDefinitions = /* @__PURE__ */ new WeakSet<Handler>();
 export const isDefinition = (handler: Handler): boolean => ofDefinitions.has(handler);
 
 /** One function that runs the middleware, outermost first, then checks the input and handles it. */
-export function composeHandler(
-  given: JobHandlers[string],
-  shared: readonly Middleware[],
-): Handler<unknown> {
+export function composeHandler(given: AnyHandler, shared: readonly Middleware[]): Handler<unknown> {
   const isPlain = typeof given === "function";
   if (isPlain && shared.length === 0) return given as Handler<unknown>;
   const definition: WorkDefinition = isPlain ? { handler: given } : given;

@@ -29,13 +29,16 @@ import type { JobId } from "./wait-for.ts";
 // biome-ignore lint/suspicious/noExplicitAny: what a handler takes is its own to say
 export type Handlers = Readonly<Record<string, Handler<any>>>;
 
-/** What a handler or a definition takes as its input. */
+/**
+ * What a handler or a definition takes as its input. `Required` also makes the compiler compare
+ * schedulers by their methods instead of by `W`, so that each is assignable to `Scheduler`.
+ */
 type InputOf<H> = H extends (context: infer C) => unknown
   ? C extends { readonly input: infer I }
     ? I
     : unknown
-  : "input" extends keyof H
-    ? NonNullable<H["input"]> extends InputSchema<infer Given, unknown>
+  : Required<H> extends { readonly input: infer Schema }
+    ? NonNullable<Schema> extends InputSchema<infer Given, unknown>
       ? Given
       : never
     : H extends { readonly handler: infer F }
@@ -56,11 +59,9 @@ export interface TypedJobView<Result> extends JobView {
 type InputMember<I> = undefined extends I ? { readonly input?: I } : { readonly input: I };
 
 /** A Job for one of the handlers `W`, with the input that this handler takes. */
-export type JobFor<W extends JobHandlers> = {
-  [K in keyof W & string]: Omit<EnqueuedJob, "input"> & { readonly work: K } & InputMember<
-      InputOf<W[K]>
-    >;
-}[keyof W & string];
+export type JobFor<W extends JobHandlers, Name extends keyof W & string = keyof W & string> = {
+  [K in Name]: Omit<EnqueuedJob, "input"> & { readonly work: K } & InputMember<InputOf<W[K]>>;
+}[Name];
 
 /** The scheduler's methods for Jobs. */
 export interface JobCalls<W extends JobHandlers> {
@@ -84,8 +85,8 @@ export interface BatchCalls<W extends JobHandlers> {
    * Enqueues up to 10 000 Jobs, all or none, and returns their results in the same order. An
    * existing `id` is not an error: as in `enqueue`, that Job is returned with `isNew: false`.
    */
-  enqueueMany(
-    jobs: readonly JobFor<W>[],
+  enqueueMany<K extends keyof W & string>(
+    jobs: readonly JobFor<W, K>[],
     options?: InNamespace & { readonly transaction?: unknown },
   ): Promise<readonly JobView[]>;
 }

@@ -90,8 +90,17 @@ export function defineWork<Input = unknown, Result = unknown, Given = Input>(
 // biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
 type AnyDefinition = WorkDefinition<any, unknown, unknown>;
 
+/** A handler as a function or a definition. */
+export type AnyHandler = AnyDefinition["handler"] | AnyDefinition;
+
+/**
+ * Where a definition is allowed, the compiler infers an inline `vi.fn()` as a function or a
+ * constructor of `any`. This accepts that constructor, and no class.
+ */
+type InlineMock = new () => Snoozed;
+
 /** Handlers by name, as functions or definitions. */
-export type JobHandlers = Readonly<Record<string, AnyDefinition["handler"] | AnyDefinition>>;
+export type JobHandlers = Readonly<Record<string, AnyHandler | InlineMock>>;
 
 /** Runs one kind of Job. The Job succeeds when the promise resolves; its value is discarded. */
 export type Handler<Input = never> = (context: WorkContext<Input>) => unknown;

@@ -1,0 +1,58 @@
+import { expectTypeOf, it } from "vitest";
+import {
+  defineWork,
+  type InputSchema,
+  type JobFor,
+  type JobHandlers,
+  type Scheduler,
+  type WorkContext,
+} from "../src/index.ts";
+import { createTestScheduler } from "../src/testing.ts";
+
+// The type checker verifies these; the functions with invalid calls never run.
+
+const length: InputSchema<string, number> = {
+  "~standard": { validate: (value) => ({ value: String(value).length }) },
+};
+const work = {
+  mail: (_: WorkContext<{ to: string }>) => {},
+  ping() {},
+  double: { handler: ({ input }: WorkContext<number>) => input * 2 },
+  count: defineWork({ input: length, handler: ({ input }) => input }),
+};
+const test = createTestScheduler({ now: 0, work });
+
+it("a scheduler with definitions is a Scheduler", () => {
+  expectTypeOf<Scheduler<typeof work>>().toExtend<Scheduler>();
+});
+
+it("enqueue checks the name and the input, and types the result", () => {
+  expectTypeOf(async () => {
+    // @ts-expect-error no such handler
+    await test.enqueue({ work: "pong" });
+    // @ts-expect-error the handler takes a number
+    await test.enqueue({ work: "double", input: "1" });
+    // @ts-expect-error the schema takes a string
+    await test.enqueue({ work: "count", input: 1 });
+    const { id } = await test.enqueue({ work: "count", input: "a" });
+    return (await test.waitFor(id)).result;
+  }).returns.resolves.toEqualTypeOf<number | undefined>();
+});
+
+it("enqueueMany checks each Job against its own handler", () => {
+  const forward = <W extends JobHandlers>(scheduler: Scheduler<W>, jobs: JobFor<W>[]) =>
+    scheduler.enqueueMany(jobs);
+  expectTypeOf(async (scheduler: Scheduler<typeof work>, jobs: JobFor<typeof work>[]) => {
+    await test.enqueueMany([]);
+    await test.enqueueMany(jobs);
+    await test.enqueueMany([1, 2].map((input) => ({ work: "double", input })));
+    await test.enqueueMany([{ work: "ping" }, { work: "mail", input: { to: "a" } }]);
+    // @ts-expect-error no such handler
+    await test.enqueueMany([{ work: "pong" }]);
+    // @ts-expect-error no such field
+    await test.enqueueMany([{ work: "ping", priorty: 1 }]);
+    // @ts-expect-error only ping needs no input
+    await test.enqueueMany([{ work: "ping" }, { work: "double" }]);
+    return forward(scheduler, jobs);
+  }).returns.resolves.items.toHaveProperty("isNew");
+});

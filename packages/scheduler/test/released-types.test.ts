@@ -1,0 +1,75 @@
+import { expectTypeOf, it, vi } from "vitest";
+import {
+  createScheduler,
+  type EnqueuedJob,
+  type Handler,
+  type Handlers,
+  type JobCalls,
+  type JobView,
+  type Scheduler,
+  type SchedulerOptions,
+  type WorkContext,
+} from "../src/index.ts";
+import { createTestScheduler, memoryStore, type TestScheduler } from "../src/testing.ts";
+
+// The type checker verifies these. Each also compiles against release e67ec33.
+
+const store = memoryStore(Date.now);
+const mail = (_: WorkContext<{ to: string }>) => {};
+
+it("an inferred scheduler is a Scheduler", () => {
+  const bare = createScheduler({ store });
+  const inline = createScheduler({ store, work: { log: ({ input }) => input } });
+  const typed = createScheduler({ store, work: { mail, ping() {} } });
+  expectTypeOf(bare).toExtend<Scheduler>();
+  expectTypeOf(inline).toExtend<Scheduler>();
+  expectTypeOf(inline).toExtend<Scheduler<Handlers>>();
+  expectTypeOf(typed).toExtend<Scheduler>();
+  expectTypeOf(typed).toExtend<Scheduler<{ mail: typeof mail }>>();
+  expectTypeOf(typed).toExtend<ReturnType<typeof createScheduler>>();
+  expectTypeOf<ReturnType<typeof createScheduler>>().toExtend<Scheduler>();
+  expectTypeOf<Scheduler>().toExtend<ReturnType<typeof createScheduler>>();
+});
+
+it("an inferred test scheduler is a TestScheduler of any handlers", () => {
+  const now = "2026-01-01T00:00Z";
+  const inline = createTestScheduler({ now, work: { log: ({ input }) => input } });
+  expectTypeOf(inline).toExtend<TestScheduler<Handlers>>();
+  expectTypeOf(createTestScheduler({ now })).toExtend<TestScheduler<Handlers>>();
+  expectTypeOf(createTestScheduler({ now, work: { mail } })).toExtend<TestScheduler<Handlers>>();
+});
+
+it("a generic wrapper can return a Scheduler", () => {
+  const wrap = <W extends Handlers>(options: SchedulerOptions<W>): Scheduler =>
+    createScheduler(options);
+  const widen = <W extends Handlers>(scheduler: Scheduler<W>): Scheduler => scheduler;
+  const inline = createScheduler({ store, work: { log: ({ input }) => input } });
+  expectTypeOf(widen(inline)).toEqualTypeOf(wrap({ store, work: { mail } }));
+});
+
+it("a scheduler fits a type that describes its handlers more or less precisely", () => {
+  const typed = createScheduler({ store, work: { mail, ping() {} } });
+  expectTypeOf(typed).toExtend<Scheduler<Record<string, Handler<{ to: string }>>>>();
+  expectTypeOf(typed).toExtend<Scheduler<Pick<Handlers, "mail">>>();
+  expectTypeOf(typed).toExtend<JobCalls<Handlers>>();
+  expectTypeOf<Scheduler>().toExtend<typeof typed>();
+  expectTypeOf(typed).not.toExtend<Scheduler<{ other: typeof mail }>>();
+});
+
+it("an inline mock is a handler, and a class is not", () => {
+  const mocked = createScheduler({ store, work: { mail: vi.fn() } });
+  expectTypeOf(mocked.enqueue).toBeCallableWith({ work: "mail", input: 1 });
+  createTestScheduler({ now: 0, work: { mail: vi.fn() } });
+  // @ts-expect-error a class cannot be called
+  createScheduler({ store, work: { mail: class {} } });
+});
+
+it("a stub of enqueue can return a plain JobView", () => {
+  type Stub = (job: EnqueuedJob) => Promise<JobView>;
+  expectTypeOf<Stub>().toExtend<Scheduler["enqueue"]>();
+  expectTypeOf<Stub>().toExtend<Scheduler<{ mail: typeof mail }>["enqueue"]>();
+});
+
+it("stop is a signal listener", () => {
+  expectTypeOf<Scheduler["stop"]>().toExtend<NodeJS.SignalsListener>();
+});
