@@ -137,6 +137,7 @@ const JOBS: Operations = {
       status: { enum: ["pending", "running", "succeeded", "failed", "cancelled"] },
       search: text,
       error: text,
+      waiting: { enum: ["due", "delayed", "backoff", "snoozed", "debounced", "dependency"] },
       cursor: text,
       limit,
     },

@@ -1,25 +1,25 @@
-import type { Background } from "./background.ts";
-import { GRACE_SECONDS, startBackground, withinGrace, workerOptions } from "./background.ts";
-import type { FlowCalls } from "./flow/client.ts";
-import { flowCalls } from "./flow/client.ts";
+import {
+  type Background,
+  GRACE_SECONDS,
+  startBackground,
+  withinGrace,
+  workerOptions,
+} from "./background.ts";
+import { type FlowCalls, flowCalls } from "./flow/client.ts";
 import { definitionsOf } from "./flow/definitions.ts";
 import { serviceHandler } from "./http/service-handler.ts";
-import type { BatchCalls } from "./jobs/client.ts";
-import { type Handlers, type JobCalls, jobCalls } from "./jobs/client.ts";
-import type { WaitCalls } from "./jobs/wait-for.ts";
-import { jobWaiter } from "./jobs/wait-for.ts";
+import { type BatchCalls, type Handlers, type JobCalls, jobCalls } from "./jobs/client.ts";
+import { jobWaiter, type WaitCalls } from "./jobs/wait-for.ts";
 import { type ManageCalls, manageCalls } from "./manage/client.ts";
 import { runtimeOf, storeOpener, withRecorder } from "./open-runtime.ts";
 import type { SchedulerOptions } from "./options.ts";
 import { inNeutralContext } from "./runtime/neutral-context.ts";
-import type { ScheduleCalls } from "./schedules/client.ts";
-import { scheduleCalls } from "./schedules/client.ts";
+import { type ScheduleCalls, scheduleCalls } from "./schedules/client.ts";
 import { type SyncCalls, syncCalls } from "./schedules/sync.ts";
 import { checkOptions, checkRunDue, checkStart } from "./validation/input.ts";
 import { drainMsOf, type StopOptions } from "./validation/stop-options.ts";
 import type { JobHandlers } from "./worker/handler.ts";
-import type { RunDueOptions, RunDueResult } from "./worker/run-due.ts";
-import { runUntilIdle } from "./worker/run-due.ts";
+import { type RunDueOptions, type RunDueResult, runUntilIdle } from "./worker/run-due.ts";
 import { startWorker, type Worker } from "./worker/worker.ts";
 
 /** Schedules and Jobs over one database. */

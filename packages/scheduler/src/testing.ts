@@ -2,21 +2,23 @@ import type { Instant } from "@mesh/input";
 import { isTerminalJob } from "@mesh/jobs";
 import { rangeError } from "./errors.ts";
 import type { SchedulerEvent } from "./events.ts";
-import type { FlowCalls } from "./flow/client.ts";
-import { flowCalls } from "./flow/client.ts";
+import { type FlowCalls, flowCalls } from "./flow/client.ts";
 import { definitionsOf } from "./flow/definitions.ts";
-import type { BatchCalls } from "./jobs/client.ts";
-import { type JobCalls, jobCalls } from "./jobs/client.ts";
-import type { FinishedJob, WaitCalls, WaitOptions } from "./jobs/wait-for.ts";
-import { DEFAULT_WAIT_SECONDS, unknownJob, waitTimeout } from "./jobs/wait-for.ts";
+import { type BatchCalls, type JobCalls, jobCalls } from "./jobs/client.ts";
+import {
+  DEFAULT_WAIT_SECONDS,
+  type FinishedJob,
+  unknownJob,
+  type WaitCalls,
+  type WaitOptions,
+  waitTimeout,
+} from "./jobs/wait-for.ts";
 import { type ManageCalls, manageCalls } from "./manage/client.ts";
 import { runtimeOf } from "./open-runtime.ts";
 import type { SchedulerOptions } from "./options.ts";
-import type { JobDetails } from "./queries/why.ts";
-import { jobDetails } from "./queries/why.ts";
+import { type JobDetails, jobDetails } from "./queries/why.ts";
 import type { Runtime } from "./runtime/context.ts";
-import type { ScheduleCalls } from "./schedules/client.ts";
-import { scheduleCalls } from "./schedules/client.ts";
+import { type ScheduleCalls, scheduleCalls } from "./schedules/client.ts";
 import { type SyncCalls, syncCalls } from "./schedules/sync.ts";
 import { memoryStore } from "./stores/memory/store.ts";
 import { jobKey } from "./validation/call-options.ts";

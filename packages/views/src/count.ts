@@ -1,2 +1,3 @@
 /** `12,400` */
-export const formatCount = (count: number): string => count.toLocaleString("en-US");
+export const formatCount = (count: number): string =>
+  String(count).replace(/(?<!\.\d*)\B(?=(\d{3})+\b)/g, ",");

@@ -112,7 +112,8 @@ export interface ActivitySeries {
 
 /**
  * `GET queue/jobs`, the newest first. It takes `cursor`, `limit` and a filter: `status`, `work`,
- * `namespace`, `group`, `since`, `until`, `search`, and `error` from a `FailureGroup`.
+ * `namespace`, `group`, `since`, `until`, `search`, and `error` from a `FailureGroup`. With the
+ * status `pending`, `waiting` selects by what holds a Job back.
  */
 export interface JobList {
   readonly items: readonly JobRow[];
@@ -142,9 +143,9 @@ export interface FailureGroups {
 }
 
 export interface FailureGroup {
-  /** The error's first line, with `*` in place of ids and numbers. */
+  /** The error and its root cause, with `*` in place of ids and numbers. */
   readonly error: string;
-  /** The newest failure's first line. */
+  /** The newest failure's error and root cause. */
   readonly example: string;
   readonly count: number;
   readonly handlers: readonly string[];

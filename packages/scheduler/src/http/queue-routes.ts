@@ -1,8 +1,7 @@
 import { mapOf, oneOf } from "@mesh/input";
 import type { ChartRange } from "@mesh/views";
 import type { FlowCalls } from "../flow/client.ts";
-import type { BulkFilter } from "../manage/bulk.ts";
-import { bulkStep } from "../manage/bulk.ts";
+import { type BulkFilter, bulkStep } from "../manage/bulk.ts";
 import type { ManageCalls } from "../manage/client.ts";
 import { DASHBOARD_FIELDS, FILTER_FIELDS } from "../manage/filter.ts";
 import { RANGES, readSeries } from "../monitor/activity.ts";
@@ -14,8 +13,7 @@ import { check, namespaceOf, whatever, workName } from "../validation/input.ts";
 import { optionalInstantOf } from "../validation/instants.ts";
 import type { JobHandlers } from "../worker/handler.ts";
 import type { Query } from "./request.ts";
-import type { ApiParts } from "./routes.ts";
-import { flagOf, get, limitOf, post, type Route } from "./routes.ts";
+import { type ApiParts, flagOf, get, limitOf, post, type Route } from "./routes.ts";
 
 const NAMESPACE = ["namespace"];
 const SCOPE = ["namespace", "group"];

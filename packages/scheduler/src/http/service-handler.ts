@@ -1,10 +1,11 @@
 import { flowCalls } from "../flow/client.ts";
 import { manageCalls } from "../manage/client.ts";
-import { createRedactor, type Redactor } from "../manage/redactor.ts";
 import type { SchedulerOptions } from "../options.ts";
 import { PLAIN } from "../queries/jobs.ts";
+import { createRedactor, type Redactor } from "../redact/redactor.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { scheduleCalls } from "../schedules/client.ts";
+import type { JobRecord } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
 import { type PageHandler, pageHandler } from "./handler.ts";
 import { LIST_ROUTES } from "./list-routes.ts";
@@ -23,10 +24,11 @@ interface Service {
 export function serviceHandler(
   { open, works, cancel, onCancelled }: Service,
   {
+    store,
     title = "Mesh",
     authorize,
     redact = [],
-  }: Pick<SchedulerOptions, "title" | "authorize" | "redact">,
+  }: Pick<SchedulerOptions, "store" | "title" | "authorize" | "redact">,
 ): PageHandler {
   const partsOf = (adapt: (runtime: Runtime) => Runtime): ApiParts => {
     let adapted: Runtime | undefined;
@@ -50,11 +52,11 @@ export function serviceHandler(
       authorize,
     );
   // A GET route sees only redacted data. A POST route needs the real Job to retry or rerun it.
-  const redactor = createRedactor(redact);
+  const redactor = createRedactor(redact, store);
   const reader = partsOf((runtime) => ({
     ...runtime,
     redactor,
-    store: redactedStore(runtime.store, redactor),
+    store: redactedStore(store, redactor),
   }));
   const writer = partsOf((runtime) => ({ ...runtime, redactor }));
   return pageHandler(reader, authorize, writer);
@@ -63,15 +65,19 @@ export function serviceHandler(
 /** `manage.scan` is left out: its callers discard most Jobs, and redact only the rest. */
 function redactedStore(store: Store, redactor: Redactor): Store {
   const { jobData } = store;
+  const redactAll = async (records: readonly JobRecord[]): Promise<readonly JobRecord[]> => {
+    await redactor.prepare(records);
+    return records.map(redactor.job);
+  };
   return {
     ...store,
-    loadJobs: async (keys) => (await store.loadJobs(keys)).map(redactor.job),
-    listJobs: async (filter) => (await store.listJobs(filter)).map(redactor.job),
-    listRuns: async (filter) =>
-      (await store.listRuns(filter)).map((run) => ({
-        ...run,
-        job: run.job && redactor.job(run.job),
-      })),
+    loadJobs: (keys) => store.loadJobs(keys).then(redactAll),
+    listJobs: (filter) => store.listJobs(filter).then(redactAll),
+    async listRuns(filter) {
+      const runs = await store.listRuns(filter);
+      await redactor.prepare(runs.flatMap(({ job }) => job ?? []));
+      return runs.map((run) => ({ ...run, job: run.job && redactor.job(run.job) }));
+    },
     listSchedules: async (filter) =>
       (await store.listSchedules(filter)).map((one) => ({
         ...one,

@@ -198,3 +198,14 @@ function specOf(text: string): WorkSpec {
   if (spec.countsLost) return spec;
   return Object.assign(spec, { failurePolicy: forgiving(spec.failurePolicy) });
 }
+
+/** The history without validation, which is faster than `readJob`. Empty if it is unreadable. */
+export function storedState({ history }: JobRecord): Partial<WorkState> {
+  if (history === undefined) return {};
+  try {
+    const state = JSON.parse(history) as WorkState;
+    return state.tasks.every(({ message = "" }) => typeof message === "string") ? state : {};
+  } catch {
+    return {};
+  }
+}

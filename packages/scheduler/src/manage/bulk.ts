@@ -7,8 +7,13 @@ import type { Runtime } from "../runtime/context.ts";
 import { sumOf } from "../runtime/lists.ts";
 import type { JobPosition, JobScan } from "../stores/manage.ts";
 import type { JobRecord } from "../stores/records.ts";
-import type { DashboardFilter } from "./filter.ts";
-import { formatCursor, type JobsFilter, parseCursor, selectionOf } from "./filter.ts";
+import {
+  type DashboardFilter,
+  formatCursor,
+  type JobsFilter,
+  parseCursor,
+  selectionOf,
+} from "./filter.ts";
 import { findJobs, requireManage } from "./list.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 
@@ -57,7 +62,7 @@ export async function bulkStep(
   query: DashboardFilter &
     BulkFilter & { readonly asOf: Instant; readonly cursor?: string | undefined },
 ): Promise<BulkStep> {
-  const { status, dryRun, cursor, search, error, since, until } = query;
+  const { status, dryRun, cursor, search, error, waiting, since, until } = query;
   const order = status === "failed" ? "asc" : "desc";
   const step = (count: number, next: JobPosition | undefined): BulkStep => ({
     count,
@@ -65,7 +70,8 @@ export async function bulkStep(
     asOf: new Date(query.asOf).toISOString(),
   });
   const isIndexed =
-    (search ?? error ?? (status === "failed" ? (since ?? until) : undefined)) === undefined;
+    (search ?? error ?? waiting ?? (status === "failed" ? (since ?? until) : undefined)) ===
+    undefined;
   if (dryRun && isIndexed) {
     const after = cursor === undefined ? undefined : parseCursor(cursor);
     const { scan } = selectionOf(runtime, query);
@@ -93,6 +99,7 @@ async function* batches(
   let after: JobPosition | undefined;
   do {
     const page = await manage.scan({ ...scan, createdUntil, order, after, limit: BATCH });
+    await runtime.redactor?.prepare(page.records);
     yield page.records.filter(matches);
     after = page.next;
   } while (after !== undefined);

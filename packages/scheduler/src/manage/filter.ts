@@ -11,13 +11,14 @@ import {
 import type { JobStatus } from "@mesh/jobs";
 import { typeError } from "../errors.ts";
 import { groupKeyOf } from "../flow/keys.ts";
-import type { WorkState } from "../jobs/record.ts";
+import { storedState } from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobPosition, JobScan } from "../stores/manage.ts";
 import type { JobRecord } from "../stores/records.ts";
 import { being, check, namespaceOf, whatever } from "../validation/input.ts";
 import { checkOrder, optionalInstantOf, type When } from "../validation/instants.ts";
-import { errorLineOf, errorPatternOf } from "./error-pattern.ts";
+import { lastErrorOf } from "./error-pattern.ts";
+import { hadStatusAt, queuedStateOf } from "./job-state.ts";
 
 /** Selects the Jobs that match every given field. */
 export interface JobsFilter {
@@ -33,11 +34,13 @@ export interface JobsFilter {
   readonly search?: string | undefined;
 }
 
-/** The dashboard's routes take two more fields. */
+/** The dashboard's routes take more fields. */
 export interface DashboardFilter extends JobsFilter {
-  /** The result of `errorPatternOf` for the Job's last error. */
+  /** The pattern of the Job's last error. */
   readonly error?: string | undefined;
-  /** Excludes Jobs that were created or have failed later. */
+  /** A result of `queuedStateOf`. */
+  readonly waiting?: string | undefined;
+  /** Excludes Jobs that did not exist then, or had another status. */
   readonly asOf?: Instant | undefined;
 }
 
@@ -79,6 +82,7 @@ export const DASHBOARD_FIELDS: Readonly<Record<string, Check>> = {
   ...FILTER,
   status: anyStatus,
   error: text,
+  waiting: oneOf(["due", "delayed", "backoff", "snoozed", "debounced", "dependency"]),
   cursor: whatever,
 };
 
@@ -96,12 +100,14 @@ export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown):
 }
 
 export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilter): Selection {
-  const { work, status, group, error, asOf } = filter;
+  const { work, status, group, error, waiting, asOf } = filter;
+  if (waiting !== undefined && status !== "pending") {
+    throw typeError("invalidArgument", "waiting applies to queued Jobs: add status=pending");
+  }
   const now = asOf ?? store.now();
   const since = optionalInstantOf(filter.since, "since", now);
-  const given = optionalInstantOf(filter.until, "until", now);
-  checkOrder({ since, until: given }, "since", "until");
-  const until = asOf === undefined ? given : Math.min(asOf, given ?? asOf);
+  const until = optionalInstantOf(filter.until, "until", now);
+  checkOrder({ since, until }, "since", "until");
   const search = filter.search?.toLowerCase();
   const usesFailureTime = status === "failed" && (since ?? until) !== undefined;
   const isInSpan = (at: Instant): boolean => at >= (since ?? at) && at <= (until ?? at);
@@ -111,7 +117,7 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
     (contains(record, search) && (!redactor || contains(redactor.job(record), search)));
   const hasError = (record: JobRecord): boolean =>
     error === undefined ||
-    errorPatternOf(errorLineOf(storedState(record), redactor?.textOf(record))) === error;
+    lastErrorOf(storedState(record), record.spec, redactor?.textOf(record)).pattern === error;
   return {
     scan: {
       // A group's key contains its namespace.
@@ -120,12 +126,14 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
       work,
       status,
       createdSince: usesFailureTime ? undefined : since,
-      createdUntil: until,
+      createdUntil: asOf === undefined ? until : Math.min(asOf, until ?? asOf),
       // The store matches hidden fields too, which would show in how far a search gets.
       hint: redactor ? undefined : filter.search && hintOf(filter.search),
     },
     matches: (record) =>
       (!usesFailureTime || isInSpan(storedState(record).job?.completedAt ?? record.createdAt)) &&
+      (asOf === undefined || hadStatusAt(record, asOf)) &&
+      (waiting === undefined || queuedStateOf(record, now) === waiting) &&
       showsText(record) &&
       hasError(record),
   };
@@ -133,17 +141,15 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
 
 /** The longest part that JSON does not escape and that every database lowercases alike. */
 function hintOf(search: string): string | undefined {
-  const parts = search.match(/[\w .:@/-]+/g) ?? [];
+  const parts = search.replaceAll('": ', '"').match(/[\w .:@/-]+/g) ?? [];
   return parts.sort((a, b) => b.length - a.length)[0]?.toLowerCase();
 }
 
-/** Not validated, which is several times faster than `readJob`. */
-export const storedState = ({ history = "{}" }: JobRecord): Partial<WorkState> =>
-  JSON.parse(history);
-
 function contains(record: JobRecord, search: string): boolean {
   const input = JSON.stringify(JSON.parse(record.spec).input)?.toLowerCase() ?? "";
-  if (input.includes(search) || input.includes(JSON.stringify(search).slice(1, -1))) return true;
+  // Text may be copied from indented JSON, or need escaping in it.
+  const spellings = [search, search.replaceAll('": ', '":'), JSON.stringify(search).slice(1, -1)];
+  if (spellings.some((text) => input.includes(text))) return true;
   const errors = storedState(record).tasks?.map(({ message }) => message) ?? [];
   return [record.id, ...errors].some((value) => value?.toLowerCase().includes(search));
 }

@@ -6,8 +6,13 @@ import { sumOf } from "../runtime/lists.ts";
 import type { JobScan, ManageStore, ScannedJobs } from "../stores/manage.ts";
 import type { JobRecord } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
-import type { DashboardFilter } from "./filter.ts";
-import { formatCursor, type JobsFilter, parseCursor, selectionOf } from "./filter.ts";
+import {
+  type DashboardFilter,
+  formatCursor,
+  type JobsFilter,
+  parseCursor,
+  selectionOf,
+} from "./filter.ts";
 
 /** The argument of `jobs`. */
 export interface JobsQuery extends JobsFilter {
@@ -31,7 +36,8 @@ export type JobCounts = Readonly<Record<string, Readonly<Record<JobStatus, numbe
 
 /** How much more is read if the store's first candidates do not fill the page. */
 const EXTRA_CANDIDATES = 3_000;
-const EXTRA_BYTES = 8_000_000;
+const MAX_BYTES = 8_000_000;
+const SCAN_SIZE = 750;
 
 export const NO_JOBS: JobCounts[string] = {
   pending: 0,
@@ -63,19 +69,26 @@ export async function findJobs(
   const found: JobRecord[] = [];
   let after = cursor === undefined ? undefined : parseCursor(cursor);
   let size = Number.isFinite(limit) ? limit + 1 : 100;
-  for (let round = 0; round < 2; round += 1) {
+  let jobsLeft = size + extra;
+  let bytesLeft = MAX_BYTES;
+  while (size > 0) {
     const page = await requireManage(runtime.store).scan({ ...scan, order, after, limit: size });
+    await runtime.redactor?.prepare(page.records);
     found.push(...page.records.filter(matches));
     after = found.length > limit ? found[limit - 1] : page.next;
     if (found.length > limit || page.records.length < size) break;
-    const bytes = sumOf(
-      page.records,
-      ({ spec, history = "", result = "" }) => spec.length + history.length + result.length,
-    );
-    size = Math.min(extra, Math.ceil((EXTRA_BYTES * size) / bytes));
+    const bytes = sumOf(page.records, bytesOf);
+    jobsLeft -= size;
+    bytesLeft -= bytes;
+    // Each scan with a hint may read many more Jobs than it returns.
+    const most = scan.hint === undefined ? SCAN_SIZE : Infinity;
+    size = Math.min(most, jobsLeft, Math.floor((bytesLeft * size) / bytes));
   }
   return { records: found.slice(0, limit), next: after };
 }
+
+const bytesOf = ({ spec, history = "", result = "" }: JobRecord): number =>
+  spec.length + history.length + result.length;
 
 export function sumCounts(all: readonly JobCounts[string][]): JobCounts[string] {
   const sum = { ...NO_JOBS };

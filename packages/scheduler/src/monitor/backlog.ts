@@ -11,7 +11,7 @@ export interface Waiting extends Scope {
   readonly isEstimate: boolean;
 }
 
-/** A handler or group is named if it has this share of the Jobs with its reason. */
+/** A handler or group is named if it has this share of its reason's Jobs, or is one of two. */
 const NAMED_SHARE = 0.2;
 const CAUSES_IN_SUMMARY = 4;
 
@@ -61,8 +61,9 @@ function causesOf(sameReason: readonly Waiting[]): readonly BacklogCause[] {
   const least = NAMED_SHARE * sumOf(sameReason, countOf);
   const causes: BacklogCause[] = [];
   const unnamed: Waiting[][] = [];
-  for (const own of groupBy(sameReason, ({ work, groupKey }) => groupKey || work).values()) {
-    if (sumOf(own, countOf) < least) {
+  const byName = groupBy(sameReason, ({ work, groupKey }) => groupKey || work);
+  for (const own of byName.values()) {
+    if (byName.size > 2 && sumOf(own, countOf) < least) {
       unnamed.push(own);
       continue;
     }
@@ -78,7 +79,7 @@ function causeOf(waiting: readonly Waiting[], phrase: string): BacklogCause {
   const { reason, work } = waiting[0] as Waiting;
   const count = sumOf(waiting, countOf);
   // Rounding down keeps a part from exceeding the total.
-  const unit = 10 ** Math.max(0, String(count).length - 2);
+  const unit = 10 ** Math.max(0, String(count).length - 3);
   const amount = waiting.some(({ isEstimate }) => isEstimate)
     ? `about ${formatCount(count - (count % unit))}`
     : formatCount(count);

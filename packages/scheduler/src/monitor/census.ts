@@ -32,11 +32,16 @@ export async function takeCensus(
   const others = works.filter((work) => !isSampled(work));
   const limit = isSmall ? MAX_EXACT : fairShare(others.map(sizeOf));
   const direct = byHandler(others.length === 0 ? [] : await monitor.countQueued(others, limit));
+  // A store may share one bound among the Jobs of all handlers that have no due time.
+  const hasManyHeld =
+    totalOf([...sample.values()].flat().filter(({ state }) => state === "dependency")) >=
+    MIN_SAMPLE;
   const censusOf = (work: string): Census => {
     const rows = (isSampled(work) ? sample : direct).get(work) ?? [];
     if (!isSampled(work)) {
       // If all were read, a difference only means that Jobs have started since they were counted.
-      const unexamined = isSmall ? 0 : Math.max(0, sizeOf(work) - totalOf(rows));
+      const isWhole = isSmall || (totalOf(rows) < limit && !hasManyHeld);
+      const unexamined = isWhole ? 0 : Math.max(0, sizeOf(work) - totalOf(rows));
       return { rows, unexamined, isEstimate: false };
     }
     const scale = sizeOf(work) / totalOf(rows);

@@ -85,6 +85,8 @@ function stateSamples(handler: HandlerOverview, asOf: string): readonly Sample[]
   ];
 }
 
+const seconds = (ms = 0): number => Number((ms / 1000).toPrecision(3));
+
 function activitySamples(activity: Activity, window: string): readonly Sample[] {
   const { waitMs, runMs, ...outcomes } = activity;
   return [
@@ -92,8 +94,8 @@ function activitySamples(activity: Activity, window: string): readonly Sample[] 
       sample("mesh.queue.outcomes", count, { window, outcome }),
     ),
     ...(["p50", "p95"] as const).flatMap((percentile) => [
-      sample("mesh.queue.wait", (waitMs?.[percentile] ?? 0) / 1000, { window, percentile }),
-      sample("mesh.queue.run", (runMs?.[percentile] ?? 0) / 1000, { window, percentile }),
+      sample("mesh.queue.wait", seconds(waitMs?.[percentile]), { window, percentile }),
+      sample("mesh.queue.run", seconds(runMs?.[percentile]), { window, percentile }),
     ]),
   ];
 }

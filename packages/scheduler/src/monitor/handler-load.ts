@@ -76,12 +76,15 @@ async function readUsages(store: Store, facts: HandlerFacts, limits: FlowLimits)
       (starts.groupKey === NO_GROUP ? handler : groupOf(starts.groupKey)).starts.push(starts);
     }
   }
-  // A sample may have missed the one Job that stalls a group, so the largest groups are checked.
+  const withDelay = new Set(
+    census.rows.flatMap((row) => (row.state === "due" ? [] : row.groupKey)),
+  );
+  // A sample may have missed the one Job that stalls a group, so the largest are checked too.
   const idle = [...(limits.ordered ? groups : [])]
     .filter(([, { queued, running }]) => queued > 1 && running === 0)
     .sort(([, a], [, b]) => b.queued - a.queued)
-    .slice(0, CHECKED_GROUPS)
-    .map(([key]) => key);
+    .map(([key]) => key)
+    .filter((key, rank) => withDelay.has(key) || (census.isEstimate && rank < CHECKED_GROUPS));
   const stalled =
     idle.length === 0 ? [] : await flow.transact((tx) => tx.stalledGroups(work, idle));
   return { handler, groups, stalled: new Set(stalled) };

@@ -3,14 +3,16 @@ import type { SchedulerEvent } from "../events.ts";
 import { waitMsOf } from "../jobs/record.ts";
 import type { Recorder, Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
-import type { RollupSpan } from "../stores/monitor.ts";
-import { type Rollup, rollupKey } from "../stores/monitor.ts";
+import { waitAtMost } from "../runtime/timers.ts";
+import { type Rollup, type RollupSpan, rollupKey } from "../stores/monitor.ts";
 import type { JobRecord } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
 import { ALL_HANDLERS, RANGES, spanOf, stepStart } from "./activity.ts";
 import { addDuration, addTally, emptyTally, type Tally } from "./tally.ts";
 
 const FLUSH_MS = 5_000;
+/** Chart data must not hold up a shutdown for longer. */
+const LAST_FLUSH_MS = 3_000;
 
 const OUTCOMES = new Map<SchedulerEvent["type"], "succeeded" | "failed" | "retried">([
   ["job.succeeded", "succeeded"],
@@ -82,8 +84,7 @@ export function startFlushing({ recorder, store, emit, failing }: Runtime): Pick
   return {
     async stop() {
       clearInterval(timer);
-      await flushing;
-      await recorder?.flush().catch(warn);
+      await waitAtMost(flush().then(flush), LAST_FLUSH_MS);
     },
   };
 }

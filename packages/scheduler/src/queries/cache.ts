@@ -6,6 +6,8 @@ import type { Runtime } from "../runtime/context.ts";
  */
 const FACTOR = 50;
 const MAX_AGE_MS = 10_000;
+/** No query takes more than a tenth, however slow it is. */
+const MIN_FACTOR = 10;
 
 interface Entry {
   readonly result: Promise<unknown>;
@@ -27,7 +29,8 @@ export function cached<T>(runtime: Runtime, key: string, query: () => Promise<T>
   cache.set(key, entry);
   const keep = (): void => {
     const now = performance.now();
-    entry.expiresAt = now + Math.min(FACTOR * (now - startedAt), MAX_AGE_MS);
+    const tookMs = now - startedAt;
+    entry.expiresAt = now + Math.max(MIN_FACTOR * tookMs, Math.min(FACTOR * tookMs, MAX_AGE_MS));
   };
   result.then(keep, () => cache.delete(key));
   return result;

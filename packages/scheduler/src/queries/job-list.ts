@@ -1,13 +1,12 @@
 import type { FailureGroup, FailureGroups, JobList, JobStatus, JobTotals } from "@mesh/views";
-import { errorLineOf, errorPatternOf } from "../manage/error-pattern.ts";
-import { type DashboardFilter, formatCursor, selectionOf, storedState } from "../manage/filter.ts";
+import { storedState } from "../jobs/record.ts";
+import { lastErrorOf } from "../manage/error-pattern.ts";
+import { type DashboardFilter, formatCursor, selectionOf } from "../manage/filter.ts";
 import { countJobs, findJobs, NO_JOBS, requireManage, sumCounts } from "../manage/list.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { groupBy, sumOf } from "../runtime/lists.ts";
-import type { ScannedJobs } from "../stores/manage.ts";
-import { isInScan } from "../stores/manage.ts";
-import type { JobRecord } from "../stores/records.ts";
-import { keyText } from "../stores/records.ts";
+import { isInScan, type ScannedJobs } from "../stores/manage.ts";
+import { type JobRecord, keyText } from "../stores/records.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { cached } from "./cache.ts";
 import { isoText, jobRow, type Naming, PLAIN } from "./jobs.ts";
@@ -91,17 +90,23 @@ export async function readFailureGroups(
       const state = storedState(record);
       const at = state.job?.completedAt ?? record.createdAt;
       return {
-        line: errorLineOf(state, runtime.redactor?.textOf(record)),
+        error: lastErrorOf(state, record.spec, runtime.redactor?.textOf(record)),
         at,
         work: naming.workOf(record),
       };
     })
     .sort((a, b) => b.at - a.at);
-  const groups = [...groupBy(failures, ({ line }) => errorPatternOf(line))]
+  const groups = [...groupBy(failures, ({ error }) => error.pattern)]
     .map(([error, own]): FailureGroup => {
-      const { line, at } = own[0] as (typeof own)[number];
+      const newest = own[0] as (typeof own)[number];
       const handlers = [...new Set(own.map(({ work }) => work))].sort();
-      return { error, example: line, count: own.length, handlers, lastAt: isoText(at) };
+      return {
+        error,
+        example: newest.error.line,
+        count: own.length,
+        handlers,
+        lastAt: isoText(newest.at),
+      };
     })
     .sort((a, b) => b.count - a.count);
   return {

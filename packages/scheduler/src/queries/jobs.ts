@@ -2,12 +2,10 @@ import { scheduleOfRun } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
 import type { At, Attempt, JobPage, JobRow } from "@mesh/views";
-import type { WorkSpec } from "../jobs/record.ts";
-import { factsOf, readJob, type WorkState } from "../jobs/record.ts";
+import { factsOf, readJob, type WorkSpec, type WorkState } from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobFilter } from "../stores/filters.ts";
-import type { JobKey, JobRecord } from "../stores/records.ts";
-import { keyText } from "../stores/records.ts";
+import { type JobKey, type JobRecord, keyText } from "../stores/records.ts";
 import { whyFacts } from "./why.ts";
 
 // Jobs as the page shows them.

@@ -1,5 +1,4 @@
-import type { FlowLimits, WaitFacts, WaitReason } from "@mesh/concurrency";
-import { decideWait } from "@mesh/concurrency";
+import { decideWait, type FlowLimits, type WaitFacts, type WaitReason } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { readUsage } from "../flow/claim.ts";
 import { requireFlow } from "../flow/definitions.ts";
@@ -8,8 +7,7 @@ import { decideForJob } from "../jobs/dependencies.ts";
 import { factsOf, flowOf, readJob } from "../jobs/record.ts";
 import { groupBy } from "../runtime/lists.ts";
 import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
-import type { JobKey, JobRecord } from "../stores/records.ts";
-import { keyText } from "../stores/records.ts";
+import { type JobKey, type JobRecord, keyText } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
 
 /** The result of `whyJob`. */

@@ -2,7 +2,7 @@ import type { ZoneSource } from "@mesh/cron";
 import type { SchedulerEvent } from "../events.ts";
 import type { Definitions } from "../flow/definitions.ts";
 import type { Retention } from "../jobs/writes.ts";
-import type { Redactor } from "../manage/redactor.ts";
+import type { Redactor } from "../redact/redactor.ts";
 import type { JobRecord, KeptRecords } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
 import type { Around } from "../worker/handler.ts";

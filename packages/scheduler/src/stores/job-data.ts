@@ -25,6 +25,8 @@ export interface EdgeState extends Edge {
 export interface JobDataStore {
   /** In the order in which they were first written. */
   read(job: JobRecord, kind?: JobDataEntry["kind"]): Promise<readonly JobDataEntry[]>;
+  /** The steps and progress of many Jobs. */
+  values(jobs: readonly JobKey[]): Promise<readonly (JobKey & Pick<JobDataEntry, "value">)[]>;
   /** False if the Job has changed. A takeover either precedes this write or sees it. */
   writeStep(job: JobRecord, entry: JobDataEntry): Promise<boolean>;
   /** Does nothing if the Job has changed, other than by succeeding. It waits for no lock. */

@@ -1,5 +1,4 @@
-import type { Debounce } from "@mesh/concurrency";
-import { checkFlowLimits } from "@mesh/concurrency";
+import { checkFlowLimits, type Debounce } from "@mesh/concurrency";
 import {
   type Check,
   type Diagnostic,

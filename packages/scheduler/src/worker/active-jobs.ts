@@ -1,7 +1,6 @@
 import { crashIsolationMs, currentTask, deadlineOf } from "@mesh/jobs";
 import type { AttemptEnding } from "../handlers/tools.ts";
-import type { WorkState } from "../jobs/record.ts";
-import { readJob } from "../jobs/record.ts";
+import { readJob, type WorkState } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/timers.ts";

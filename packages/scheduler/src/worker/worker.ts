@@ -6,8 +6,7 @@ import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { waitAtMost } from "../runtime/timers.ts";
-import type { JobKey, JobRecord } from "../stores/records.ts";
-import { keyText } from "../stores/records.ts";
+import { type JobKey, type JobRecord, keyText } from "../stores/records.ts";
 import type { ClaimRequest, InsertOptions } from "../stores/store.ts";
 import { abortAll, afterSuccess, allStored } from "./active-jobs.ts";
 import {
@@ -19,8 +18,7 @@ import {
   watchingForOutage,
 } from "./leases.ts";
 import { isShort, MAX_PREFETCH, newPace } from "./pace.ts";
-import type { Prefetch } from "./prefetch.ts";
-import { createPrefetch } from "./prefetch.ts";
+import { createPrefetch, type Prefetch } from "./prefetch.ts";
 import { presenceOf } from "./presence.ts";
 import { claimAndStart } from "./slots.ts";
 import { stallWatcher } from "./stalls.ts";

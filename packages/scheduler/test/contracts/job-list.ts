@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { defineWork } from "../../src/index.ts";
-import { failWith, type MakeStore, START, serviceOn } from "../support/dashboard.ts";
+import { failWith, hang, type MakeStore, START, serviceOn } from "../support/dashboard.ts";
+import { settled } from "./jobs.ts";
 
 const failing = (error: string) => ({ work: "mail", backoffLimit: 0, input: { error } });
 const iso = (at: number) => new Date(at).toISOString();
@@ -74,6 +75,31 @@ function listing(make: MakeStore): void {
     });
   });
 
+  it("cancels no Job that was retried or has started since the confirmation", async () => {
+    const { scheduler, connect, enqueue, steps, clock } = await withSteps(make);
+    await enqueue(3, () => failing("down"));
+    await scheduler.runDue();
+    await enqueue(2, (i) => ({ work: i ? "slow" : "other" }));
+    const asOf = iso(clock.now);
+    clock.now += 1000;
+    await scheduler.retryMany({});
+    await connect({ work: { slow: hang } }).start();
+    await settled(async () => (await scheduler.counts()).slow?.running === 1);
+    expect(await steps("queue/cancel", { status: "running", asOf })).toEqual([0]);
+    expect(await steps("queue/cancel", { status: "pending", asOf })).toEqual([1]);
+    expect(await steps("queue/cancel", { status: "running" })).toEqual([1]);
+  });
+
+  it("selects queued Jobs by what holds them back, or by text copied from their input", async () => {
+    const { enqueue, get, steps } = await withSteps(make);
+    await enqueue(5, (i) => ({ work: "mail", startAt: START + i - 2, input: { n: 1000 + i } }));
+    const filter = { status: "pending", waiting: "delayed" };
+    expect((await get("queue/jobs", { ...filter, waiting: "due" })).items).toHaveLength(3);
+    expect((await get("queue/jobs", { search: '"n": 1003' })).items).toHaveLength(1);
+    expect(await steps("queue/cancel", { ...filter, dryRun: "true" })).toEqual([2]);
+    expect(await steps("queue/cancel", filter)).toEqual([2]);
+  });
+
   it("says where a count or a search stops, and finds an id at any age", async () => {
     const { scheduler, store, enqueue, get, steps, clock } = await withSteps(make);
     await scheduler.enqueue({ work: "mail", id: "oldest", input: { to: "ada@example.com" } });
@@ -134,7 +160,7 @@ function redacting(make: MakeStore): void {
         context.progress({ password: "s3cret-progress" });
         context.log("trying s3cret-in, then s3cret-step");
         if (context.runId === "good") return { password: "s3cret-out", isNew: true };
-        throw new Error("s3cret-in was refused");
+        throw new Error("s3cret-in and s3cret-step were refused");
       },
     });
     const service = await serviceOn(make, { work: { login }, redact: ["password"] });
@@ -179,7 +205,7 @@ function redacting(make: MakeStore): void {
 
   it.each([
     ["s3cret", 0],
-    ['"ada"', 2],
+    ['"user": "ada"', 2],
   ])("a search for %s finds %i failures on every route", async (search, count) => {
     const { get, post } = await opened();
     const filter = { search, status: "failed" };
@@ -187,6 +213,20 @@ function redacting(make: MakeStore): void {
       expect((await get(path, filter)).items).toHaveLength(count);
     for (const path of ["queue/retry", "retry-many"])
       expect((await post(path, { ...filter, dryRun: "true" })).count).toBe(count);
+  });
+
+  it("lists the other Jobs beside one that is unreadable or deeply nested", async () => {
+    const { store, get } = await opened();
+    const result = `{"value":${"[".repeat(3000)}${"]".repeat(3000)}}`;
+    const records = await store.loadJobs([{ namespace: "default", id: "bad" }]);
+    await store.saveJobs(
+      records.map((before) => ({
+        before,
+        next: { ...before, version: before.version + 1, history: '{"tasks":1}', result },
+      })),
+    );
+    expect((await get("queue/jobs")).items).toHaveLength(3);
+    expect((await get("queue/failures")).groups).toHaveLength(2);
   });
 
   it("leaves stored Jobs whole, and shows the dashboard's own changes at once", async () => {

@@ -1,7 +1,6 @@
 import { compareQueued } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import type { Turn } from "../../flow/claim.ts";
-import { claimWithinLimits, newTurn } from "../../flow/claim.ts";
+import { claimWithinLimits, newTurn, type Turn } from "../../flow/claim.ts";
 import { NO_GROUP } from "../../flow/keys.ts";
 import { TO_STOP } from "../../jobs/remote-assignment.ts";
 import { groupBy, interleave } from "../../runtime/lists.ts";
@@ -16,8 +15,7 @@ import type {
   WorkPause,
 } from "../flow.ts";
 import type { News } from "../notifications.ts";
-import type { JobKey, JobRecord } from "../records.ts";
-import { isFree, keyText } from "../records.ts";
+import { isFree, type JobKey, type JobRecord, keyText } from "../records.ts";
 import type { Store } from "../store.ts";
 import { edgeKey } from "./job-data.ts";
 import type { Tables } from "./tables.ts";

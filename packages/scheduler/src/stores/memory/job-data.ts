@@ -1,7 +1,11 @@
-import type { Edge, EdgeState, JobDataEntry, JobDataStore } from "../job-data.ts";
-import { statusAfterRemoval } from "../job-data.ts";
-import type { JobRecord } from "../records.ts";
-import { keyText } from "../records.ts";
+import {
+  type Edge,
+  type EdgeState,
+  type JobDataEntry,
+  type JobDataStore,
+  statusAfterRemoval,
+} from "../job-data.ts";
+import { type JobRecord, keyText } from "../records.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
 
@@ -27,6 +31,12 @@ export function memoryJobData(
     read: async (job, kind) =>
       [...(data.get(keyText(job))?.values() ?? [])].filter(
         (entry) => entry.kind === (kind ?? entry.kind),
+      ),
+    values: async (keys) =>
+      keys.flatMap(({ namespace, id }) =>
+        [...(data.get(keyText({ namespace, id }))?.values() ?? [])]
+          .filter(({ kind }) => kind !== "log")
+          .map(({ value }) => ({ namespace, id, value })),
       ),
     writeStep: async (job, entry) => write(job, entry, false),
     writeReport: async (job, entry) => void write(job, entry, true),

@@ -1,7 +1,6 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { groupBy } from "../../runtime/lists.ts";
-import type { JobPosition, ManageStore, StatusCount } from "../manage.ts";
-import { isInScan } from "../manage.ts";
+import { isInScan, type JobPosition, type ManageStore, type StatusCount } from "../manage.ts";
 import type { JobRecord } from "../records.ts";
 import type { Tables } from "./tables.ts";
 

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
-import { flowOf, readJob } from "../../jobs/record.ts";
+import { flowOf } from "../../jobs/record.ts";
+import { queuedStateOf } from "../../manage/job-state.ts";
 import { groupBy } from "../../runtime/lists.ts";
 import type { FlowStore } from "../flow.ts";
 import { type MonitorStore, type QueuedCount, type Rollup, rollupKey } from "../monitor.ts";
@@ -14,14 +15,9 @@ export function memoryMonitor(
   const rollups = new Map<string, Rollup>();
   const queued = (): JobRecord[] => [...jobs.values()].filter(({ status }) => status === "pending");
   const stateOf = async (job: JobRecord): Promise<QueuedCount["state"]> => {
-    const isDebounced = flowOf(job).debounceKey !== undefined;
-    if (job.dueAt === undefined) return job.scheduleUid === undefined ? "dependency" : "ordered";
-    if (job.dueAt <= now()) {
-      const blocker = isDebounced && (await flow.transact((tx) => tx.predecessors(job))).sameKey;
-      return blocker ? "debounced" : "due";
-    }
-    if (job.history === undefined) return isDebounced ? "debounced" : "delayed";
-    return readJob(job).tasks.at(-1)?.snoozedAt === undefined ? "backoff" : "snoozed";
+    const state = queuedStateOf(job, now());
+    if (state !== "due" || flowOf(job).debounceKey === undefined) return state;
+    return (await flow.transact((tx) => tx.predecessors(job))).sameKey ? "debounced" : "due";
   };
   const count = async (records: readonly JobRecord[]): Promise<readonly QueuedCount[]> => {
     const counts = new Map<string, QueuedCount>();

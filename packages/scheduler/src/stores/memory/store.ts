@@ -1,19 +1,20 @@
 import type { Instant } from "@mesh/input";
 import { isHeldRun } from "../../schedules/held-runs.ts";
 import { withNames } from "../name-conflicts.ts";
-import type { News } from "../notifications.ts";
-import { notificationsOf } from "../notifications.ts";
-import type {
-  JobRecord,
-  JobWrite,
-  KeptRecords,
-  LedgerRecord,
-  Pause,
-  ScheduleChange,
-  ScheduleFacts,
-  ScheduleRecord,
+import { type News, notificationsOf } from "../notifications.ts";
+import {
+  isFree,
+  type JobRecord,
+  type JobWrite,
+  KEPT_RUNS,
+  type KeptRecords,
+  keyText,
+  type LedgerRecord,
+  type Pause,
+  type ScheduleChange,
+  type ScheduleFacts,
+  type ScheduleRecord,
 } from "../records.ts";
-import { isFree, KEPT_RUNS, keyText } from "../records.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods, dueBy } from "./assignments.ts";
 import { memoryFlow } from "./flow.ts";

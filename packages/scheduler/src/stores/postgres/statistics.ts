@@ -19,9 +19,9 @@ const COLUMNS: Readonly<Record<string, string>> = {
 const FIRST_GROWTH = 500;
 const FEW_ROWS = 20;
 const RESET_MS = 600_000;
-/** After a minute of retries, autovacuum takes over. */
-const RETRY_MS = 500;
-const MAX_RETRIES = 120;
+/** The delay grows by half with each retry. After about a minute, autovacuum takes over. */
+const RETRY_MS = 250;
+const MAX_RETRIES = 12;
 
 /**
  * A cached plan for an empty table reads all of it, so the tables are analyzed each time that twice
@@ -41,7 +41,7 @@ export function statistics(run: Run, schema: string): Statistics {
     const targets = ready.map((table) => `${schema}.${table} (${COLUMNS[table]})`);
     if (ready.length > 0) await run(`analyze (skip_locked) ${targets.join(", ")}`, []);
     if (ready.length === tables.length || tries === MAX_RETRIES) return;
-    await new Promise((resolve) => setTimeout(resolve, RETRY_MS).unref());
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MS * 1.5 ** tries).unref());
     const left = tables.filter((table) => isHollow[table]);
     return analyze(left, own, tries + 1);
   };

@@ -12,15 +12,13 @@ import type {
   WorkPause,
 } from "../flow.ts";
 import type { JobKey, JobRecord } from "../records.ts";
-import type { Row, Rows } from "./builder.ts";
-import { recordOf } from "./builder.ts";
+import { type Row, type Rows, recordOf } from "./builder.ts";
 import type { Database, Run } from "./database.ts";
 import { flowStatements, GROUP, HANDLER, UNIQUE_KEY } from "./flow-statements.ts";
 import { EDGE } from "./job-data-statements.ts";
 import { jobOf, takenJob } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
-import type { JobDriver } from "./jobs.ts";
-import { insertRows, loadJobs } from "./jobs.ts";
+import { insertRows, type JobDriver, loadJobs } from "./jobs.ts";
 
 type FlowStatements = ReturnType<typeof flowStatements>;
 

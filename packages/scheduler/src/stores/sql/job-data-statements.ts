@@ -1,5 +1,4 @@
-import type { Columns, Dialect } from "./builder.ts";
-import { indexedBy } from "./builder.ts";
+import { type Columns, type Dialect, indexedBy } from "./builder.ts";
 import { JOB_KEY } from "./job-rows.ts";
 
 export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
@@ -21,6 +20,11 @@ export function jobDataStatements({ table, rows, isPostgres, skipLocked }: Diale
     read: `select kind, name, value, at from ${data}
       where namespace = $1 and id = $2 and created_at = $3 and $4 in (kind, '')
       order by ${isPostgres ? "seq" : "rowid"}`,
+
+    values: `select d.namespace, d.id, d.value
+      from ${rows(JOB_KEY)} i
+      join ${data} d on d.namespace = i."namespace" and d.id = i."id"
+      where d.kind <> 'log'`,
 
     writeStep: write(`version = $4 ${isPostgres ? "for share" : ""}`),
 

@@ -6,8 +6,7 @@ import type { Database, Run } from "./database.ts";
 import { EDGE } from "./job-data-statements.ts";
 import { JOB_KEY } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
-import type { JobDriver } from "./jobs.ts";
-import { writeAndWake } from "./jobs.ts";
+import { type JobDriver, writeAndWake } from "./jobs.ts";
 
 /** No handler has an empty name, so this lock is free for the pass over dependencies. */
 const DEPENDENCY_LOCK = "";
@@ -37,6 +36,7 @@ export function sqlJobData(database: Database, driver: JobDriver): JobDataStore 
         createdAt,
         kind ?? "",
       ])) as unknown as readonly JobDataEntry[],
+    values: (keys) => byKeys(sql.values, keys),
     writeStep: async (job, entry) => (await write(sql.writeStep, job, entry)).length > 0,
     writeReport: async (job, entry) => void (await write(sql.writeReport, job, entry)),
     async saveWithin(transaction, change) {

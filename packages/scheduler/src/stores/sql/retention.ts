@@ -1,6 +1,5 @@
 import type { Store } from "../store.ts";
-import type { Dialect } from "./builder.ts";
-import { indexedBy } from "./builder.ts";
+import { type Dialect, indexedBy } from "./builder.ts";
 import type { Database } from "./database.ts";
 import { IS_HELD, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 

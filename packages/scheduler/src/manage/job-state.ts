@@ -1,0 +1,25 @@
+import type { Instant } from "@mesh/input";
+import { factsOf, storedState } from "../jobs/record.ts";
+import type { QueuedCount } from "../stores/monitor.ts";
+import type { JobRecord } from "../stores/records.ts";
+
+/** What a queued Job's own record tells about why it waits. */
+export function queuedStateOf(job: JobRecord, now: Instant): QueuedCount["state"] {
+  if (job.dueAt === undefined) return job.scheduleUid === undefined ? "dependency" : "ordered";
+  if (job.dueAt <= now) return "due";
+  if (job.history === undefined) return factsOf(job).debounce ? "debounced" : "delayed";
+  return storedState(job).tasks?.at(-1)?.snoozedAt === undefined ? "backoff" : "snoozed";
+}
+
+/** Whether the Job had its present status at an earlier time, too. */
+export function hadStatusAt(record: JobRecord, at: Instant): boolean {
+  const { job, tasks } = storedState(record);
+  if (record.status === "running")
+    return (record.claimedAt ?? tasks?.at(-1)?.startedAt ?? at) <= at;
+  if (record.status !== "pending") return (job?.completedAt ?? record.endedAt ?? at) <= at;
+  const wasQueued = tasks?.some(
+    ({ createdAt, startedAt, finishedAt }) =>
+      createdAt <= at && at < (startedAt ?? finishedAt ?? Infinity),
+  );
+  return wasQueued ?? true;
+}
