@@ -65,7 +65,7 @@ function spellingsOf(value: string): readonly string[] {
 /** Masks the value of `name=value`, `name: value` and `"name":"value"`. */
 export function assignmentScrubber(names: readonly string[]): Scrub {
   const escaped = names.map((name) => name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
-  const label = new RegExp(String.raw`(?<!\w)(?:${escaped.join("|")})\\?["']? ?[:=] *`, "gi");
+  const label = new RegExp(String.raw`(?<!\w)(?:${escaped.join("|")})\\?["']? ?[:=][ \t]*`, "gi");
   return (text) => {
     let shown = "";
     let end = 0;
@@ -81,7 +81,8 @@ export function assignmentScrubber(names: readonly string[]): Scrub {
   };
 }
 
-const SCALAR = /^(?:"(?:[^"\\]|\\.)*"?|\\".*?(?:\\"|$)|'[^']*'?|(?:Bearer |Basic )?[^\s,;&]+)/;
+const SCALAR =
+  /^(?:"(?:[^"\\]|\\.)*"?|\\".*?(?:\\"|$)|'[^']*'?|(?:Bearer |Basic )?[^\s&]*[^\s,;&])/;
 
 /** The length of the word, quoted string, object or array with which the text starts. */
 function valueLength(text: string): number {

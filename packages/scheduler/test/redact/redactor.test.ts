@@ -22,6 +22,7 @@ it.each([
   ["a.b", ["a.b=12 ok", '{"a":{"b":1}}'], [`a.b=${X} ok`, `{"a":{"b":"${X}"}}`]],
   ["auth", 'sent "auth": {\n"a": ["}"]\n} twice', `sent "auth": ${X} twice`],
   ["auth", "auth: Bearer abc expired", `auth: ${X} expired`],
+  ["pin", "pin:\ta,b, next", `pin:\t${X}, next`],
 ])("%s is hidden in %j", (field, input, shown) => {
   expect(JSON.parse(createRedactor([field], {}).template(JSON.stringify({ input }))).input).toEqual(
     shown,
