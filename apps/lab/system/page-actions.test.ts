@@ -43,7 +43,7 @@ inChromium("what can be done from the page", () => {
   });
 
   it("a failed run is retried, and needs no attention once that succeeds", async () => {
-    await open("");
+    await open("#/schedules");
     await says(page, "failed at 03:00, after 3 attempts");
     await page.getByRole("button", { name: "Retry" }).dblclick();
     await page.getByText("failed at 03:00").waitFor({ state: "detached" });
@@ -66,7 +66,7 @@ inChromium("what can be done from the page", () => {
   });
 
   it("what an outage has missed is run, each occurrence once", async () => {
-    await open("");
+    await open("#/schedules");
     await says(page, "did not run 14 times, from Wed 22:40 to 00:50");
     const { will, did } = await doAction(page, "Backfill missed runs");
     expect(will).toMatch(/^Starts a run for each occurrence from .* that has none: 14 in all/);
@@ -91,7 +91,7 @@ inChromium("what can be done from the page", () => {
   });
 
   it("those that are found are paused and resumed together", async () => {
-    await open("");
+    await open("#/schedules");
     await page.getByRole("searchbox").fill("in");
     await says(page, "2 of 6 schedules");
     expect(await doAction(page, "Pause these")).toMatchObject({ did: "2 schedules paused." });
@@ -101,7 +101,7 @@ inChromium("what can be done from the page", () => {
   });
 
   it("everything is paused for a reason, and each schedule is afterwards as it was", async () => {
-    await open("");
+    await open("#/schedules");
     const reason = { Until: "2026-12-17T12:00", Reason: "a move" };
     const { will, did } = await doAction(page, "Pause all", reason);
     expect(will).toMatch(/^No schedule starts a run until then/);
@@ -118,7 +118,7 @@ inChromium("what can be done from the page", () => {
     await open("#/jobs?status=running");
     await page.getByRole("link", { name: "reindex-202612170730" }).click();
     const { will, did } = await doAction(page, "Cancel");
-    expect(will).toBe("A running attempt is asked to stop, and the Job is not retried.");
+    expect(will).toMatch(/^A running attempt is asked to stop.*depend on it are cancelled too/);
     expect(did).toBe("reindex-202612170730 is cancelled.");
     await page.locator("h1 + .pill", { hasText: "cancelled" }).waitFor();
     expect(await service.scheduler.job("reindex-202612170730")).toMatchObject({

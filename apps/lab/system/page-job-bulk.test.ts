@@ -24,16 +24,16 @@ inChromium("bulk actions of the dashboard", () => {
   const ACME = "#/jobs?status=pending&work=sync-crm&group=acme";
   const LATER_STEP = /queue\/cancel(?!.*dryRun).*cursor/;
 
-  it("retries all failures with one error, and no others, within three clicks", async () => {
+  it("retries all failures with one error, and no others, in two clicks", async () => {
     const { page, faults, scheduler, repair, counts } = await open("");
     repair();
     const clicks = await countClicks(page);
-    await link(page, "Overview").click();
     await button(page.locator(".failure-groups li", { hasText: "was declined" }), "Retry").click();
     await page.getByRole("dialog").getByText("Error: Card of order * was declined").waitFor();
+    await says(page, "Jobs whose unique key is in use are skipped.");
     await button(page, "Retry 90 Jobs").click();
     await says(page, "90 Jobs retried.");
-    expect(await clicks()).toBe(3);
+    expect(await clicks()).toBe(2);
     await expect
       .poll(() => counts("charge-card"), POLL)
       .toMatchObject({ succeeded: 90, failed: 210 });
@@ -80,6 +80,31 @@ inChromium("bulk actions of the dashboard", () => {
     await says(page, "2,400 Jobs cancelled.");
     await expectIds(page).toEqual(["late"]);
     expect(await counts("send-email")).toMatchObject({ cancelled: 0 });
+  });
+
+  it("lists and cancels only the Jobs of a backlog cause", async () => {
+    const { page, url, faults, scheduler, counts } = await open("#/workers");
+    const ids = ["later-2", "later-1"];
+    const startAt = new Date(Date.now() + 86_400_000);
+    await scheduler.enqueueMany(ids.map((id) => ({ work: "sync-crm", id, input: {}, startAt })));
+    await page.goto(`${url}#/overview?work=sync-crm`);
+    await link(page, "2 delayed").click();
+    await expectIds(page).toHaveLength(2);
+    expect(await listedIds(page)).toEqual(expect.arrayContaining(ids));
+    await link(page, "Running 2").click();
+    await link(page, "sync-0").waitFor();
+    await page.goBack();
+    await button(page, "Show all queued").click();
+    await says(page, "50 of 2,402");
+    await page.goBack();
+    await link(page, "Queued").waitFor();
+    await button(page, "Cancel all matching").click();
+    await says(page, "They will not run. Jobs that depend on them are cancelled too.");
+    expect(await page.locator("dialog dd").allTextContents()).toEqual(["Delayed", "sync-crm"]);
+    await button(page, "Cancel 2 Jobs").click();
+    await says(page, "2 Jobs cancelled.");
+    expect(await counts("sync-crm")).toMatchObject({ pending: 2_400, cancelled: 2 });
+    expect(faults).toEqual([]);
   });
 
   it("shows progress, and reports how far it got after Stop or an error", async () => {

@@ -26,9 +26,10 @@ inChromium("the details of a Job", () => {
   it("show each attempt's error with its cause, and retry a failed Job", async () => {
     const { page, faults } = await open("charge-0");
     await says(page, "2 attempts");
+    await says(page, `(pid ${process.pid})`);
     expect(await page.getByText("Caused by: Error: connect ETIMEDOUT").count()).toBe(2);
     expect(await page.locator(".attempt-head").first().textContent()).toMatch(
-      /^#2failed after \S+$/,
+      /^#2failed after \S+ on \S+ \(pid \d+\)\S+$/,
     );
     expect(await page.getByText("at chargeError").first().isVisible()).toBe(false);
     await page.getByText("Stack trace").first().click();
@@ -41,9 +42,20 @@ inChromium("the details of a Job", () => {
     expect(faults).toEqual([]);
   });
 
+  it("say that a worker was lost, and name only a worker that is still listed", async () => {
+    const { page } = await openUrl(`${incident.url}#/workers`);
+    const json = await (await page.request.get(`${incident.url}api/queue/jobs/charge-1`)).json();
+    Object.assign(json.list[0], { node: "gone", failure: "the node was lost" });
+    await page.route(/queue\/jobs\/charge-1/, (route) => route.fulfill({ json }));
+    await page.goto(`${incident.url}#/jobs/default/charge-1`);
+    await says(page, `(pid ${process.pid})`);
+    await says(page, /: the worker was lost$/);
+  });
+
   it("rerun a finished Job after a confirmation", async () => {
     const { page } = await open(INCIDENT.succeededId);
-    const { did } = await doAction(page, "Run again");
+    const { will, did } = await doAction(page, "Run again");
+    expect(will).toContain("Completed steps run again.");
     const [id = ""] = did.split(" ");
     expect(id).not.toBe(INCIDENT.succeededId);
     expect(await incident.scheduler.job(id)).toMatchObject({ work: "sync-crm" });
@@ -106,9 +118,9 @@ inChromium("the details of a Job", () => {
       await expectNoOverflow(page);
     };
     await link(page.locator(".job-group"), markup).click();
-    await link(page, `Error: ${markup}`).waitFor();
+    await link(page, /^Error: <img src=x/).waitFor();
     await expectIntact();
-    await link(page, `Error: ${markup}`).click();
+    await link(page, /^Error: <img src=x/).click();
     await button(page, "Show all errors").waitFor();
     await expectIds(page).toEqual([markup]);
     await expectIntact();

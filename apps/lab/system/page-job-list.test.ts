@@ -6,6 +6,7 @@ import {
   countClicks,
   expectIds,
   expectNoOverflow,
+  gate,
   link,
   listedIds,
   liveUpdates,
@@ -93,14 +94,14 @@ inChromium("the Job list during an incident", () => {
     const { page } = await open("#/workers");
     await page.route(/queue\/totals/, async (route) => {
       const totals = await (await route.fetch()).json();
-      await route.fulfill({ json: { ...totals, capped: ["failed"] } });
+      await route.fulfill({ json: { ...totals, capped: ["failed", "cancelled"] } });
     });
-    // Stands in for a store in which the match is twelve bounded reads away.
+    // Stands in for a store in which the match is 62 bounded reads away.
     await page.route(/queue\/jobs.*search/, async (route) => {
       const url = new URL(route.request().url());
       const step = Number(url.searchParams.get("cursor"));
       const json = { items: [], cursor: `${step + 1}`, searchedBackTo: "2020-03-01T09:00:00Z" };
-      if (step < 12) return route.fulfill({ json });
+      if (step < 62) return route.fulfill({ json });
       url.searchParams.delete("cursor");
       const { items } = await (await route.fetch({ url: url.href })).json();
       await route.fulfill({ json: { items } });
@@ -108,17 +109,38 @@ inChromium("the Job list during an incident", () => {
     const searches = recordRequests(page, /queue\/jobs.*search/);
     await link(page, "Jobs").click();
     await link(page, "Failed 300+").waitFor();
+    await link(page, "Cancelled").waitFor();
     await page.getByRole("searchbox").fill(INCIDENT.customer.email);
     await says(page, "No match so far.");
     await says(page, /Searched Jobs created since 1 Mar/);
-    expect(searches).toHaveLength(10);
+    expect(searches).toHaveLength(60);
     await button(page, "Search further").click();
     await expectIds(page).toEqual([INCIDENT.customer.jobId]);
-    expect(searches).toHaveLength(13);
+    expect(searches).toHaveLength(63);
     await page.unrouteAll({ behavior: "ignoreErrors" });
   });
 
-  it.each(["status", "since", "cursor", "handler"])(
+  it("shows the rows that a search has found while it continues", async () => {
+    const { page } = await open("#/workers");
+    const response = await page.request.get(`${incident.url}api/queue/jobs?status=failed&limit=2`);
+    const [first, second] = (await response.json()).items;
+    const last = gate();
+    await page.route(/queue\/jobs.*search/, async (route) => {
+      const step = Number(new URL(route.request().url()).searchParams.get("cursor"));
+      const items = step === 15 ? [first] : [];
+      const json = { items, cursor: `${step + 1}`, searchedBackTo: "2020-03-01T09:00:00Z" };
+      if (step < 20) return route.fulfill({ json });
+      await last.opened;
+      await route.fulfill({ json: { items: [second] } });
+    });
+    await page.goto(`${incident.url}#/jobs?search=charge`);
+    await says(page, "1 found so far");
+    expect(await listedIds(page)).toEqual([first.id]);
+    last.open();
+    await expectIds(page).toEqual([first.id, second.id]);
+  });
+
+  it.each(["status", "since", "cursor", "waiting", "handler"])(
     "explains a bad %s in the URL",
     async (name) => {
       const { page } = await open("#/jobs");

@@ -55,10 +55,9 @@ inChromium("the dashboard of a queue", () => {
       });
       afterAll(() => incident?.stop());
 
-      it("shows what is backed up and why in one click, and those Jobs in two", async () => {
+      it("shows what is backed up and why without a click, and those Jobs in one", async () => {
         const page = await open(incident.url);
         await page.evaluate("clicks = 0; addEventListener('click', () => clicks++, true)");
-        await page.getByRole("link", { name: BACKLOG }).click();
         expect(await region(page, "Backlog").textContent()).toContain(BACKLOG);
         expect(await page.locator("tbody th a").allTextContents()).toEqual([
           "sync-crm",
@@ -73,14 +72,16 @@ inChromium("the dashboard of a queue", () => {
         ]);
         expect(await rowOf(page, "send-email").textContent()).toContain("50 of 50 starts in 1h");
         expect(await region(page, "Totals").textContent()).toMatch(/Oldest queued \d.*Failed 300/);
-        expect(await page.evaluate("clicks")).toBe(1);
+        expect(await page.evaluate("clicks")).toBe(0);
         await region(page, "Backlog").getByRole("link", { name: "acme" }).click();
         await page
           .getByRole("link", { name: /sync-\d+/ })
           .first()
           .waitFor();
-        expect(page.url()).toContain("status=pending&work=sync-crm&namespace=default&group=acme");
-        expect(await page.evaluate("clicks")).toBe(2);
+        expect(page.url()).toContain(
+          "status=pending&work=sync-crm&namespace=default&group=acme&waiting=due",
+        );
+        expect(await page.evaluate("clicks")).toBe(1);
       });
 
       it("charts a handler over the range in the URL, for pointer, keyboard and as a table", async () => {
@@ -168,7 +169,7 @@ inChromium("the dashboard of a queue", () => {
       ["overview", "was declined"],
       ["overview?work=sync-crm", "Throughput"],
       ["workers", `pid ${process.pid}`],
-      ["", "Show failed Jobs"],
+      ["schedules", "Latest error: "],
       ["schedules/default/poll-inbox", "The last hour"],
     ] as const;
 
@@ -182,13 +183,15 @@ inChromium("the dashboard of a queue", () => {
     it("says so wherever the backlog's causes are an estimate", async () => {
       const page = await open(`${incident.url}#/workers`);
       const exact = await (await page.request.get(`${incident.url}api/queue/overview`)).text();
-      const body = exact.replaceAll('"isEstimate":false', '"isEstimate":true');
+      const body = exact
+        .replaceAll('"isEstimate":false', '"isEstimate":true')
+        .replaceAll('"queued":2400', '"queued":2419');
       await page.route("**/queue/overview", (route) => route.fulfill({ body }));
       await page.getByRole("link", { name: "Overview" }).click();
       expect(await region(page, "Backlog").textContent()).toContain("estimated from a sample");
       expect(await rowOf(page, "sync-crm").textContent()).toContain("(estimated)");
       await page.getByRole("link", { name: "sync-crm" }).click();
-      expect(await rowOf(page, "acme").textContent()).toContain("about 2,400");
+      expect(await rowOf(page, "acme").textContent()).toContain("about 2,410");
     });
 
     it("offers a read-only user no action", async () => {
@@ -206,7 +209,7 @@ inChromium("the dashboard of a queue", () => {
     });
 
     it("describes each kind of schedule in full, and intervals to the second", async () => {
-      const page = await open(incident.url);
+      const page = await open(`${incident.url}#/schedules`);
       await says(page, "only on the last matching day of the month, except on 3 dates");
       await says(page, /12:00 every day, from \d+ \w+ \d{4} 00:00, until/);
       expect(
@@ -266,6 +269,39 @@ inChromium("the dashboard of a queue", () => {
     await doAction(page, "Pause billing");
     await says(page, "This handler is paused");
     await expectUsableInEveryLook(page);
+  });
+
+  it("opens the Overview once Jobs are queued, but stays on schedules that are open", async () => {
+    const { url, scheduler, stop } = await startPageService({ work: { mail: () => undefined } });
+    onTestFinished(stop);
+    await scheduler.apply({ name: "yearly", schedule: "0 0 1 1 *", jobTemplate: { work: "mail" } });
+    const page = await open(url);
+    await says(page, "yearly");
+    await scheduler.enqueue({ work: "unhandled" });
+    await doAction(page, "Pause all");
+    await page.getByRole("link", { name: "1 queued" }).waitFor();
+    expect(page.url()).toBe(url);
+    await page.reload();
+    await page.waitForURL(`${url}#/overview`);
+  });
+
+  it("lists the top eight errors, and as many causes as the server's summary", async () => {
+    const { url, scheduler, stop } = await startPageService({
+      work: { mail: ({ input }) => Promise.reject(new Error(`${input}`)) },
+    });
+    onTestFinished(stop);
+    await scheduler.enqueueMany([
+      ...[..."ghijklmno"].map((input) => ({ work: "mail", input, backoffLimit: 0 })),
+      ...[..."abcde"].map((work) => ({ work })),
+    ]);
+    await eventually(() => scheduler.counts()).toMatchObject({ mail: { failed: 9 } });
+    const page = await open(url);
+    await says(page, "Show 1 more error");
+    expect(await page.locator(".failure-groups li").count()).toBe(8);
+    const { backlog } = await (await page.request.get(`${url}api/queue/overview`)).json();
+    expect(backlog.causes).toHaveLength(5);
+    expect(await region(page, "Backlog").textContent()).toContain(backlog.summary);
+    expect(await page.getByText("for other reasons").getAttribute("href")).not.toContain("waiting");
   });
 
   it("lists a worker, and says so when none is left", async () => {

@@ -43,7 +43,7 @@ inChromium("the documentation's screenshots", () => {
   it("show the schedules and a failed run", async () => {
     const service = await startPageService({ seed: writeShop, startsAt: MORNING, work: shopWork });
     onTestFinished(service.stop);
-    const schedules = await open(service, "", "did not run 14 times");
+    const schedules = await open(service, "#/schedules", "did not run 14 times");
     await schedules.locator(".strip i.failed").first().waitFor();
     await save(schedules, "schedules.png");
   });

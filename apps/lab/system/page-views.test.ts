@@ -16,7 +16,7 @@ import { MORNING, shopWork, writeShop } from "./shop.ts";
 
 /** Each view, with something that only its data can make it say. */
 const VIEWS = {
-  schedules: { at: "", text: "did not run 14 times, from Wed 22:40 to 00:50" },
+  schedules: { at: "#/schedules", text: "did not run 14 times, from Wed 22:40 to 00:50" },
   "a schedule": { at: "#/schedules/default/sync-media", text: "a run of this schedule is active" },
   Jobs: { at: "#/jobs", text: "reindex-202612170730" },
   "a run that failed": { at: "#/jobs/default/invoices-202612170200", text: "3 attempts" },

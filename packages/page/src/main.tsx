@@ -3,11 +3,11 @@ import "./styles/views.css";
 import "./styles/actions.css";
 import "./styles/jobs.css";
 import "./styles/job-details.css";
-import { type About, describePause, type Pause, type ScheduleRow } from "@mesh/views";
+import { type About, describePause, type JobList, type Pause, type ScheduleRow } from "@mesh/views";
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { resumeAll } from "./api/actions.ts";
-import { follow, type Loaded, signIn, useData, useLink, useNow } from "./api/connection.ts";
+import { follow, get, type Loaded, signIn, useData, useLink, useNow } from "./api/connection.ts";
 import { Actions } from "./components/action-dialog.tsx";
 import { ActionButton, Fault, to, zoneName } from "./components/kit.tsx";
 import { TryView } from "./playground/view.tsx";
@@ -21,17 +21,31 @@ import { ScheduleView } from "./views/schedule.tsx";
 import { SchedulesView } from "./views/schedules.tsx";
 import { WorkersView } from "./views/workers.tsx";
 
-/** Redirects the bare URL of a queue without schedules to the Overview. True while loading. */
+/** Whether a queue has queued Jobs or no schedules. */
+async function landsOnOverview(): Promise<boolean> {
+  const [schedules, queued] = await Promise.all([
+    get<readonly ScheduleRow[]>("schedules?limit=1"),
+    get<JobList>("queue/jobs?status=pending&limit=1"),
+  ]);
+  return schedules.length === 0 || queued.items.length > 0;
+}
+
+/** Chooses the bare URL's view once, so that it never changes under the user. True until then. */
 function useLanding({ value: about, error }: Loaded<About>): boolean {
   const isBare = location.hash === "";
-  const path = isBare && about?.hasQueue ? "schedules?limit=1" : undefined;
-  const schedules = useData<readonly ScheduleRow[]>(path, { isLive: false });
-  const isEmpty = schedules.value?.length === 0;
+  const [isStaying, setStaying] = useState(false);
+  const isChoosing = isBare && about?.hasQueue === true && !isStaying;
   useEffect(() => {
-    if (isEmpty) location.replace(to.overview);
-  }, [isEmpty]);
-  if (!isBare || error || schedules.error) return false;
-  return about === undefined || (path !== undefined && !schedules.value?.length);
+    if (!isChoosing) return;
+    landsOnOverview().then(
+      (isOverview) => {
+        if (!isOverview) setStaying(true);
+        else if (location.hash === "") location.replace(to.overview);
+      },
+      () => setStaying(true),
+    );
+  }, [isChoosing]);
+  return isChoosing || (isBare && about === undefined && !error);
 }
 
 function App() {

@@ -1,4 +1,4 @@
-import type { Attention, RunRow } from "@mesh/views";
+import type { Attention, JobLink, RunRow } from "@mesh/views";
 import type { Action } from "../components/kit.tsx";
 import { MINUTE, occurrenceTime } from "../times.ts";
 import { post } from "./connection.ts";
@@ -25,13 +25,14 @@ export const runNow = (row: Named): Action => ({
 
 export function runAgain(
   run: Pick<RunRow, "namespace" | "jobId"> & { readonly at?: string | undefined },
+  hasQueue: boolean,
 ): Action {
   const { namespace, jobId = "", at: occurrence } = run;
   const what = occurrence === undefined ? jobId : at(occurrence);
   const told = occurrence === undefined ? "" : " It keeps the same scheduled time.";
   return {
     name: `Run ${what} again`,
-    will: `Repeats ${jobId} as a new run.${told}`,
+    will: `Repeats ${jobId} as a new run.${told}${hasQueue ? " Completed steps run again." : ""}`,
     async run() {
       const path = withQuery(`runs/${encodeURIComponent(jobId)}/rerun`, { namespace });
       return created((await post<{ jobId: string }>(path)).jobId);
@@ -137,7 +138,7 @@ export const remove = (row: Named): Action => ({
 
 export const retry = ({ namespace, id }: { namespace: string; id: string }): Action => ({
   name: "Retry",
-  will: `Queues ${id} again with a fresh retry budget.`,
+  will: `Queues ${id} again with a fresh retry budget, unless its unique key is in use.`,
   isSure: true,
   async run() {
     const path = withQuery(`jobs/${encodeURIComponent(id)}/retry`, { namespace });
@@ -146,9 +147,12 @@ export const retry = ({ namespace, id }: { namespace: string; id: string }): Act
   },
 });
 
-export const cancel = ({ namespace, id }: { namespace: string; id: string }): Action => ({
+export const cancel = ({ namespace, id, status }: JobLink, hasQueue: boolean): Action => ({
   name: `Cancel ${id}`,
-  will: "A running attempt is asked to stop, and the Job is not retried.",
+  will:
+    (status === "running"
+      ? "A running attempt is asked to stop, and the Job is not retried."
+      : "The Job will not run.") + (hasQueue ? " Jobs that depend on it are cancelled too." : ""),
   isDanger: true,
   async run() {
     const path = withQuery(`jobs/${encodeURIComponent(id)}/cancel`, { namespace });

@@ -10,16 +10,8 @@ import { postStep, type RequestError, reloadAll } from "./connection.ts";
 import { describeFilter, type JobFilter, withQuery } from "./job-filter.ts";
 
 const VERBS = {
-  retry: {
-    label: "Retry",
-    past: "retried",
-    effect: "Each is queued again with a fresh retry budget.",
-  },
-  cancel: {
-    label: "Cancel",
-    past: "cancelled",
-    effect: "Running attempts are asked to stop, and none is retried.",
-  },
+  retry: { label: "Retry", past: "retried" },
+  cancel: { label: "Cancel", past: "cancelled" },
 } as const;
 
 export type Verb = keyof typeof VERBS;
@@ -28,6 +20,19 @@ export type Verb = keyof typeof VERBS;
 export function verbFor(status: string | undefined): Verb | undefined {
   if (status === "failed") return "retry";
   return status === "pending" || status === "running" ? "cancel" : undefined;
+}
+
+function effectOf(verb: Verb, scope: { hasRunning: boolean; hasQueue: boolean }): string {
+  if (verb === "retry") {
+    return (
+      "Each is queued again with a fresh retry budget. " +
+      "Jobs whose unique key is in use are skipped."
+    );
+  }
+  const effect = scope.hasRunning
+    ? "Running attempts are asked to stop, and none is retried."
+    : "They will not run.";
+  return scope.hasQueue ? `${effect} Jobs that depend on them are cancelled too.` : effect;
 }
 
 interface Step {
@@ -39,7 +44,8 @@ interface Step {
 
 /** Applies to the Jobs that match when they are counted, and to none that match only later. */
 export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
-  const { label, effect } = VERBS[verb];
+  const { label } = VERBS[verb];
+  const effect = effectOf(verb, { hasRunning: filter.status !== "pending", hasQueue: true });
   const scope = describeFilter(filter);
   const isDanger = verb === "cancel";
   const noun = `${WORDS[filter.status ?? ""]} Job`;
@@ -78,8 +84,9 @@ export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
 
 const IDS_SHOWN = 5;
 
-export function changeSelected(verb: Verb, jobs: readonly JobLink[]): Action {
-  const { label, past, effect } = VERBS[verb];
+export function changeSelected(verb: Verb, jobs: readonly JobLink[], hasQueue: boolean): Action {
+  const { label, past } = VERBS[verb];
+  const hasRunning = jobs.some(({ status }) => status === "running");
   async function* steps(): AsyncIterable<Step> {
     for (const [i, { namespace, id }] of jobs.entries()) {
       const isLast = i === jobs.length - 1;
@@ -99,7 +106,7 @@ export function changeSelected(verb: Verb, jobs: readonly JobLink[]): Action {
   const more = jobs.length > IDS_SHOWN ? ` and ${jobs.length - IDS_SHOWN} more` : "";
   return {
     name: `${label} ${countOf(jobs.length, "Job")}`,
-    will: effect,
+    will: effectOf(verb, { hasRunning, hasQueue }),
     scope: [["Selected", `${ids.join(", ")}${more}`]],
     total: jobs.length,
     isDanger: verb === "cancel",

@@ -3,6 +3,7 @@ import { dateTime } from "../times.ts";
 /** The filter's parameters, which are the same in the dashboard's URL and in the API. */
 export const FILTER_LABELS = {
   status: "Status",
+  waiting: "Waiting",
   work: "Handler",
   group: "Group",
   namespace: "Namespace",
@@ -14,6 +15,17 @@ export const FILTER_LABELS = {
 
 export type FilterField = keyof typeof FILTER_LABELS;
 export type JobFilter = { readonly [Field in FilterField]?: string | undefined };
+
+const WAITING_LABELS = new Map([
+  ["due", "Due, but not started"],
+  ["delayed", "Delayed"],
+  ["backoff", "In backoff"],
+  ["snoozed", "Snoozed"],
+  ["debounced", "Debounced"],
+  ["dependency", "For other Jobs"],
+]);
+
+export const waitingLabel = (waiting: string): string => WAITING_LABELS.get(waiting) ?? waiting;
 
 /** Appends the parameters that are defined. */
 export function withQuery(
@@ -32,7 +44,8 @@ export function describeFilter(filter: JobFilter): readonly (readonly [string, s
     const value = filter[field];
     if (value === undefined || field === "status") return [];
     const at = field === "since" || field === "until" ? Date.parse(value) : Number.NaN;
-    const text = Number.isNaN(at) ? value : dateTime(at);
+    const label = field === "waiting" ? waitingLabel(value) : value;
+    const text = Number.isNaN(at) ? label : dateTime(at);
     return [[FILTER_LABELS[field], text || "None"] as const];
   });
 }

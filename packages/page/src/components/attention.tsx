@@ -99,6 +99,7 @@ function AttentionCard({
         </a>{" "}
         {summary}
         <p class="quiet">
+          {kind === "failed" && one.count > 1 && (exit || why) ? "Latest error: " : ""}
           {exit}
           {exit && why ? " · " : ""}
           <span class={kind === "failed" ? "code" : ""}>{why}</span>
@@ -133,7 +134,11 @@ function Remedies(props: {
       {kind === "failed" && jobId !== undefined ? (
         <ActionButton
           kind="main"
-          action={hasQueue ? retry({ namespace, id: jobId }) : runAgain({ namespace, jobId, at })}
+          action={
+            hasQueue
+              ? retry({ namespace, id: jobId })
+              : runAgain({ namespace, jobId, at }, hasQueue)
+          }
         >
           {hasQueue && one.count > 1 ? `Retry ${lastTime}` : undefined}
         </ActionButton>

@@ -90,7 +90,7 @@ function RunAction({ run, hasQueue }: { readonly run: RunRow; readonly hasQueue:
     return <ActionButton kind="plain" action={retry({ namespace, id: jobId })} />;
   }
   return (
-    <ActionButton kind="plain" action={runAgain({ ...run, at: run.lastAt })}>
+    <ActionButton kind="plain" action={runAgain({ ...run, at: run.lastAt }, hasQueue)}>
       Run again
     </ActionButton>
   );

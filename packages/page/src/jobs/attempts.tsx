@@ -1,5 +1,11 @@
-import { type Attempt, formatDuration, type JobPage } from "@mesh/views";
-import { useNow } from "../api/connection.ts";
+import {
+  type About,
+  type Attempt,
+  formatDuration,
+  type JobPage,
+  type WorkerRow,
+} from "@mesh/views";
+import { useData, useNow } from "../api/connection.ts";
 import { countOf, ExactTime } from "../components/kit.tsx";
 import { SECOND } from "../times.ts";
 import { parseError } from "./error-text.ts";
@@ -7,7 +13,9 @@ import { parseError } from "./error-text.ts";
 type Outcome = "running" | "succeeded" | "failed" | "cancelled";
 
 /** The attempts, the latest first, each with its error and its place on a shared timeline. */
-export function Attempts({ job, hasNodes }: { readonly job: JobPage; readonly hasNodes: boolean }) {
+export function Attempts({ job, about }: { readonly job: JobPage; readonly about: About }) {
+  const hasNodes = about.parts.includes("nodes");
+  const workers = useData<readonly WorkerRow[]>(about.hasQueue ? "workers" : undefined).value;
   const now = useNow(SECOND);
   // An attempt can fail before it starts, for example on a missing image.
   const attempts = job.list.flatMap((attempt, i) => {
@@ -27,6 +35,7 @@ export function Attempts({ job, hasNodes }: { readonly job: JobPage; readonly ha
       <ol class="card job-items">
         {attempts.reverse().map(({ attempt, number, at, start, end }) => {
           const outcome = outcomeOf(attempt, job);
+          const worker = workers?.find(({ id }) => id === attempt.node);
           return (
             <li key={attempt.id} class={`attempt ${outcome}`}>
               <div class="attempt-head">
@@ -34,6 +43,7 @@ export function Attempts({ job, hasNodes }: { readonly job: JobPage; readonly ha
                 <span class="numbers">
                   {describe(attempt, outcome, formatDuration(end - start), hasNodes)}
                   {hasNodes && attempt.node !== undefined ? ` on ${attempt.node}` : ""}
+                  {worker && ` on ${worker.host} (pid ${worker.pid})`}
                 </span>
                 {attempts.length > 1 && (
                   <span class="attempt-span">
@@ -61,6 +71,7 @@ function describe(attempt: Attempt, outcome: Outcome, duration: string, hasNodes
   const { exitCode = 0, failure, startedAt } = attempt;
   if (outcome === "running") return `running for ${duration}`;
   const when = startedAt === undefined ? "before it started" : `after ${duration}`;
+  if (!hasNodes && failure === "the node was lost") return `failed ${when}: the worker was lost`;
   if (failure !== undefined) return `failed ${when}: ${failure}`;
   if (outcome !== "failed" || exitCode === 0) return `${outcome} ${when}`;
   if (hasNodes) return `exit ${exitCode} ${when}`;

@@ -1,6 +1,11 @@
 import { formatCount, type JobTotals } from "@mesh/views";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { FILTER_LABELS, type FilterField, type JobFilter } from "../api/job-filter.ts";
+import {
+  FILTER_LABELS,
+  type FilterField,
+  type JobFilter,
+  waitingLabel,
+} from "../api/job-filter.ts";
 import { to } from "../components/kit.tsx";
 import { DAY, HOUR, MINUTE } from "../times.ts";
 import { isSearch } from "./list-state.ts";
@@ -8,12 +13,13 @@ import { isSearch } from "./list-state.ts";
 const STATUSES = ["pending", "running", "failed", "succeeded", "cancelled"] as const;
 const TABS = ["All", "Queued", "Running", "Failed", "Succeeded", "Cancelled"];
 
-/** The number of matching Jobs, unless the filter has a condition that the totals ignore. */
+/** The number of matching Jobs, unless the totals ignore a condition or were capped at zero. */
 export function totalOf(totals: JobTotals | undefined, filter: JobFilter): string | undefined {
   if (totals === undefined || isSearch(filter)) return undefined;
   const statuses = STATUSES.filter((status) => status === (filter.status ?? status));
   const sum = statuses.reduce((total, status) => total + totals.counts[status], 0);
   const isCapped = statuses.some((status) => totals.capped.includes(status));
+  if (isCapped && sum === 0) return undefined;
   return `${formatCount(sum)}${isCapped ? "+" : ""}`;
 }
 
@@ -25,11 +31,12 @@ export function StatusTabs(props: {
   return (
     <nav class="status-tabs" aria-label="Status">
       {[undefined, ...STATUSES].map((status, i) => {
-        const total = totalOf(totals, { ...filter, status });
+        const waiting = status === "pending" ? filter.waiting : undefined;
+        const total = totalOf(totals, { ...filter, status, waiting });
         return (
           <a
             key={TABS[i]}
-            href={to.jobList({ ...filter, status, error: undefined })}
+            href={to.jobList({ ...filter, status, waiting, error: undefined })}
             aria-current={status === filter.status ? "true" : undefined}
             title={total?.endsWith("+") ? "At least this many: the count is capped" : undefined}
           >
@@ -56,7 +63,7 @@ export function Filters({
   ...props
 }: FilterProps & { readonly handlers: readonly string[] | undefined }) {
   const { filter, onChange } = props;
-  const { status, work, error } = filter;
+  const { status, work, waiting, error } = filter;
   const isFiltered = Object.keys(filter).some((field) => field !== "status");
   const hint = handlers ? "Job id, error or input" : "Job id or error";
   return (
@@ -88,8 +95,20 @@ export function Filters({
       <button type="button" disabled={!isFiltered} onClick={() => onChange({ status })}>
         Clear
       </button>
+      {waiting !== undefined && (
+        <p class="active-filter">
+          <span class="quiet">Waiting</span> <strong>{waitingLabel(waiting)}</strong>
+          <button
+            type="button"
+            class="plain"
+            onClick={() => onChange({ ...filter, waiting: undefined })}
+          >
+            Show all queued
+          </button>
+        </p>
+      )}
       {error !== undefined && (
-        <p class="error-filter">
+        <p class="active-filter">
           <span class="quiet">Error</span> <code>{error || "No error message"}</code>
           <button
             type="button"

@@ -13,7 +13,7 @@ export interface ListState {
   readonly rounds?: number | undefined;
 }
 
-export const MAX_ROUNDS = 50;
+export const MAX_ROUNDS = 10;
 
 /** Unknown parameters stay in the filter, so that the server rejects a misspelled one. */
 export function parseListState(params: URLSearchParams): ListState {
@@ -34,7 +34,9 @@ export function formatListState({ filter, cursors = [], rounds = 1 }: ListState)
   return params;
 }
 
-export const isSearch = ({ search, error }: JobFilter): boolean => (search ?? error) !== undefined;
+/** Whether the server scans for matches, a bounded number of Jobs per request. */
+export const isSearch = ({ search, error, waiting }: JobFilter): boolean =>
+  (search ?? error ?? waiting) !== undefined;
 
 /**
  * The page that the URL names. A search is expensive, so its responses are reused until the user

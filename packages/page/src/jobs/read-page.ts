@@ -2,7 +2,7 @@ import type { JobLink, JobList, JobRow } from "@mesh/views";
 
 export const PAGE_SIZE = 50;
 /** A search asks the user before it sends more requests than this. */
-export const REQUESTS_PER_ROUND = 10;
+export const REQUESTS_PER_ROUND = 60;
 
 export const keyOf = ({ namespace, id }: JobLink): string => `${namespace}/${id}`;
 

@@ -48,19 +48,20 @@ export function SelectAll({ jobs, selection: { keys, set } }: Props) {
 }
 
 /** In a mixed selection, each button takes only the Jobs that it applies to. */
-export function SelectionActions({ jobs, selection }: Props) {
+export function SelectionActions(props: Props & { readonly hasQueue: boolean }) {
+  const { jobs, selection, hasQueue } = props;
   const selected = jobs.filter((job) => selection.keys.has(keyOf(job)));
   const failed = selected.filter(({ status }) => verbFor(status) === "retry");
   const unfinished = selected.filter(({ status }) => verbFor(status) === "cancel");
   return (
     <>
       {failed.length > 0 && (
-        <ActionButton kind="main" action={changeSelected("retry", failed)}>
+        <ActionButton kind="main" action={changeSelected("retry", failed, hasQueue)}>
           Retry {failed.length}
         </ActionButton>
       )}
       {unfinished.length > 0 && (
-        <ActionButton kind="danger" action={changeSelected("cancel", unfinished)}>
+        <ActionButton kind="danger" action={changeSelected("cancel", unfinished, hasQueue)}>
           Cancel {unfinished.length}
         </ActionButton>
       )}

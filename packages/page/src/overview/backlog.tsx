@@ -6,9 +6,17 @@ import { groupFilter } from "./groups.ts";
 const TONES = ["strong", "warning", "faint", "teal"];
 const toneAt = (index: number): string => `tone-${TONES[index] ?? "rest"}`;
 
-/** The queued Jobs of a cause's handler and group, which may include some with another cause. */
+/** These lie in the Job itself. The others hold back Jobs that are due. */
+const OWN_REASONS = ["delayed", "backoff", "snoozed", "debounced", "dependency"];
+
+function waitingOf({ reason, group }: BacklogCause): string | undefined {
+  if (reason === "unknown" || (reason === "ordered" && group === undefined)) return undefined;
+  return OWN_REASONS.includes(reason) ? reason : "due";
+}
+
+/** The queued Jobs of a cause. The filter cannot tell apart the causes that hold back due Jobs. */
 export const causeLink = (cause: BacklogCause, work = cause.work): string =>
-  to.jobList({ status: "pending", work, ...groupFilter(cause.group) });
+  to.jobList({ status: "pending", work, ...groupFilter(cause.group), waiting: waitingOf(cause) });
 
 /** Why the queued Jobs wait, in one line over a bar of each cause's share. */
 export function BacklogCard(props: {
@@ -42,9 +50,9 @@ export function BacklogCard(props: {
   );
 }
 
-/** One cause for each color, and the sum of all others. */
+/** One cause for each color, and the sum of all others, as in the server's summary. */
 function mainCauses(causes: readonly BacklogCause[]): readonly BacklogCause[] {
-  if (causes.length <= TONES.length + 1) return causes;
+  if (causes.length <= TONES.length) return causes;
   const count = causes.slice(TONES.length).reduce((sum, cause) => sum + cause.count, 0);
   const others = { reason: "unknown", count, text: `${formatCount(count)} for other reasons` };
   return [...causes.slice(0, TONES.length), others];

@@ -39,6 +39,12 @@ export function Totals(props: {
   );
 }
 
+/** Rounds down to three significant digits, as the server does in the backlog's causes. */
+function formatEstimate(count: number): string {
+  const unit = 10 ** Math.max(0, String(count).length - 3);
+  return `about ${formatCount(count - (count % unit))}`;
+}
+
 /** A table cell with a count that links to its Jobs. */
 export function CountCell(props: {
   readonly status: JobStatus;
@@ -53,8 +59,7 @@ export function CountCell(props: {
         <span class="quiet">0</span>
       ) : (
         <a class={status === "failed" ? "bad" : ""} href={to.jobList({ status, ...filter })}>
-          {isEstimate ? "about " : ""}
-          {formatCount(count)}
+          {isEstimate ? formatEstimate(count) : formatCount(count)}
         </a>
       )}
     </td>

@@ -56,7 +56,7 @@ export function JobView(props: {
   );
 }
 
-function Header({ job, about }: Props) {
+function Header({ job, about: { hasQueue = false } }: Props) {
   const { namespace, id, status, occurrenceAt } = job;
   return (
     <header class="row">
@@ -64,15 +64,15 @@ function Header({ job, about }: Props) {
       <Status of={status} />
       <div class="row push">
         {isUnfinished(job) ? (
-          <ActionButton kind="danger" action={cancel(job)}>
+          <ActionButton kind="danger" action={cancel(job, hasQueue)}>
             Cancel
           </ActionButton>
         ) : (
-          <ActionButton action={runAgain({ namespace, jobId: id, at: occurrenceAt })}>
+          <ActionButton action={runAgain({ namespace, jobId: id, at: occurrenceAt }, hasQueue)}>
             Run again
           </ActionButton>
         )}
-        {status === "failed" && about.hasQueue && <ActionButton kind="main" action={retry(job)} />}
+        {status === "failed" && hasQueue && <ActionButton kind="main" action={retry(job)} />}
       </div>
     </header>
   );
@@ -106,7 +106,7 @@ function Details({ job, about }: Props) {
               <Progress value={progress} />
             </Section>
           )}
-          <Attempts job={job} hasNodes={about.parts.includes("nodes")} />
+          <Attempts job={job} about={about} />
           {logs.length > 0 && <Logs logs={logs} droppedLogs={droppedLogs} />}
           {about.parts.includes("output") && lastStarted && <Output of={lastStarted} />}
           {job.why.length > 0 && (

@@ -73,6 +73,7 @@ function Results(
       </p>
     );
   }
+  const summary = partial && !page ? `${jobs.length} found so far…` : summaryOf(state, page, total);
   const isEmpty = page !== undefined && jobs.length === 0;
   return (
     <>
@@ -85,13 +86,11 @@ function Results(
       <div class="card job-list">
         <div class="list-bar">
           {!isReadOnly && <SelectAll jobs={selectable} selection={selection} />}
-          <strong role="status">
-            {selected > 0 ? `${selected} selected` : summaryOf(state, page, total)}
-          </strong>
+          <strong role="status">{selected > 0 ? `${selected} selected` : summary}</strong>
           <span class={`list-note ${error ? "bad" : "quiet"}`}>
             {error?.message ?? (isBehind ? "Updates paused" : "")}
           </span>
-          <SelectionActions jobs={selectable} selection={selection} />
+          <SelectionActions jobs={selectable} selection={selection} hasQueue={hasQueue} />
           {selected === 0 && page?.isLive === false && (
             <button type="button" title="A search does not update by itself" onClick={reloadAll}>
               Refresh

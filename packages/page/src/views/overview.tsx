@@ -12,7 +12,7 @@ import { HandlerBadges, Limits } from "../overview/handler-state.tsx";
 import { HandlerTable } from "../overview/handler-table.tsx";
 import { PauseButton, PauseList } from "../overview/pauses.tsx";
 
-const SHOWN_ERRORS = 3;
+const SHOWN_ERRORS = 8;
 
 /** The state of the whole queue, or of the handler in the parameter `work`. */
 export function OverviewView(props: {
