@@ -26,7 +26,7 @@ export const manage: Section = {
       table(["milliseconds for", ...header], rows),
       "",
       `${formatNumber(bench.history)} Jobs have just been enqueued or run, without a manual vacuum.`,
-      "The rare filters and the search match nothing; the next section has a filter that matches one old Job.",
+      "The search matches nothing; the next section has a filter that matches one old Job.",
     ];
   },
 };

@@ -3,16 +3,15 @@ import type { Target } from "../libraries/library.ts";
 import { openScheduler } from "../libraries/mesh.ts";
 import type { Sample } from "./stopwatch.ts";
 
-/** A filter that matches nothing is the worst case, because no full page ends its scan early. */
 export const QUERIES: Readonly<Record<string, (scheduler: Scheduler) => Promise<unknown>>> = {
   "`counts()`": (scheduler) => scheduler.counts(),
   "`jobs()`": (scheduler) => scheduler.jobs(),
   "pending Jobs": (scheduler) => scheduler.jobs({ status: "pending" }),
   "failed Jobs": (scheduler) => scheduler.jobs({ status: "failed" }),
-  "a rare status": (scheduler) => scheduler.jobs({ status: "cancelled" }),
-  "a rare handler": (scheduler) => scheduler.jobs({ work: "other" }),
-  "a rare namespace": (scheduler) => scheduler.jobs({ namespace: "other" }),
-  "a rare group": (scheduler) => scheduler.jobs({ group: "other" }),
+  "a status without Jobs": (scheduler) => scheduler.jobs({ status: "cancelled" }),
+  "a handler without Jobs": (scheduler) => scheduler.jobs({ work: "other" }),
+  "a namespace without Jobs": (scheduler) => scheduler.jobs({ namespace: "other" }),
+  "a group without Jobs": (scheduler) => scheduler.jobs({ group: "other" }),
   "a bounded search": (scheduler) => scheduler.jobs({ search: "other" }),
 };
 
