@@ -85,3 +85,14 @@ it("a large insert is analyzed after its commit, and never as an empty table", a
   await transaction.query("commit");
   await vi.waitFor(async () => expect((await statistics("jobs")).reltuples).toBe(2_000), 20_000);
 });
+
+it("the planner knows that a new backlog has no leases", async () => {
+  const { newPool, newScheduler, admin, schema } = postgresFixture();
+  const { scheduler } = newScheduler(newPool());
+  await scheduler.counts();
+  await admin.query(`alter table ${schema}.jobs set (autovacuum_enabled = off)`);
+  await scheduler.enqueueMany(Array.from({ length: 2_000 }, () => ({ work: "mail" as const })));
+  const text = `explain select * from ${schema}.jobs where lease_expires_at is not null`;
+  const plan = async () => JSON.stringify((await admin.query(text)).rows[0]);
+  await expect.poll(plan, { timeout: 20_000 }).toMatch(/jobs_leases.* rows=1 /);
+});

@@ -8,9 +8,9 @@ export interface Statistics {
   stop(): void;
 }
 
-/** One column is enough to count a table's rows. */
+/** One column counts the rows. Without statistics, the others would be taken for non-null. */
 const COLUMNS: Readonly<Record<string, string>> = {
-  jobs: "due_at",
+  jobs: "due_at, lease_expires_at, remote_state",
   schedules: "wake_at",
   ledger: "last_at",
   decisions: "at",

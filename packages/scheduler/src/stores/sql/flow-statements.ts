@@ -1,3 +1,4 @@
+import { INDEX_ORDER } from "../postgres/session.ts";
 import { type Columns, type Dialect, nameWithin } from "./builder.ts";
 import { JOB_COLUMNS, JOB_INSERT } from "./job-rows.ts";
 
@@ -185,7 +186,8 @@ export function flowStatements(dialect: Dialect) {
 
     leases: `select namespace, id, work, group_key as "groupKey", worker from ${jobs}
       where lease_expires_at is not null
-      order by work, lease_expires_at`,
+      order by work, lease_expires_at
+      ${INDEX_ORDER}`,
 
     workers: `select id, host, pid, works, concurrency,
         started_at as "startedAt", seen_at as "seenAt", expires_at as "expiresAt"
