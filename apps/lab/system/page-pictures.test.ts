@@ -40,7 +40,7 @@ inChromium("the documentation's screenshots", () => {
     expect((await stat(path)).size).toBeLessThan(MAX_BYTES);
   };
 
-  it("show the schedules and a failed run", async () => {
+  it("show the schedules", async () => {
     const service = await startPageService({ seed: writeShop, startsAt: MORNING, work: shopWork });
     onTestFinished(service.stop);
     const schedules = await open(service, "#/schedules", "did not run 14 times");
@@ -54,7 +54,7 @@ inChromium("the documentation's screenshots", () => {
     const overview = await open(service, "#/overview", "was declined");
     await overview.getByRole("figure").getByText("failed 300").waitFor({ timeout: 60_000 });
     await save(overview, "overview.png");
-    const jobs = await open(service, "#/jobs?status=failed", "charge-299");
+    const jobs = await open(service, "#/jobs?status=failed", "50 of 300");
     await jobs.getByRole("list", { name: "Failures by error" }).waitFor();
     await save(jobs, "jobs.png", 871);
     await save(
