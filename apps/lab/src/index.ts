@@ -1,3 +1,4 @@
+export { type Link, startLink } from "../../../scripts/link.ts";
 export { pushBusybox } from "./busybox-image.ts";
 export { type DockerEngine, startDockerEngine } from "./docker-engine.ts";
 export {
@@ -7,7 +8,6 @@ export {
   overlaps,
   watchEngine,
 } from "./engine-events.ts";
-export { type Link, startLink } from "./link.ts";
 export type { Container, LabNode } from "./node.ts";
 export { partition, rideOut } from "./outages.ts";
 export { type Postgres, startPostgres } from "./postgres.ts";
