@@ -9,7 +9,7 @@ import { query } from "./storage.ts";
 import type { Sample } from "./tasks/stopwatch.ts";
 import { type Assignment, TASK_PROGRAM, type Task, type Work } from "./tasks/task.ts";
 
-const TIMEOUT_MS = 600_000;
+export const TIMEOUT_MS = 600_000;
 
 export interface Bench extends Options {
   /** The executable of every measured process. */
@@ -22,12 +22,18 @@ export interface Section {
   readonly name: string;
   readonly title: string;
   readonly workloads: readonly string[];
+  /** The libraries that it can measure without any other. By default only Mesh. */
+  readonly libraries?: readonly string[];
+  /** The flags that repeat a measurement, apart from `--runs`. By default `--jobs`. */
+  flags?(bench: Bench): string;
   /** Measures the workloads that `bench` selects and returns lines of Markdown. */
   run(bench: Bench): Promise<readonly string[]>;
 }
 
 export interface Case {
   readonly name: string;
+  /** Limits the case to the first rounds. */
+  readonly rounds?: number;
   measure(): Promise<Sample>;
 }
 
@@ -45,7 +51,8 @@ export type Results = (name: string) => readonly Sample[];
 export async function interleave(cases: readonly Case[], rounds: number): Promise<Results> {
   const samples = new Map<string, Sample[]>(cases.map(({ name }) => [name, []]));
   for (let round = 1; round <= rounds; round += 1) {
-    for (const { name, measure } of round % 2 === 1 ? cases : cases.toReversed()) {
+    const due = cases.filter((one) => round <= (one.rounds ?? rounds));
+    for (const { name, measure } of round % 2 === 1 ? due : due.toReversed()) {
       process.stderr.write(`${round}/${rounds} ${name} `);
       const sample = await measure();
       console.error(JSON.stringify(sample));
@@ -65,15 +72,19 @@ export async function measureWork(bench: Bench, subject: Subject, work: Work): P
 }
 
 export function runTask(bench: Bench, subject: Subject, task: Task): Promise<Sample> {
+  const assignment = assign(bench, subject, task);
+  return runProgram(bench, [fileURLToPath(TASK_PROGRAM), JSON.stringify(assignment)]);
+}
+
+export function assign(bench: Bench, subject: Subject, task: Task): Assignment {
   const { meshFolder, peersFolder, profileFolder } = bench;
   const { name, location, library = "mesh" } = subject;
-  const isProfiled = library === "mesh" && profileFolder !== undefined;
-  const assignment: Assignment = {
+  const isProfiled = library.startsWith("mesh") && profileFolder !== undefined;
+  return {
     target: { library, location, meshFolder, peersFolder, settings: bench.settings[library] ?? {} },
     task,
     profileFile: isProfiled ? join(profileFolder, `${name}.${task.kind}.cpuprofile`) : undefined,
   };
-  return runProgram(bench, [fileURLToPath(TASK_PROGRAM), JSON.stringify(assignment)]);
 }
 
 /** Runs a program in a fresh process and returns the JSON on its last line of output. */

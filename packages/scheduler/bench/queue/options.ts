@@ -14,6 +14,11 @@ const FLAGS = {
   jobs: { type: "string", default: "40000" },
   history: { type: "string", default: "1000000" },
   runs: { type: "string", default: "3" },
+  "peer-runs": { type: "string" },
+  "round-trips": { type: "string" },
+  processes: { type: "string" },
+  window: { type: "string", default: "3" },
+  "warm-up": { type: "string", default: "1" },
   cutoff: { type: "string", default: "3" },
   set: { type: "string", multiple: true },
   "database-url": { type: "string" },
@@ -23,6 +28,11 @@ const FLAGS = {
   print: { type: "boolean" },
 } as const;
 
+const ROUND_TRIPS = "2,20";
+const PROCESSES = "1,4";
+/** Every process needs one of the 50 slots, and PostgreSQL limits the connections. */
+const MAX_PROCESSES = 10;
+
 export const USAGE = `Usage: npm run bench -w @mesh/scheduler -- [flags]
 
   --sections A,B        run these sections and keep the others on the page
@@ -31,6 +41,11 @@ export const USAGE = `Usage: npm run bench -w @mesh/scheduler -- [flags]
   --jobs N              Jobs per run (${FLAGS.jobs.default})
   --history N           Jobs kept in history and blocked-group (${FLAGS.history.default})
   --runs N              runs per figure (${FLAGS.runs.default})
+  --peer-runs N         fewer runs for the peers in the realistic section
+  --round-trips MS,MS * round trips to the database (${ROUND_TRIPS})
+  --processes N,N     * numbers of worker processes that share the slots (${PROCESSES})
+  --window SECONDS      measured time of a run with timed handlers (${FLAGS.window.default})
+  --warm-up SECONDS     time before that window (${FLAGS["warm-up"].default})
   --cutoff SECONDS      time for a peer to run a quarter of the Jobs (${FLAGS.cutoff.default})
   --set LIB.NAME=N    * override a setting, such as pg-boss.batchSize=500; repeatable
   --database-url URL    create the temporary databases on this PostgreSQL server
@@ -47,6 +62,11 @@ export interface Options {
   readonly jobs: number;
   readonly history: number;
   readonly runs: number;
+  readonly peerRuns: number;
+  readonly roundTripsMs: readonly number[];
+  readonly processCounts: readonly number[];
+  readonly windowSeconds: number;
+  readonly warmUpSeconds: number;
   readonly cutoffSeconds: number;
   readonly settings: Readonly<Record<string, Target["settings"]>>;
   readonly databaseUrl: string;
@@ -63,7 +83,8 @@ export function parseOptions(
   workloadsBySection: Readonly<Record<string, readonly string[]>>,
 ): Options {
   const { values } = parseArgs({ args, options: FLAGS });
-  const { workloads, libraries, set, mesh, peers, profile, print } = values;
+  const { workloads, libraries, set, mesh, peers, profile, print, processes } = values;
+  const roundTrips = values["round-trips"];
   const path = (value: string): string => resolve(environment.INIT_CWD ?? ".", value);
   const sections = choose("sections", values.sections, Object.keys(workloadsBySection));
   const available = sections.flatMap((name) => workloadsBySection[name] ?? []);
@@ -73,12 +94,23 @@ export function parseOptions(
   if (!existsSync(join(meshFolder, "packages/scheduler/dist/index.js"))) {
     throw new Error(`${meshFolder} has no built scheduler; run npm run build in a checkout`);
   }
+  const runs = positive("runs", values.runs);
+  const processCounts = positives("processes", processes ?? PROCESSES);
+  if (processCounts.some((count) => count > MAX_PROCESSES)) {
+    throw new Error(`--processes: "${processes}" is out of range; use 1 to ${MAX_PROCESSES}`);
+  }
+  const selections = [workloads, libraries, roundTrips, processes, set, mesh, profile, print];
   return {
     workloads: choose("workloads", workloads, available),
     libraries: choose("libraries", libraries, LIBRARY_NAMES),
     jobs: positive("jobs", values.jobs),
     history: positive("history", values.history),
-    runs: positive("runs", values.runs),
+    runs,
+    peerRuns: Math.min(runs, positive("peer-runs", values["peer-runs"] ?? values.runs)),
+    roundTripsMs: positives("round-trips", roundTrips ?? ROUND_TRIPS),
+    processCounts,
+    windowSeconds: seconds("window", values.window),
+    warmUpSeconds: seconds("warm-up", values["warm-up"]),
     cutoffSeconds: positive("cutoff", values.cutoff),
     settings: parseSettings(set ?? []),
     databaseUrl,
@@ -86,7 +118,7 @@ export function parseOptions(
     meshFolder,
     peersFolder: path(peers ?? join(ROOT, "packages/scheduler/node_modules/.bench")),
     profileFolder: profile === undefined ? undefined : path(profile),
-    writesPage: [workloads, libraries, set, mesh, profile, print].every((v) => v === undefined),
+    writesPage: selections.every((value) => value === undefined),
   };
 }
 
@@ -100,6 +132,15 @@ function choose(flag: string, list: string | undefined, allowed: readonly string
 function positive(flag: string, text: string): number {
   if (/^[1-9]\d*$/.test(text)) return Number(text);
   throw new Error(`--${flag}: "${text}" is not a positive integer`);
+}
+
+function positives(flag: string, list: string): number[] {
+  return [...new Set(list.split(",").map((text) => positive(flag, text)))];
+}
+
+function seconds(flag: string, text: string): number {
+  if (/^\d+(\.\d+)?$/.test(text) && Number(text) > 0) return Number(text);
+  throw new Error(`--${flag}: "${text}" is not a positive number of seconds`);
 }
 
 function parseSettings(overrides: readonly string[]): Options["settings"] {

@@ -14,6 +14,7 @@ import { dashboard } from "./sections/dashboard.ts";
 import { flow } from "./sections/flow.ts";
 import { manage } from "./sections/manage.ts";
 import { operations } from "./sections/operations.ts";
+import { realistic } from "./sections/realistic.ts";
 import { scale } from "./sections/scale.ts";
 import { sqlite } from "./sections/sqlite.ts";
 import { throughput } from "./sections/throughput.ts";
@@ -21,6 +22,7 @@ import { transactions } from "./sections/transactions.ts";
 import { checkPostgres } from "./storage.ts";
 
 const SECTIONS: readonly Section[] = [
+  realistic,
   throughput,
   transactions,
   scale,
@@ -40,17 +42,23 @@ async function main(args: string[], signal: AbortSignal): Promise<void> {
   }
   const catalog = Object.fromEntries(SECTIONS.map(({ name, workloads }) => [name, workloads]));
   const options = parseOptions(args, process.env, catalog);
-  const selected = (options.libraries.includes("mesh") ? SECTIONS : [throughput]).filter(
-    ({ workloads }) => workloads.some((name) => options.workloads.includes(name)),
+  const selected = SECTIONS.filter(
+    ({ workloads, libraries = ["mesh"] }) =>
+      workloads.some((name) => options.workloads.includes(name)) &&
+      libraries.some((name) => options.libraries.includes(name)),
   );
-  if (selected.length === 0) throw new Error("only Mesh runs these; add mesh to --libraries");
+  if (selected.length === 0)
+    throw new Error("these libraries cannot run these workloads; add mesh to --libraries");
   const bench: Bench = { ...options, signal, node: findNode(options.peersFolder) };
   const environment = describeEnvironment(bench, await checkPostgres(bench));
+  // Shortens the start of every measured process, which would otherwise strip types again.
+  process.env.NODE_COMPILE_CACHE = join(bench.peersFolder, "compile-cache");
   if (bench.profileFolder) mkdirSync(bench.profileFolder, { recursive: true });
 
   const titles = SECTIONS.map(({ title }) => title);
-  for (const { name, title, run } of selected) {
-    const flags = `--sections ${name} --jobs ${bench.jobs} --runs ${bench.runs}`;
+  for (const { name, title, run, flags: flagsOf } of selected) {
+    const sizes = flagsOf?.(bench) ?? `--jobs ${bench.jobs}`;
+    const flags = `--sections ${name} ${sizes} --runs ${bench.runs}`;
     const command = `Command: \`npm run bench -w @mesh/scheduler -- ${flags}\`.`;
     const body = [`## ${title}`, "", ...(await run(bench))].join("\n");
     console.log(`\n${body}\n\n${environment}\n`);

@@ -4,6 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import pg from "pg";
+import { type LinkProcess, startLinkProcess } from "../../../../scripts/link-process.ts";
 import type { Options } from "./options.ts";
 import { peerLoader } from "./peers.ts";
 
@@ -20,6 +21,66 @@ interface Redis {
   scanStream(options: { match: string; count: number }): AsyncIterable<string[]>;
   del(keys: string[]): Promise<number>;
   disconnect(): void;
+}
+
+/** The Jobs that a run starts with. Backlogs with the same key are equal. */
+export interface Backlog {
+  readonly key: string;
+  readonly kind: StorageKind;
+  seed(location: string): Promise<unknown>;
+}
+
+/** A location whose connections pass through a delaying proxy. */
+export interface Route extends Pick<LinkProcess, "requests"> {
+  readonly location: string;
+}
+
+/** What the runs of a section share, so that each takes little longer than its window. */
+export interface Fixtures {
+  /** Calls `use` with new storage. PostgreSQL is seeded once per key and then copied. */
+  withBacklog<T>(backlog: Backlog, use: (location: string) => Promise<T>): Promise<T>;
+  link(location: string, roundTripMs: number): Promise<Route>;
+}
+
+export async function withFixtures<T>(
+  options: Options,
+  use: (fixtures: Fixtures) => Promise<T>,
+): Promise<T> {
+  const templates = new Map<string, Storage>();
+  const links = new Map<string, LinkProcess>();
+  const templateOf = async ({ key, seed }: Backlog): Promise<string> => {
+    const existing = templates.get(key);
+    const template = existing ?? (await createStorage(options, "postgres"));
+    templates.set(key, template);
+    if (!existing) await seed(template.location);
+    return new URL(template.location).pathname.slice(1);
+  };
+  const fixtures: Fixtures = {
+    async withBacklog(backlog, run) {
+      const template = backlog.kind === "postgres" ? await templateOf(backlog) : undefined;
+      const { location, remove } = await createStorage(options, backlog.kind, template);
+      try {
+        if (template === undefined) await backlog.seed(location);
+        return await run(location);
+      } finally {
+        await remove();
+      }
+    },
+    async link(location, roundTripMs) {
+      const url = new URL(location);
+      const key = `${url.host} ${roundTripMs}`;
+      const link = links.get(key) ?? (await startLinkProcess(location, roundTripMs));
+      links.set(key, link);
+      url.host = new URL(link.url).host;
+      return { location: url.href, requests: link.requests };
+    },
+  };
+  try {
+    return await use(fixtures);
+  } finally {
+    for (const link of links.values()) await link.stop();
+    for (const template of templates.values()) await template.remove();
+  }
 }
 
 export async function withStorage<T>(
@@ -64,13 +125,17 @@ export function describeRedis(options: Options): Promise<string> {
   });
 }
 
-async function createStorage(options: Options, kind: StorageKind): Promise<Storage> {
+async function createStorage(
+  options: Options,
+  kind: StorageKind,
+  template = "default",
+): Promise<Storage> {
   const name = `mesh_bench_${randomBytes(4).toString("hex")}`;
   switch (kind) {
     case "postgres": {
       const url = new URL(options.databaseUrl);
       url.pathname = name;
-      await query(options.databaseUrl, `create database ${name}`);
+      await query(options.databaseUrl, `create database ${name} template ${template}`);
       // Dropping a database forces a checkpoint, so the next run inherits no pending writes.
       const drop = `drop database ${name} with (force)`;
       return { location: url.href, remove: () => query(options.databaseUrl, drop) };
@@ -86,7 +151,7 @@ async function createStorage(options: Options, kind: StorageKind): Promise<Stora
 
 function removeQueue(options: Options, name: string): Promise<void> {
   return withRedis(options, async (redis) => {
-    for await (const keys of redis.scanStream({ match: `bull:${name}:*`, count: 10_000 })) {
+    for await (const keys of redis.scanStream({ match: `bull:${name}[:-]*`, count: 10_000 })) {
       if (keys.length > 0) await redis.del(keys);
     }
   });

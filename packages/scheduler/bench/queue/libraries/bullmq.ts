@@ -1,34 +1,79 @@
 import { peerLoader, VERSIONS } from "../peers.ts";
-import { abort, type Job, type Library } from "./library.ts";
+import { abort, isPostgres, type Job, type Library, type Queue, type Setup } from "./library.ts";
 
 export const bullmq: Library = {
-  title: "BullMQ",
+  title: "BullMQ, Redis",
   storage: "redis",
   settings: { workers: 1, removeOnComplete: 0 },
-  describe: ({ workers, removeOnComplete }) =>
-    `${VERSIONS.bullmq} on Redis; one queue, ${workers} \`Worker\`; ` +
-    `${removeOnComplete ? "deletes" : "keeps"} finished Jobs`,
-  async open({ location, peersFolder, handlers, settings }) {
-    const { Queue, Worker } = peerLoader(peersFolder)("bullmq");
-    const [url, queueName] = location.split("#");
-    const connection = { url };
-    const queue = new Queue(queueName, { connection }).on("error", abort);
-    await queue.waitUntilReady();
-    const { workers = 1, removeOnComplete } = settings;
-    const retention = removeOnComplete ? { removeOnComplete: { count: 0 } } : {};
-    const dispatch = ({ name, data }: { name: string; data: Job["input"] }): unknown =>
-      handlers[name]?.(data);
-    return {
-      enqueue: ({ work, input }) => queue.add(work, input),
-      enqueueMany: (jobs) =>
-        queue.addBulk(jobs.map((job) => ({ name: job.work, data: job.input }))),
-      async start(concurrency) {
-        const options = { connection, concurrency: Math.ceil(concurrency / workers), ...retention };
-        for (let i = 0; i < workers; i += 1) {
-          new Worker(queueName, dispatch, options).on("error", abort);
-        }
-      },
-      isDrained: async () => (await queue.getJobCountByTypes("waiting", "active", "failed")) === 0,
-    };
-  },
+  supports: ({ groups }) => groups === undefined,
+  describe: (settings, use) => describe("Redis", settings, use?.isTimed),
+  open,
 };
+
+export const bullmqPostgres: Library = {
+  ...bullmq,
+  title: "BullMQ, PostgreSQL",
+  storage: "postgres",
+  describe: (settings, use) =>
+    describe("PostgreSQL, with a connection per slot", settings, use?.isTimed),
+};
+
+function describe(backend: string, settings: Library["settings"], isTimed = false): string {
+  const queues = isTimed ? "a queue per handler, `setGlobalConcurrency`" : "one queue";
+  return (
+    `${VERSIONS.bullmq} on ${backend}; ${queues}, ${settings.workers} \`Worker\`; ` +
+    `${settings.removeOnComplete ? "deletes" : "keeps"} finished Jobs`
+  );
+}
+
+async function open({ location, peersFolder, handlers, settings, load }: Setup): Promise<Queue> {
+  const { Queue, Worker, createPostgresBackend } = peerLoader(peersFolder)("bullmq");
+  const [url, prefix = "bench"] = location.split("#");
+  const backend = isPostgres(location) ? createPostgresBackend : undefined;
+  const connectionOf = (options: object): object =>
+    backend ? { connectionString: url, ...options } : { url };
+  // A limit applies to a whole queue, so each limited handler needs its own.
+  const nameOf = (work: string): string => (load.globalLimit ? `${prefix}-${work}` : prefix);
+  const queues = new Map();
+  const queueOf = (work: string) => {
+    const name = nameOf(work);
+    if (!queues.has(name)) {
+      const connection = connectionOf({ migrate: true });
+      queues.set(name, new Queue(name, { connection }, backend).on("error", abort));
+    }
+    return queues.get(name);
+  };
+  const works = Object.keys(handlers);
+  const [firstWork = ""] = works;
+  const queue = queueOf(firstWork);
+  await queue.waitUntilReady();
+
+  const { workers = 1, removeOnComplete } = settings;
+  const retention = removeOnComplete ? { removeOnComplete: { count: 0 } } : {};
+  const attempts = load.failEvery ? 2 : undefined;
+  const entryOf = ({ work: name, input: data, priority }: Job): object =>
+    priority || attempts ? { name, data, opts: { priority, attempts } } : { name, data };
+  const dispatch = (job: { name: string; data: Job["input"]; attemptsMade: number }): unknown =>
+    handlers[job.name]?.(job.data, job.attemptsMade + 1);
+  const startWorkers = (work: string, slots: number): void => {
+    const concurrency = Math.ceil(slots / workers);
+    const options = { connection: connectionOf({ max: concurrency }), concurrency, ...retention };
+    for (let i = 0; i < workers; i += 1) {
+      new Worker(nameOf(work), dispatch, options, backend).on("error", abort);
+    }
+  };
+  return {
+    enqueue: ({ work, input }) => queueOf(work).add(work, input),
+    async enqueueMany(jobs) {
+      if (!load.globalLimit) return queue.addBulk(jobs.map(entryOf));
+      for (const work of works) {
+        await queueOf(work).setGlobalConcurrency(load.globalLimit);
+        await queueOf(work).addBulk(jobs.filter((job) => job.work === work).map(entryOf));
+      }
+    },
+    async start(concurrency, { slotsByHandler = { [firstWork]: concurrency } } = {}) {
+      for (const [work, slots] of Object.entries(slotsByHandler)) startWorkers(work, slots);
+    },
+    isDrained: async () => (await queue.getJobCountByTypes("waiting", "active", "failed")) === 0,
+  };
+}

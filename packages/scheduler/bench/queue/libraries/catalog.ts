@@ -1,15 +1,17 @@
 import pg from "pg";
 import { handlersFor, type Load } from "../tasks/load.ts";
-import { bullmq } from "./bullmq.ts";
+import { bullmq, bullmqPostgres } from "./bullmq.ts";
 import { dbos } from "./dbos.ts";
 import { graphileWorker } from "./graphile-worker.ts";
 import { type Handler, isPostgres, type Library, type Queue, type Target } from "./library.ts";
-import { mesh } from "./mesh.ts";
+import { mesh, meshSqlite } from "./mesh.ts";
 import { pgBoss } from "./pg-boss.ts";
 
 const LIBRARIES = new Map<string, Library>([
   ["mesh", mesh],
+  ["mesh-sqlite", meshSqlite],
   ["bullmq", bullmq],
+  ["bullmq-postgres", bullmqPostgres],
   ["pg-boss", pgBoss],
   ["graphile-worker", graphileWorker],
   ["dbos", dbos],
@@ -27,6 +29,7 @@ export async function openQueue(target: Target, load: Load, handler?: Handler): 
   const handlers = handlersFor(load, handler);
   const observer = new pg.Pool({ connectionString: target.location, max: 1, idleTimeoutMillis: 0 });
   // Connect now: a slow first query would see completions stored after the clock was read.
-  if (isPostgres(target.location)) await observer.query("select");
+  // A timed load is measured in its handlers and needs no observer.
+  if (isPostgres(target.location) && !load.handlerMs) await observer.query("select");
   return libraryNamed(target.library).open({ ...target, load, handlers, observer });
 }

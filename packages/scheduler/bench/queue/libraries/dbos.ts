@@ -7,7 +7,6 @@ const NAME = "bench";
 export const dbos: Library = {
   title: "DBOS",
   storage: "postgres",
-  needsGroups: true,
   settings: { pollingMs: 1, poolSize: 30 },
   describe: ({ pollingMs, poolSize }) =>
     `${DBOS_VERSIONS["@dbos-inc/dbos-sdk"]}; a workflow without steps, \`partitionConcurrency\`, ` +

@@ -1,18 +1,29 @@
 import { peerLoader, VERSIONS } from "../peers.ts";
-import { abort, isEmpty, type Library } from "./library.ts";
+import { abort, isEmpty, type Job, type Library, PLANNED_FAILURE } from "./library.ts";
 
 export const graphileWorker: Library = {
   title: "graphile-worker",
   storage: "postgres",
-  settings: { localQueueSize: 2000, batchDelayMs: 0, refetchDelayMs: 50, poolSize: 10 },
-  describe: ({ localQueueSize, batchDelayMs, refetchDelayMs, poolSize }) =>
-    `${VERSIONS["graphile-worker"]}; \`localQueue.size: ${localQueueSize}\`, ` +
-    `\`completeJobBatchDelay: ${batchDelayMs}\`, a refetch delay of ${refetchDelayMs} ms, ` +
-    `${poolSize} connections; deletes finished Jobs`,
-  async open({ location, peersFolder, handlers, settings, observer }) {
+  settings: {
+    localQueueSize: 2000,
+    batchDelayMs: 0,
+    refetchDelayMs: 50,
+    poolSize: 10,
+    reservedPerSlot: 10,
+  },
+  supports: ({ globalLimit, groups }) => !globalLimit && (groups?.limit ?? 1) === 1,
+  describe: ({ localQueueSize, batchDelayMs, refetchDelayMs, poolSize, reservedPerSlot }, use) =>
+    use?.isTimed
+      ? `${VERSIONS["graphile-worker"]}; a local queue of ${reservedPerSlot} Jobs per slot, ` +
+        `batched completions and failures, ${poolSize} connections; for groups, named queues ` +
+        "without batching and a connection per slot; deletes finished Jobs"
+      : `${VERSIONS["graphile-worker"]}; \`localQueue.size: ${localQueueSize}\`, ` +
+        `\`completeJobBatchDelay: ${batchDelayMs}\`, a refetch delay of ${refetchDelayMs} ms, ` +
+        `${poolSize} connections; deletes finished Jobs`,
+  async open({ location, peersFolder, handlers, settings, observer, load }) {
     const { Logger, makeWorkerUtils, run } = peerLoader(peersFolder)("graphile-worker");
     const logger = new Logger(() => (level: string, message: string) => {
-      if (level === "error") abort(message);
+      if (level === "error" && !message.includes(PLANNED_FAILURE)) abort(message);
     });
     const { localQueueSize: size = 1, batchDelayMs, refetchDelayMs, poolSize } = settings;
     const shared = { connectionString: location, maxPoolSize: poolSize, logger };
@@ -24,14 +35,37 @@ export const graphileWorker: Library = {
       localQueue: refetchDelayMs ? { size, refetchDelay } : { size },
       completeJobBatchDelay: batchDelayMs,
     };
+    const timedWorker = (slots: number): object =>
+      // The local queue would take several Jobs of one named queue at once.
+      load.groups
+        ? { ...shared, maxPoolSize: slots + 1 }
+        : {
+            ...shared,
+            localQueue: { size: slots * (settings.reservedPerSlot ?? 1) },
+            completeJobBatchDelay: batchDelayMs,
+            failJobBatchDelay: batchDelayMs,
+          };
+    const tasks = Object.entries(handlers).map(([name, handler]) => [
+      name,
+      (input: Job["input"], { job }: { job: { attempts: number } }) => handler(input, job.attempts),
+    ]);
     return {
       enqueue: ({ work, input }) => producer.addJob(work, input),
       enqueueMany: (jobs) =>
-        producer.addJobs(jobs.map(({ work, input }) => ({ identifier: work, payload: input }))),
+        producer.addJobs(
+          jobs.map(({ work, input, priority, group }) => ({
+            identifier: work,
+            payload: input,
+            priority,
+            queueName: group,
+          })),
+        ),
       start: (concurrentJobs) =>
         run({
-          preset: { worker: { ...worker, concurrentJobs } },
-          taskList: handlers,
+          preset: {
+            worker: { ...(load.handlerMs ? timedWorker(concurrentJobs) : worker), concurrentJobs },
+          },
+          taskList: Object.fromEntries(tasks),
           noHandleSignals: true,
         }),
       isDrained: () => isEmpty(observer, "select from graphile_worker._private_jobs"),

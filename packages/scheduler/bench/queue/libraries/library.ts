@@ -4,10 +4,14 @@ export interface Job {
   readonly work: string;
   readonly input: { readonly index: number; readonly text: string };
   readonly group?: string;
+  readonly priority?: number;
 }
 
 /** The group, and the index in the input, of Jobs whose handler never returns. */
 export const BLOCKED = { group: "blocked", index: -1 } as const;
+
+/** The message of the errors that a workload throws on purpose. */
+export const PLANNED_FAILURE = "planned failure";
 
 /** The flow control that a workload uses. */
 export interface FlowLoad {
@@ -15,9 +19,25 @@ export interface FlowLoad {
   readonly groups?: { readonly count: number; readonly limit: number } | undefined;
   /** Adds handlers that have limits and no Jobs. */
   readonly hasIdleLimits?: boolean | undefined;
+  /** Each group runs its Jobs in the order of their enqueueing. */
+  readonly isOrdered?: boolean | undefined;
+  /** How many Jobs each handler may run at a time, over all processes. */
+  readonly globalLimit?: number | undefined;
+  /** One Job in this many fails its first attempt. */
+  readonly failEvery?: number | undefined;
+  /** How long a handler takes. Peers have other best settings for such Jobs than for no-ops. */
+  readonly handlerMs?: number | undefined;
 }
 
-export type Handler = (input: Job["input"]) => Promise<void>;
+/** `attempt` counts from 1. */
+export type Handler = (input: Job["input"], attempt?: number) => Promise<void>;
+
+export interface StartOptions {
+  /** The concurrency by handler, for a library whose handlers cannot share slots. */
+  readonly slotsByHandler?: Readonly<Record<string, number>>;
+  /** How many processes share the limits. */
+  readonly processes?: number;
+}
 
 /** Where a measured process finds its library and its data. */
 export interface Target {
@@ -40,20 +60,23 @@ export interface Setup extends Target {
 export interface Queue {
   enqueue(job: Job): Promise<unknown>;
   enqueueMany(jobs: readonly Job[]): Promise<unknown>;
-  start(concurrency: number): Promise<unknown>;
+  start(concurrency: number, options?: StartOptions): Promise<unknown>;
   /** Whether all `count` completions were stored when the call began. */
   isDrained(count: number): Promise<boolean>;
 }
 
 export interface Library {
   readonly title: string;
-  readonly storage: "postgres" | "redis";
-  /** It is compared only in workloads with groups. */
-  readonly needsGroups?: boolean;
+  readonly storage: "postgres" | "redis" | "sqlite";
   /** Tunable values, which `--set` overrides. */
   readonly settings: Target["settings"];
+  /** Whether it has the features that a load uses. Without this method it has all. */
+  supports?(load: FlowLoad): boolean;
   /** The configuration in words, for the results page. */
-  describe(settings: Target["settings"], load?: { readonly hasGroups: boolean }): string;
+  describe(
+    settings: Target["settings"],
+    use?: { readonly hasGroups?: boolean; readonly isTimed?: boolean },
+  ): string;
   open(setup: Setup): Promise<Queue>;
 }
 

@@ -1,13 +1,22 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { JobContext, JobHandlers, Scheduler, SchedulerOptions, Store } from "@mesh/scheduler";
+import type {
+  FlowLimits,
+  JobContext,
+  JobHandlers,
+  Scheduler,
+  SchedulerOptions,
+  Store,
+} from "@mesh/scheduler";
 import pg from "pg";
 import {
   BLOCKED,
+  type FlowLoad,
   isEmpty,
   isPostgres,
   type Job,
   type Library,
+  PLANNED_FAILURE,
   type Setup,
   type Target,
 } from "./library.ts";
@@ -29,13 +38,18 @@ export const mesh: Library = {
       work: workOf(setup),
       onEvent(event) {
         if (event.type === "job.succeeded") succeeded += 1;
-        else console.error(`${event.type}: ${event.message}`);
+        else if (!event.message.includes(PLANNED_FAILURE))
+          console.error(`${event.type}: ${event.message}`);
       },
     });
     const enqueue = (job: Job): Promise<unknown> => scheduler.enqueue(job);
+    const enqueueMany = (jobs: readonly Job[]): Promise<unknown> =>
+      scheduler.enqueueMany?.(jobs) ?? Promise.all(jobs.map(enqueue));
     return {
       enqueue,
-      enqueueMany: (jobs) => scheduler.enqueueMany?.(jobs) ?? Promise.all(jobs.map(enqueue)),
+      enqueueMany: setup.load.failEvery
+        ? (jobs) => enqueueMany(jobs.map((job) => ({ ...job, backoffLimit: 1 })))
+        : enqueueMany,
       start: (concurrency) => scheduler.start({ concurrency }),
       async isDrained(count) {
         // The query may scan every finished Job, so it only confirms what the events report.
@@ -51,6 +65,14 @@ export const mesh: Library = {
   },
 };
 
+export const meshSqlite: Library = {
+  ...mesh,
+  title: "Mesh, SQLite",
+  storage: "sqlite",
+  settings: {},
+  describe: () => "a file with default options, which sync every commit; keeps finished Jobs",
+};
+
 const IDLE_HANDLERS: JobHandlers = {
   limited: { concurrency: { global: 2, perGroup: 1 }, handler() {} },
   metered: { rateLimit: { starts: 10, perSeconds: 1 }, handler() {} },
@@ -58,14 +80,20 @@ const IDLE_HANDLERS: JobHandlers = {
 };
 
 /** A definition is a plain object: `defineWork` only infers its types. */
-function workOf({ handlers, load: { groups, hasIdleLimits } }: Setup): JobHandlers {
+function workOf({ handlers, load }: Setup): JobHandlers {
+  const limits = limitsOf(load);
   const work = Object.entries(handlers).map(([name, run]) => {
-    const handler = ({ input }: JobContext<Job["input"]>): Promise<void> =>
-      input.index === BLOCKED.index ? new Promise(() => {}) : run(input);
-    if (groups) return [name, { handler, concurrency: { perGroup: groups.limit } }];
-    return [name, hasIdleLimits ? { handler } : handler];
+    const handler = ({ input, attempt }: JobContext<Job["input"]>): Promise<void> =>
+      input.index === BLOCKED.index ? new Promise(() => {}) : run(input, attempt);
+    return [name, limits || load.hasIdleLimits ? { handler, ...limits } : handler];
   });
-  return { ...Object.fromEntries(work), ...(hasIdleLimits && IDLE_HANDLERS) };
+  return { ...Object.fromEntries(work), ...(load.hasIdleLimits && IDLE_HANDLERS) };
+}
+
+function limitsOf({ groups, isOrdered, globalLimit }: FlowLoad): FlowLimits | undefined {
+  if (isOrdered) return { ordered: true };
+  if (groups) return { concurrency: { perGroup: groups.limit } };
+  return globalLimit ? { concurrency: { global: globalLimit } } : undefined;
 }
 
 /** Returns a scheduler of the selected build, with its store migrated. */

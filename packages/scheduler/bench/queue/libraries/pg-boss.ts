@@ -1,14 +1,27 @@
 import { peerLoader, VERSIONS } from "../peers.ts";
 import { forEachIndex } from "../tasks/load.ts";
-import { abort, isEmpty, type Job, type Library } from "./library.ts";
+import { abort, isEmpty, type Job, type Library, type Queue, type Setup } from "./library.ts";
 
 const QUEUE = "bench";
 
 export const pgBoss: Library = {
   title: "pg-boss",
   storage: "postgres",
-  settings: { batchSize: 4000, groupBatchSize: 500, localConcurrency: 2, poolSize: 10 },
+  settings: {
+    batchSize: 4000,
+    groupBatchSize: 500,
+    localConcurrency: 2,
+    poolSize: 10,
+    reservedPerSlot: 10,
+  },
   describe(settings, load) {
+    if (load?.isTimed) {
+      return (
+        `${VERSIONS["pg-boss"]}; one queue, \`perJobResults\`, \`notifyWorker\` after every batch, ` +
+        `${settings.poolSize} connections; two fetchers reserve ${settings.reservedPerSlot} Jobs per slot; ` +
+        "for limits, one fetcher with `groupConcurrency` or `key_strict_fifo`; keeps finished Jobs"
+      );
+    }
     const { batchSize, localConcurrency } = fetchOptions(settings, load?.hasGroups === true);
     return (
       `${VERSIONS["pg-boss"]}; one queue, ${load?.hasGroups ? "`groupConcurrency`, " : ""}` +
@@ -17,13 +30,15 @@ export const pgBoss: Library = {
       "the batch handlers share the concurrency; keeps finished Jobs"
     );
   },
-  async open({ location, peersFolder, handlers, settings, observer, load: { groups } }) {
+  async open(setup) {
+    const { location, peersFolder, handlers, settings, observer, load } = setup;
+    const { groups } = load;
     const { PgBoss } = peerLoader(peersFolder)("pg-boss");
     const { batchSize, localConcurrency } = fetchOptions(settings, groups !== undefined);
     const { poolSize } = settings;
     const boss = new PgBoss({ connectionString: location, max: poolSize }).on("error", abort);
     await boss.start();
-    await boss.createQueue(QUEUE);
+    await boss.createQueue(QUEUE, load.isOrdered ? { policy: "key_strict_fifo" } : {});
     const options = {
       batchSize,
       ...(groups && { groupConcurrency: groups.limit }),
@@ -31,7 +46,7 @@ export const pgBoss: Library = {
       burstWhenBatchFull: true,
       pollingIntervalSeconds: 0.5,
     };
-    return {
+    const queue: Queue = {
       enqueue: (job) => boss.send(QUEUE, job),
       enqueueMany: (jobs) =>
         boss.insert(
@@ -51,8 +66,83 @@ export const pgBoss: Library = {
           `select from pgboss.job where name = '${QUEUE}' and state <> 'completed'`,
         ),
     };
+    return load.handlerMs ? { ...queue, ...timedOperations(boss, setup) } : queue;
   },
 };
+
+interface FetchedJob {
+  readonly id: string;
+  readonly data: Job;
+  readonly retryCount: number;
+}
+
+interface Boss {
+  insert(queue: string, jobs: readonly object[]): Promise<unknown>;
+  work(queue: string, options: object, run: (batch: FetchedJob[]) => unknown): Promise<string>;
+  notifyWorker(id: string): void;
+}
+
+/** A handler's limit becomes the limit of a group with the handler's name. */
+function timedOperations(
+  boss: Boss,
+  { handlers, settings, load }: Setup,
+): Pick<Queue, "enqueueMany" | "start"> {
+  const limit = load.globalLimit ?? load.groups?.limit;
+  const keyOf = ({ work, group = work }: Job): object | undefined => {
+    if (load.isOrdered) return { singletonKey: group };
+    return limit ? { group: { id: group } } : undefined;
+  };
+  return {
+    enqueueMany: (jobs) =>
+      boss.insert(
+        QUEUE,
+        jobs.map((data) => ({ data, priority: data.priority, ...keyOf(data) })),
+      ),
+    async start(concurrency, { processes = 1 } = {}) {
+      const inSlot = createSlots(concurrency);
+      const run = ({ id, data, retryCount }: FetchedJob): Promise<object> =>
+        inSlot(async () => handlers[data.work]?.(data.input, retryCount + 1)).then(
+          () => ({ id, status: "completed" }),
+          () => ({ id, status: "failed" }),
+        );
+      // A reserved Job counts against its limit, so a limited fetcher takes only what it can run.
+      const fetchers = limit ? 1 : 2;
+      const allowed = (limit ?? 0) * (load.groups?.count ?? Object.keys(handlers).length);
+      const options = {
+        batchSize: limit
+          ? Math.min(concurrency, Math.ceil(allowed / processes))
+          : Math.ceil((concurrency * (settings.reservedPerSlot ?? 1)) / fetchers),
+        ...(limit && !load.isOrdered && { groupConcurrency: limit }),
+        perJobResults: true,
+        pollingIntervalSeconds: 0.5,
+      };
+      for (let i = 0; i < fetchers; i += 1) {
+        const id: Promise<string> = boss.work(QUEUE, options, async (batch) => {
+          const results = await Promise.all(batch.map(run));
+          // Otherwise a batch that is not full is followed by the polling interval.
+          boss.notifyWorker(await id);
+          return results;
+        });
+        await id;
+      }
+    },
+  };
+}
+
+/** Returns a function that runs at most `count` actions at a time, first come, first served. */
+function createSlots(count: number): (action: () => Promise<void>) => Promise<void> {
+  const waiting: (() => void)[] = [];
+  let free = count;
+  return async (action) => {
+    if (free > 0) free -= 1;
+    else await new Promise<void>((resolve) => waiting.push(resolve));
+    await action().finally(() => {
+      const next = waiting.shift();
+      if (next) next();
+      else free += 1;
+    });
+  };
+}
 
 /** With groups, a second fetcher finds its batch short and then waits for the next poll. */
 function fetchOptions(

@@ -13,6 +13,8 @@ interface Row {
   readonly field?: string;
 }
 
+const LIBRARIES = ["mesh", "bullmq", "pg-boss", "graphile-worker"];
+
 /** Rows with the same `work` object share their runs. */
 const DRAIN: Row["work"] = { concurrency: 200 };
 
@@ -42,9 +44,9 @@ export const throughput: Section = {
   name: "throughput",
   title: "Throughput",
   workloads: ROWS.map(({ name }) => name),
+  libraries: LIBRARIES,
   async run(bench) {
-    const libraries = bench.libraries.filter((name) => !libraryNamed(name).needsGroups);
-    if (libraries.length === 0) throw new Error("DBOS runs only in the flow section, with mesh");
+    const libraries = bench.libraries.filter((name) => LIBRARIES.includes(name));
     const peers = libraries.filter((library) => library !== "mesh");
     if (peers.length > 0) install(bench.peersFolder, VERSIONS);
     const redis = peers.includes("bullmq") ? ["", await describeRedis(bench)] : [];

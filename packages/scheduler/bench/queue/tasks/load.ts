@@ -9,6 +9,8 @@ const TEXT = "x".repeat(175);
 export interface Load extends FlowLoad {
   readonly jobs: number;
   readonly handlers?: number | undefined;
+  /** How many priorities the Jobs cycle through. */
+  readonly priorities?: number | undefined;
   /** Puts all Jobs in the blocked group. */
   readonly isBlocked?: boolean | undefined;
 }
@@ -24,12 +26,13 @@ export interface Tally {
 
 export function jobAt(
   index: number,
-  { handlers = 1, groups, isBlocked }: Omit<Load, "jobs"> = {},
+  { handlers = 1, groups, priorities, isBlocked }: Omit<Load, "jobs"> = {},
 ): Job {
   const work = `work${index % handlers}`;
   const input = { index: isBlocked ? BLOCKED.index : index, text: TEXT };
   const group = isBlocked ? BLOCKED.group : groups && `tenant-${index % groups.count}`;
-  return group === undefined ? { work, input } : { work, input, group };
+  const job = group === undefined ? { work, input } : { work, input, group };
+  return priorities ? { ...job, priority: 1 + (index % priorities) } : job;
 }
 
 export function handlersFor(

@@ -1,6 +1,7 @@
 import { drainWatched, seedIncident, timeViews } from "./dashboard.ts";
 import { enqueueInBulk, produceOnSignal } from "./enqueue.ts";
 import { timeQueries } from "./queries.ts";
+import { serve } from "./serve.ts";
 import type { Sample } from "./stopwatch.ts";
 import type { Assignment } from "./task.ts";
 import { commitTransactions } from "./transactions.ts";
@@ -22,6 +23,8 @@ function perform({ task, ...rest }: Assignment): Promise<Sample> {
       return drainWatched(rest.target, task.jobs, task.isWatched);
     case "work":
       return work({ ...rest, task });
+    case "serve":
+      return serve({ ...rest, task });
     case "transactions":
       return commitTransactions({ ...rest, task });
   }

@@ -1,5 +1,6 @@
 import type { Target } from "../libraries/library.ts";
 import type { Load } from "./load.ts";
+import type { Serve } from "./serve.ts";
 
 export interface Work extends Load {
   readonly concurrency: number;
@@ -22,6 +23,7 @@ export type Task =
   | { readonly kind: "views"; readonly redact: readonly string[] }
   | { readonly kind: "watched"; readonly jobs: number; readonly isWatched: boolean }
   | ({ readonly kind: "work" } & Work)
+  | ({ readonly kind: "serve" } & Serve)
   | ({ readonly kind: "transactions" } & Transactions);
 
 export interface Assignment<T = Task> {

@@ -1,0 +1,91 @@
+// A worker process that runs until it is killed and reports its counters on request.
+import { on } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { openQueue } from "../libraries/catalog.ts";
+import { type Handler, PLANNED_FAILURE, type StartOptions } from "../libraries/library.ts";
+import { jobAt, type Load } from "./load.ts";
+import { type Sample, type Stop, startStopwatch } from "./stopwatch.ts";
+import type { Assignment } from "./task.ts";
+
+export interface Serve extends Load {
+  /** The slots of all processes together. */
+  readonly slots: number;
+  readonly processes: number;
+  readonly processIndex: number;
+}
+
+/** Every command is answered with a reading. `finish` saves the CPU profile, if there is one. */
+export type Command = "start" | "read" | "finish";
+
+/** Counters that only grow. Readings of several processes add up field by field. */
+export interface Reading {
+  readonly processes: number;
+  readonly clockMs: number;
+  /** The time in handlers, including those that are still running. */
+  readonly busyMs: number;
+  /** The handlers that have returned. */
+  readonly succeeded: number;
+}
+
+export async function serve({ target, task, profileFile }: Assignment<Serve>): Promise<Sample> {
+  process.on("disconnect", () => process.exit(1));
+  const { handler, read } = createMeter(task);
+  const queue = await openQueue(target, task, handler);
+  const commands = on(process, "message") as AsyncIterable<[Command]>;
+  process.send?.(read());
+  let stop: Stop | undefined;
+  for await (const [command] of commands) {
+    if (command === "start") {
+      if (profileFile) stop = await startStopwatch(profileFile);
+      const slots = ownSlots(task);
+      await queue.start(slots.length, startOptions(task, slots));
+    }
+    if (command === "finish") await stop?.(0);
+    process.send?.(read());
+  }
+  return {};
+}
+
+function createMeter({ handlerMs, failEvery }: Serve): { handler: Handler; read(): Reading } {
+  let running = 0;
+  let succeeded = 0;
+  let busyMs = 0;
+  let clockMs = performance.now();
+  const advance = (change: number): void => {
+    const now = performance.now();
+    busyMs += running * (now - clockMs);
+    clockMs = now;
+    running += change;
+  };
+  return {
+    async handler({ index }, attempt) {
+      if (handlerMs) {
+        advance(1);
+        await sleep(handlerMs);
+        advance(-1);
+      }
+      if (failEvery && index % failEvery === 0 && attempt === 1) throw new Error(PLANNED_FAILURE);
+      succeeded += 1;
+    },
+    read() {
+      advance(0);
+      return { processes: 1, clockMs, busyMs, succeeded };
+    },
+  };
+}
+
+/** Returns the numbers of this process's slots, which are dealt to the processes in turn. */
+function ownSlots({ slots, processes, processIndex }: Serve): number[] {
+  const all = Array.from({ length: slots }, (_, slot) => slot);
+  return all.filter((slot) => slot % processes === processIndex);
+}
+
+/** Gives each handler an equal run of slot numbers, which spreads it over the processes. */
+function startOptions(task: Serve, slots: readonly number[]): StartOptions {
+  const slotsByHandler: Record<string, number> = {};
+  for (const slot of slots) {
+    const { work } = jobAt(Math.floor((slot * (task.handlers ?? 1)) / task.slots), task);
+    slotsByHandler[work] = (slotsByHandler[work] ?? 0) + 1;
+  }
+  return { slotsByHandler, processes: task.processes };
+}

@@ -1,0 +1,115 @@
+// The benchmark's side of the long-running worker processes in tasks/serve.ts.
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isPostgres } from "./libraries/library.ts";
+import { assign, type Bench, runTask, type Subject, TIMEOUT_MS } from "./measure.ts";
+import { query } from "./storage.ts";
+import type { Load } from "./tasks/load.ts";
+import type { Command, Reading, Serve } from "./tasks/serve.ts";
+import { TASK_PROGRAM } from "./tasks/task.ts";
+
+export const SLOTS = 50;
+export const HANDLER_MS = 25;
+/** Covers the Jobs that run while other processes are still starting. */
+const SPARE_SECONDS = 1;
+
+export interface Workers {
+  /** Sends a command to every process and returns the sum of their readings. */
+  send(command: Command): Promise<Reading>;
+  /** Sends SIGKILL to every process and waits for it to exit. */
+  kill(): Promise<void>;
+}
+
+/** Returns the most Jobs that `slots` can run during the warm-up and `seconds` more. */
+export function jobsFor({ warmUpSeconds }: Bench, slots: number, seconds: number): number {
+  return Math.ceil(((warmUpSeconds + seconds + SPARE_SECONDS) * slots * 1000) / HANDLER_MS);
+}
+
+/** Enqueues a backlog from another process and leaves nothing for autovacuum to do. */
+export async function seed(bench: Bench, subject: Subject, load: Load): Promise<void> {
+  await runTask({ ...bench, profileFolder: undefined }, subject, { ...load, kind: "bulk" });
+  if (isPostgres(subject.location)) await query(subject.location, "vacuum analyze");
+}
+
+/** Calls `use` once every process is connected, and kills them afterwards. None has started. */
+export async function withWorkers<T>(
+  bench: Bench,
+  subject: Subject,
+  task: Omit<Serve, "processIndex">,
+  use: (workers: Workers) => Promise<T>,
+): Promise<T> {
+  const processes = Array.from({ length: task.processes }, (_, processIndex) =>
+    forkWorker(bench, subject, { ...task, processIndex }),
+  );
+  const kill = async (): Promise<void> => void (await Promise.all(processes.map((p) => p.kill())));
+  try {
+    await Promise.all(processes.map(({ ready }) => ready));
+    return await use({
+      send: async (command) => sum(await Promise.all(processes.map((p) => p.send(command)))),
+      kill,
+    });
+  } finally {
+    await kill();
+  }
+}
+
+/** Returns the rate and the mean number of busy slots between two readings. */
+export function ratesBetween(
+  before: Reading,
+  after: Reading,
+): { readonly perSecond: number; readonly busySlots: number } {
+  const elapsedMs = (after.clockMs - before.clockMs) / after.processes;
+  return {
+    perSecond: Math.round(((after.succeeded - before.succeeded) * 1000) / elapsedMs),
+    busySlots: Number(((after.busyMs - before.busyMs) / elapsedMs).toFixed(3)),
+  };
+}
+
+function forkWorker(
+  bench: Bench,
+  subject: Subject,
+  task: Serve,
+): Workers & { readonly ready: Promise<unknown> } {
+  const profiled = task.processIndex === 0 ? bench : { ...bench, profileFolder: undefined };
+  const assignment = assign(profiled, subject, { ...task, kind: "serve" });
+  const child = fork(TASK_PROGRAM, [JSON.stringify(assignment)], {
+    execPath: bench.node,
+    execArgv: [],
+    stdio: ["ignore", "ignore", "inherit", "ipc"],
+  });
+  const exited = once(child, "exit");
+  const reply = (): Promise<Reading> =>
+    Promise.race([
+      once(child, "message", { signal: bench.signal }).then(([reading]) => reading),
+      exited.then(([code, signal]) => {
+        throw new Error(`the measured process failed: ${signal ?? `exit code ${code}`}`);
+      }),
+      timeout(),
+    ]);
+  return {
+    ready: reply(),
+    send(command) {
+      if (child.connected) child.send(command);
+      return reply();
+    },
+    async kill() {
+      child.kill("SIGKILL");
+      await exited;
+    },
+  };
+}
+
+async function timeout(): Promise<never> {
+  await sleep(TIMEOUT_MS, undefined, { ref: false });
+  throw new Error(`the measured process did not reply within ${TIMEOUT_MS / 1000} s`);
+}
+
+function sum(readings: readonly Reading[]): Reading {
+  return readings.reduce((a, b) => ({
+    processes: a.processes + b.processes,
+    clockMs: a.clockMs + b.clockMs,
+    busyMs: a.busyMs + b.busyMs,
+    succeeded: a.succeeded + b.succeeded,
+  }));
+}
