@@ -42,6 +42,7 @@ beforeAll(() => {
     typeRoots: [join(project, "node_modules/@types")],
     strict: true,
     exactOptionalPropertyTypes: true,
+    experimentalDecorators: true,
   });
 }, 120_000);
 
