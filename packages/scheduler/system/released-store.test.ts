@@ -3,9 +3,12 @@ import pg from "pg";
 import { describe, onTestFinished } from "vitest";
 import { finishUpgradeSql, postgresStore } from "../src/postgres.ts";
 import { jobViewContract } from "../test/contracts/job-view.ts";
+import { releasedQueueContract } from "../test/contracts/released-queue.ts";
 import {
+  BASIC_STORES,
   fixture,
-  releasedStoreContract,
+  type ReleasedStore,
+  releasedBasicContract,
   type TestDatabase,
 } from "../test/contracts/released-store.ts";
 import { freshDatabase } from "./fresh-database.ts";
@@ -25,16 +28,17 @@ const SCHEMA = `
   order by 1`;
 
 /** The dump changes session settings, so it gets a connection outside the pool. */
-async function loadDump(connectionString: string) {
+async function loadDump(connectionString: string, folder: string) {
   const client = new pg.Client({ connectionString });
   await client.connect();
-  await client.query(readFileSync(fixture("postgres.sql"), "utf8")).finally(() => client.end());
+  const dump = readFileSync(fixture("postgres.sql", folder), "utf8");
+  await client.query(dump).finally(() => client.end());
 }
 
-describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)("a dump written by release e67ec33", () => {
+function storeIn(folder: string): ReleasedStore {
   const create = async (contents: "released" | "empty"): Promise<TestDatabase> => {
     const connectionString = await freshDatabase();
-    if (contents === "released") await loadDump(connectionString);
+    if (contents === "released") await loadDump(connectionString, folder);
     const pool = new pg.Pool({ connectionString });
     onTestFinished(() => pool.end());
     return {
@@ -45,6 +49,21 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)("a dump written by release 
       },
     };
   };
-  releasedStoreContract("postgres", create);
-  jobViewContract("postgres", create);
-});
+  return { kind: "postgres", folder, create };
+}
+
+describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL).each(BASIC_STORES)(
+  "the PostgreSQL dump of %s",
+  (folder) => {
+    const released = storeIn(folder);
+    releasedBasicContract(released);
+    jobViewContract(released.kind, released.create);
+  },
+);
+
+describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)(
+  "the PostgreSQL dump of 9348852, with queue data",
+  () => {
+    releasedQueueContract(storeIn("9348852"));
+  },
+);

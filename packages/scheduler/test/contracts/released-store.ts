@@ -3,13 +3,28 @@ import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Store, type WorkContext } from "../../src/index.ts";
 import { readStore, WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
 
-export const fixture = (name: string) => new URL(`../fixtures/e67ec33/${name}`, import.meta.url);
+/** The folders in which each release stored the scenario of `e67ec33/write.ts`. */
+export const BASIC_STORES = ["e67ec33", "9348852/basic"];
+
+export const fixture = (name: string, folder = "e67ec33") =>
+  new URL(`../fixtures/${folder}/${name}`, import.meta.url);
 
 export interface TestDatabase {
   store(now: () => number): Store;
   /** Tables, columns, indexes and applied migrations, from the catalog. */
   schema(): Promise<unknown[]>;
 }
+
+/** A fixture's store on one kind of database. */
+export interface ReleasedStore {
+  readonly kind: "sqlite" | "postgres";
+  readonly folder: string;
+  create(contents: "released" | "empty"): Promise<TestDatabase>;
+}
+
+/** What the release read from its own store, by key. */
+export const recordingOf = ({ kind, folder }: ReleasedStore) =>
+  JSON.parse(readFileSync(fixture(`${kind}.json`, folder), "utf8"));
 
 /** Wording may change between releases; the instants, ids and counts in an explanation may not. */
 const factsIn = (text: unknown) => String(text).match(/[\w-]*\d(?:[\w:+-]*\w)?/g) ?? [];
@@ -43,15 +58,13 @@ const DUE_AFTER_PAUSE = [
   "queue-202603021100 1",
 ];
 
-/** What must hold for a store that release e67ec33 wrote. */
-export function releasedStoreContract(
-  kind: "sqlite" | "postgres",
-  create: (contents: "released" | "empty") => Promise<TestDatabase>,
-) {
-  const recorded = JSON.parse(readFileSync(fixture(`${kind}.json`), "utf8"));
+/** What must hold for every store that a release wrote. `read` is the reader of its scenario. */
+export function releasedStoreContract(released: ReleasedStore, read: typeof readStore) {
+  const { create } = released;
+  const recorded = recordingOf(released);
 
   it("reads every record as the release did", async () => {
-    const found = await readStore((await create("released")).store(() => WRITTEN_AT));
+    const found = await read((await create("released")).store(() => WRITTEN_AT));
     expect(Object.keys(found).sort()).toEqual(Object.keys(recorded).sort());
     for (const key of Object.keys(recorded)) {
       if (key.startsWith("why ")) {
@@ -70,6 +83,26 @@ export function releasedStoreContract(
     const count = stored.filter(({ status }) => status === "failed").length;
     expect(await scheduler.retryMany({})).toEqual({ count });
   });
+
+  // An edit of a released migration reaches only new databases, so the two schemas would differ.
+  it("migrates to the schema of a new database: released migrations are unchanged", async () => {
+    const migrate = async (database: TestDatabase) => {
+      const store = database.store(() => WRITTEN_AT);
+      await store.open();
+      await store.close();
+      return database.schema();
+    };
+    const upgraded = await migrate(await create("released"));
+    expect(JSON.stringify(upgraded)).toContain("ledger");
+    expect(await migrate(await create("empty"))).toEqual(upgraded);
+  });
+}
+
+/** What must hold for the schedules and plain Jobs of `e67ec33/write.ts`. */
+export function releasedBasicContract(released: ReleasedStore) {
+  const { create } = released;
+  const recorded = recordingOf(released);
+  releasedStoreContract(released, readStore);
 
   it("runs unfinished Jobs once, and due occurrences when the pause ends", async () => {
     const store = (await create("released")).store(() => Date.parse("2026-03-02T12:00Z"));
@@ -112,17 +145,4 @@ export function releasedStoreContract(
     });
     expect(problems).toEqual([]);
   }, 60_000);
-
-  // An edit of a released migration reaches only new databases, so the two schemas would differ.
-  it("migrates to the schema of a new database: released migrations are unchanged", async () => {
-    const migrate = async (database: TestDatabase) => {
-      const store = database.store(() => WRITTEN_AT);
-      await store.open();
-      await store.close();
-      return database.schema();
-    };
-    const upgraded = await migrate(await create("released"));
-    expect(JSON.stringify(upgraded)).toContain("ledger");
-    expect(await migrate(await create("empty"))).toEqual(upgraded);
-  });
 }

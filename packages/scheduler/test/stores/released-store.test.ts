@@ -5,7 +5,14 @@ import { DatabaseSync } from "@photostructure/sqlite";
 import { describe, onTestFinished } from "vitest";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { jobViewContract } from "../contracts/job-view.ts";
-import { fixture, releasedStoreContract, type TestDatabase } from "../contracts/released-store.ts";
+import { releasedQueueContract } from "../contracts/released-queue.ts";
+import {
+  BASIC_STORES,
+  fixture,
+  type ReleasedStore,
+  releasedBasicContract,
+  type TestDatabase,
+} from "../contracts/released-store.ts";
 
 const SCHEMA = `
   select sql from sqlite_master where sql is not null and name not like 'sqlite_%'
@@ -19,14 +26,23 @@ function schemaOf(file: string) {
   return rows.map(({ sql }) => sql.match(/\w+|\S/g)?.join(" ")).sort();
 }
 
-describe("a SQLite file written by release e67ec33", () => {
+function storeIn(folder: string): ReleasedStore {
   const create = async (contents: "released" | "empty"): Promise<TestDatabase> => {
-    const folder = mkdtempSync(join(tmpdir(), "mesh-released-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const file = join(folder, "store.db");
-    if (contents === "released") copyFileSync(fixture("sqlite.db"), file);
+    const scratch = mkdtempSync(join(tmpdir(), "mesh-released-"));
+    onTestFinished(() => rmSync(scratch, { recursive: true }));
+    const file = join(scratch, "store.db");
+    if (contents === "released") copyFileSync(fixture("sqlite.db", folder), file);
     return { store: (now) => sqliteStore(file, { now }), schema: async () => schemaOf(file) };
   };
-  releasedStoreContract("sqlite", create);
-  jobViewContract("sqlite", create);
+  return { kind: "sqlite", folder, create };
+}
+
+describe.each(BASIC_STORES)("the SQLite file of %s", (folder) => {
+  const released = storeIn(folder);
+  releasedBasicContract(released);
+  jobViewContract(released.kind, released.create);
+});
+
+describe("the SQLite file of 9348852, with queue data", () => {
+  releasedQueueContract(storeIn("9348852"));
 });
