@@ -5,16 +5,17 @@ import { fixture, recordingOf } from "../test/fixtures/unpack.ts";
 import { releasedDataContract } from "../test/support/released-data-contract.ts";
 
 const { MESH_TEST_POSTGRES_URL: connectionString } = process.env;
+const releases = ["e67ec33", "9348852"] as const;
 
-describe.skipIf(!connectionString)("a PostgreSQL database of release e67ec33", () => {
-  releasedDataContract(recordingOf("e67ec33", "postgres"), async (now) => {
+describe.skipIf(!connectionString).each(releases)("a PostgreSQL dump of release %s", (release) => {
+  releasedDataContract(recordingOf(release, "postgres"), async (now) => {
     const schema = `released_${process.pid}`;
     const pool = new pg.Pool({ connectionString, max: 5 });
     onTestFinished(async () => {
       await pool.query(`drop schema if exists ${schema} cascade`);
       await pool.end();
     });
-    const dump = fixture("e67ec33", "postgres.sql").toString();
+    const dump = fixture(release, "postgres.sql").toString();
     await pool.query(`${dump.replaceAll("mesh_server", schema)}; reset all`);
     return postgresStore(pool, { schema, now });
   });

@@ -118,6 +118,8 @@ export function releasedDataContract(
 
   it("keeps deadlines, retry delays and TTLs", async () => {
     const { advance, host, jobOf } = await open();
+    // A stored lease of the scenario would end within these ten minutes.
+    await host.beat();
     await advance(10 * MINUTE);
     expect((await jobOf("deadline")).reason).toBe("deadlineExceeded");
     expect((await refusalOf(jobOf("expiring"))).status).toBe(404);

@@ -8,19 +8,22 @@ import { fixture, recordingOf, unpackServer } from "../fixtures/unpack.ts";
 import { temporaryFolder } from "../support/harness.ts";
 import { releasedDataContract } from "../support/released-data-contract.ts";
 
-describe.each(["938587e", "e67ec33"] as const)("a data folder of release %s", (release) => {
-  releasedDataContract(recordingOf(release), async (now) => {
-    const dataDir = unpackServer(release, temporaryFolder());
-    await upgradeDataFolder(dataDir, now());
-    return sqliteStore(openDataFolder(dataDir), { now });
-  });
-});
+describe.each(["938587e", "e67ec33", "9348852"] as const)(
+  "a data folder of release %s",
+  (release) => {
+    releasedDataContract(recordingOf(release), async (now) => {
+      const dataDir = unpackServer(release, temporaryFolder());
+      await upgradeDataFolder(dataDir, now());
+      return sqliteStore(openDataFolder(dataDir), { now });
+    });
+  },
+);
 
-describe("a backup of release e67ec33", () => {
-  releasedDataContract(recordingOf("e67ec33"), async (now) => {
+describe.each(["e67ec33", "9348852"] as const)("a backup of release %s", (release) => {
+  releasedDataContract(recordingOf(release), async (now) => {
     const dataDir = temporaryFolder();
     const backup = `${temporaryFolder()}/backup.db`;
-    writeFileSync(backup, fixture("e67ec33", "backup.db"));
+    writeFileSync(backup, fixture(release, "backup.db"));
     await restoreState({ dataDir, now }, { backup, catchUp: true });
     return sqliteStore(openDataFolder(dataDir), { now });
   });
