@@ -14,14 +14,14 @@ import { type ReleasedStore, recordingOf, releasedStoreContract } from "./releas
 
 /** The attempts that waited only for the dead worker. */
 const AFTER_LEASES = [
-  ...["ledger-acme-running 2", "ledger-acme-c 1", "ledger-acme-a 1", "ledger-acme-b 1"],
-  ...["render-running-1 2", "render-running-2 2", "render-c 1", "render-a 1", "render-b 1"],
-  ...["sync-acme-running 2", "sync-acme-normal 1", "sync-acme-low 1"],
-  ...["billing/sync-acme-running 2", "billing/sync-acme-low 1"],
-  ...["unique-running 2", "debounced-block 2", "debounced-successor 1"],
-  ...["order-running 2", "after-running 1"],
-  ...["ping-c 1", "ping-a 1", "ping-b 1"],
-];
+  ["ledger-acme-running 2", "ledger-acme-c 1", "ledger-acme-a 1", "ledger-acme-b 1"],
+  ["render-running-1 2", "render-running-2 2", "render-c 1", "render-a 1", "render-b 1"],
+  ["sync-acme-running 2", "sync-acme-normal 1", "sync-acme-low 1"],
+  ["billing/sync-acme-running 2", "billing/sync-acme-low 1"],
+  ["unique-running 2", "debounced-block 2", "debounced-successor 1"],
+  ["order-running 2", "after-running 1"],
+  ["ping-c 1", "ping-a 1", "ping-b 1"],
+].flat();
 
 /** The attempts that start later, by minute. */
 const TIMELINE = {
