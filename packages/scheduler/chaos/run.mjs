@@ -2,6 +2,7 @@
 // kills processes at random points while schedules, Jobs and operators are at work, and then reads
 // from the database whether every law was kept. The seed repeats the choices, not the timing. With
 // `--crashes 5` the PostgreSQL server crashes as well; it has to be one on this machine, for tests.
+// `--round-trip 3` is the latency between the processes and PostgreSQL in milliseconds; 0 is none.
 import { spawn } from "node:child_process";
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,6 +16,7 @@ import { chance } from "./random.mjs";
 import { crashServer, cutConnections, dropSchema, lockTable, openTables } from "./store.mjs";
 
 const { createBalance, wrongBalance } = await tsImport("./balance.ts", import.meta.url);
+const { startLinkProcess } = await tsImport("../../../scripts/link-process.ts", import.meta.url);
 
 const LEASE_SECONDS = 3;
 /** How long it may take until less is left to do than ever before. */
@@ -121,14 +123,16 @@ async function obstruct(place, processes, random) {
   processes.tell("read-only");
 }
 
-async function chaos(place, { seed, kills, crashes, folder }) {
+async function chaos(place, { seed, kills, crashes, roundTripMs, folder }) {
   const random = chance(seed);
   const journal = join(folder, "journal");
   writeFileSync(journal, "");
   const empty = await openTables(place);
   await createBalance(place, empty).finally(empty.end);
   const size = place.kind === "sqlite" ? 1 : 4;
-  const processes = crew({ place, journal, seed, size });
+  const isDelayed = place.kind === "postgres" && roundTripMs > 0;
+  const link = isDelayed ? await startLinkProcess(place.url, roundTripMs) : undefined;
+  const processes = crew({ place: { ...place, url: link?.url ?? place.url }, journal, seed, size });
   const strikes = kills + crashes;
   let obstructions = 0;
   for (let left = strikes, crashesLeft = crashes; left > 0; left -= 1) {
@@ -152,6 +156,7 @@ async function chaos(place, { seed, kills, crashes, folder }) {
   const restMs = Date.now() - calmAt;
   processes.tell("stop");
   await processes.end(15_000);
+  await link?.stop();
   const entries = readFileSync(journal, "utf8").trim().split("\n").map(JSON.parse);
   const broken = [
     ...processes.faults,
@@ -177,16 +182,17 @@ function readOptions() {
       seed: { type: "string", default: String(Date.now() % 100_000) },
       kills: { type: "string", default: "20" },
       crashes: { type: "string", default: "0" },
+      "round-trip": { type: "string", default: "3" },
       store: { type: "string" },
       url: { type: "string", default: process.env.MESH_TEST_POSTGRES_URL },
     },
   });
   const { store, url } = values;
-  const numbers = [values.seed, values.kills, values.crashes].map(Number);
+  const numbers = [values.seed, values.kills, values.crashes, values["round-trip"]].map(Number);
   if (!numbers.every((number) => Number.isInteger(number) && number >= 0)) {
-    throw new TypeError("--seed, --kills and --crashes are whole numbers");
+    throw new TypeError("--seed, --kills, --crashes and --round-trip are whole numbers");
   }
-  const [seed, kills, crashes] = numbers;
+  const [seed, kills, crashes, roundTripMs] = numbers;
   if (![undefined, "sqlite", "postgres"].includes(store)) {
     throw new TypeError(`--store is sqlite or postgres, found ${store}`);
   }
@@ -194,10 +200,10 @@ function readOptions() {
     throw new TypeError("--store postgres needs --url postgres://…");
   }
   const all = url === undefined ? ["sqlite"] : ["sqlite", "postgres"];
-  return { seed, kills, crashes, url, stores: store === undefined ? all : [store] };
+  return { seed, kills, crashes, roundTripMs, url, stores: store === undefined ? all : [store] };
 }
 
-const { seed, kills, crashes, url, stores } = readOptions();
+const { seed, kills, crashes, roundTripMs, url, stores } = readOptions();
 for (const kind of stores) {
   const folder = mkdtempSync(join(tmpdir(), "mesh-chaos-"));
   const place =
@@ -206,6 +212,7 @@ for (const kind of stores) {
       : { kind, url, schema: `chaos_${process.pid}` };
   const { broken, figures } = await chaos(place, {
     ...{ seed, kills, folder },
+    roundTripMs,
     crashes: kind === "postgres" ? crashes : 0,
   });
   const result = broken.length === 0 ? "every law kept" : `${broken.length} laws broken`;
