@@ -19,6 +19,10 @@ const FLAGS = {
   processes: { type: "string" },
   window: { type: "string", default: "3" },
   "warm-up": { type: "string", default: "1" },
+  "blocked-groups": { type: "string", default: "100000" },
+  delayed: { type: "string", default: "1000000" },
+  "seed-limit": { type: "string", default: "30" },
+  snapshot: { type: "string", default: "120" },
   cutoff: { type: "string", default: "3" },
   set: { type: "string", multiple: true },
   "database-url": { type: "string" },
@@ -42,10 +46,14 @@ export const USAGE = `Usage: npm run bench -w @mesh/scheduler -- [flags]
   --history N           Jobs kept in history and blocked-group (${FLAGS.history.default})
   --runs N              runs per figure (${FLAGS.runs.default})
   --peer-runs N         fewer runs for the peers in the realistic section
-  --round-trips MS,MS * round trips to the database (${ROUND_TRIPS})
+  --round-trips MS,MS * round trips to the database (${ROUND_TRIPS}); the stress section uses the first
   --processes N,N     * numbers of worker processes that share the slots (${PROCESSES})
   --window SECONDS      measured time of a run with timed handlers (${FLAGS.window.default})
   --warm-up SECONDS     time before that window (${FLAGS["warm-up"].default})
+  --blocked-groups N    groups that cannot run in the stress section (${FLAGS["blocked-groups"].default})
+  --delayed N           Jobs in delayed-jobs (${FLAGS.delayed.default})
+  --seed-limit SECONDS  time to pause groups or use up their rate limits (${FLAGS["seed-limit"].default})
+  --snapshot SECONDS    how long the stress section holds an old snapshot (${FLAGS.snapshot.default})
   --cutoff SECONDS      time for a peer to run a quarter of the Jobs (${FLAGS.cutoff.default})
   --set LIB.NAME=N    * override a setting, such as pg-boss.batchSize=500; repeatable
   --database-url URL    create the temporary databases on this PostgreSQL server
@@ -67,6 +75,10 @@ export interface Options {
   readonly processCounts: readonly number[];
   readonly windowSeconds: number;
   readonly warmUpSeconds: number;
+  readonly blockedGroups: number;
+  readonly delayedJobs: number;
+  readonly seedSeconds: number;
+  readonly snapshotSeconds: number;
   readonly cutoffSeconds: number;
   readonly settings: Readonly<Record<string, Target["settings"]>>;
   readonly databaseUrl: string;
@@ -111,6 +123,10 @@ export function parseOptions(
     processCounts,
     windowSeconds: seconds("window", values.window),
     warmUpSeconds: seconds("warm-up", values["warm-up"]),
+    blockedGroups: positive("blocked-groups", values["blocked-groups"]),
+    delayedJobs: positive("delayed", values.delayed),
+    seedSeconds: seconds("seed-limit", values["seed-limit"]),
+    snapshotSeconds: seconds("snapshot", values.snapshot),
     cutoffSeconds: positive("cutoff", values.cutoff),
     settings: parseSettings(set ?? []),
     databaseUrl,

@@ -17,12 +17,14 @@ import { operations } from "./sections/operations.ts";
 import { realistic } from "./sections/realistic.ts";
 import { scale } from "./sections/scale.ts";
 import { sqlite } from "./sections/sqlite.ts";
+import { stress } from "./sections/stress.ts";
 import { throughput } from "./sections/throughput.ts";
 import { transactions } from "./sections/transactions.ts";
 import { checkPostgres } from "./storage.ts";
 
 const SECTIONS: readonly Section[] = [
   realistic,
+  stress,
   throughput,
   transactions,
   scale,

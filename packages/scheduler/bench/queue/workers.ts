@@ -54,6 +54,17 @@ export async function withWorkers<T>(
   }
 }
 
+/** Calls `use` with a function that counts the succeeded Jobs, from a process that runs none. */
+export function withCounter<T>(
+  bench: Bench,
+  subject: Subject,
+  use: (count: () => Promise<number>) => Promise<T>,
+): Promise<T> {
+  return withWorkers(bench, subject, { jobs: 0, slots: 0, processes: 1 }, ({ send }) =>
+    use(async () => (await send("count")).stored),
+  );
+}
+
 /** Returns the rate and the mean number of busy slots between two readings. */
 export function ratesBetween(
   before: Reading,
@@ -111,5 +122,7 @@ function sum(readings: readonly Reading[]): Reading {
     clockMs: a.clockMs + b.clockMs,
     busyMs: a.busyMs + b.busyMs,
     succeeded: a.succeeded + b.succeeded,
+    stored: a.stored + b.stored,
+    refusals: a.refusals + b.refusals,
   }));
 }

@@ -74,6 +74,7 @@ async function open({ location, peersFolder, handlers, settings, load }: Setup):
     async start(concurrency, { slotsByHandler = { [firstWork]: concurrency } } = {}) {
       for (const [work, slots] of Object.entries(slotsByHandler)) startWorkers(work, slots);
     },
+    countSucceeded: () => queue.getCompletedCount(),
     isDrained: async () => (await queue.getJobCountByTypes("waiting", "active", "failed")) === 0,
   };
 }

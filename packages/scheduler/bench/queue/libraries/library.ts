@@ -23,6 +23,12 @@ export interface FlowLoad {
   readonly isOrdered?: boolean | undefined;
   /** How many Jobs each handler may run at a time, over all processes. */
   readonly globalLimit?: number | undefined;
+  /** Each group may start one Job a day. */
+  readonly isRateLimited?: boolean | undefined;
+  /** Adds handlers whose Jobs cannot run. Rate-limited ones may start one Job a day. */
+  readonly blockedHandlers?:
+    | { readonly count: number; readonly isRateLimited: boolean }
+    | undefined;
   /** One Job in this many fails its first attempt. */
   readonly failEvery?: number | undefined;
   /** How long a handler takes. Peers have other best settings for such Jobs than for no-ops. */
@@ -37,6 +43,8 @@ export interface StartOptions {
   readonly slotsByHandler?: Readonly<Record<string, number>>;
   /** How many processes share the limits. */
   readonly processes?: number;
+  /** Turns off the prefetching of Mesh. */
+  readonly prefetch?: false | undefined;
 }
 
 /** Where a measured process finds its library and its data. */
@@ -63,6 +71,10 @@ export interface Queue {
   start(concurrency: number, options?: StartOptions): Promise<unknown>;
   /** Whether all `count` completions were stored when the call began. */
   isDrained(count: number): Promise<boolean>;
+  /** Returns how many completions are stored. */
+  countSucceeded?(): Promise<number>;
+  /** Makes the pool's connections publish their statistics, which otherwise lag by seconds. */
+  flushStatistics?(): Promise<unknown>;
 }
 
 export interface Library {

@@ -22,9 +22,14 @@ import {
 } from "./library.ts";
 
 /** Older builds have no `enqueueMany`. */
-type AnyBuild = Pick<Scheduler, "enqueue" | "start"> & {
+type AnyBuild = Pick<Scheduler, "enqueue" | "start" | "counts"> & {
   enqueueMany?(jobs: readonly Job[]): Promise<unknown>;
 };
+
+const DAILY = { starts: 1, perSeconds: 86_400 };
+
+/** The open PostgreSQL connections of the stores in this process. */
+const connections = new Set<pg.PoolClient>();
 
 export const mesh: Library = {
   title: "Mesh",
@@ -50,7 +55,17 @@ export const mesh: Library = {
       enqueueMany: setup.load.failEvery
         ? (jobs) => enqueueMany(jobs.map((job) => ({ ...job, backoffLimit: 1 })))
         : enqueueMany,
-      start: (concurrency) => scheduler.start({ concurrency }),
+      start: (concurrency, { prefetch } = {}) =>
+        scheduler.start({ concurrency, ...(prefetch === false && { prefetch }) }),
+      async countSucceeded() {
+        const counts = Object.values(await scheduler.counts());
+        return counts.reduce((sum, { succeeded }) => sum + succeeded, 0);
+      },
+      // PostgreSQL 14 and earlier lack the function, and publish twice a second.
+      flushStatistics: () =>
+        Promise.allSettled(
+          [...connections].map((client) => client.query("select pg_stat_force_next_flush()")),
+        ),
       async isDrained(count) {
         // The query may scan every finished Job, so it only confirms what the events report.
         if (succeeded < count) return false;
@@ -80,17 +95,34 @@ const IDLE_HANDLERS: JobHandlers = {
 };
 
 /** A definition is a plain object: `defineWork` only infers its types. */
-function workOf({ handlers, load }: Setup): JobHandlers {
+export function workOf({ handlers, load }: Pick<Setup, "handlers" | "load">): JobHandlers {
   const limits = limitsOf(load);
   const work = Object.entries(handlers).map(([name, run]) => {
     const handler = ({ input, attempt }: JobContext<Job["input"]>): Promise<void> =>
       input.index === BLOCKED.index ? new Promise(() => {}) : run(input, attempt);
     return [name, limits || load.hasIdleLimits ? { handler, ...limits } : handler];
   });
+  const { count = 0, isRateLimited = false } = load.blockedHandlers ?? {};
+  for (let index = 0; index < count; index += 1) {
+    work.push([
+      blockedWork(index),
+      { handler: async () => {}, ...(isRateLimited && { rateLimit: DAILY }) },
+    ]);
+  }
   return { ...Object.fromEntries(work), ...(load.hasIdleLimits && IDLE_HANDLERS) };
 }
 
-function limitsOf({ groups, isOrdered, globalLimit }: FlowLoad): FlowLimits | undefined {
+export function blockedWork(index: number): string {
+  return `blocked${index}`;
+}
+
+function limitsOf({
+  groups,
+  isOrdered,
+  isRateLimited,
+  globalLimit,
+}: FlowLoad): FlowLimits | undefined {
+  if (isRateLimited) return { rateLimit: { ...DAILY, perGroup: true } };
   if (isOrdered) return { ordered: true };
   if (groups) return { concurrency: { perGroup: groups.limit } };
   return globalLimit ? { concurrency: { global: globalLimit } } : undefined;
@@ -115,6 +147,8 @@ async function openStore(target: Target, now?: () => number): Promise<Store> {
   }
   const { postgresStore } = await import(entryUrl(target, "postgres"));
   const pool = new pg.Pool({ connectionString: target.location, max: target.settings.poolSize });
+  pool.on("connect", (client) => connections.add(client));
+  pool.on("remove", (client) => connections.delete(client));
   return postgresStore(pool, { now });
 }
 

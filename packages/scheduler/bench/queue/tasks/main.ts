@@ -1,5 +1,6 @@
 import { drainWatched, seedIncident, timeViews } from "./dashboard.ts";
 import { enqueueInBulk, produceOnSignal } from "./enqueue.ts";
+import { seedExpired, seedObstacle } from "./obstacles.ts";
 import { timeQueries } from "./queries.ts";
 import { serve } from "./serve.ts";
 import type { Sample } from "./stopwatch.ts";
@@ -25,6 +26,10 @@ function perform({ task, ...rest }: Assignment): Promise<Sample> {
       return work({ ...rest, task });
     case "serve":
       return serve({ ...rest, task });
+    case "obstacle":
+      return seedObstacle(rest.target, task, task.obstacle);
+    case "expired":
+      return seedExpired(rest.target, task.jobs);
     case "transactions":
       return commitTransactions({ ...rest, task });
   }

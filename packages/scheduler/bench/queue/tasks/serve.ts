@@ -1,5 +1,6 @@
 // A worker process that runs until it is killed and reports its counters on request.
 import { on } from "node:events";
+import { openSync, writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { openQueue } from "../libraries/catalog.ts";
 import { type Handler, PLANNED_FAILURE, type StartOptions } from "../libraries/library.ts";
@@ -12,12 +13,18 @@ export interface Serve extends Load {
   readonly slots: number;
   readonly processes: number;
   readonly processIndex: number;
+  readonly prefetch?: StartOptions["prefetch"];
+  /** A file that gets one byte for every handler that returns, and so survives a kill. */
+  readonly journal?: string | undefined;
 }
 
-/** Every command is answered with a reading. `finish` saves the CPU profile, if there is one. */
-export type Command = "start" | "read" | "finish";
+/**
+ * Every command is answered with a reading. `flush` first publishes the statistics of the
+ * connections, `count` updates `stored`, and `finish` saves the CPU profile, if there is one.
+ */
+export type Command = "start" | "read" | "flush" | "count" | "finish";
 
-/** Counters that only grow. Readings of several processes add up field by field. */
+/** The counters of a process. Readings of several processes add up field by field. */
 export interface Reading {
   readonly processes: number;
   readonly clockMs: number;
@@ -25,6 +32,10 @@ export interface Reading {
   readonly busyMs: number;
   /** The handlers that have returned. */
   readonly succeeded: number;
+  /** The succeeded Jobs in the database at the last `count`. */
+  readonly stored: number;
+  /** The processes that did not start, because their build has no `prefetch` option. */
+  readonly refusals: number;
 }
 
 export async function serve({ target, task, profileFile }: Assignment<Serve>): Promise<Sample> {
@@ -32,21 +43,33 @@ export async function serve({ target, task, profileFile }: Assignment<Serve>): P
   const { handler, read } = createMeter(task);
   const queue = await openQueue(target, task, handler);
   const commands = on(process, "message") as AsyncIterable<[Command]>;
-  process.send?.(read());
+  let stored = 0;
+  let refusals = 0;
+  const reply = (): unknown => process.send?.({ ...read(), stored, refusals } satisfies Reading);
+  reply();
   let stop: Stop | undefined;
   for await (const [command] of commands) {
     if (command === "start") {
       if (profileFile) stop = await startStopwatch(profileFile);
       const slots = ownSlots(task);
-      await queue.start(slots.length, startOptions(task, slots));
+      await queue.start(slots.length, startOptions(task, slots)).catch((error) => {
+        if (task.prefetch === undefined || !String(error).includes("prefetch")) throw error;
+        refusals += 1;
+      });
     }
+    if (command === "flush") await queue.flushStatistics?.();
+    if (command === "count") stored = (await queue.countSucceeded?.()) ?? Number.NaN;
     if (command === "finish") await stop?.(0);
-    process.send?.(read());
+    reply();
   }
   return {};
 }
 
-function createMeter({ handlerMs, failEvery }: Serve): { handler: Handler; read(): Reading } {
+function createMeter({ handlerMs, failEvery, journal }: Serve): {
+  handler: Handler;
+  read(): Omit<Reading, "stored" | "refusals">;
+} {
+  const file = journal === undefined ? undefined : openSync(journal, "a");
   let running = 0;
   let succeeded = 0;
   let busyMs = 0;
@@ -66,6 +89,7 @@ function createMeter({ handlerMs, failEvery }: Serve): { handler: Handler; read(
       }
       if (failEvery && index % failEvery === 0 && attempt === 1) throw new Error(PLANNED_FAILURE);
       succeeded += 1;
+      if (file !== undefined) writeSync(file, ".");
     },
     read() {
       advance(0);
@@ -87,5 +111,5 @@ function startOptions(task: Serve, slots: readonly number[]): StartOptions {
     const { work } = jobAt(Math.floor((slot * (task.handlers ?? 1)) / task.slots), task);
     slotsByHandler[work] = (slotsByHandler[work] ?? 0) + 1;
   }
-  return { slotsByHandler, processes: task.processes };
+  return { slotsByHandler, processes: task.processes, prefetch: task.prefetch };
 }

@@ -1,5 +1,6 @@
 import type { Target } from "../libraries/library.ts";
 import type { Load } from "./load.ts";
+import type { Obstacle } from "./obstacles.ts";
 import type { Serve } from "./serve.ts";
 
 export interface Work extends Load {
@@ -19,7 +20,8 @@ export interface Transactions {
 export type Task =
   | ({ readonly kind: "bulk" | "produce" } & Load)
   | { readonly kind: "queries" }
-  | { readonly kind: "incident"; readonly jobs: number }
+  | ({ readonly kind: "obstacle"; readonly obstacle: Obstacle } & Load)
+  | { readonly kind: "incident" | "expired"; readonly jobs: number }
   | { readonly kind: "views"; readonly redact: readonly string[] }
   | { readonly kind: "watched"; readonly jobs: number; readonly isWatched: boolean }
   | ({ readonly kind: "work" } & Work)

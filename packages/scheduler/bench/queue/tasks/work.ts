@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import pg from "pg";
 import { openQueue } from "../libraries/catalog.ts";
 import { abort, isPostgres, type Queue } from "../libraries/library.ts";
+import { holdSnapshot } from "../snapshot.ts";
 import { enqueueOneByOne, forkProducer } from "./enqueue.ts";
 import { createTally, type Tally } from "./load.ts";
 import { type Sample, startStopwatch } from "./stopwatch.ts";
@@ -52,14 +52,6 @@ async function drainedAt(queue: Queue, count: number): Promise<number> {
     if (await queue.isDrained(count)) return checkedAt;
     await sleep(2);
   }
-}
-
-/** Prevents the removal of dead rows until this process exits, as a long report or dump does. */
-async function holdSnapshot(connectionString: string): Promise<void> {
-  const client = new pg.Client({ connectionString });
-  await client.connect();
-  await client.query("begin isolation level repeatable read");
-  await client.query("select pg_current_xact_id()");
 }
 
 function abortOnStall(tally: Tally, jobs: number): void {
