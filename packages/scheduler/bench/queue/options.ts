@@ -49,7 +49,7 @@ export const USAGE = `Usage: npm run bench -w @mesh/scheduler -- [flags]
   --round-trips MS,MS * round trips to the database (${ROUND_TRIPS}); the stress section uses the first
   --processes N,N     * numbers of worker processes that share the slots (${PROCESSES})
   --window SECONDS      measured time of a run with timed handlers (${FLAGS.window.default})
-  --warm-up SECONDS     time before that window (${FLAGS["warm-up"].default})
+  --warm-up SECONDS     time from the first handler to that window (${FLAGS["warm-up"].default})
   --blocked-groups N    groups that cannot run in the stress section (${FLAGS["blocked-groups"].default})
   --delayed N           Jobs in delayed-jobs (${FLAGS.delayed.default})
   --seed-limit SECONDS  time to pause groups or use up their rate limits (${FLAGS["seed-limit"].default})

@@ -13,6 +13,7 @@ export const SLOTS = 50;
 export const HANDLER_MS = 25;
 /** Covers the Jobs that run while other processes are still starting. */
 const SPARE_SECONDS = 1;
+const FIRST_JOB_TIMEOUT_MS = 3000;
 
 export interface Workers {
   /** Sends a command to every process and returns the sum of their readings. */
@@ -52,6 +53,20 @@ export async function withWorkers<T>(
   } finally {
     await kill();
   }
+}
+
+/** Starts the workers and waits out the warm-up, which begins with the first handler. */
+export async function warmUp(
+  { warmUpSeconds, signal }: Bench,
+  send: Workers["send"],
+): Promise<void> {
+  let { busyMs } = await send("start");
+  const deadline = performance.now() + FIRST_JOB_TIMEOUT_MS;
+  while (busyMs === 0 && performance.now() < deadline) {
+    await sleep(20, undefined, { signal });
+    ({ busyMs } = await send("read"));
+  }
+  await sleep(warmUpSeconds * 1000, undefined, { signal });
 }
 
 /** Calls `use` with a function that counts the succeeded Jobs, from a process that runs none. */

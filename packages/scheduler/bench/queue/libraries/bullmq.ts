@@ -4,7 +4,7 @@ import { abort, isPostgres, type Job, type Library, type Queue, type Setup } fro
 export const bullmq: Library = {
   title: "BullMQ, Redis",
   storage: "redis",
-  settings: { workers: 1, removeOnComplete: 0 },
+  settings: { workers: 1, removeOnComplete: 0, slotsPerWorker: 5 },
   supports: ({ groups }) => groups === undefined,
   describe: (settings, use) => describe("Redis", settings, use?.isTimed),
   open,
@@ -19,9 +19,11 @@ export const bullmqPostgres: Library = {
 };
 
 function describe(backend: string, settings: Library["settings"], isTimed = false): string {
-  const queues = isTimed ? "a queue per handler, `setGlobalConcurrency`" : "one queue";
+  const queues = isTimed
+    ? `a queue per handler, \`setGlobalConcurrency\`, a \`Worker\` per ${settings.slotsPerWorker} slots`
+    : `one queue, ${settings.workers} \`Worker\``;
   return (
-    `${VERSIONS.bullmq} on ${backend}; ${queues}, ${settings.workers} \`Worker\`; ` +
+    `${VERSIONS.bullmq} on ${backend}; ${queues}; ` +
     `${settings.removeOnComplete ? "deletes" : "keeps"} finished Jobs`
   );
 }
@@ -48,7 +50,7 @@ async function open({ location, peersFolder, handlers, settings, load }: Setup):
   const queue = queueOf(firstWork);
   await queue.waitUntilReady();
 
-  const { workers = 1, removeOnComplete } = settings;
+  const { workers = 1, slotsPerWorker = 1, removeOnComplete } = settings;
   const retention = removeOnComplete ? { removeOnComplete: { count: 0 } } : {};
   const attempts = load.failEvery ? 2 : undefined;
   const entryOf = ({ work: name, input: data, priority }: Job): object =>
@@ -56,9 +58,11 @@ async function open({ location, peersFolder, handlers, settings, load }: Setup):
   const dispatch = (job: { name: string; data: Job["input"]; attemptsMade: number }): unknown =>
     handlers[job.name]?.(job.data, job.attemptsMade + 1);
   const startWorkers = (work: string, slots: number): void => {
-    const concurrency = Math.ceil(slots / workers);
-    const options = { connection: connectionOf({ max: concurrency }), concurrency, ...retention };
-    for (let i = 0; i < workers; i += 1) {
+    // A `Worker` fills its free slots one round trip at a time, so several small ones are faster.
+    const size = load.handlerMs ? Math.max(1, slotsPerWorker) : Math.ceil(slots / workers);
+    for (let left = slots; left > 0; left -= size) {
+      const concurrency = Math.min(size, left);
+      const options = { connection: connectionOf({ max: concurrency }), concurrency, ...retention };
       new Worker(nameOf(work), dispatch, options, backend).on("error", abort);
     }
   };

@@ -6,7 +6,7 @@ import { formatNumber, median, table } from "../report.ts";
 import { describeRedis, type Fixtures, withFixtures } from "../storage.ts";
 import type { Load } from "../tasks/load.ts";
 import type { Sample } from "../tasks/stopwatch.ts";
-import { HANDLER_MS, jobsFor, ratesBetween, SLOTS, seed, withWorkers } from "../workers.ts";
+import { HANDLER_MS, jobsFor, ratesBetween, SLOTS, seed, warmUp, withWorkers } from "../workers.ts";
 
 const SQLITE = "mesh-sqlite";
 const LIBRARIES = ["mesh", "bullmq", "bullmq-postgres", "graphile-worker", "pg-boss", SQLITE];
@@ -142,8 +142,7 @@ function caseOf(
       library === SQLITE ? direct : (await fixtures.link(direct, setting.roundTripMs)).location;
     const task = { ...load, slots: SLOTS, processes: setting.processes };
     return withWorkers(bench, { name, library, location }, task, async ({ send }) => {
-      await send("start");
-      await sleep(bench.warmUpSeconds * 1000, undefined, { signal: bench.signal });
+      await warmUp(bench, send);
       const before = await send("read");
       await sleep(bench.windowSeconds * 1000, undefined, { signal: bench.signal });
       const after = await send("read");

@@ -28,6 +28,7 @@ import {
   ratesBetween,
   SLOTS,
   seed,
+  warmUp,
   withCounter,
   withWorkers,
 } from "../workers.ts";
@@ -414,8 +415,7 @@ function observe<T>(
           pagesPerJob: perJob(last.pages - first.pages, last.succeeded - first.succeeded),
         };
       };
-      await send("start");
-      await sleep(bench.warmUpSeconds * 1000, undefined, { signal: bench.signal });
+      await warmUp(bench, send);
       const result = await use(next, direct);
       await send("finish");
       return result;
