@@ -19,5 +19,5 @@ it("a SQLite file keeps every law, whenever its process is killed", () =>
   keepsLaws("--store", "sqlite"));
 
 it.skipIf(url === undefined)("PostgreSQL keeps every law, whoever is killed, itself included", () =>
-  keepsLaws("--store", "postgres", "--url", String(url), "--crashes", "2"),
+  keepsLaws("--store", "postgres", "--url", String(url), "--crashes", "2", "--round-trip", "0"),
 );
