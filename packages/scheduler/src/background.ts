@@ -1,5 +1,5 @@
 import { startResolver } from "./jobs/dependencies.ts";
-import { passTime, unknownWork } from "./jobs/maintenance.ts";
+import { applyDeadlines, applyRetention, unknownWork } from "./jobs/maintenance.ts";
 import type { SchedulerOptions } from "./options.ts";
 import type { Runtime } from "./runtime/context.ts";
 import { startLoop } from "./runtime/loop.ts";
@@ -59,14 +59,17 @@ export function startBackground(
     startLoop(runtime, scheduleDecider(runtime)),
   );
   const resolver = startResolver(runtime);
-  const times = startLoop(runtime, () => passTime(runtime));
+  const deadlines = startLoop(runtime, () => applyDeadlines(runtime));
+  const retention = startLoop(runtime, () => applyRetention(runtime));
   const unknown = startLoop(runtime, unknownWork(runtime, handlers));
   const endGauges = runtime.telemetry?.observe?.(runtime);
   return {
     worker,
     async stop(drainMs) {
       endGauges?.();
-      const loops = [...deciders, times, resolver, unknown].map((loop) => loop.stop());
+      const loops = [...deciders, deadlines, retention, resolver, unknown].map((loop) =>
+        loop.stop(),
+      );
       await withinGrace(
         Promise.all([...loops, worker.stop(drainMs)]),
         graceSeconds + drainMs / 1000,

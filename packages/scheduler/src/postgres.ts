@@ -5,6 +5,7 @@ import { batchWrites } from "./stores/postgres/batch-writes.ts";
 import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
 import { pooledCalls } from "./stores/postgres/calls.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
+import { postgresExpiry } from "./stores/postgres/expiry.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
 import { grantStatements, lockTable, migrationStatement } from "./stores/postgres/migration-sql.ts";
 import { dropPreviousRelease } from "./stores/postgres/migrations/004-queue.ts";
@@ -48,6 +49,7 @@ export function postgresStore(
     { ...database, now: now ?? database.now, close: () => database.close().then(caller.close) },
     {
       queue: queueStatements(database),
+      deleteExpired: postgresExpiry(database),
       insertWithin: caller.insertWithin,
       notifyAfter: caller.notifyAfter,
       checkOpen: (transaction) => checkOpen(database.within(transaction)),

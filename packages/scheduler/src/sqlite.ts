@@ -13,6 +13,7 @@ import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
 import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
+import { sqliteExpiry } from "./stores/sqlite/expiry.ts";
 import { openFiles } from "./stores/sqlite/file.ts";
 import { takeLock, usedByThisProcess } from "./stores/sqlite/lock.ts";
 import { QUEUE_STATEMENTS } from "./stores/sqlite/queue-statements.ts";
@@ -48,6 +49,7 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
   const { insert } = jobStatements(database);
   return sqlStore(database, {
     queue: QUEUE_STATEMENTS,
+    deleteExpired: sqliteExpiry(database),
     checkOpen: async (transaction) => checkInTransaction(transaction),
     notifyAfter: (transaction) => database.notify("jobs", database.within(transaction)),
     async insertWithin(transaction, jobs) {

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { JobEvent } from "@mesh/jobs";
-import { passTime } from "../jobs/maintenance.ts";
+import { applyDeadlines, applyRetention } from "../jobs/maintenance.ts";
 import type { WorkState } from "../jobs/record.ts";
 import { sendEvents } from "../jobs/transitions.ts";
 import { batched } from "../runtime/batcher.ts";
@@ -82,7 +82,11 @@ export function jobOperations(
     async purge(job) {
       await store.saveJobs([{ before: job, endsRun: true }]);
     },
-    maintain: () => passTime(runtime),
+    async maintain() {
+      const wakes = [await applyDeadlines(runtime), await applyRetention(runtime)];
+      const next = wakes.filter((at) => at !== undefined);
+      return next.length === 0 ? undefined : Math.min(...next);
+    },
   };
 }
 

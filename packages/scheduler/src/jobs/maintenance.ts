@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobRecord, JobWrite } from "../stores/records.ts";
 import { replayJob } from "./record.ts";
-import { sweepRetention } from "./retention.ts";
+import { type RetentionProgress, sweepRetention } from "./retention.ts";
 import { type Sending, sendEvents } from "./transitions.ts";
 import { advanceJob, expiryOf, isOver, removal } from "./writes.ts";
 
@@ -42,13 +42,64 @@ function expire(record: JobRecord, expiresAt: Instant, now: Instant): JobWrite {
   return { before: record, next: laterRecord(record, expiresAt) };
 }
 
-/** Jobs per pass, so that other passes get a turn. */
+/** Jobs per pass through the state machine, so that other passes get a turn. */
 const PAGE = 200;
+/** Jobs per call of a store that deletes them itself. */
+const DELETE_PAGE = 5_000;
+/** The least wait after a retention pass that was not full, so that expiries are batched. */
+const RETENTION_PAUSE_MS = 1_000;
 
 /** Applies deadlines and deletes expired Jobs. Returns when to run again. */
 export async function passTime(runtime: Runtime): Promise<number | undefined> {
   const { store } = runtime;
-  const due = await store.wakingJobs(PAGE);
+  const hasMoreDeadlines = await passDeadlines(runtime);
+  const now = store.now();
+  // Last, so that its failure delays no deadline.
+  const retention = await passRetention(runtime);
+  if (hasMoreDeadlines || retention === "more") return now;
+  const next = await store.nextWakeAt();
+  if (retention === "done" && (next === undefined || next > now)) return next;
+  // What is still expired is locked by another process.
+  return Math.min((await store.nextWakeAt("deadlines")) ?? Infinity, now + RETENTION_PAUSE_MS);
+}
+
+/** Applies a page of deadlines. Returns when to run again. */
+export async function applyDeadlines(runtime: Runtime): Promise<Instant | undefined> {
+  const { store } = runtime;
+  return (await passDeadlines(runtime)) ? store.now() : store.nextWakeAt("deadlines");
+}
+
+/** Deletes a page of what has expired. Returns when to run again, up to a second late. */
+export async function applyRetention(runtime: Runtime): Promise<Instant | undefined> {
+  const { store } = runtime;
+  const retention = await passRetention(runtime);
+  if (retention === "more") return store.now();
+  // The next wake may be a deadline, but finding the next expiry could read every deadline.
+  const next = retention === "busy" ? store.now() : await store.nextWakeAt();
+  return next === undefined ? undefined : Math.max(next, store.now() + RETENTION_PAUSE_MS);
+}
+
+/** Returns true if more may be due. */
+async function passDeadlines(runtime: Runtime): Promise<boolean> {
+  const due = await runtime.store.wakingJobs(PAGE, "deadlines");
+  await wakeJobs(runtime, due);
+  return due.length === PAGE;
+}
+
+async function passRetention(runtime: Runtime): Promise<RetentionProgress> {
+  const { store, retention } = runtime;
+  const keepMs = retention.jobSeconds * 1000;
+  const page = await store.deleteExpired?.({ keepMs, limit: DELETE_PAGE });
+  if (page?.isBusy) return "busy";
+  const due = page?.undecided ?? (await store.wakingJobs(PAGE, "expiries"));
+  await wakeJobs(runtime, due);
+  // The sweep waits for the end of a backlog, all of which it would otherwise read.
+  return (page?.hasMore ?? due.length === PAGE) ? "more" : sweepRetention(runtime);
+}
+
+/** Applies the deadline or the expiry of each Job, or corrects its wake time. */
+export async function wakeJobs(runtime: Runtime, due: readonly JobRecord[]): Promise<void> {
+  const { store } = runtime;
   const now = store.now();
   const sendings: Sending[] = [];
   const others: JobWrite[] = [];
@@ -61,9 +112,6 @@ export async function passTime(runtime: Runtime): Promise<number | undefined> {
   }
   await sendEvents(runtime, sendings);
   if (others.length > 0) await store.saveJobs(others);
-  // Last, so that its failure delays no deadline.
-  const isSweeping = await sweepRetention(runtime);
-  return isSweeping || due.length === PAGE ? now : store.nextWakeAt();
 }
 
 /** How long a Job may wait before it is asked whether any process knows its work. */

@@ -10,6 +10,9 @@ const MAX_INTERVAL_MS = 3_600_000;
 /** Another process may finish an old Job with other settings, so the scan restarts this often. */
 const RESCAN_MS = 24 * 3_600_000;
 
+/** Whether pages are left, another process is doing the same work, or nothing is left. */
+export type RetentionProgress = "more" | "busy" | "done";
+
 interface Progress {
   sweptAt: Instant | undefined;
   scanStartedAt: Instant;
@@ -20,9 +23,9 @@ const progressOf = new WeakMap<Runtime, Progress>();
 
 /**
  * Applies the current retention settings to one page of what was stored under longer ones, and to
- * schedules that are not being decided. Returns true if more pages are left.
+ * schedules that are not being decided.
  */
-export async function sweepRetention(runtime: Runtime): Promise<boolean> {
+export async function sweepRetention(runtime: Runtime): Promise<RetentionProgress> {
   const { store, keep, retention } = runtime;
   const now = store.now();
   const progress = progressOf.get(runtime) ?? {
@@ -33,21 +36,23 @@ export async function sweepRetention(runtime: Runtime): Promise<boolean> {
   progressOf.set(runtime, progress);
   const shortestMs = Math.min(retention.jobSeconds * 1000, keep.ledgerMs, keep.evidenceMs);
   const intervalMs = Math.max(MIN_INTERVAL_MS, Math.min(shortestMs / 10, MAX_INTERVAL_MS));
-  if (progress.sweptAt !== undefined && Math.abs(now - progress.sweptAt) < intervalMs) return false;
+  if (progress.sweptAt !== undefined && Math.abs(now - progress.sweptAt) < intervalMs)
+    return "done";
   if (Math.abs(now - progress.scanStartedAt) > RESCAN_MS) {
     progress.scanStartedAt = now;
     progress.after = undefined;
   }
-  const hasMore =
-    (await shortenExpiries(runtime, progress)) || (await store.pruneHistory?.(keep, PAGE)) === true;
-  if (!hasMore) progress.sweptAt = now;
-  return hasMore;
+  const shortening = await shortenExpiries(runtime, progress);
+  if (shortening !== "done") return shortening;
+  if (await store.pruneHistory?.(keep, PAGE)) return "more";
+  progress.sweptAt = now;
+  return "done";
 }
 
 async function shortenExpiries(
   { store, retention }: Runtime,
   progress: Progress,
-): Promise<boolean> {
+): Promise<RetentionProgress> {
   const query = { keepMs: retention.jobSeconds * 1000, after: progress.after, limit: PAGE };
   const records = (await store.longKeptJobs?.(query)) ?? [];
   const writes = records.flatMap((before): JobWrite[] => {
@@ -61,7 +66,9 @@ async function shortenExpiries(
       return [];
     }
   });
-  if (writes.length > 0) await store.saveJobs(writes);
+  // After a conflict, another replica is rewriting the same Jobs: let it go ahead.
+  if (writes.length > 0 && (await store.saveJobs(writes)).length < writes.length) return "busy";
   progress.after = records.at(-1) ?? progress.after;
-  return records.length === PAGE;
+  // A shortened Job may have expired already.
+  return records.length === PAGE || writes.length > 0 ? "more" : "done";
 }

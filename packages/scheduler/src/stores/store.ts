@@ -86,9 +86,23 @@ export interface Store {
   saveJobs(writes: readonly JobWrite[]): Promise<readonly JobKey[]>;
   /** Renews the leases of unchanged Jobs that are not locked, and returns their keys. */
   keepJobs(jobs: readonly JobRecord[], leaseMs: number): Promise<readonly JobKey[]>;
-  /** Jobs whose `wakeAt` has come, the earliest first. */
-  wakingJobs(limit: number): Promise<readonly JobRecord[]>;
-  nextWakeAt(): Promise<Instant | undefined>;
+  /**
+   * Jobs whose `wakeAt` has come, the earliest first. `only` asks for unfinished or for finished
+   * ones; a store may ignore it, here and in `nextWakeAt`.
+   */
+  wakingJobs(limit: number, only?: "deadlines" | "expiries"): Promise<readonly JobRecord[]>;
+  nextWakeAt(only?: "deadlines"): Promise<Instant | undefined>;
+  /**
+   * Deletes up to `limit` finished Jobs whose `wakeAt` has come, as `saveJobs` would. One that its
+   * own TTL, or else `keepMs`, keeps for longer is postponed instead.
+   */
+  deleteExpired?(query: { readonly keepMs: number; readonly limit: number }): Promise<{
+    /** Another process is deleting, so nothing was done. */
+    readonly isBusy: boolean;
+    readonly hasMore: boolean;
+    /** Jobs that were left unchanged for the caller, such as those that a worker still has. */
+    readonly undecided: readonly JobRecord[];
+  }>;
   /** Finished Jobs older than `keepMs` that may be stored with a longer retention, oldest first. */
   longKeptJobs?(query: {
     readonly keepMs: number;

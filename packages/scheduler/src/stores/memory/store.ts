@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { isHeldRun } from "../../schedules/held-runs.ts";
 import { withNames } from "../name-conflicts.ts";
 import { type News, notificationsOf } from "../notifications.ts";
@@ -68,6 +69,11 @@ const earliest = (instants: Iterable<Instant | undefined>): Instant | undefined 
 function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (news: News) => void) {
   const keyOf = ({ namespace, id }: JobRecord) => ({ namespace, id });
   const { flow, insertJobs, claimJobs, nextDueAt } = memoryFlow({ jobs, ...tables }, now, notify);
+  const jobsWith = (only?: "deadlines" | "expiries") =>
+    [...jobs.values()].filter(
+      ({ status }) =>
+        only === undefined || isTerminalJob(status as JobStatus) === (only === "expiries"),
+    );
   return {
     flow,
     monitor: memoryMonitor(jobs, flow, now),
@@ -110,8 +116,8 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (ne
       for (const job of kept) jobs.set(keyText(job), { ...job, dueAt: now() + leaseMs });
       return kept.map(keyOf);
     },
-    wakingJobs: async (limit) => dueBy(jobs.values(), now(), limit, ({ wakeAt }) => wakeAt),
-    nextWakeAt: async () => earliest([...jobs.values()].map(({ wakeAt }) => wakeAt)),
+    wakingJobs: async (limit, only) => dueBy(jobsWith(only), now(), limit, ({ wakeAt }) => wakeAt),
+    nextWakeAt: async (only) => earliest(jobsWith(only).map(({ wakeAt }) => wakeAt)),
     async waitingWorks() {
       const waiting = [...jobs.values()].filter(({ worker }) => worker === undefined);
       return [...new Set(waiting.map(({ work }) => work))].flatMap((work) => {

@@ -8,6 +8,7 @@ import { jobCounts } from "./migrations/006-job-counts.ts";
 import { jobData } from "./migrations/007-job-data.ts";
 import { scheduleKeys } from "./migrations/008-schedule-keys.ts";
 import { rollups } from "./migrations/009-rollups.ts";
+import { deadlines } from "./migrations/010-deadlines.ts";
 import { quote } from "./names.ts";
 
 /** Append only: a released migration never changes. Each is given the quoted schema name. */
@@ -21,6 +22,7 @@ const MIGRATIONS = [
   jobData,
   scheduleKeys,
   rollups,
+  deadlines,
 ];
 
 /** The migrations of the scheduler's tables in `schema`. */

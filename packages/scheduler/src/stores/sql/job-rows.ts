@@ -17,6 +17,10 @@ export const JOB_COLUMNS = `
 /** The condition for a Job that a worker holds, local or remote. */
 export const IS_HELD = "(j.lease_expires_at is not null or j.remote_state is not null)";
 
+export const IS_FINISHED = "status in ('succeeded', 'failed', 'cancelled')";
+/** Spelled as in the index `jobs_deadlines`: SQLite compares the text. */
+export const IS_UNFINISHED = "status not in ('succeeded', 'failed', 'cancelled')";
+
 /** The record of a row of the jobs table. */
 export function jobOf(row: Row): JobRecord {
   const remote = row.remote_state === "run" ? PLACED : row.remote_state === "stop" ? TO_STOP : null;

@@ -113,11 +113,6 @@ export function jobStatements(dialect: Dialect) {
         where work = handler.value and lease_expires_at is not null)) as at
       from ${handlers} handler`,
 
-    /** $1 is now, $2 the limit. */
-    waking: `select ${JOB_COLUMNS} from ${jobs} j where wake_at <= $1 order by wake_at limit $2`,
-
-    nextWake: `select min(wake_at) as at from ${jobs} where wake_at is not null`,
-
     /** Seeks from one handler to the next, so that it never reads a backlog. */
     waitingHandlers: `with recursive w(work) as (
         select min(work) from ${jobs} where due_at is not null and worker is null

@@ -33,10 +33,12 @@ import {
 import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { where } from "./lists.ts";
 import { type QueueStatements, queue } from "./queue.ts";
+import type { ExpiryDriver } from "./retention.ts";
 
 /** What each database does in its own way. */
 export interface JobDriver {
   readonly queue: QueueStatements;
+  readonly deleteExpired: ExpiryDriver;
   /** Inserts all Jobs or none in a caller's transaction, and wakes workers after its commit. */
   insertWithin(transaction: unknown, jobs: readonly JobRecord[]): Promise<readonly Row[]>;
   /** Rejects for a connection on which no transaction is open. */
@@ -91,7 +93,6 @@ export function jobMethods(database: Database, driver: JobDriver, flow: FlowStor
       of === "waiting"
         ? nextDueAt(works)
         : firstInstant(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
-    wakingJobs: async (limit) => (await run(sql.waking, [now(), limit])).map(jobOf),
     async listJobs({ namespace, only, since, after, limit }) {
       const jobs = database.table("jobs");
       // Each part has an index, and the limit keeps planners from reading by creation time instead.
@@ -108,7 +109,6 @@ export function jobMethods(database: Database, driver: JobDriver, flow: FlowStor
         order by created_at desc, id desc limit $${query.values.length + 1}`;
       return (await run(text, [...query.values, limit])).map(jobOf);
     },
-    nextWakeAt: async () => firstInstant(await run(sql.nextWake, [])),
     waitingWorks: async () =>
       (await run(sql.waitingHandlers, [])) as unknown as readonly WaitingWork[],
   } satisfies Partial<Store>;

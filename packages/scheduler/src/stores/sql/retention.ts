@@ -1,13 +1,42 @@
+import type { Instant } from "@mesh/input";
+import { INDEX_ORDER } from "../postgres/session.ts";
 import type { Store } from "../store.ts";
-import { type Dialect, indexedBy } from "./builder.ts";
+import { type Dialect, firstInstant, indexedBy } from "./builder.ts";
 import type { Database } from "./database.ts";
-import { IS_HELD, JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { IS_FINISHED, IS_HELD, IS_UNFINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 
-/** The store calls that apply retention settings to existing rows. */
-export function retentionMethods(database: Database): Pick<Store, "longKeptJobs" | "pruneHistory"> {
+type DeleteExpired = NonNullable<Store["deleteExpired"]>;
+
+/** A database's own `deleteExpired`. Returns undefined if it cannot read the page. */
+export type ExpiryDriver = (
+  query: Parameters<DeleteExpired>[0],
+  now: Instant,
+) => Promise<Awaited<ReturnType<DeleteExpired>> | undefined>;
+
+/** The size of a page that is left to the caller as a whole. */
+const UNDECIDED = 200;
+
+/** The store calls that find deadlines and expiries, and apply retention settings. */
+export function retentionMethods(
+  database: Database,
+  deletePage: ExpiryDriver,
+  saveJobs: Store["saveJobs"],
+) {
   const { run, now } = database;
   const sql = retentionStatements(database);
+  const wakingJobs: Store["wakingJobs"] = async (limit, only) =>
+    (await run(sql.waking[only ?? "all"], [now(), limit])).map(jobOf);
   return {
+    wakingJobs,
+    nextWakeAt: async (only) => firstInstant(await run(sql.nextWake[only ?? "all"], [])),
+    async deleteExpired(this: Store, query) {
+      // A caller's `{ ...store, saveJobs }` must see every deletion.
+      const page = this.saveJobs === saveJobs ? await deletePage(query, now()) : undefined;
+      if (page !== undefined) return page;
+      const limit = Math.min(query.limit, UNDECIDED);
+      const undecided = await wakingJobs(limit, "expiries");
+      return { isBusy: false, hasMore: undecided.length === limit, undecided };
+    },
     async longKeptJobs({ keepMs, after, limit }) {
       const { createdAt = Number.MIN_SAFE_INTEGER, namespace = "", id = "" } = after ?? {};
       const values = [now() - keepMs, keepMs, createdAt, namespace, id, limit];
@@ -20,7 +49,7 @@ export function retentionMethods(database: Database): Pick<Store, "longKeptJobs"
       await run(sql.expireRemovedSchedules, [ledgerMs]);
       return false;
     },
-  };
+  } satisfies Partial<Store>;
 }
 
 function retentionStatements({ table, skipLocked, isPostgres }: Dialect) {
@@ -28,12 +57,40 @@ function retentionStatements({ table, skipLocked, isPostgres }: Dialect) {
   const schedules = table("schedules");
   const ledger = table("ledger");
   const decisions = table("decisions");
+  const inIndexOrder = isPostgres ? INDEX_ORDER : "";
   return {
+    /** $1 is now, $2 the limit. */
+    waking: {
+      all: `select ${JOB_COLUMNS} from ${jobs} j where wake_at <= $1 order by wake_at limit $2`,
+
+      deadlines: `select ${JOB_COLUMNS}
+        from ${jobs} j ${indexedBy(isPostgres, "jobs_deadlines")}
+        where wake_at <= $1 and ${IS_UNFINISHED}
+        order by wake_at, created_at
+        limit $2 ${inIndexOrder}`,
+
+      expiries: `select ${JOB_COLUMNS}
+        from ${jobs} j ${indexedBy(isPostgres, "jobs_wake")}
+        where wake_at <= $1 and ${IS_FINISHED}
+        order by wake_at
+        limit $2 ${inIndexOrder}`,
+    },
+
+    nextWake: {
+      all: `select min(wake_at) as at from ${jobs} where wake_at is not null ${inIndexOrder}`,
+
+      deadlines: `select wake_at as at
+        from ${jobs} ${indexedBy(isPostgres, "jobs_deadlines")}
+        where wake_at is not null and ${IS_UNFINISHED}
+        order by wake_at, created_at
+        limit 1 ${inIndexOrder}`,
+    },
+
     /** $1 is the newest creation time, $2 the retention, $3 to $5 the cursor, $6 the limit. */
     listJobsPastRetention: `select ${JOB_COLUMNS}
       from ${jobs} j ${indexedBy(isPostgres, "jobs_newest")}
       where created_at <= $1 and created_at >= $3 and (created_at, namespace, id) > ($3, $4, $5)
-        and not ${IS_HELD} and status in ('succeeded', 'failed', 'cancelled')
+        and not ${IS_HELD} and ${IS_FINISHED}
         and wake_at > coalesce(ended_at, created_at) + $2
       order by created_at, namespace, id
       limit $6`,

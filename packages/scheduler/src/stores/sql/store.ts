@@ -30,6 +30,7 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     await closed;
   };
   const flow = sqlFlow(database, driver);
+  const jobs = jobMethods(database, driver, flow);
   const schedules = scheduleMethods(database);
   /** What a wrong clock has put off is still to be woken. */
   let isAhead = false;
@@ -52,11 +53,11 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     onNews: database.onNews,
     onWarning: (listener) => database.onWarning?.(listener) ?? (() => undefined),
     writers: database.writers,
-    ...jobMethods(database, driver, flow),
+    ...jobs,
     flow,
     jobData: sqlJobData(database, driver),
     ...assignmentMethods(database),
-    ...retentionMethods(database),
+    ...retentionMethods(database, driver.deleteExpired, jobs.saveJobs),
     ...schedules,
     monitor: sqlMonitor(database),
     manage: sqlManage(database),

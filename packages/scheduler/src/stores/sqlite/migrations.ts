@@ -8,6 +8,7 @@ import { jobCounts } from "./migrations/006-job-counts.ts";
 import { jobData } from "./migrations/007-job-data.ts";
 import { scheduleKeys } from "./migrations/008-schedule-keys.ts";
 import { rollups } from "./migrations/009-rollups.ts";
+import { deadlines } from "./migrations/010-deadlines.ts";
 
 /** Append only: a released migration never changes. */
 export const MIGRATIONS: readonly Migration[] = [
@@ -20,4 +21,5 @@ export const MIGRATIONS: readonly Migration[] = [
   jobData,
   scheduleKeys,
   rollups,
+  deadlines,
 ];

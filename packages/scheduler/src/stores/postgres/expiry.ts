@@ -1,0 +1,126 @@
+import type { Dialect } from "../sql/builder.ts";
+import type { Database } from "../sql/database.ts";
+import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
+import type { ExpiryDriver } from "../sql/retention.ts";
+import { sqlStateOf } from "./errors.ts";
+import { INDEX_ORDER } from "./session.ts";
+
+/** Large Jobs end a page early, so that it stays far below the statement timeout. */
+const PAGE_BYTES = 32_000_000;
+/** The most Jobs that a page returns for the state machine. */
+const UNDECIDED = 200;
+/** A data exception, or JSON that is nested too deeply. */
+const UNREADABLE = /^(22...|54001)$/;
+
+/** Deletes a page of expired Jobs in one statement, in one process at a time. */
+export function postgresExpiry(database: Database): ExpiryDriver {
+  const text = deleteExpiredStatement(database);
+  const lockName = `mesh-retention:${database.table("jobs")}`;
+  return async ({ keepMs, limit }, now) => {
+    try {
+      const rows = await database.run(text, [now, keepMs, limit, lockName]);
+      return {
+        isBusy: rows[0]?.is_locked === false,
+        hasMore: rows[0]?.has_more === true,
+        undecided: rows.filter(({ id }) => id !== null).map(jobOf),
+      };
+    } catch (error) {
+      // Before PostgreSQL 16, a statement cannot test whether text is JSON.
+      if (UNREADABLE.test(sqlStateOf(error))) return undefined;
+      throw error;
+    }
+  };
+}
+
+/**
+ * $1 is now, $2 the retention, $3 the limit, $4 the name of the lock. It has the effect of
+ * `expiryOf` and `removal` in jobs/writes.ts. Related rows are looked up for each deleted Job, in
+ * an order that only the intended index has, so that stale statistics cannot change the plan.
+ */
+function deleteExpiredStatement({ table }: Dialect): string {
+  const [jobs, ledger] = [table("jobs"), table("ledger")];
+  const [data, edges] = [table("job_data"), table("dependencies")];
+  return `with turn as materialized (
+      select pg_try_advisory_xact_lock(hashtextextended($4, 0)) as is_locked),
+    due as materialized (
+      select ctid, spec, history, run, schedule_uid, created_at, ended_at, ${IS_HELD} as is_held,
+        octet_length(spec) + coalesce(octet_length(history), 0)
+          + coalesce(octet_length(result), 0) as bytes
+      from ${jobs} j
+      where wake_at <= $1 and ${IS_FINISHED} and (select is_locked from turn)
+      order by wake_at
+      limit $3
+      for update skip locked),
+    parsed as materialized (
+      select ctid, created_at, ended_at, is_held,
+        case when strpos(spec, '"ttlSecondsAfterFinished"') > 0
+          then (${json("spec")} ->> 'ttlSecondsAfterFinished')::bigint * 1000 end as ttl_ms,
+        ${json("history")} -> 'job' as job,
+        case when schedule_uid is not null then ${json("run")} end as run
+      from (select *, sum(bytes) over (rows unbounded preceding) - bytes as start from due) sized
+      where start < ${PAGE_BYTES}),
+    page as materialized (
+      select *, case when not is_held
+        then coalesce(ended_at, (job ->> 'completedAt')::bigint) + coalesce(ttl_ms, $2) end
+          as expires_at
+      from parsed),
+    postponed as (
+      update ${jobs} j set wake_at = page.expires_at, version = version + 1
+      from page
+      where j.ctid = page.ctid and page.expires_at > $1),
+    deleted as (
+      delete from ${jobs} j
+      using page
+      where j.ctid = page.ctid and page.expires_at <= $1
+      returning j.namespace, j.id, j.status, j.schedule_uid, j.created_at, j.ended_at,
+        page.job, page.run),
+    deleted_data as (
+      delete from ${data}
+      where ctid = any(array(
+        select found.ctid from deleted d, lateral (
+          select ctid from ${data} where namespace = d.namespace and id = d.id offset 0) found))),
+    deleted_edges as (
+      delete from ${edges}
+      where ctid = any(array(
+        select found.ctid from deleted d, lateral (
+          select ctid from ${edges}
+          where namespace = d.namespace and id between d.id and d.id
+          order by id) found))
+      returning 1),
+    settled_edges as (
+      update ${edges} e
+      set state = case d.status when 'failed' then 'expired' else d.status end
+      from deleted d, lateral (
+        select ctid, state from ${edges}
+        where namespace = d.namespace and after_id = d.id
+        order by state) found
+      where e.ctid = found.ctid and found.state in ('new', 'watched')
+        -- A statement changes a row once, so an edge between two deleted Jobs must be deleted first.
+        and (select count(*) from deleted_edges) >= 0),
+    final_results as (
+      update ${ledger} l
+      set final_status = d.status,
+        final_exit_code = case when d.ended_at is null
+          then (d.job ->> 'lastExitCode')::bigint else 0 end
+      from deleted d, lateral (
+        select ctid from ${ledger}
+        where schedule_uid = d.schedule_uid
+          and last_at = coalesce(
+            (d.run ->> 'scheduledAt')::bigint, (d.job ->> 'createdAt')::bigint, d.created_at)
+          and origin between d.run ->> 'origin' and d.run ->> 'origin'
+        order by origin) found
+      where l.ctid = found.ctid and d.schedule_uid is not null)
+    select turn.is_locked, ${JOB_COLUMNS},
+      (select count(*) = $3 or sum(bytes) > ${PAGE_BYTES} from due)
+        or (select count(*) > ${UNDECIDED} from page where expires_at is null) as has_more
+    from turn
+    left join ${jobs} j
+      on j.ctid = any(array(select ctid from page where expires_at is null limit ${UNDECIDED}))
+    ${INDEX_ORDER}`;
+}
+
+/**
+ * PostgreSQL rejects the escapes of NUL and of lone surrogates. No field that is read here has such
+ * an escape, so each becomes a harmless one; after an escaped backslash only a letter changes.
+ */
+const json = (column: string): string => String.raw`replace(${column}, E'\\u', E'\\n')::json`;

@@ -1,0 +1,13 @@
+import type { PostgresMigration } from "../migration-sql.ts";
+
+/** Indexes the deadlines of unfinished Jobs apart from the expiries of finished ones. */
+export const deadlines = (schema: string): PostgresMigration => ({
+  isCompatible: true,
+  marker: "jobs_deadlines",
+  locks: ["jobs"],
+  statements: [
+    // With the second column, a query can ask for an order that `jobs_wake` does not have.
+    `create index jobs_deadlines on ${schema}.jobs (wake_at, created_at)
+      where wake_at is not null and status not in ('succeeded', 'failed', 'cancelled')`,
+  ],
+});

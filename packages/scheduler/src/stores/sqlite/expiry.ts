@@ -1,0 +1,90 @@
+import { performance } from "node:perf_hooks";
+import type { JobRecord } from "../records.ts";
+import type { Row } from "../sql/builder.ts";
+import type { Database } from "../sql/database.ts";
+import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
+import type { ExpiryDriver } from "../sql/retention.ts";
+
+/** Statements block the event loop, so a page is made of small batches and ends after this time. */
+const PAGE_MS = 10;
+const BATCH = 100;
+
+/** Deletes a page of expired Jobs in one transaction. */
+export function sqliteExpiry({ transact }: Database): ExpiryDriver {
+  return ({ keepMs, limit }, now) =>
+    transact(async (run) => {
+      const endAt = performance.now() + PAGE_MS;
+      let undecided: readonly JobRecord[] = [];
+      let hasMore = true;
+      let left = limit;
+      do {
+        const size = Math.min(BATCH, left);
+        const due = await run(LIST_DUE, [now, keepMs, size]);
+        const known = due.filter((row) => row.expires_at !== null);
+        const expired = known.filter((row) => (row.expires_at as number) <= now);
+        const postponed = known.filter((row) => (row.expires_at as number) > now);
+        for (const row of postponed) await run(POSTPONE, [row.expires_at, row.rowid]);
+        if (expired.length > 0) for (const text of DELETE) await run(text, [rowids(expired)]);
+        if (known.length < due.length) {
+          const others = due.filter((row) => row.expires_at === null);
+          undecided = (await run(LOAD, [rowids(others)])).map(jobOf);
+        }
+        hasMore = due.length === size;
+        left -= size;
+      } while (hasMore && left > 0 && undecided.length === 0 && performance.now() < endAt);
+      return { isBusy: false, hasMore, undecided };
+    });
+}
+
+const rowids = (rows: readonly Row[]): string => JSON.stringify(rows.map(({ rowid }) => rowid));
+
+/** `expiryOf` in jobs/writes.ts, or null. $1 is now, $2 the retention, $3 the limit. */
+const LIST_DUE = `select rowid as rowid,
+    case when not ${IS_HELD} and json_valid(spec)
+      and (history is null or json_valid(history)) and (run is null or json_valid(run))
+    then coalesce(ended_at, json_extract(history, '$.job.completedAt'))
+      + coalesce(json_extract(spec, '$.ttlSecondsAfterFinished') * 1000, $2) end as expires_at
+  from mesh_jobs j indexed by mesh_jobs_wake
+  where wake_at <= $1 and ${IS_FINISHED}
+  order by wake_at
+  limit $3`;
+
+const POSTPONE = "update mesh_jobs set wake_at = $1, version = version + 1 where rowid = $2";
+
+/** The Jobs whose rowids are in the JSON array $1. A cross join fixes the order of the tables. */
+const JOBS = "json_each($1) page cross join mesh_jobs j on j.rowid = page.value";
+
+const LOAD = `select ${JOB_COLUMNS} from ${JOBS}`;
+
+/** Together they have the effect of `removal` in jobs/writes.ts. */
+const DELETE = [
+  `delete from mesh_job_data where rowid in (
+    select d.rowid from ${JOBS}
+    cross join mesh_job_data d on d.namespace = j.namespace and d.id = j.id)`,
+
+  `delete from mesh_dependencies where rowid in (
+    select e.rowid from ${JOBS}
+    cross join mesh_dependencies e on e.namespace = j.namespace and e.id = j.id)`,
+
+  `update mesh_dependencies as e
+    set state = (select case status when 'failed' then 'expired' else status end
+      from mesh_jobs where namespace = e.namespace and id = e.after_id)
+    where rowid in (
+      select o.rowid from ${JOBS}
+      cross join mesh_dependencies o on o.namespace = j.namespace and o.after_id = j.id
+      where o.state in ('new', 'watched'))`,
+
+  `update mesh_ledger as l
+    set final_status = r.status, final_exit_code = r.exit_code
+    from (
+      select j.schedule_uid, j.status, json_extract(j.run, '$.origin') as origin,
+        coalesce(json_extract(j.run, '$.scheduledAt'),
+          json_extract(j.history, '$.job.createdAt'), j.created_at) as last_at,
+        case when j.ended_at is null
+          then json_extract(j.history, '$.job.lastExitCode') else 0 end as exit_code
+      from ${JOBS}
+      where j.schedule_uid is not null) r
+    where l.schedule_uid = r.schedule_uid and l.last_at = r.last_at and l.origin = r.origin`,
+
+  "delete from mesh_jobs where rowid in (select value from json_each($1))",
+];

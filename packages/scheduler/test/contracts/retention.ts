@@ -1,0 +1,265 @@
+import { currentTask } from "@mesh/jobs";
+import fc from "fast-check";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { createScheduler, type SchedulerEvent } from "../../src/index.ts";
+import { recordOfJob } from "../../src/jobs/enqueue.ts";
+import { passTime } from "../../src/jobs/maintenance.ts";
+import { readJob } from "../../src/jobs/record.ts";
+import { placementOf } from "../../src/jobs/remote-assignment.ts";
+import { advanceJob, firstSuccess } from "../../src/jobs/writes.ts";
+import { runtimeOf } from "../../src/open-runtime.ts";
+import type { Runtime } from "../../src/runtime/context.ts";
+import type { JobRecord } from "../../src/stores/records.ts";
+import { LEDGER } from "../../src/stores/sql/builder.ts";
+import { controlPlaneSql } from "../../src/stores/sql/control-plane.ts";
+import type { Database } from "../../src/stores/sql/database.ts";
+import type { Store } from "../../src/stores/store.ts";
+import { endOf } from "../../src/worker/execute.ts";
+
+export const DAY = 86_400_000;
+const START = Date.parse("2026-10-13T00:00Z");
+
+type MakeStore = (now: () => number) => Store;
+type Request = Partial<Parameters<typeof recordOfJob>[1]>;
+
+/** An empty store on a virtual clock. */
+export async function retentionWorld(make: MakeStore) {
+  const clock = { now: START };
+  const store = make(() => clock.now);
+  await store.open();
+  onTestFinished(() => store.close());
+  const events: SchedulerEvent[] = [];
+  const runtime = runtimeOf({ store, onEvent: (event) => void events.push(event) });
+  const waiting = (id: string, request: Request = {}) =>
+    recordOfJob(runtime, { work: "w", id, ...request }, "default");
+  const succeeded = (id: string, keepSeconds: number, request: Request = {}) => {
+    const running = claimed(waiting(id, request), clock.now);
+    return firstSuccess(running, { at: clock.now, keepSeconds }).next as JobRecord;
+  };
+  return {
+    clock,
+    store,
+    events,
+    runtime,
+    waiting,
+    succeeded,
+    /** Stores Jobs that have just succeeded, with a TTL of one second. */
+    async addExpiring(count: number) {
+      const job = succeeded("job", 1, { ttlSecondsAfterFinished: 1 });
+      await store.insertJobs(Array.from({ length: count }, (_, i) => ({ ...job, id: `job-${i}` })));
+    },
+    ids: async () => (await store.listJobs({ limit: 1_000 })).map(({ id }) => id).sort(),
+  };
+}
+
+/** Calls `passTime` until nothing is due. */
+export async function drain(runtime: Runtime): Promise<void> {
+  while (((await passTime(runtime)) ?? Infinity) <= runtime.store.now());
+}
+
+const claimed = (job: JobRecord, at: number): JobRecord => ({
+  ...job,
+  status: "running",
+  worker: "worker",
+  claimedAt: at,
+  dueAt: at + 1_000 * DAY,
+});
+
+/** How every store orders deadlines and retention. */
+export function retentionContract(name: string, make: MakeStore): void {
+  describe(`${name}: deadlines and retention`, () => {
+    it("one pass applies a deadline that is later than many expiries", async () => {
+      const { store, clock, runtime, events, waiting, addExpiring } = await retentionWorld(make);
+      await addExpiring(6_000);
+      await store.insertJobs([waiting("late", { activeDeadlineSeconds: 5 })]);
+      clock.now += 5_000;
+      expect(await passTime(runtime)).toBe(clock.now);
+      expect(events).toMatchObject([{ type: "job.failed", jobId: "late" }]);
+      expect(await store.listJobs({ limit: 2 })).toHaveLength(2);
+    });
+
+    it("a started scheduler applies a deadline while a deletion hangs", async () => {
+      const { store, clock, waiting, addExpiring, ids } = await retentionWorld(make);
+      await addExpiring(300);
+      await store.insertJobs([waiting("late", { activeDeadlineSeconds: 5 })]);
+      clock.now += 5_000;
+      let resume = (): void => undefined;
+      const resumed = new Promise<void>((resolve) => {
+        resume = resolve;
+      });
+      const saveJobs: Store["saveJobs"] = async (writes) => {
+        if (writes.some(({ next }) => next === undefined)) await resumed;
+        return store.saveJobs(writes);
+      };
+      const scheduler = createScheduler({ store: { ...store, saveJobs }, onEvent() {} });
+      onTestFinished(() => scheduler.stop());
+      onTestFinished(resume);
+      await scheduler.start();
+      const status = async () => (await scheduler.job("late"))?.status;
+      await expect.poll(status, { timeout: 20_000 }).toBe("failed");
+      // The replaced `saveJobs` sees every deletion.
+      expect(await ids()).toHaveLength(301);
+      resume();
+      await expect.poll(ids, { timeout: 20_000 }).toEqual(["late"]);
+    });
+
+    it("a store with only the released methods gets both", async () => {
+      const { store, clock, runtime, waiting, addExpiring, ids } = await retentionWorld(make);
+      await addExpiring(500);
+      await store.insertJobs([waiting("late", { activeDeadlineSeconds: 5 })]);
+      clock.now += 5_000;
+      const { deleteExpired: _, ...rest } = store;
+      const wakingJobs = (limit: number) => store.wakingJobs(limit);
+      await drain({
+        ...runtime,
+        store: { ...rest, wakingJobs, nextWakeAt: () => store.nextWakeAt() },
+      });
+      expect(await ids()).toEqual(["late"]);
+      expect(await store.listJobs({ only: "failed", limit: 2 })).toHaveLength(1);
+    });
+
+    it("a damaged Job is reported and kept, and a deeply nested input is no obstacle", async () => {
+      const { store, clock, runtime, events, succeeded, ids } = await retentionWorld(make);
+      const job = succeeded("plain", 1, { ttlSecondsAfterFinished: 1 });
+      const nested = `{"input":${"[".repeat(30_000)}${"]".repeat(30_000)},${job.spec.slice(1)}`;
+      await store.insertJobs([
+        job,
+        { ...job, id: "history", status: "failed", endedAt: undefined, history: '{"job' },
+        { ...job, id: "nested", spec: nested },
+        { ...job, id: "spec", spec: job.spec.slice(0, -1) },
+      ]);
+      clock.now += 1_000;
+      await drain(runtime);
+      expect(await ids()).toEqual(["history", "spec"]);
+      expect(events.map(({ type }) => type)).toEqual(["job.problem", "job.problem"]);
+    });
+  });
+}
+
+const ODD = ["\0", "\ud800", "\\u0000", "\\", '"ttlSecondsAfterFinished":0,', '"completedAt":1,'];
+const oddText = fc.array(fc.constantFrom(...ODD), { maxLength: 3 }).map((parts) => parts.join(""));
+const maybe = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined, freq: 2 });
+const days = fc.constantFrom(0, 1, 3, 9);
+
+const jobPlans = fc.record({
+  namespace: fc.constantFrom("default", "other"),
+  ending: fc.constantFrom("waiting", "succeeded", "failed", "cancelled", "leased", "assigned"),
+  endDay: fc.constantFrom(0, 1),
+  storedKeepDays: days,
+  ttlDays: maybe(days),
+  input: fc.oneof(oddText, fc.record({ ttlSecondsAfterFinished: fc.nat(1), text: oddText })),
+  message: oddText,
+  run: maybe(
+    fc.record({ origin: fc.constant("schedule"), scheduledAt: maybe(fc.constant(START)) }),
+  ),
+  hasData: fc.boolean(),
+  edges: fc.uniqueArray(
+    fc.record({ after: fc.nat(7), state: fc.constantFrom("new", "watched", "succeeded") }),
+    { maxLength: 2, selector: ({ after }) => after },
+  ),
+});
+
+type JobPlan = typeof jobPlans extends fc.Arbitrary<infer T> ? T : never;
+
+function recordOfPlan(runtime: Runtime, plan: JobPlan, id: string): JobRecord {
+  const { ending, input, message, ttlDays, storedKeepDays, run } = plan;
+  const ttlSecondsAfterFinished = ttlDays && ttlDays * 86_400;
+  const request = { work: "w", id, input, ttlSecondsAfterFinished, backoffLimit: 0 };
+  const created = recordOfJob(runtime, request, plan.namespace);
+  const job = run ? { ...created, scheduleUid: id, run: JSON.stringify(run) } : created;
+  const at = START + plan.endDay * DAY;
+  const retention = { jobSeconds: storedKeepDays * 86_400 };
+  const after = (record: JobRecord, event: Parameters<typeof advanceJob>[2]) =>
+    advanceJob(record, readJob(record), event, retention).write?.next as JobRecord;
+  const cancel = { type: "cancelRequested", at, message } as const;
+  const running = claimed(job, START);
+  const { id: taskId } = currentTask(readJob(running));
+  switch (ending) {
+    case "waiting":
+      return job;
+    case "succeeded":
+      return after(
+        running,
+        endOf({ record: running }, { status: "stopped", exitCode: 0 }, at).event,
+      );
+    case "failed":
+      return after(running, {
+        type: "taskReported",
+        taskId,
+        at,
+        status: "stopped",
+        exitCode: 3,
+        message,
+      });
+    case "cancelled":
+      return after(job, cancel);
+    case "leased":
+      return after(running, cancel);
+    case "assigned":
+      return after(placementOf({ job, worker: "node" }, START).next, cancel);
+  }
+}
+
+const TABLES = {
+  jobs: "namespace, id, version, status, wake_at",
+  job_data: "namespace, id",
+  dependencies: "namespace, id, after_id, state",
+  ledger: "schedule_uid, final_status, final_exit_code",
+};
+
+/** Replaces the contents of a SQL store with the planned Jobs and all that belongs to them. */
+async function fill(store: Store, planned: readonly (readonly [JobPlan, JobRecord])[]) {
+  const database = store.database as Database;
+  const { run, table } = database;
+  for (const name of Object.keys(TABLES)) await run(`delete from ${table(name)}`, []);
+  await store.insertJobs(planned.map(([, job]) => job));
+  const sql = controlPlaneSql(database);
+  for (const [plan, job] of planned) {
+    const entry = { kind: "step", name: "step", value: "1", at: START } as const;
+    if (plan.hasData) await store.jobData?.writeStep(job, entry);
+    for (const { after, state } of plan.edges) {
+      const values = [job.namespace, job.id, `job-${after}`, state];
+      await run(`insert into ${table("dependencies")} values ($1, $2, $3, $4)`, values);
+    }
+    if (plan.run === undefined) continue;
+    const lastAt = plan.run.scheduledAt ?? job.createdAt;
+    const key = { scheduleUid: job.id, origin: plan.run.origin, lastAt, firstAt: lastAt };
+    const row = { ...key, count: 1, countIsExact: true, outcome: "create", reason: "due" };
+    await sql.query(sql.importLedger, [{ columns: LEDGER, items: [{ ...row, decidedAt: START }] }]);
+  }
+}
+
+async function contentsOf({ database }: Store) {
+  const { run, table } = database as Database;
+  const read = ([name, columns]: [string, string]) =>
+    run(`select ${columns} from ${table(name)} order by ${columns}`, []);
+  return Promise.all(Object.entries(TABLES).map(read));
+}
+
+/** What `deleteExpired` of a SQL store must do. */
+export function deleteExpiredContract(name: string, make: MakeStore): void {
+  it(`${name}: deleteExpired leaves the same rows as the state machine`, async () => {
+    const { store, clock, runtime } = await retentionWorld(make);
+    const { deleteExpired: _, ...withoutDelete } = store;
+    const plans = fc.array(jobPlans, { minLength: 4, maxLength: 8 });
+    const property = fc.asyncProperty(plans, days, days, async (jobs, keepDays, day) => {
+      clock.now = START - 1_000;
+      const planned = jobs.map(
+        (plan, i) => [plan, recordOfPlan(runtime, plan, `job-${i}`)] as const,
+      );
+      clock.now = START + (day + 1) * DAY;
+      const retention = { jobSeconds: keepDays * 86_400, mayShorten: () => false };
+      await fill(store, planned);
+      await drain({ ...runtime, retention, store: withoutDelete });
+      const expected = await contentsOf(store);
+
+      await fill(store, planned);
+      const page = await store.deleteExpired?.({ keepMs: keepDays * DAY, limit: 100 });
+      // Only a Job that a worker still has is left to the state machine.
+      expect(page?.undecided.filter(({ dueAt }) => dueAt === undefined)).toEqual([]);
+      await drain({ ...runtime, retention });
+      expect(await contentsOf(store)).toEqual(expected);
+    });
+    await fc.assert(property, { numRuns: 60 });
+  });
+}
