@@ -1,8 +1,8 @@
 import type { Instant } from "@mesh/input";
-import { readJobs } from "../jobs/maintenance.ts";
+import { readJobs, wakeJobs } from "../jobs/maintenance.ts";
 import type { PlacedWork } from "../jobs/remote-assignment.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobKey, WaitingWork } from "../stores/records.ts";
+import type { JobKey, JobRecord, WaitingWork } from "../stores/records.ts";
 import { type ControlPlaneSql, valueRows } from "../stores/sql/control-plane.ts";
 import type { Run } from "../stores/sql/database.ts";
 import { givenBack } from "../worker/report.ts";
@@ -23,7 +23,10 @@ export interface AssignmentOperations {
     works: readonly string[],
     query: { readonly until: Instant; readonly limit: number },
   ): Promise<readonly { readonly work: string; readonly count: number }[]>;
-  /** Locks due Jobs, and assigns and returns those that `choose` picks. */
+  /**
+   * Locks due Jobs, and assigns and returns those that `choose` picks. A Job whose deadline has
+   * passed is not offered to `choose`, and fails.
+   */
   assign(
     query: { readonly works: readonly string[]; readonly limit: number },
     choose: (
@@ -59,7 +62,20 @@ export function assignmentOperations(runtime: Runtime, sql: ControlPlaneSql): As
       if (works.length === 0) return [];
       return sql.query(sql.countDueJobs, [valueRows(works), until, limit]);
     },
-    assign: (query, choose) => store.placeJobs(query, choose),
+    async assign(query, choose) {
+      let overdue: readonly JobRecord[] = [];
+      const assigned = await store.placeJobs(query, (due) => {
+        const now = store.now();
+        // The wake time of a waiting Job is its deadline.
+        const isOverdue = ({ wakeAt = Infinity }: JobRecord): boolean => wakeAt <= now;
+        overdue = due.filter(isOverdue);
+        return choose(due.filter((job) => !isOverdue(job)));
+      });
+      // Left waiting, they would fill the next page too. The assignments are committed and must be
+      // returned, so an error is left to `maintain`, which tries the same Jobs.
+      await wakeJobs(runtime, overdue).catch(() => undefined);
+      return assigned;
+    },
     async release(jobs) {
       const now = store.now();
       await store.saveJobs(jobs.map((before) => ({ before, next: givenBack(before, now) })));

@@ -15,9 +15,9 @@ import { sqliteStore } from "../../src/sqlite.ts";
 const NOW = Date.UTC(2026, 0, 1);
 const namespace = "default";
 
-async function open() {
+async function open(now = () => NOW) {
   const events: SchedulerEvent[] = [];
-  const store = sqliteStore(":memory:", { now: () => NOW });
+  const store = sqliteStore(":memory:", { now });
   const plane = createControlPlane({ store, onEvent: (event) => void events.push(event) });
   await plane.open();
   onTestFinished(plane.close);
@@ -28,8 +28,11 @@ async function open() {
   return { ...plane, events, assignAll };
 }
 
-function jobNamed(name: string) {
-  const created = createJob({ name, image: "busybox" }, { jobId: name, namespace, now: NOW });
+function jobNamed(name: string, policy: { activeDeadlineSeconds?: number } = {}) {
+  const created = createJob(
+    { name, image: "busybox", ...policy },
+    { jobId: name, namespace, now: NOW },
+  );
   const { job } = created.state;
   return newStoredJob({
     ...created,
@@ -50,11 +53,9 @@ it("refuses a store without a database", () => {
 
 it("inserts only the first of two concurrent Jobs with one id", async () => {
   const { jobs } = await open();
-  expect(await Promise.all(["a", "a", "b"].map(jobNamed).map(jobs.insert))).toEqual([
-    true,
-    false,
-    true,
-  ]);
+  expect(await Promise.all(["a", "a", "b"].map((name) => jobNamed(name)).map(jobs.insert))).toEqual(
+    [true, false, true],
+  );
 });
 
 it("a released Job is due again, and its worker is idle", async () => {
@@ -102,4 +103,14 @@ it("applies each migration once, all or none, and refuses a newer schema", async
   await migrate("versions", [create, fill]);
   expect(await run(`select id from ${table("notes")}`, [])).toEqual([{ id: 1 }]);
   await expect(migrate("versions", [create])).rejects.toMatchObject({ code: "newer" });
+});
+
+it("fails a Job whose deadline has passed instead of assigning it", async () => {
+  let now = NOW;
+  const { jobs, events, assignAll } = await open(() => now);
+  await jobs.insert(jobNamed("late", { activeDeadlineSeconds: 1 }));
+  await jobs.insert(jobNamed("timely", { activeDeadlineSeconds: 2 }));
+  now += 1_000;
+  expect(await assignAll()).toMatchObject([{ id: "timely" }]);
+  expect(events).toMatchObject([{ type: "job.failed", jobId: "late" }]);
 });
