@@ -6,6 +6,7 @@ import { startLoop } from "./runtime/loop.ts";
 import { waitAtMost } from "./runtime/timers.ts";
 import { scheduleDecider } from "./schedules/tick.ts";
 import type { Handler } from "./worker/handler.ts";
+import { reconciler } from "./worker/presence.ts";
 import type { WorkerOptions } from "./worker/state.ts";
 import { startWorker, type Worker } from "./worker/worker.ts";
 
@@ -29,11 +30,15 @@ type RunOptions = Pick<SchedulerOptions, "leaseSeconds" | "graceSeconds"> & {
   readonly concurrency: number;
 };
 
+/** The options of a new worker, which counts as started from now on. */
 export function workerOptions(
+  { newId, store }: Runtime,
   handlers: ReadonlyMap<string, Handler>,
   { concurrency, leaseSeconds = 30, graceSeconds = GRACE_SECONDS }: RunOptions,
 ): WorkerOptions {
   return {
+    id: newId(),
+    startedAt: store.now(),
     handlers,
     concurrency,
     leaseMs: Math.round(leaseSeconds * 1000),
@@ -41,20 +46,31 @@ export function workerOptions(
   };
 }
 
-export function startBackground(
+/** Starts an enlisted worker, with the loop that keeps its limits and defaults in force. */
+export function startEnlisted(
   runtime: Runtime,
-  handlers: ReadonlyMap<string, Handler>,
-  options: RunOptions,
-): Background {
-  const { graceSeconds = GRACE_SECONDS } = options;
+  options: WorkerOptions,
+): Worker & { reconcileSoon(): void } {
+  const worker = startWorker(runtime, options);
+  const loop = startLoop(runtime, reconciler(runtime, options));
+  return {
+    ...worker,
+    reconcileSoon: loop.wake,
+    stop: (drainMs) => worker.stop(drainMs).finally(loop.stop),
+  };
+}
+
+export function startBackground(runtime: Runtime, options: WorkerOptions): Background {
+  const { handlers, graceMs } = options;
   const { store } = runtime;
   // First, for a pool may be too small for it.
   let endNews: (() => void) | undefined = store.onNews((news) => {
     if (news === "jobs") for (const listener of [worker, resolver]) listener.wake();
     if (news === "changes") worker.renewSoon();
+    if (news === "changes") worker.reconcileSoon();
     if (news === "schedules") for (const decider of deciders) decider.wake();
   });
-  const worker = startWorker(runtime, workerOptions(handlers, options));
+  const worker = startEnlisted(runtime, options);
   const deciders = Array.from({ length: store.writers }, () =>
     startLoop(runtime, scheduleDecider(runtime)),
   );
@@ -70,10 +86,7 @@ export function startBackground(
       const loops = [...deciders, deadlines, retention, resolver, unknown].map((loop) =>
         loop.stop(),
       );
-      await withinGrace(
-        Promise.all([...loops, worker.stop(drainMs)]),
-        graceSeconds + drainMs / 1000,
-      );
+      await withinGrace(Promise.all([...loops, worker.stop(drainMs)]), (graceMs + drainMs) / 1000);
       // Last: cancellations and heartbeats use this connection during the drain.
       endNews?.();
       endNews = undefined;

@@ -2,6 +2,7 @@ import {
   type Background,
   GRACE_SECONDS,
   startBackground,
+  startEnlisted,
   withinGrace,
   workerOptions,
 } from "./background.ts";
@@ -19,8 +20,9 @@ import { type SyncCalls, syncCalls } from "./schedules/sync.ts";
 import { checkOptions, checkRunDue, checkStart } from "./validation/input.ts";
 import { drainMsOf, type StopOptions } from "./validation/stop-options.ts";
 import type { JobHandlers } from "./worker/handler.ts";
+import { enlist } from "./worker/presence.ts";
 import { type RunDueOptions, type RunDueResult, runUntilIdle } from "./worker/run-due.ts";
-import { startWorker, type Worker } from "./worker/worker.ts";
+import type { Worker } from "./worker/worker.ts";
 
 /** Schedules and Jobs over one database. */
 export interface Scheduler<W extends JobHandlers = Handlers>
@@ -83,12 +85,15 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
         if (settings.concurrency !== undefined) running?.worker.resize(concurrency);
         const before = stops;
         const ready = await open();
-        if (running === undefined) await definitions.declare(ready.emit);
-        // A `stop` may have timed out while the store was opening.
-        if (stops === before) {
-          running ??= inNeutralContext(() =>
-            startBackground(ready, handlers, { concurrency, ...options }),
-          );
+        // A `stop` may time out while this call waits for the store.
+        const isWanted = (): boolean => stops === before && running === undefined;
+        if (!isWanted()) return;
+        const worker = workerOptions(ready, handlers, { concurrency, ...options });
+        const leave = await enlist(ready, worker);
+        try {
+          if (isWanted()) running = inNeutralContext(() => startBackground(ready, worker));
+        } finally {
+          if (running === undefined || stops !== before) await leave();
         }
       });
       await running?.worker.listed;
@@ -97,10 +102,9 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
       checkRunDue(settings);
       const { concurrency = 10, maxSeconds } = settings;
       const ready = await open();
-      await definitions.declare(ready.emit);
-      const worker = inNeutralContext(() =>
-        startWorker(ready, workerOptions(handlers, { concurrency, ...options })),
-      );
+      const own = workerOptions(ready, handlers, { concurrency, ...options });
+      await enlist(ready, own);
+      const worker = inNeutralContext(() => startEnlisted(ready, own));
       temporary.add(worker);
       try {
         return await runUntilIdle(ready, worker, maxSeconds);

@@ -101,7 +101,13 @@ export function createTestScheduler<W extends JobHandlers>(
   });
   const runtime: Runtime = { ...base, definitions };
   const { handlers } = definitions;
-  const worker = { id: "test", works: [...handlers.keys()], concurrency: 100, leaseMs: Infinity };
+  const worker = {
+    id: "test",
+    startedAt: now,
+    works: [...handlers.keys()],
+    concurrency: 100,
+    leaseMs: Infinity,
+  };
   const declared = Promise.all([
     definitions.declare(runtime.emit),
     presenceOf(store, worker).beat(),

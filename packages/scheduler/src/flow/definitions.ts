@@ -1,10 +1,11 @@
 import { performance } from "node:perf_hooks";
+import type { Instant } from "@mesh/input";
 import { typeError } from "../errors.ts";
 import type { SchedulerEvent } from "../events.ts";
 import { composeHandler } from "../handlers/compose.ts";
 import { parseInput } from "../handlers/schema.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
-import type { FlowStore, HandlerRecord } from "../stores/flow.ts";
+import type { FlowStore, HandlerRecord, WorkerRecord } from "../stores/flow.ts";
 import type { Store } from "../stores/store.ts";
 import type {
   AnyHandler,
@@ -19,6 +20,8 @@ import type {
 const CACHE_MS = 1_000;
 /** The same for a handler that no worker has declared yet. */
 const UNKNOWN_CACHE_MS = 100;
+/** A heartbeat further in the future is left over from before the clock was set back. */
+const MAX_CLOCK_SKEW_MS = 60_000;
 
 /** The handlers of this process, and what workers have stored about the others. */
 export interface Definitions {
@@ -33,8 +36,14 @@ export interface Definitions {
     index?: number,
   ): Promise<unknown> | undefined;
   names(): readonly string[];
-  /** Stores the limits and defaults of this process, and reports those that change. */
-  declare(emit: (event: SchedulerEvent) => void): Promise<void>;
+  /**
+   * Stores the limits and defaults of this process, and reports those that change. If any stored
+   * ones differ, `select` is given the names of their handlers and returns those to overwrite.
+   */
+  declare(
+    emit: (event: SchedulerEvent) => void,
+    select?: (works: readonly string[]) => Promise<readonly string[]>,
+  ): Promise<void>;
 }
 
 export function definitionsOf(
@@ -86,12 +95,15 @@ export function definitionsOf(
       return Object.assign({}, job, Object.fromEntries(missing));
     },
     names: () => [...new Set([...own.keys(), ...stored.keys()])],
-    async declare(emit) {
+    async declare(emit, select = async (works) => works) {
       if (flow === undefined || records.length === 0) return;
       const before = new Map(
         (await flow.handlers()).map((record) => [record.work, describe(record)]),
       );
-      const changed = records.filter((record) => before.get(record.work) !== describe(record));
+      const differing = records.filter((record) => before.get(record.work) !== describe(record));
+      if (differing.length === 0) return;
+      const selected = new Set(await select(differing.map(({ work }) => work)));
+      const changed = differing.filter(({ work }) => selected.has(work));
       if (changed.length > 0) await flow.saveHandlers(changed);
       for (const record of changed.filter(({ work }) => before.has(work))) {
         const { work } = record;
@@ -99,6 +111,47 @@ export function definitionsOf(
         emit({ type: "work.changed", at: now(), work, message });
       }
     },
+  };
+}
+
+type Contender = Pick<WorkerRecord, "id" | "startedAt" | "works">;
+
+interface OwnershipFacts {
+  readonly self: Contender;
+  readonly workers: readonly (Contender & Pick<WorkerRecord, "seenAt" | "expiresAt">)[];
+  /** `self` has yet to claim its first Job. */
+  readonly isStarting: boolean;
+  readonly now: Instant;
+}
+
+/**
+ * The handlers of `self` whose limits and defaults it stores: those for which it is the live worker
+ * that started last, with ties going to the greater id. Unless a worker leaves, it gains no others
+ * before `until`.
+ *
+ * A starting worker must not claim before anybody has declared, so it ignores a later one that is
+ * still starting too, which shows in the lack of a second heartbeat.
+ */
+export function decideOwnership({ self, workers, isStarting, now }: OwnershipFacts): {
+  readonly owned: readonly string[];
+  readonly until: Instant;
+} {
+  const live = workers.filter(
+    ({ seenAt, expiresAt }) => expiresAt > now && seenAt <= now + MAX_CLOCK_SKEW_MS,
+  );
+  // The others take an unlisted worker for dead, and would revert what it stores.
+  if (!isStarting && !live.some(({ id }) => id === self.id)) return { owned: [], until: Infinity };
+  const own = new Set(self.works);
+  const later = live
+    .filter(({ id, startedAt }) =>
+      startedAt === self.startedAt ? id > self.id : startedAt > self.startedAt,
+    )
+    .filter(({ startedAt, seenAt }) => !isStarting || seenAt > startedAt)
+    .filter(({ works }) => works.some((work) => own.has(work)));
+  const taken = new Set(later.flatMap(({ works }) => works));
+  return {
+    owned: self.works.filter((work) => !taken.has(work)),
+    until: Math.min(...later.map(({ expiresAt }) => expiresAt)),
   };
 }
 

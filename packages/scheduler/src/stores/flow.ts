@@ -4,7 +4,7 @@ import type { JobKey, JobRecord } from "./records.ts";
 
 // The part of a store that flow control needs. It only reads and writes: `flow/` decides.
 
-/** What the latest worker to start declared for a handler, as JSON. */
+/** What the latest live worker to start declared for a handler, as JSON. */
 export interface HandlerRecord {
   readonly work: string;
   readonly limits?: string | undefined;
@@ -113,6 +113,7 @@ export interface FlowStore {
   /** Runs `work` in the caller's transaction if there is one, or else in a new one. */
   transact<T>(work: (tx: FlowTransaction) => Promise<T>, transaction?: unknown): Promise<T>;
   handlers(transaction?: unknown): Promise<readonly HandlerRecord[]>;
+  /** Notifies "changes", so that the owner of a record notices if it was overwritten. */
   saveHandlers(handlers: readonly HandlerRecord[]): Promise<void>;
   setPause(scope: Scope, pause: WorkPause | undefined): Promise<void>;
   /** The pauses that have not ended. */
@@ -122,6 +123,7 @@ export interface FlowStore {
   leases(): Promise<readonly LeasedJob[]>;
   /** The workers whose heartbeat has not expired, the oldest first. */
   workers(): Promise<readonly WorkerRecord[]>;
+  /** A worker leaves with an entry that has expired, which notifies "changes". */
   saveWorker(worker: WorkerRecord): Promise<void>;
   /** Deletes expired workers, pauses and starts. */
   prune(): Promise<void>;

@@ -1,7 +1,15 @@
 import { hostname } from "node:os";
+import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
+import { decideOwnership } from "../flow/definitions.ts";
+import type { Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
-import type { WorkerState } from "./state.ts";
+import type { WorkerOptions, WorkerState } from "./state.ts";
+
+// A worker's entry in `workers()`, and the limits and defaults that are in force because of it.
+
+/** The least time between two reconciliations, however many notifications arrive. */
+const RECONCILE_MS = 250;
 
 /** Keeps a worker in the list of `workers()`. */
 export interface Presence {
@@ -11,26 +19,97 @@ export interface Presence {
   leave(): Promise<void>;
 }
 
-export function presenceOf(
-  { flow, now }: Store,
-  worker: Pick<WorkerState, "id" | "works" | "concurrency" | "leaseMs">,
-): Presence {
-  const startedAt = now();
+type Listed = Pick<WorkerState, "id" | "startedAt" | "works" | "concurrency" | "leaseMs">;
+
+export function presenceOf(store: Store, worker: Listed): Presence {
+  const { flow, now } = store;
   const save = async (validMs: number): Promise<void> => {
-    const { id, works, concurrency } = worker;
-    const seenAt = now();
-    const identity = { id, host: hostname(), pid: process.pid, startedAt };
-    await flow?.saveWorker({
-      ...identity,
-      works,
-      concurrency,
-      seenAt,
-      expiresAt: seenAt + validMs,
-    });
+    await saveListing(store, worker, now(), validMs);
     await flow?.prune();
   };
   return {
     beat: () => save(worker.leaseMs).then(() => now() + worker.leaseMs / 3),
     leave: () => save(-worker.leaseMs).catch(() => undefined),
   };
+}
+
+/**
+ * Stores the limits and defaults of a worker that is about to start. It is listed first, so that an
+ * earlier worker that finds them also finds their owner. Returns the function that undoes the
+ * listing, for a worker that is not started after all.
+ */
+export async function enlist(runtime: Runtime, options: WorkerOptions): Promise<Presence["leave"]> {
+  const { store, definitions, emit } = runtime;
+  const self = listedOf(options);
+  if (self.works.length === 0) return async () => undefined;
+  const { leave } = presenceOf(store, self);
+  // The first heartbeat repeats a listing that fails.
+  await saveListing(store, self, self.startedAt, self.leaseMs).catch(() => undefined);
+  try {
+    await definitions?.declare(emit, async (works) => {
+      return (await readOwnership(store, { ...self, works }, { isStarting: true })).owned;
+    });
+  } catch (error) {
+    await leave();
+    throw error;
+  }
+  return leave;
+}
+
+/**
+ * A pass that stores a worker's limits and defaults again once no later worker has their handler.
+ * While the stored ones are its own, it costs one read. It returns the next heartbeat, or else when
+ * the listing of a later worker expires.
+ */
+export function reconciler(runtime: Runtime, options: WorkerOptions): () => Promise<Instant> {
+  const { store, definitions, emit } = runtime;
+  const self = listedOf(options);
+  let ranAt = performance.now();
+  let ownedBefore = new Set<string>();
+  return async () => {
+    const waitMs = ranAt + RECONCILE_MS - performance.now();
+    if (waitMs > 0) return store.now() + Math.ceil(waitMs);
+    // Release 9348852 declares just before it lists itself, and never again. To leave it that time,
+    // a record is only overwritten if two passes in a row decide so.
+    const confirmed = ownedBefore;
+    ownedBefore = new Set();
+    let nextAt = store.now() + self.leaseMs / 3;
+    await definitions?.declare(emit, async (works) => {
+      const { owned, until } = await readOwnership(
+        store,
+        { ...self, works },
+        { isStarting: false },
+      );
+      ownedBefore = new Set(owned.filter((work) => !confirmed.has(work)));
+      nextAt = ownedBefore.size > 0 ? store.now() : Math.min(nextAt, until);
+      return owned.filter((work) => confirmed.has(work));
+    });
+    // Only after a success: a pass that returns early must not end an outage.
+    ranAt = performance.now();
+    return nextAt;
+  };
+}
+
+const listedOf = (options: WorkerOptions): Listed => ({
+  ...options,
+  works: [...options.handlers.keys()],
+});
+
+async function readOwnership(
+  { flow, now }: Store,
+  self: Listed,
+  { isStarting }: { readonly isStarting: boolean },
+): Promise<ReturnType<typeof decideOwnership>> {
+  const workers = (await flow?.workers()) ?? [];
+  return decideOwnership({ self, workers, isStarting, now: now() });
+}
+
+async function saveListing(
+  { flow }: Store,
+  { id, startedAt, works, concurrency }: Listed,
+  seenAt: Instant,
+  validMs: number,
+): Promise<void> {
+  const identity = { id, host: hostname(), pid: process.pid, startedAt };
+  await flow?.saveWorker({ ...identity, works, concurrency, seenAt, expiresAt: seenAt + validMs });
 }

@@ -1,3 +1,4 @@
+import type { Instant } from "@mesh/input";
 import type { AttemptEnding } from "../handlers/tools.ts";
 import type { WorkSpec } from "../jobs/record.ts";
 import type { Sending, Sent } from "../jobs/transitions.ts";
@@ -7,6 +8,10 @@ import type { Handler } from "./handler.ts";
 import type { Pace } from "./pace.ts";
 
 export interface WorkerOptions {
+  /** The name under which this process claims. */
+  readonly id: string;
+  /** On the store's clock. */
+  readonly startedAt: Instant;
   readonly handlers: ReadonlyMap<string, Handler>;
   readonly concurrency: number;
   /** After how long without a heartbeat this process counts as dead. */
@@ -52,8 +57,6 @@ export interface Running {
 /** What the parts of a worker share. Its times are on the monotonic clock. */
 export interface WorkerState extends WorkerOptions {
   readonly runtime: Runtime;
-  /** The name under which this process claims. */
-  readonly id: string;
   readonly works: readonly string[];
   readonly running: Set<Running>;
   /** Sends events in one batch with those of other attempts that end at the same time. */

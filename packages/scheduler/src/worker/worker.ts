@@ -52,7 +52,6 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const worker: WorkerState = {
     ...options,
     runtime,
-    id: runtime.newId(),
     works: [...options.handlers.keys()],
     running: new Set(),
     send: batched((sendings) => sendEvents(runtime, sendings)),

@@ -106,6 +106,7 @@ export function memoryFlow(
       async saveHandlers(records) {
         for (const record of records) handlers.set(record.work, record);
         notify("jobs");
+        notify("changes");
       },
       async setPause(scope, pause) {
         const key = `${scope.work}\n${scope.groupKey}`;
@@ -121,7 +122,10 @@ export function memoryFlow(
           .filter(isLeased)
           .map((job) => ({ ...job, groupKey: groupOf(job) }) as LeasedJob),
       workers: async () => [...workers.values()].filter(({ expiresAt }) => expiresAt > now()),
-      saveWorker: async (worker) => void workers.set(worker.id, worker),
+      async saveWorker(worker) {
+        workers.set(worker.id, worker);
+        if (worker.expiresAt <= worker.seenAt) notify("changes");
+      },
       async prune() {
         for (const [id, { expiresAt }] of workers) if (expiresAt <= now()) workers.delete(id);
         for (const [key, { until }] of pauses) if (until <= now()) pauses.delete(key);

@@ -67,6 +67,7 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
       const items = [...handlers].sort((a, b) => (a.work < b.work ? -1 : 1));
       await run(sql.saveHandlers, [{ columns: HANDLER, items }]);
       await database.notify("jobs");
+      await database.notify("changes");
     },
     async setPause({ work, groupKey }, pause) {
       if (pause === undefined) await run(sql.resume, [work, groupKey]);
@@ -96,6 +97,8 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
         seenAt,
         expiresAt,
       ]);
+      // Sent before this returns, because the process may exit next.
+      if (expiresAt <= seenAt) await database.sendAll(run, [], ["changes"]);
     },
     prune: () =>
       database.sendAll(

@@ -1,0 +1,195 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import { createScheduler, type Store } from "../../src/index.ts";
+import type { FlowStore } from "../../src/stores/flow.ts";
+import { gate, started } from "../support/started.ts";
+import type { StoreAt } from "./flow.ts";
+
+const START = Date.UTC(2026, 9, 13, 12);
+const WAIT = { timeout: 20_000, interval: 10 };
+const HOUR_MS = 3_600_000;
+
+const handler = (): void => undefined;
+const atMost = (global: number) => ({ handler, concurrency: { global } });
+
+/** What becomes of limits and defaults while workers of several versions come and go. */
+export function flowChangesContract(name: string, storeAt: StoreAt): void {
+  /** A store that outlives its schedulers, on a clock that only the test moves. */
+  async function setUp() {
+    const clock = { now: START };
+    const store = storeAt(() => clock.now);
+    await store.open();
+    onTestFinished(() => store.close());
+    const flow = store.flow as FlowStore;
+    const stored = async (work = "a") => (await flow.handlers()).find((one) => one.work === work);
+    const limit = async (work = "a"): Promise<number | undefined> =>
+      JSON.parse((await stored(work))?.limits ?? "{}").concurrency?.global;
+    /** Lists a worker that is not a scheduler of this test, and sends no further heartbeat. */
+    const list = (id: string, validMs: number) =>
+      flow.saveWorker({
+        id,
+        host: "elsewhere",
+        pid: 1,
+        works: ["a"],
+        concurrency: 1,
+        startedAt: ++clock.now,
+        seenAt: clock.now,
+        expiresAt: clock.now + validMs,
+      });
+    return { clock, store, flow, stored, limit, list };
+  }
+
+  /** The same store, with some flow methods replaced. */
+  const withFlow = (store: Store, methods: Partial<FlowStore>): Store => ({
+    ...store,
+    flow: { ...(store.flow as FlowStore), ...methods },
+  });
+
+  describe(`limits follow the live workers on ${name}`, () => {
+    it("restores limits and defaults when a later worker stops", async () => {
+      const { store, stored } = await setUp();
+      const a = { ...atMost(2), defaults: { backoffLimit: 7 } };
+      const current = await started({ a }, { store, leaseSeconds: 3_600 });
+      const declared = await stored();
+      const previous = await started({ a: handler }, { store });
+      expect(await stored()).toEqual({ work: "a" });
+      await previous.scheduler.stop();
+      await expect.poll(stored, WAIT).toEqual(declared);
+      await current.eventOf("work.changed");
+      expect(current.events).toHaveLength(1);
+    });
+
+    it("notifies the others when a worker leaves", async () => {
+      const { store, list } = await setUp();
+      const heard: string[] = [];
+      onTestFinished(store.onNews((news) => heard.push(news)));
+      // PostgreSQL loses what is sent before the connection listens.
+      await expect.poll(() => list("leaving", -1).then(() => heard), WAIT).toContain("changes");
+    });
+
+    it("falls back to the latest worker that has the handler, and keeps the last limits", async () => {
+      const { store, limit } = await setUp();
+      const first = await started({ a: atMost(1), b: atMost(1) }, { store });
+      const second = await started({ a: atMost(2) }, { store });
+      const third = await started({ a: atMost(3), b: atMost(3) }, { store });
+      const limits = () => Promise.all([limit("a"), limit("b")]);
+      await third.scheduler.stop();
+      await expect.poll(limits, WAIT).toEqual([2, 1]);
+      await first.scheduler.stop();
+      await second.scheduler.stop();
+      expect(await limits()).toEqual([2, 1]);
+      expect([first, second].map(({ events }) => events.length)).toEqual([1, 2]);
+    });
+
+    it("applies the limits of a runDue script only while it runs", async () => {
+      const { store, limit } = await setUp();
+      await started({ a: atMost(2) }, { store });
+      const report = { handler: () => limit() };
+      const script = createScheduler({ store, work: { a: atMost(9), report } });
+      onTestFinished(() => script.stop());
+      const { id } = await script.enqueue({ work: "report" });
+      await script.runDue();
+      expect(await script.job(id)).toMatchObject({ result: 9 });
+      await expect.poll(limit, WAIT).toBe(2);
+    });
+
+    it("restores the limits of a runDue script that outlasts a later worker", async () => {
+      const { store, limit } = await setUp();
+      const { open, opened } = gate();
+      const work = { a: atMost(2), slow: () => opened };
+      const script = createScheduler({ store, work, leaseSeconds: 1 });
+      onTestFinished(() => script.stop());
+      onTestFinished(open);
+      await script.enqueue({ work: "slow" });
+      void script.runDue();
+      await expect.poll(limit, WAIT).toBe(2);
+      await (await started({ a: handler }, { store })).scheduler.stop();
+      await expect.poll(limit, WAIT).toBe(2);
+    });
+
+    it("keeps the limits of a killed worker until its listing expires", async () => {
+      const { clock, store, flow, limit, list } = await setUp();
+      let checks = 0;
+      const workers = () => flow.workers().finally(() => checks++);
+      await started({ a: atMost(2) }, { store: withFlow(store, { workers }), leaseSeconds: 3_600 });
+      await list("killed", 100);
+      await flow.saveHandlers([{ work: "a" }]);
+      const before = checks;
+      await expect.poll(() => checks, WAIT).toBeGreaterThan(before + 2);
+      expect(await limit()).toBeUndefined();
+      clock.now += 100;
+      await expect.poll(limit, WAIT).toBe(2);
+    });
+
+    it("leaves time for a worker that declares before it is listed, as release 9348852 does", async () => {
+      const { store, flow, limit, list } = await setUp();
+      let checks: number | undefined;
+      const workers = async () => {
+        const found = await flow.workers();
+        if (checks !== undefined && checks++ === 0) await list("previous", HOUR_MS);
+        return found;
+      };
+      const deaf = { ...withFlow(store, { workers }), onNews: () => () => {} };
+      await started({ a: atMost(2) }, { store: deaf, leaseSeconds: 1 });
+      checks = 0;
+      await flow.saveHandlers([{ work: "a" }]);
+      await expect.poll(() => checks, WAIT).toBeGreaterThan(2);
+      expect(await limit()).toBeUndefined();
+      await list("previous", -1);
+      await expect.poll(limit, WAIT).toBe(2);
+    });
+
+    it("settles on the worker listed last when several start in one millisecond", async () => {
+      const { store, flow, limit } = await setUp();
+      let [reads, writes] = [0, 0];
+      const counted = withFlow(store, {
+        handlers: () => flow.handlers().finally(() => reads++),
+        saveHandlers: (records) => flow.saveHandlers(records).finally(() => writes++),
+      });
+      const start = (global: number) =>
+        started(
+          { a: atMost(global), [`is${global}`]: handler },
+          { store: counted, leaseSeconds: 1 },
+        );
+      await Promise.all([1, 2, 3].map(start));
+      const [last] = [...(await flow.workers())].sort((x, y) => (x.id < y.id ? 1 : -1));
+      const expected = Number(last?.works.at(-1)?.slice(2));
+      await expect.poll(limit, WAIT).toBe(expected);
+      const before = { reads, writes };
+      await expect.poll(() => reads, WAIT).toBeGreaterThan(before.reads + 9);
+      expect([await limit(), writes]).toEqual([expected, before.writes]);
+    });
+
+    it("starts under its own limits if a later worker has yet to declare", async () => {
+      const { clock, store, limit, list } = await setUp();
+      await list("starting", HOUR_MS);
+      clock.now -= 1;
+      await started({ a: atMost(2) }, { store });
+      expect(await limit()).toBe(2);
+    });
+
+    it("is listed before it declares, and no longer once that has failed", async () => {
+      const { store, flow } = await setUp();
+      const saveHandlers = async () => {
+        throw new Error(`${(await flow.workers()).length} listed`);
+      };
+      const starting = started({ a: atMost(2) }, { store: withFlow(store, { saveHandlers }) });
+      await expect(starting).rejects.toThrow("1 listed");
+      expect(await flow.workers()).toEqual([]);
+    });
+
+    it("restores any number of handlers with one write", async () => {
+      const { store, flow, limit } = await setUp();
+      const sizes: number[] = [];
+      const saveHandlers: FlowStore["saveHandlers"] = (records) => {
+        sizes.push(records.length);
+        return flow.saveHandlers(records);
+      };
+      const work = (global: number) =>
+        Object.fromEntries(Array.from({ length: 200 }, (_, i) => [`w${i}`, atMost(global)]));
+      await started(work(1), { store: withFlow(store, { saveHandlers }) });
+      await (await started(work(2), { store })).scheduler.stop();
+      await expect.poll(() => limit("w199"), WAIT).toBe(1);
+      expect(sizes).toEqual([200, 200]);
+    });
+  });
+}
