@@ -34,6 +34,7 @@ export {
   type WaitFacts,
   type WaitReason,
 } from "./flow-queue.ts";
+export { type CountedStarts, carryStarts, type RateChange } from "./flow-rate-change.ts";
 export {
   dealStarts,
   decideStarts,

@@ -12,7 +12,11 @@ import { dropPreviousRelease } from "./stores/postgres/migrations/004-queue.ts";
 import { schedulerMigrations } from "./stores/postgres/migrations.ts";
 import { checkRole, checkSchema, quote } from "./stores/postgres/names.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
-import { LOCK_HANDLER, queueStatements } from "./stores/postgres/queue-statements.ts";
+import {
+  AWAIT_HANDLERS,
+  LOCK_HANDLER,
+  queueStatements,
+} from "./stores/postgres/queue-statements.ts";
 import { checkOpen } from "./stores/postgres/transaction.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import type { Store } from "./stores/store.ts";
@@ -45,6 +49,7 @@ export function postgresStore(
   adoptPool("listen", listen);
   const database = postgresDatabase(pool, schema, listen, mayMigrate);
   const caller = callerEnqueue(database);
+  const lockOf = (work: string): string => `mesh:${schema}:${work}`;
   return sqlStore(
     { ...database, now: now ?? database.now, close: () => database.close().then(caller.close) },
     {
@@ -54,7 +59,8 @@ export function postgresStore(
       notifyAfter: caller.notifyAfter,
       checkOpen: (transaction) => checkOpen(database.within(transaction)),
       tryLock: async (run, work) =>
-        (await run(LOCK_HANDLER, [`mesh:${schema}:${work}`]))[0]?.is_locked === true,
+        (await run(LOCK_HANDLER, [lockOf(work)]))[0]?.is_locked === true,
+      lock: (run, works) => run(AWAIT_HANDLERS, [JSON.stringify(works.map(lockOf))]),
       ...batchWrites(database),
     },
   );

@@ -113,7 +113,10 @@ export interface FlowStore {
   /** Runs `work` in the caller's transaction if there is one, or else in a new one. */
   transact<T>(work: (tx: FlowTransaction) => Promise<T>, transaction?: unknown): Promise<T>;
   handlers(transaction?: unknown): Promise<readonly HandlerRecord[]>;
-  /** Notifies "changes", so that the owner of a record notices if it was overwritten. */
+  /**
+   * Converts the counted starts to a changed rate limit in the same transaction. Notifies "changes",
+   * so that the owner of a record notices if it was overwritten.
+   */
   saveHandlers(handlers: readonly HandlerRecord[]): Promise<void>;
   setPause(scope: Scope, pause: WorkPause | undefined): Promise<void>;
   /** The pauses that have not ended. */

@@ -1,11 +1,41 @@
-import { describe } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { postgresStore } from "../../src/postgres.ts";
+import type { FlowStore } from "../../src/stores/flow.ts";
 import { flowChangesContract } from "../../test/contracts/flow-changes.ts";
+import { gate } from "../../test/support/started.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
+import { WAIT } from "./cluster.ts";
 
 describe.skipIf(!serverUrl)("changed limits", () => {
   flowChangesContract("PostgreSQL", (now) => {
     const { newPool, schema } = postgresFixture();
     return postgresStore(newPool(), { schema, now });
+  });
+
+  it("a new window waits for a claim in progress, and converts its starts only once", async () => {
+    const { newPool, schema, lockWaiters } = postgresFixture();
+    const store = postgresStore(newPool(), { schema, now: () => 0 });
+    await store.open();
+    onTestFinished(() => store.close());
+    const flow = store.flow as FlowStore;
+    const save = (perSeconds: number) =>
+      flow.saveHandlers([
+        { work: "a", limits: JSON.stringify({ rateLimit: { starts: 1, perSeconds } }) },
+      ]);
+    await save(20);
+    const [locked, finished] = [gate(), gate()];
+    onTestFinished(finished.open);
+    const claim = flow.transact(async (tx) => {
+      await tx.tryLock("a");
+      locked.open();
+      await finished.opened;
+      await tx.addStarts("a", [{ groupKey: "", count: 1, expiresAt: 19_000 }]);
+    });
+    await locked.opened;
+    const saves = [save(5), save(5)];
+    await expect.poll(lockWaiters, WAIT).toBe(2);
+    finished.open();
+    await Promise.all([claim, ...saves]);
+    expect(await flow.starts("a")).toEqual([{ groupKey: "", count: 1, expiresAt: 4_000 }]);
   });
 });

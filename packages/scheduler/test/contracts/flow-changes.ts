@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { createScheduler, type Store } from "../../src/index.ts";
+import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
 import type { FlowStore } from "../../src/stores/flow.ts";
 import { gate, started } from "../support/started.ts";
 import type { StoreAt } from "./flow.ts";
@@ -7,6 +7,8 @@ import type { StoreAt } from "./flow.ts";
 const START = Date.UTC(2026, 9, 13, 12);
 const WAIT = { timeout: 20_000, interval: 10 };
 const HOUR_MS = 3_600_000;
+/** The rate limit of a second handler, which never changes. */
+const OTHER = { starts: 1, perSeconds: 100 };
 
 const handler = (): void => undefined;
 const atMost = (global: number) => ({ handler, concurrency: { global } });
@@ -190,6 +192,74 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       await (await started(work(2), { store })).scheduler.stop();
       await expect.poll(() => limit("w199"), WAIT).toBe(1);
       expect(sizes).toEqual([200, 200]);
+    });
+  });
+
+  describe(`a changed rate limit on ${name}`, () => {
+    async function deploys() {
+      const { clock, store, flow } = await setUp();
+      /** Runs a version at a time, after enqueuing a Job per letter. Returns how many started. */
+      const runAt = async (seconds: number, rateLimit: FlowLimits["rateLimit"], groups = "") => {
+        clock.now = START + seconds * 1000;
+        const work = { a: { handler, rateLimit }, b: { handler, rateLimit: OTHER } };
+        const scheduler = createScheduler({ store, work, onEvent() {} });
+        await scheduler.enqueueMany(Array.from(groups, (group) => ({ work: "a", group })));
+        return (await scheduler.runDue().finally(() => scheduler.stop())).count;
+      };
+      return { flow, runAt };
+    }
+
+    it("frees the starts that a shorter window no longer covers, and only those", async () => {
+      const { runAt } = await deploys();
+      const long = { starts: 9, perSeconds: 20 };
+      expect([await runAt(0, long, "xxx"), await runAt(9, long, "x")]).toEqual([3, 1]);
+      const short = { starts: 2, perSeconds: 2 };
+      expect(await runAt(10, short, "xxxxxxxxx")).toBe(1);
+      expect([await runAt(10.9, short), await runAt(11.1, short)]).toEqual([0, 1]);
+      // The first starts would have expired at 20 s.
+      expect(await runAt(19, short)).toBe(2);
+    });
+
+    it("counts earlier starts for the whole of a longer window", async () => {
+      const { runAt } = await deploys();
+      const short = { starts: 2, perSeconds: 1 };
+      expect(await runAt(0, short, "xxxx")).toBe(2);
+      const long = { starts: 2, perSeconds: 60 };
+      // By now they have expired under the old window, but are still stored.
+      expect([await runAt(5, long), await runAt(59.9, long)]).toEqual([0, 0]);
+      expect(await runAt(60.1, long)).toBe(2);
+    });
+
+    it("counts the starts of all groups when perGroup is switched off", async () => {
+      const { runAt } = await deploys();
+      expect(await runAt(0, { starts: 1, perSeconds: 10, perGroup: true }, "xxyy")).toBe(2);
+      const whole = { starts: 3, perSeconds: 10 };
+      expect([await runAt(1, whole), await runAt(9.9, whole)]).toEqual([1, 0]);
+      expect(await runAt(10.1, whole)).toBe(1);
+    });
+
+    it("charges no group when perGroup is switched on, and remembers when it is off again", async () => {
+      const { runAt } = await deploys();
+      expect(await runAt(0, { starts: 2, perSeconds: 10 }, "xxxyyy")).toBe(2);
+      expect(await runAt(1, { starts: 1, perSeconds: 30, perGroup: true })).toBe(2);
+      const whole = { starts: 4, perSeconds: 20 };
+      expect([await runAt(19.9, whole), await runAt(20.1, whole)]).toEqual([0, 2]);
+    });
+
+    it("keeps the starts while a version without the limit comes and goes", async () => {
+      const { runAt } = await deploys();
+      const rate = { starts: 1, perSeconds: 60 };
+      expect([await runAt(0, rate, "x"), await runAt(1, undefined)]).toEqual([1, 0]);
+      expect([await runAt(59.9, rate, "x"), await runAt(60.1, rate)]).toEqual([0, 1]);
+    });
+
+    it("leaves the starts of other handlers alone", async () => {
+      const { flow, runAt } = await deploys();
+      await runAt(0, { starts: 1, perSeconds: 60 });
+      const start = { groupKey: "", count: 1, expiresAt: START + 100_000 };
+      await flow.transact((tx) => tx.addStarts("b", [start]));
+      await runAt(1, { starts: 1, perSeconds: 1 });
+      expect(await flow.starts("b")).toMatchObject([start]);
     });
   });
 }

@@ -1,7 +1,8 @@
-import { compareQueued } from "@mesh/concurrency";
+import { carryStarts, compareQueued } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { claimWithinLimits, newTurn, type Turn } from "../../flow/claim.ts";
 import { NO_GROUP } from "../../flow/keys.ts";
+import { rateChanges } from "../../flow/rate-changes.ts";
 import { TO_STOP } from "../../jobs/remote-assignment.ts";
 import { groupBy, interleave } from "../../runtime/lists.ts";
 import type {
@@ -104,7 +105,7 @@ export function memoryFlow(
       transact,
       handlers: async () => [...handlers.values()],
       async saveHandlers(records) {
-        for (const record of records) handlers.set(record.work, record);
+        await transact(async () => saveHandlers(tables, records, now()));
         notify("jobs");
         notify("changes");
       },
@@ -139,6 +140,20 @@ const groupOf = ({ flow }: JobRecord): string => flow?.groupKey ?? NO_GROUP;
 const isDue = (job: JobRecord, at: Instant): boolean => isFree(job) && (job.dueAt as Instant) <= at;
 const isLeased = ({ worker, dueAt = TO_STOP }: JobRecord): boolean =>
   worker !== undefined && dueAt < TO_STOP;
+
+function saveHandlers(
+  { handlers, starts }: FlowTables,
+  records: readonly HandlerRecord[],
+  at: Instant,
+): void {
+  const changes = rateChanges({ before: [...handlers.values()], after: records });
+  for (const { work, ...change } of changes) {
+    const own = [...starts].filter((entry) => entry.work === work);
+    for (const entry of own) starts.delete(entry);
+    for (const entry of carryStarts(own, change, at)) starts.add({ ...entry, work });
+  }
+  for (const record of records) handlers.set(record.work, record);
+}
 
 function pausesOf(
   { pauses }: FlowTables,

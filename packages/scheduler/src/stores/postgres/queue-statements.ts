@@ -71,3 +71,7 @@ export function queueStatements({ table }: Dialect): QueueStatements {
 /** Takes the lock named $1 until commit. Its pinned plans hold for the rest of the transaction. */
 export const LOCK_HANDLER = `select pg_try_advisory_xact_lock(hashtextextended($1, 0)) as is_locked
   ${INDEX_ORDER}`;
+
+/** Waits for the locks named in the JSON array $1, and holds them until commit. */
+export const AWAIT_HANDLERS = `select count(pg_advisory_xact_lock(hashtextextended(name, 0)))
+  from json_array_elements_text($1::json) name`;

@@ -19,6 +19,7 @@ import { EDGE } from "./job-data-statements.ts";
 import { jobOf, takenJob } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { insertRows, type JobDriver, loadJobs } from "./jobs.ts";
+import { handlerSaver } from "./save-handlers.ts";
 
 type FlowStatements = ReturnType<typeof flowStatements>;
 
@@ -63,12 +64,7 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
       const send = transaction === undefined ? run : database.within(transaction);
       return (await send(sql.handlers, [])).map((row) => recordOf<HandlerRecord>(HANDLER, row));
     },
-    async saveHandlers(handlers) {
-      const items = [...handlers].sort((a, b) => (a.work < b.work ? -1 : 1));
-      await run(sql.saveHandlers, [{ columns: HANDLER, items }]);
-      await database.notify("jobs");
-      await database.notify("changes");
-    },
+    saveHandlers: handlerSaver(database, driver),
     async setPause({ work, groupKey }, pause) {
       if (pause === undefined) await run(sql.resume, [work, groupKey]);
       else await run(sql.pause, [work, groupKey, pause.until, pause.reason ?? null]);

@@ -47,6 +47,8 @@ export interface JobDriver {
   notifyAfter(transaction: unknown): Promise<void>;
   /** Excludes other transactions that claim for a handler; absent where only one runs at a time. */
   tryLock?(run: Run, work: string): Promise<boolean>;
+  /** Waits for the locks of `tryLock`, and holds them until commit. */
+  lock?(run: Run, works: readonly string[]): Promise<unknown>;
   /** A faster insert for Jobs whose ids cannot exist yet. Undefined if it does not apply. */
   insertNew?(jobs: readonly JobRecord[]): Promise<unknown> | undefined;
   /** A faster update for first-attempt successes. Undefined if it does not apply. */
