@@ -7,7 +7,7 @@ import type { FlowTransaction } from "../stores/flow.ts";
 import type { JobRecord } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 
-/** A round repeats only if the Job that held a key started or ended in the middle of it. */
+/** A round repeats only if the Job that held a key started, ended or gave it up meanwhile. */
 const MAX_ROUNDS = 20;
 
 /** What became of a request: its own Job, or the one that had its id or key. */
@@ -23,13 +23,16 @@ export async function enqueueKeyed(
 ): Promise<readonly Enqueued[]> {
   const results = new Map<JobRecord, Enqueued>();
   const unresolved = (): readonly JobRecord[] => requests.filter((job) => !results.has(job));
+  /** The keys of the Jobs that this call has created. */
+  const own = new Set<string>();
   for (let round = 0; round < MAX_ROUNDS; round += 1) {
     const added = new Set((await tx.insert(unresolved())).map(keyText));
+    for (const key of added) own.add(key);
     for (const record of unresolved()) {
       if (added.delete(keyText(record))) results.set(record, { record, isNew: true });
     }
     for (const resolve of [byId, byUniqueKey, byDebounceKey]) {
-      for (const [request, record] of await resolve(tx, unresolved())) {
+      for (const [request, record] of await resolve(tx, unresolved(), own)) {
         results.set(request, { record, isNew: false });
       }
     }
@@ -59,14 +62,32 @@ async function byUniqueKey(tx: FlowTransaction, requests: readonly JobRecord[]):
 async function byDebounceKey(
   tx: FlowTransaction,
   requests: readonly JobRecord[],
+  own: ReadonlySet<string>,
 ): Promise<Matches> {
   const debounced = requests.filter((job) => factsOf(job).debounce !== undefined);
   if (debounced.length === 0) return [];
   const matches = match(debounced, await tx.findByKey(keysOf(debounced), { locks: true }), fullKey);
   const newest = new Map(matches.map(([request, waiting]) => [waiting, request]));
-  const merged = Array.from(newest, ([waiting, request]) => merge(waiting, request));
+  // Claims skip a locked Job, and overlapping merges can keep it locked forever. So an overdue Job
+  // gives up its key, as it would when claimed, and the next round creates its successor.
+  const overdue = [...newest].flatMap(([waiting, request]) =>
+    !own.has(keyText(waiting)) && isOverdue(waiting, request) ? waiting : [],
+  );
+  const released = new Set(
+    overdue.length > 0 ? (await tx.releaseKeys?.(overdue))?.map(keyText) : [],
+  );
+  const merged = [...newest]
+    .filter(([waiting]) => !released.has(keyText(waiting)))
+    .map(([waiting, request]) => merge(waiting, request));
+  if (merged.length === 0) return [];
   const written = new Set((await tx.replace(merged)).map(keyText));
   return matches.filter(([, waiting]) => written.has(keyText(waiting)));
+}
+
+/** Whether the request came after the last moment to which it could postpone the waiting Job. */
+function isOverdue(waiting: JobRecord, request: JobRecord): boolean {
+  const times = { firstAt: waiting.createdAt, lastAt: request.createdAt };
+  return debouncedDueAt(factsOf(request).debounce as Debounce, times) < request.createdAt;
 }
 
 /**

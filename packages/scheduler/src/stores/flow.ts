@@ -99,6 +99,12 @@ export interface FlowTransaction {
   ): Promise<readonly JobRecord[]>;
   /** Gives waiting Jobs another spec and due time. Returns those without a version conflict. */
   replace(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
+  /**
+   * Frees the unique keys of those debounced Jobs that could start now, and returns them: they are
+   * due, have no predecessor with their key, are not paused, and have a live worker. Absent where
+   * claims skip no locked Job.
+   */
+  releaseKeys?(jobs: readonly JobKey[]): Promise<readonly JobKey[]>;
 }
 
 export interface GroupClaim {

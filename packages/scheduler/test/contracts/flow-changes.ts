@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
+import { createScheduler, type FlowLimits, type JobContext, type Store } from "../../src/index.ts";
 import type { FlowStore } from "../../src/stores/flow.ts";
 import { gate, started } from "../support/started.ts";
 import type { StoreAt } from "./flow.ts";
@@ -192,6 +192,29 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       await (await started(work(2), { store })).scheduler.stop();
       await expect.poll(() => limit("w199"), WAIT).toBe(1);
       expect(sizes).toEqual([200, 200]);
+    });
+  });
+
+  describe(`an overdue debounced Job on ${name}`, () => {
+    it("runs once, with the newest input, after a pause and after a time without workers", async () => {
+      const { clock, store } = await setUp();
+      const seen: unknown[] = [];
+      const work = { a: ({ input }: JobContext) => void seen.push(input) };
+      const producer = createScheduler({ store });
+      onTestFinished(() => producer.stop());
+      const request = (input: number) => {
+        clock.now += 5_000;
+        const debounce = { key: "k", seconds: 1, maxSeconds: 2 };
+        return producer.enqueue({ work: "a", input, debounce });
+      };
+      const { id } = await request(1);
+      expect(await request(2)).toMatchObject({ id, isNew: false });
+      await producer.pauseWork("a");
+      const { reaches } = await started(work, { store });
+      expect(await request(3)).toMatchObject({ id, isNew: false });
+      await producer.resumeWork("a");
+      await reaches(id, "succeeded");
+      expect(seen).toEqual([3]);
     });
   });
 

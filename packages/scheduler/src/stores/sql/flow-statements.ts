@@ -1,6 +1,6 @@
 import { INDEX_ORDER } from "../postgres/session.ts";
 import { type Columns, type Dialect, nameWithin } from "./builder.ts";
-import { JOB_COLUMNS, JOB_INSERT } from "./job-rows.ts";
+import { JOB_COLUMNS, JOB_INSERT, JOB_KEY } from "./job-rows.ts";
 
 export const GROUP: Columns = [
   ["groupKey", "group_key", "text"],
@@ -158,6 +158,18 @@ export function flowStatements(dialect: Dialect) {
       where ${job}.namespace = i."namespace" and ${job}.id = i."id"
         and ${job}.version = i."version" - 1 and ${job}.worker is null
       returning ${job}.namespace, ${job}.id`,
+
+    /** Only for PostgreSQL. $2 is now. */
+    releaseKeys: `update ${jobs} c set unique_key = null
+      from ${rows(JOB_KEY)} i
+      where c.namespace = i."namespace" and c.id = i."id"
+        and c.due_at + 0 <= $2 and c.worker is null
+        and (${sameKeyAhead}) is null
+        and not exists (select 1 from ${table("work_pauses")} p
+          where p.work = c.work and p.group_key in ('', c.group_key) and p.until_at > $2)
+        and exists (select 1 from ${table("workers")} w
+          where w.expires_at > $2 and w.works::jsonb @> to_jsonb(c.work))
+      returning c.namespace, c.id`,
 
     handlers: `select work, limits, defaults from ${table("handlers")}`,
 

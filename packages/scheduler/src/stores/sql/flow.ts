@@ -16,7 +16,7 @@ import { type Row, type Rows, recordOf } from "./builder.ts";
 import type { Database, Run } from "./database.ts";
 import { flowStatements, GROUP, HANDLER, UNIQUE_KEY } from "./flow-statements.ts";
 import { EDGE } from "./job-data-statements.ts";
-import { jobOf, takenJob } from "./job-rows.ts";
+import { JOB_KEY, jobOf, takenJob } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { insertRows, type JobDriver, loadJobs } from "./jobs.ts";
 import { handlerSaver } from "./save-handlers.ts";
@@ -50,6 +50,13 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
           addEdges: async (items) =>
             void (await send(ofJobs.data.addEdges, [{ columns: EDGE, items }])),
           load: (keys) => loadJobs(send, ofJobs, keys),
+          ...(database.isPostgres && {
+            async releaseKeys(jobs) {
+              const items = jobs.map(({ namespace, id }) => ({ namespace, id }));
+              const keys = await send(sql.releaseKeys, [{ columns: JOB_KEY, items }, now()]);
+              return keys as unknown as readonly JobKey[];
+            },
+          }),
           async findByKey(items, options) {
             const text = options?.locks ? sql.lockByKey : sql.findByKey;
             return (await send(text, [{ columns: UNIQUE_KEY, items }])).map(jobOf);
