@@ -16,7 +16,8 @@ describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)(
       const file = join(temporaryFolder(), "service.mjs");
       const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2022 };
       writeFileSync(file, ts.transpileModule(code, { compilerOptions }).outputText);
-      const port = 20_000 + (process.pid % 20_000);
+      // Below the ephemeral range, where an outgoing connection could hold the port.
+      const port = 20_000 + (process.pid % 10_000);
       const settings = { DATABASE_URL: await freshDatabase(), ADMIN_KEY: "key", PORT: `${port}` };
       const service = spawn(process.execPath, [file], {
         env: { PATH: process.env.PATH, ...settings },

@@ -12,7 +12,8 @@ export interface Instance {
 
 const main = fileURLToPath(new URL("../dist/main.js", import.meta.url));
 const crash = new URL("./crash.mjs", import.meta.url).href;
-let lastPort = 20_000 + (process.pid % 20_000);
+// Below the ephemeral range, where an outgoing connection could hold the port.
+let lastPort = 20_000 + (process.pid % 10_000);
 
 /** Starts an instance; with `crashAt` it ends by SIGKILL before it sends the last of these. */
 export async function startInstance(options: {
