@@ -1,8 +1,9 @@
 // `npm run test:system`: everything that needs a real service. The services are started here, in
 // temporary folders, and ended with the run. One that cannot be had is skipped with a loud
-// message; under CI that is a failure. Arguments name the workspaces to run (default: all).
+// message; under CI that is a failure. Arguments name the workspaces to run (default: all);
+// `--except=NAME` leaves one out.
 import { existsSync, readdirSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { listWorkspaces } from "./checks/source-tree.mjs";
 import {
   addCounts,
@@ -23,6 +24,7 @@ function suites() {
     .map(({ folder }) => folder)
     .filter((folder) => existsSync(join(root, folder, "vitest.system.config.ts")))
     .filter((folder) => hasTests(join(root, folder, "system")))
+    .filter((folder) => !process.argv.includes(`--except=${basename(folder)}`))
     .filter((folder) => chosen.length === 0 || chosen.some((name) => folder.endsWith(`/${name}`)));
 }
 
