@@ -9,28 +9,34 @@ import { build, type Plugin } from "esbuild";
 import { afterAll, onTestFinished } from "vitest";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
-const PROGRAMS = ["library", "open-store", "service"];
+
+type Program = "open-store" | "service" | "flow-service";
 
 export type Release = Awaited<ReturnType<typeof bundle>>;
 
-/** Builds release e67ec33 from the Git history, which a shallow clone lacks, and the work tree. */
-export async function buildReleases() {
+/** Builds a release from the Git history, which a shallow clone lacks, and the work tree. */
+export async function buildReleases(
+  commit = "e67ec33",
+  programs: readonly Program[] = ["open-store", "service"],
+) {
   const scratch = mkdtempSync(join(tmpdir(), "mesh-upgrade-"));
   afterAll(() => rmSync(scratch, { recursive: true }));
   const archive = join(scratch, "release.tar");
-  execFileSync("git", ["archive", "-o", archive, "e67ec33", "packages/*/src/*"], { cwd: root });
+  execFileSync("git", ["archive", "-o", archive, commit, "packages/*/src/*"], { cwd: root });
   execFileSync("tar", ["-xf", archive, "-C", scratch]);
   symlinkSync(join(root, "node_modules"), join(scratch, "node_modules"));
   return {
     scratch,
-    previous: await bundle(scratch, join(scratch, "previous")),
-    current: await bundle(root, join(scratch, "current")),
+    previous: await bundle(scratch, join(scratch, "previous"), programs),
+    current: await bundle(root, join(scratch, "current"), programs),
   };
 }
 
-async function bundle(checkout: string, outdir: string) {
+async function bundle(checkout: string, outdir: string, programs: readonly Program[]) {
   await build({
-    entryPoints: PROGRAMS.map((name) => fileURLToPath(new URL(`${name}.ts`, import.meta.url))),
+    entryPoints: ["library", ...programs].map((name) =>
+      fileURLToPath(new URL(`${name}.ts`, import.meta.url)),
+    ),
     outdir,
     outExtension: { ".js": ".mjs" },
     bundle: true,
@@ -47,7 +53,7 @@ async function bundle(checkout: string, outdir: string) {
   return {
     ...library,
     /** Starts a process that ends with the test. `exited` gives its exit code or signal. */
-    spawn(program: "open-store" | "service", ...args: string[]) {
+    spawn(program: Program, ...args: string[]) {
       const child = spawn(process.execPath, [join(outdir, `${program}.mjs`), ...args], {
         stdio: "inherit",
       });

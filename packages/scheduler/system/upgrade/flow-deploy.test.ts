@@ -1,0 +1,139 @@
+import { randomUUID } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import pg from "pg";
+import { expect, it, onTestFinished } from "vitest";
+import { type Entry, flowViolations } from "../../chaos/flow-laws.ts";
+import { freshDatabase } from "../fresh-database.ts";
+import { LIMITS } from "./flow-limits.ts";
+import { buildReleases, type Release } from "./releases.ts";
+
+const { previous, current, scratch } = await buildReleases("9348852", ["flow-service"]);
+const WAIT = { timeout: 90_000, interval: 50 };
+/** Each process estimates the database clock. */
+const CLOCK_ERROR_MS = 100;
+/** The least that each process and handler runs in each step of the deploy. */
+const MIN_JOBS = 4;
+
+type Logged = (Entry | { readonly type: "started" | "problem" }) & { readonly by: string };
+
+/** An empty database, and the processes on it. */
+async function deployment() {
+  const url = await freshDatabase();
+  const pool = new pg.Pool({ connectionString: url });
+  onTestFinished(() => pool.end());
+  const file = join(scratch, randomUUID());
+  writeFileSync(file, "");
+  const journal = (): Logged[] =>
+    readFileSync(file, "utf8")
+      .split("\n")
+      .slice(0, -1)
+      .map((line) => JSON.parse(line));
+  return {
+    pool,
+    journal,
+    attempts: () => journal().filter((entry) => entry.type === "attempt.start"),
+    count: async (source: string): Promise<number> =>
+      (await pool.query(`select count(*)::int from ${source}`)).rows[0].count,
+    clientOf(release: Release) {
+      const client = release.createScheduler({ store: release.postgresStore(pool) });
+      onTestFinished(() => client.stop());
+      return client;
+    },
+    async start(release: Release, name: string, ...mode: string[]) {
+      const service = release.spawn("flow-service", url, file, name, ...mode);
+      const isStarted = () => journal().some(({ type, by }) => type === "started" && by === name);
+      await expect.poll(isStarted, WAIT).toBe(true);
+      return service;
+    },
+  };
+}
+
+it("limits, order and pauses hold while 9348852 works and restarts beside the work tree", async () => {
+  const { pool, journal, attempts, count, clientOf, start } = await deployment();
+  const [oldClient, newClient] = [clientOf(previous), clientOf(current)];
+  const sent: Entry[] = [];
+  let sequence = 0;
+  /** Both releases add to one ordered group, one debounce key and the paused group. */
+  const enqueueShared = async () => {
+    for (const client of [oldClient, newClient]) {
+      sequence += 1;
+      const priority = (sequence * 3) % 5;
+      const jobs = await client.enqueueMany([
+        { work: "ordered", group: "shared", priority, input: { group: "shared", sequence } },
+        { work: "ranked", group: "held", priority, input: { group: "held", priority, sequence } },
+      ]);
+      const input = { debounceKey: "shared", sequence };
+      const debounce = { key: "shared", seconds: 0.02, maxSeconds: 0.05 };
+      await client.enqueue({ work: "debounced", input, debounce });
+      sent.push({ type: "enqueued", runs: jobs.map(({ id }) => id), pid: process.pid });
+      sent.push({ type: "debounced", ...input, pid: process.pid });
+    }
+  };
+  /** Waits until each of the processes, and each busy handler, has run some more Jobs. */
+  const workTogether = async (...names: string[]) => {
+    const before = attempts().length;
+    const missing = () => {
+      const seen = attempts().slice(before);
+      return [...names, "limited", "ordered", "metered", "debounced"].filter(
+        (name) => seen.filter(({ by, work }) => by === name || work === name).length < MIN_JOBS,
+      );
+    };
+    for (let round = 0; round < 3; round += 1) await enqueueShared();
+    await expect.poll(missing, WAIT).toEqual([]);
+  };
+  const held = () => attempts().filter(({ group }) => group === "held");
+
+  const old = await start(previous, "old");
+  await oldClient.pauseWork("ranked", { group: "held" });
+  const fresh = await start(current, "new");
+  await workTogether("old", "new");
+  expect(await old.kill("SIGTERM")).toBe(0);
+  await workTogether("new");
+  const restarted = await start(previous, "restarted");
+  await workTogether("new", "restarted");
+  expect(held()).toEqual([]);
+  await oldClient.resumeWork("ranked", { group: "held" });
+  await expect.poll(held, WAIT).toHaveLength(sequence);
+
+  // The last process to stop may leave a debounced Job, which an idle worker finishes.
+  const exits = await Promise.all([fresh, restarted].map((service) => service.kill("SIGTERM")));
+  expect(exits).toEqual([0, 0]);
+  await start(current, "last", "idle");
+  await expect.poll(() => count("mesh.jobs where status <> 'succeeded'"), WAIT).toBe(0);
+
+  expect(journal().filter(({ type }) => type === "problem")).toEqual([]);
+  expect(flowViolations([...(journal() as Entry[]), ...sent], LIMITS)).toEqual([]);
+  const runs = attempts().map(({ run }) => run);
+  expect([new Set(runs).size, await count("mesh.jobs")]).toEqual([runs.length, runs.length]);
+  const ranks = held() as unknown as { priority: number; sequence: number }[];
+  expect(ranks).toEqual(
+    ranks.toSorted((a, b) => b.priority - a.priority || a.sequence - b.sequence),
+  );
+  const { rows } = await pool.query("select claimed_at from mesh.jobs where work = 'metered'");
+  const claims = rows.map((row) => Number(row.claimed_at));
+  const { starts, perSeconds } = LIMITS.metered.rateLimit;
+  const inWindow = (from: number) =>
+    claims.filter((at) => at >= from && at < from + perSeconds * 1000 - CLOCK_ERROR_MS).length;
+  expect(Math.max(...claims.map(inWindow))).toBeLessThanOrEqual(starts);
+});
+
+it.each(["SIGTERM", "SIGKILL"] as const)(
+  "a limit returns after a process of 9348852 without it has ended by %s",
+  async (signal) => {
+    const { pool, count, start } = await deployment();
+    const worker = current.createScheduler({
+      store: current.postgresStore(pool),
+      leaseSeconds: 3,
+      work: { limited: { ...LIMITS.limited, handler() {} } },
+    });
+    onTestFinished(() => worker.stop());
+    await worker.start();
+    const limited = () => count("mesh.handlers where limits is not null");
+    expect(await limited()).toBe(1);
+    const old = await start(previous, "old", "plain");
+    expect(await limited()).toBe(0);
+    await old.kill(signal);
+    await expect.poll(limited, WAIT).toBe(1);
+  },
+);

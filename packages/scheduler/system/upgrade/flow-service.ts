@@ -1,0 +1,66 @@
+// flow-service URL JOURNAL NAME [idle|plain]: works and enqueues under flow control, and appends
+// what happens to JOURNAL. With `idle` it enqueues nothing, and with `plain` it declares no limits
+// either. SIGTERM drains it.
+import { appendFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { EnqueuedJob, Scheduler } from "@mesh/scheduler";
+import pg from "pg";
+import type { Note } from "../../chaos/flow-laws.ts";
+import { journaled } from "../../chaos/flow-load.ts";
+import { LIMITS } from "./flow-limits.ts";
+import { createScheduler, postgresStore } from "./library.ts";
+
+const [connectionString, file = "", name = "", mode] = process.argv.slice(2);
+const isPlain = mode === "plain";
+const note = (entry: Note | { type: "started" } | { type: "problem"; message: string }): void =>
+  appendFileSync(file, `${JSON.stringify({ ...entry, pid: process.pid, by: name })}\n`);
+
+const definitions = Object.entries(LIMITS).map(([work, limits]) => {
+  const handler = journaled(work, note, () => sleep(20));
+  return [work, isPlain ? handler : { ...limits, handler }] as const;
+});
+const scheduler: Scheduler = createScheduler({
+  store: postgresStore(new pg.Pool({ connectionString })),
+  leaseSeconds: isPlain ? 3 : 30,
+  work: Object.fromEntries(definitions),
+  onEvent({ type, message, jobId = "" }) {
+    if (type === "job.succeeded") note({ type: "succeeded", run: jobId });
+    if (/problem|failed|unreachable/.test(type)) note({ type: "problem", message });
+  },
+});
+
+const terminated = new Promise((resolve) => process.once("SIGTERM", resolve));
+let isProducing = mode === undefined;
+void terminated.then(() => {
+  isProducing = false;
+});
+
+let sequence = 0;
+const inGroup = (work: string, group: string): EnqueuedJob => {
+  sequence += 1;
+  return { work, group, priority: sequence % 3, input: { group, sequence } };
+};
+const times = (length: number, job: (i: number) => EnqueuedJob): EnqueuedJob[] =>
+  Array.from({ length }, (_, i) => job(i));
+
+await scheduler.start({ concurrency: 6 });
+note({ type: "started" });
+while (isProducing) {
+  const jobs = await scheduler.enqueueMany([
+    ...times(9, (i) => inGroup("limited", `tenant-${i % 3}`)),
+    ...times(4, (i) => inGroup("ordered", `${name}-${i % 2}`)),
+    ...times(8, () => ({ work: "metered", input: {} })),
+  ]);
+  note({ type: "enqueued", runs: jobs.map(({ id }) => id) });
+  for (let request = 0; request < 3; request += 1) {
+    const input = { debounceKey: name, sequence: ++sequence };
+    const debounce = { key: name, seconds: 0.02, maxSeconds: 0.05 };
+    await scheduler.enqueue({ work: "debounced", input, debounce });
+    note({ type: "debounced", ...input });
+  }
+  // Keeps the backlog short, however slow the machine is.
+  await Promise.all(jobs.map(({ id }) => scheduler.waitFor(id, { timeoutSeconds: 90 })));
+}
+await terminated;
+await scheduler.stop({ drainSeconds: 30 });
+process.exit(0);
