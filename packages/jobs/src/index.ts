@@ -55,5 +55,6 @@ export type {
   SecretReference,
   VolumeClaim,
 } from "./spec.ts";
+export { decideStart, type StartFacts } from "./start.ts";
 export { parseJobState } from "./state.ts";
 export { transitionJob } from "./transition.ts";

@@ -1,9 +1,9 @@
 import { startResolver } from "./jobs/dependencies.ts";
 import { applyDeadlines, applyRetention, unknownWork } from "./jobs/maintenance.ts";
 import type { SchedulerOptions } from "./options.ts";
+import { systemClock, waitAtMost } from "./runtime/clock.ts";
 import type { Runtime } from "./runtime/context.ts";
 import { startLoop } from "./runtime/loop.ts";
-import { waitAtMost } from "./runtime/timers.ts";
 import { scheduleDecider } from "./schedules/tick.ts";
 import type { Handler } from "./worker/handler.ts";
 import { reconciler } from "./worker/presence.ts";
@@ -28,13 +28,14 @@ export interface Background {
 
 type RunOptions = Pick<SchedulerOptions, "leaseSeconds" | "graceSeconds"> & {
   readonly concurrency: number;
+  readonly prefetch?: boolean | undefined;
 };
 
 /** The options of a new worker, which counts as started from now on. */
 export function workerOptions(
   { newId, store }: Runtime,
   handlers: ReadonlyMap<string, Handler>,
-  { concurrency, leaseSeconds = 30, graceSeconds = GRACE_SECONDS }: RunOptions,
+  { concurrency, prefetch = true, leaseSeconds = 30, graceSeconds = GRACE_SECONDS }: RunOptions,
 ): WorkerOptions {
   return {
     id: newId(),
@@ -43,6 +44,8 @@ export function workerOptions(
     concurrency,
     leaseMs: Math.round(leaseSeconds * 1000),
     graceMs: graceSeconds * 1000,
+    prefetches: prefetch,
+    clock: systemClock,
   };
 }
 
@@ -64,8 +67,8 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
   const { handlers, graceMs } = options;
   const { store } = runtime;
   // First, for a pool may be too small for it.
-  let endNews: (() => void) | undefined = store.onNews((news) => {
-    if (news === "jobs") for (const listener of [worker, resolver]) listener.wake();
+  let endNews: (() => void) | undefined = store.onNews((news, works) => {
+    if (news === "jobs") for (const listener of [worker, resolver]) listener.wake(works);
     if (news === "changes") worker.renewSoon();
     if (news === "changes") worker.reconcileSoon();
     if (news === "schedules") for (const decider of deciders) decider.wake();

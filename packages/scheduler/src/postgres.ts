@@ -5,6 +5,12 @@ import { batchWrites } from "./stores/postgres/batch-writes.ts";
 import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
 import { pooledCalls } from "./stores/postgres/calls.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
+import {
+  AWAIT_QUEUES,
+  LOCK_QUEUE,
+  postgresExchange,
+  wakeGroupsStatement,
+} from "./stores/postgres/exchange.ts";
 import { postgresExpiry } from "./stores/postgres/expiry.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
 import { grantStatements, lockTable, migrationStatement } from "./stores/postgres/migration-sql.ts";
@@ -12,11 +18,6 @@ import { dropPreviousRelease } from "./stores/postgres/migrations/004-queue.ts";
 import { schedulerMigrations } from "./stores/postgres/migrations.ts";
 import { checkRole, checkSchema, quote } from "./stores/postgres/names.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
-import {
-  AWAIT_HANDLERS,
-  LOCK_HANDLER,
-  queueStatements,
-} from "./stores/postgres/queue-statements.ts";
 import { checkOpen } from "./stores/postgres/transaction.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import type { Store } from "./stores/store.ts";
@@ -47,20 +48,23 @@ export function postgresStore(
   const schema = checkSchema(options.schema);
   adoptPool("pool", pool);
   adoptPool("listen", listen);
-  const database = postgresDatabase(pool, schema, listen, mayMigrate);
+  const { database, calls } = postgresDatabase(pool, schema, listen, mayMigrate);
   const caller = callerEnqueue(database);
-  const lockOf = (work: string): string => `mesh:${schema}:${work}`;
+  const clocked = { ...database, now: now ?? database.now };
+  const lockPrefix = `mesh:${schema}:`;
   return sqlStore(
-    { ...database, now: now ?? database.now, close: () => database.close().then(caller.close) },
+    { ...clocked, close: () => database.close().then(caller.close) },
     {
-      queue: queueStatements(database),
       deleteExpired: postgresExpiry(database),
+      exchange: postgresExchange(clocked, { calls, lockPrefix, isClockReal: now === undefined }),
+      wakeGroups: wakeGroupsStatement(database),
       insertWithin: caller.insertWithin,
       notifyAfter: caller.notifyAfter,
       checkOpen: (transaction) => checkOpen(database.within(transaction)),
       tryLock: async (run, work) =>
-        (await run(LOCK_HANDLER, [lockOf(work)]))[0]?.is_locked === true,
-      lock: (run, works) => run(AWAIT_HANDLERS, [JSON.stringify(works.map(lockOf))]),
+        (await run(LOCK_QUEUE, [lockPrefix + work]))[0]?.is_locked === true,
+      lock: (run, works) =>
+        run(AWAIT_QUEUES, [JSON.stringify(works.map((work) => lockPrefix + work))]),
       ...batchWrites(database),
     },
   );

@@ -34,7 +34,11 @@ export interface Scheduler<W extends JobHandlers = Handlers>
     FlowCalls<W>,
     WaitCalls {
   /** Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. */
-  start(options?: { readonly concurrency?: number | undefined }): Promise<void>;
+  start(options?: {
+    readonly concurrency?: number | undefined;
+    /** False claims no Job ahead, so that a crash repeats at most `concurrency` Jobs. */
+    readonly prefetch?: boolean | undefined;
+  }): Promise<void>;
   /** Decides due schedules and runs Jobs until none may start. For scripts, instead of `start`. */
   runDue(options?: RunDueOptions): Promise<RunDueResult>;
   /** Claims no more Jobs, lets running handlers finish within `drainSeconds`, and then stops. */
@@ -80,15 +84,15 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
     handler,
     async start(settings = {}) {
       checkStart(settings);
-      const { concurrency = 10 } = settings;
+      const { concurrency = 10, prefetch } = settings;
       await inTurn(async () => {
-        if (settings.concurrency !== undefined) running?.worker.resize(concurrency);
+        running?.worker.configure(settings);
         const before = stops;
         const ready = await open();
         // A `stop` may time out while this call waits for the store.
         const isWanted = (): boolean => stops === before && running === undefined;
         if (!isWanted()) return;
-        const worker = workerOptions(ready, handlers, { concurrency, ...options });
+        const worker = workerOptions(ready, handlers, { concurrency, prefetch, ...options });
         const leave = await enlist(ready, worker);
         try {
           if (isWanted()) running = inNeutralContext(() => startBackground(ready, worker));

@@ -8,15 +8,16 @@ import {
   quote,
 } from "@mesh/input";
 import { typeError } from "./errors.ts";
+import { worksOf } from "./stores/notifications.ts";
 import { jobStatements } from "./stores/sql/job-statements.ts";
 import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
 import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
+import { sqliteExchange, turnStatements } from "./stores/sqlite/exchange.ts";
 import { sqliteExpiry } from "./stores/sqlite/expiry.ts";
 import { openFiles } from "./stores/sqlite/file.ts";
 import { takeLock, usedByThisProcess } from "./stores/sqlite/lock.ts";
-import { QUEUE_STATEMENTS } from "./stores/sqlite/queue-statements.ts";
 import type { SqliteDatabase } from "./stores/sqlite/statement.ts";
 import { checkInTransaction } from "./stores/sqlite/transaction.ts";
 import type { Store } from "./stores/store.ts";
@@ -48,14 +49,16 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
   const database = sqliteDatabase(file, options.now ?? Date.now, options.driver);
   const { insert } = jobStatements(database);
   return sqlStore(database, {
-    queue: QUEUE_STATEMENTS,
     deleteExpired: sqliteExpiry(database),
+    exchange: sqliteExchange(database),
+    wakeGroups: turnStatements(database).wakeGroups,
     checkOpen: async (transaction) => checkInTransaction(transaction),
-    notifyAfter: (transaction) => database.notify("jobs", database.within(transaction)),
+    notifyAfter: (transaction, works) =>
+      database.notify("jobs", database.within(transaction), works),
     async insertWithin(transaction, jobs) {
       const run = database.within(transaction);
       const added = await run(insert, [insertRows(jobs)]);
-      if (added.length > 0) await database.notify("jobs", run);
+      if (added.length > 0) await database.notify("jobs", run, worksOf(jobs));
       return added;
     },
   });

@@ -1,263 +1,240 @@
-import { performance } from "node:perf_hooks";
-import type { FlowLimits, FlowUsage } from "@mesh/concurrency";
+import type { FlowLimits, StartDecision } from "@mesh/concurrency";
 import { dealStarts, decideStarts } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { FOREVER } from "@mesh/views";
-import { groupBy, interleave } from "../runtime/lists.ts";
-import type { FlowTransaction, HandlerState } from "../stores/flow.ts";
-import type { JobRecord } from "../stores/records.ts";
-import type { ClaimRequest } from "../stores/store.ts";
+import { groupBy, interleave, sumOf } from "../runtime/lists.ts";
+import type {
+  ExchangeRequest,
+  ExchangeResult,
+  QueueReport,
+  QueueRequest,
+  ReservedJob,
+} from "../stores/exchange.ts";
+import type { FlowTransaction, GroupClaim } from "../stores/flow.ts";
 import { NO_GROUP } from "./keys.ts";
+import { readUsage } from "./usage.ts";
 
-// Claims for a handler with limits, pauses, groups or priorities. Under the handler's lock it
-// counts the leases, lets `@mesh/concurrency` decide, and only then reads Jobs. No counter exists
-// that could leak a slot, and a blocked group costs one index seek however many Jobs it has.
+// The claim of the stores that live in this process, where a statement costs no round trip.
+// PostgreSQL has the same algorithm as a function, in its migration 11.
+//
+// Queues take turns for the room, and the groups of a queue take turns for its share. A claim
+// counts leases and asks `@mesh/concurrency`, so no counter exists that could leak a slot. A group
+// that may not start a Job leaves the order of turns until a time or a change wakes it.
 
-/** Groups read beyond the free slots, since some are blocked. */
-const SPARE_GROUPS = 8;
-/** The page size while searching among many blocked groups. */
-const SEARCH_GROUPS = 2_000;
+/** With the next constant, this bounds the blocked groups that one exchange passes. */
+const MAX_ROUNDS = 6;
+const MAX_SPARE_TURNS = 200;
 const PROMOTED_JOBS = 5_000;
-/** Other processes only need a rough position, and each write leaves a dead row. */
-const SAVE_TURN_MS = 1_000;
-/**
- * A handler starts a little after its claim, so a start counts this much longer than its window.
- */
+/** A handler starts a little after its claim, so a start counts this much longer than its window. */
 const RATE_MARGIN = { fraction: 0.05, maxMs: 50 };
 /** Starts are rounded up to share at most about this many rows per window. */
 const RATE_ROWS = 1_000;
-const CLOCK_SKEW_MS = 1_000;
 
-/** One process's position among the groups of a handler. */
-export interface Turn {
-  after: string | undefined;
-  /** Wrap-arounds since the last claim that was not left short; undefined if that was the last. */
-  search: { laps: number; nextAt: Instant } | undefined;
-  /** The most blocked groups in a row on the last page. */
-  blocked: number;
-  savedAt: number;
+type Reads = "handler" | "promote" | "countLeases" | "pauses" | "starts" | "stalledGroups";
+
+/** What a claim reads and writes, within one transaction that excludes other claims. */
+export interface QueueTransaction extends Pick<FlowTransaction, Reads | "addStarts"> {
+  readonly canReserve: boolean;
+  /** Leases or reserves up to a quota of Jobs from each group, and returns them in start order. */
+  take(request: Take): Promise<ReadonlyMap<string, readonly ReservedJob[]>>;
+  /** The groups whose turn it is. Among others, the Jobs without a group get a turn too. */
+  turns(
+    work: string,
+    page: { readonly limit: number; readonly hasUngroupedJobs: boolean },
+  ): Promise<readonly string[]>;
+  /** Moves the groups to the back, in this order. One without waiting Jobs is removed. */
+  endTurns(work: string, ends: readonly TurnEnd[]): Promise<void>;
+  /** For a drained queue: when its next Job or turn is due, and whether groups are waiting. */
+  outlook(work: string, expiredBy: Instant): Promise<{ nextAt: Instant; hasGroups: boolean }>;
 }
 
-export const newTurn = (): Turn => ({
-  after: undefined,
-  search: undefined,
-  blocked: 0,
-  savedAt: -Infinity,
-});
-
-export interface FlowClaim {
-  readonly jobs: readonly JobRecord[];
-  /** When time alone can make more Jobs claimable; `Infinity` if never. */
-  readonly nextAt: Instant;
-  /** Attempts of the handler are running, and their end may allow more. */
-  readonly hasLeases: boolean;
+export interface Take extends Omit<GroupClaim, "worker"> {
+  /** Undefined to reserve. */
+  readonly worker: string | undefined;
+  readonly now: Instant;
+  /** Reservations that end later are skipped. */
+  readonly expiredBy: Instant;
 }
 
-interface FlowRequest extends Omit<ClaimRequest, "works"> {
-  readonly work: string;
-  readonly turn: Turn;
-  readonly now: () => Instant;
+export interface TurnEnd {
+  readonly groupKey: string;
+  /** 0 at once, `Infinity` when a change wakes it, undefined when its first Job is due. */
+  readonly readyAt: Instant | undefined;
 }
 
-/** Claims up to `limit` Jobs within the handler's limits; its groups take turns. */
-export async function claimWithinLimits(
-  tx: FlowTransaction,
-  request: FlowRequest,
-): Promise<FlowClaim> {
-  const { work, turn, now } = request;
-  if (!(await tx.tryLock(work))) return { jobs: [], nextAt: now(), hasLeases: true };
+/** The progress of one queue in an exchange. */
+interface Queue {
+  readonly request: QueueRequest;
+  report: QueueReport;
+  jobs: readonly ReservedJob[];
+  /** Groups to read beyond the quota, after a page on which some were blocked. */
+  spareTurns: number;
+}
+
+interface Claim {
+  readonly tx: QueueTransaction;
+  readonly request: ExchangeRequest;
+  readonly now: Instant;
+  readonly expiredBy: Instant;
+}
+
+/** Deals the room to the queues in rounds, since one may have less than its share. */
+export async function claimQueues(
+  tx: QueueTransaction,
+  request: ExchangeRequest,
+  clock: () => Instant,
+): Promise<Omit<ExchangeResult, "stored">> {
+  const now = clock();
+  const expiredBy = request.keepsReservations ? Number.MIN_SAFE_INTEGER : now;
+  const room = { slots: request.slots, ahead: request.ahead };
+  const queues = request.queues.map(newQueue);
+  const kindOf = ({ request, report }: Queue): keyof typeof room =>
+    tx.canReserve && request.mayReserve && !report.isLimited ? "ahead" : "slots";
+  const isOpen = (queue: Queue): boolean =>
+    (queue.report.state === "skipped" || queue.report.state === "backlog") &&
+    room[kindOf(queue)] > 0;
+  for (let round = 0; round < MAX_ROUNDS && queues.some(isOpen); round += 1) {
+    for (const [kind, contenders] of groupBy(queues.filter(isOpen), kindOf)) {
+      const key = kind as keyof typeof room;
+      for (const [i, queue] of contenders.entries()) {
+        if (room[key] === 0) break;
+        const quota = Math.ceil(room[key] / (contenders.length - i));
+        const before = queue.jobs.length;
+        await claimQueue({ tx, request, now, expiredBy }, queue, quota, key === "ahead");
+        room[key] -= queue.jobs.length - before;
+      }
+    }
+  }
+  return {
+    jobs: interleave(queues.map(({ jobs }) => jobs)),
+    queues: queues.map(({ report }) => report),
+  };
+}
+
+function newQueue(request: QueueRequest): Queue {
+  const { name } = request;
+  const report = { name, nextAt: Infinity, isLimited: false, hasProcessLimit: false };
+  return { request, report: { ...report, state: "skipped" }, jobs: [], spareTurns: 0 };
+}
+
+/** Takes up to `quota` Jobs within the limits of the queue, and updates its report. */
+async function claimQueue(
+  claim: Claim,
+  queue: Queue,
+  quota: number,
+  reserves: boolean,
+): Promise<void> {
+  const { tx, request, now, expiredBy } = claim;
+  const { name: work, running } = queue.request;
   let state = await tx.handler(work);
-  if ((state.nextDelayedAt ?? Infinity) <= now()) {
+  const isLimited = state.limits !== undefined || state.hasDebouncedJobs === true;
+  if (reserves && isLimited) {
+    queue.report = { ...queue.report, isLimited };
+    return;
+  }
+  if (queue.report.state === "skipped" && (state.nextDelayedAt ?? Infinity) <= now) {
     await tx.promote(work, PROMOTED_JOBS);
     state = await tx.handler(work);
   }
-  const at = now();
-  const { limits, handler, groups } = await readUsage(tx, work, state, at);
-  const runningInProcess = request.countRunning?.(work);
-  const whole = decideStarts({ limits, handler, runningInProcess, now: at });
-  const total = Math.min(request.limit, whole.count);
-  if (total === 0)
-    return { jobs: [], nextAt: whole.until ?? Infinity, hasLeases: handler.running > 0 };
-
-  turn.after ??= state.lastGroup;
-  const page = await nextGroups(
-    tx,
-    request,
-    state,
-    total + (turn.search ? SEARCH_GROUPS : SPARE_GROUPS + turn.blocked),
-  );
-  const usages = await groups(page.keys);
-  const decisions = usages.map((group) => decideStarts({ limits, handler, group, now: at }));
-  const stalled = new Set(limits.ordered ? await tx.stalledGroups(work, page.keys) : []);
-  const allowed = decisions.map(({ count }, i) =>
-    stalled.has(page.keys[i] as string) ? 0 : count,
-  );
-  turn.blocked = Math.min(longestRunOfZeros(allowed), SEARCH_GROUPS);
-  const claimed = await claimInTurns(tx, request, { keys: page.keys, allowed, total, limits });
-  const jobs = interleave([...claimed.values()]);
-  if (jobs.length > 0) await recordClaim(tx, request, limits, claimed);
-
-  const unblockedAt = decisions.reduce((min, { until }) => Math.min(min, until ?? min), Infinity);
-  const nextAt = continueSearch(turn, page, { isShort: jobs.length < total, unblockedAt }) ?? at;
-  return {
-    jobs,
-    nextAt: jobs.length > 0 ? at : Math.min(nextAt, state.nextDelayedAt ?? Infinity),
-    hasLeases: handler.running + jobs.length > 0,
+  const { limits, handler, groups } = await readUsage(tx, work, state, now);
+  const runningInProcess = running + queue.jobs.length;
+  const whole = decideStarts({ limits, handler, runningInProcess, now });
+  const hasProcessLimit = limits.concurrency?.perProcess !== undefined;
+  const end = (result: QueueReport["state"], nextAt = Infinity): void => {
+    queue.report = { name: work, state: result, nextAt, isLimited, hasProcessLimit };
   };
-}
+  if (whole.count === 0) return end(isTimed(whole) ? "paused" : "full", whole.until);
 
-function longestRunOfZeros(counts: readonly number[]): number {
-  let [run, longest] = [0, 0];
-  for (const count of counts) {
-    run = count === 0 ? run + 1 : 0;
-    longest = Math.max(longest, run);
-  }
-  return longest;
-}
-
-interface Usage {
-  readonly limits: FlowLimits;
-  readonly handler: FlowUsage;
-  /** Reads the usage of groups; undefined for `NO_GROUP`. */
-  groups(keys: readonly string[]): Promise<readonly (FlowUsage | undefined)[]>;
-}
-
-/** The facts for `decideStarts` at the instant `at`, which a claim and `whyJob` share. */
-export async function readUsage(
-  tx: FlowTransaction,
-  work: string,
-  state: HandlerState,
-  at: Instant,
-): Promise<Usage> {
-  const limits = JSON.parse(state.limits ?? "{}") as FlowLimits;
-  const { rateLimit } = limits;
-  // Starts that expire later were counted under a longer window, or by a clock that was ahead.
-  const through = Math.ceil(at + 2 * (rateLimit?.perSeconds ?? 0) * 1000 + CLOCK_SKEW_MS);
-  const leases = await tx.countLeases(work);
-  const read = async (
-    keys: readonly string[],
-    isMetered: boolean,
-  ): Promise<readonly FlowUsage[]> => {
-    const pauses = state.hasPauses ? await tx.pauses(work, keys) : undefined;
-    const starts = groupBy(
-      isMetered ? await tx.starts(work, keys, { after: at, through }) : [],
-      ({ groupKey }) => groupKey,
-    );
-    return keys.map((key) => {
-      const until = pauses?.get(key)?.until;
-      const pausedUntil = until === FOREVER ? Infinity : until;
-      return { running: leases.get(key) ?? 0, starts: starts.get(key), pausedUntil };
+  const total = Math.min(quota, whole.count);
+  const page = { limit: total + queue.spareTurns, hasUngroupedJobs: state.hasUngroupedJobs };
+  const turns = await tx.turns(work, page);
+  const keys = turns.length === 0 && state.hasUngroupedJobs ? [NO_GROUP] : turns;
+  const stalled = new Set(limits.ordered ? await tx.stalledGroups(work, keys) : []);
+  const decisions = (await groups(keys)).map((group, i) =>
+    stalled.has(keys[i] as string) ? { count: 0 } : decideStarts({ limits, handler, group, now }),
+  );
+  const take = (quotas: Take["quotas"]): ReturnType<QueueTransaction["take"]> =>
+    tx.take({
+      work,
+      quotas,
+      isOrdered: limits.ordered === true,
+      worker: reserves ? undefined : request.worker,
+      leaseMs: request.leaseMs,
+      now,
+      expiredBy,
     });
-  };
-  const [whole] = await read([NO_GROUP], rateLimit !== undefined && !rateLimit.perGroup);
-  return {
-    limits,
-    handler: { ...whole, running: [...leases.values()].reduce((sum, count) => sum + count, 0) },
-    async groups(keys) {
-      const usages = await read(keys, rateLimit?.perGroup === true);
-      return usages.map((usage, i) => (keys[i] === NO_GROUP ? undefined : usage));
-    },
-  };
-}
+  const { taken, ends } = await takeInTurns(keys, decisions, total, take);
+  if (turns.length > 0) await tx.endTurns(work, ends);
+  const jobs = interleave([...taken.values()]);
+  queue.jobs = queue.jobs.concat(jobs);
+  if (jobs.length > 0) await recordStarts(claim, work, limits, taken);
 
-interface Page {
-  readonly keys: readonly string[];
-  readonly wraps: boolean;
-  /** It has every group with waiting Jobs. */
-  readonly isWhole: boolean;
-}
-
-/** About `size` groups from the one whose turn it is, wrapping around at the end. */
-async function nextGroups(
-  tx: FlowTransaction,
-  { work, turn: { after } }: FlowRequest,
-  { hasUngroupedJobs }: HandlerState,
-  size: number,
-): Promise<Page> {
-  const ahead = after === undefined ? [] : await tx.groups(work, after, size);
-  if (ahead.length === size) return { keys: ahead, wraps: false, isWhole: false };
-  const first = after === NO_GROUP ? [] : await tx.groups(work, NO_GROUP, size - ahead.length);
-  const keys = [...new Set([...ahead, ...(hasUngroupedJobs ? [NO_GROUP] : []), ...first])];
-  return { keys, wraps: true, isWhole: keys.length < size };
-}
-
-/** Deals again what a group could not use. Each round fills the total or exhausts a group. */
-async function claimInTurns(
-  tx: FlowTransaction,
-  { work, worker, leaseMs, turn }: FlowRequest,
-  plan: { keys: readonly string[]; allowed: readonly number[]; total: number; limits: FlowLimits },
-): Promise<ReadonlyMap<string, readonly JobRecord[]>> {
-  const isOrdered = plan.limits.ordered === true;
-  const claimed = new Map<string, readonly JobRecord[]>();
-  let groups = plan.keys.map((key, i) => ({ key, allowed: plan.allowed[i] as number }));
-  for (let left = plan.total; left > 0; ) {
-    const turns = dealStarts(
-      left,
-      groups.map(({ allowed }) => allowed),
-    );
-    const last = turns.at(-1);
-    if (last === undefined) break;
-    const quotas = new Map<string, number>();
-    for (const index of turns) {
-      const key = groups[index]?.key as string;
-      quotas.set(key, (quotas.get(key) ?? 0) + 1);
-    }
-    const found = await tx.claim({ work, quotas, isOrdered, worker, leaseMs });
-    for (const group of groups) {
-      const jobs = found.get(group.key) ?? [];
-      group.allowed = jobs.length < (quotas.get(group.key) ?? 0) ? 0 : group.allowed - jobs.length;
-      left -= jobs.length;
-      if (jobs.length > 0) claimed.set(group.key, (claimed.get(group.key) ?? []).concat(jobs));
-    }
-    turn.after = groups[last]?.key;
-    groups = [...groups.slice(last + 1), ...groups.slice(0, last + 1)];
+  if (jobs.length === total) {
+    const isFull = total === whole.count && limits.rateLimit === undefined;
+    return end(isFull ? "full" : "backlog");
   }
-  return claimed;
+  queue.spareTurns = Math.min(4 * queue.spareTurns + 4, MAX_SPARE_TURNS);
+  const mayHaveMore =
+    turns.length >= page.limit ||
+    ends.length < keys.length ||
+    ends.some(({ readyAt }) => readyAt === 0);
+  if (mayHaveMore) return end("backlog");
+  const { nextAt, hasGroups } = await tx.outlook(work, expiredBy);
+  end(hasGroups || state.hasDebouncedJobs ? "waiting" : "drained", nextAt);
 }
 
-async function recordClaim(
-  tx: FlowTransaction,
-  { work, turn, now, startsAtOnce }: FlowRequest,
+const isTimed = ({ reason }: StartDecision): boolean =>
+  reason === "paused" || reason === "rateLimit";
+
+/** Deals `total` to the groups once. Those that got no share keep their place. */
+async function takeInTurns(
+  keys: readonly string[],
+  decisions: readonly StartDecision[],
+  total: number,
+  take: (quotas: Take["quotas"]) => ReturnType<QueueTransaction["take"]>,
+): Promise<{ taken: ReadonlyMap<string, readonly ReservedJob[]>; ends: readonly TurnEnd[] }> {
+  const allowed = decisions.map(({ count }) => count);
+  const quotas = new Map<string, number>();
+  for (const index of dealStarts(total, allowed)) {
+    const key = keys[index] as string;
+    const quota = (quotas.get(key) ?? 0) + 1;
+    // The group that was served last goes to the back last.
+    quotas.delete(key);
+    quotas.set(key, quota);
+  }
+  const found = await take(quotas);
+  const taken = new Map(keys.map((key) => [key, found.get(key) ?? []]));
+  const blocked = keys.flatMap((groupKey, i) =>
+    allowed[i] === 0 ? { groupKey, readyAt: decisions[i]?.until ?? Infinity } : [],
+  );
+  const served = Array.from(quotas, ([groupKey, quota]) => ({
+    groupKey,
+    readyAt: taken.get(groupKey)?.length === quota ? 0 : undefined,
+  }));
+  return { taken, ends: [...blocked, ...served] };
+}
+
+async function recordStarts(
+  { tx, request: { startsAtOnce }, now }: Claim,
+  work: string,
   { rateLimit }: FlowLimits,
-  claimed: ReadonlyMap<string, readonly JobRecord[]>,
+  taken: ReadonlyMap<string, readonly ReservedJob[]>,
 ): Promise<void> {
-  if (turn.after !== undefined && performance.now() - turn.savedAt > SAVE_TURN_MS) {
-    turn.savedAt = performance.now();
-    await tx.saveTurn({ work, groupKey: turn.after });
-  }
   if (rateLimit === undefined) return;
   const windowMs = rateLimit.perSeconds * 1000;
   const marginMs = startsAtOnce ? 0 : Math.min(windowMs * RATE_MARGIN.fraction, RATE_MARGIN.maxMs);
   const stepMs = startsAtOnce ? 1 : Math.ceil(windowMs / RATE_ROWS);
-  const expiresAt = Math.ceil((now() + windowMs + marginMs) / stepMs) * stepMs;
-  const starts = Array.from(claimed, ([groupKey, { length }]) => ({
+  const expiresAt = Math.ceil((now + windowMs + marginMs) / stepMs) * stepMs;
+  // The worker fails a Job that is past its deadline, and does not start it.
+  const byGroup = Array.from(taken, ([groupKey, jobs]) => ({
     groupKey,
-    count: length,
+    count: jobs.filter(({ record }) => (record.wakeAt ?? Infinity) > now).length,
     expiresAt,
   }));
-  const count = starts.reduce((sum, group) => sum + group.count, 0);
+  const starts = rateLimit.perGroup
+    ? byGroup.filter(({ groupKey }) => groupKey !== NO_GROUP)
+    : [{ groupKey: NO_GROUP, count: sumOf(byGroup, ({ count }) => count), expiresAt }];
   await tx.addStarts(
     work,
-    rateLimit.perGroup
-      ? starts.filter(({ groupKey }) => groupKey !== NO_GROUP)
-      : [{ groupKey: NO_GROUP, count, expiresAt }],
+    starts.filter(({ count }) => count > 0),
   );
-}
-
-/**
- * After a short claim, moves on to the next page until every group was seen, which two
- * wrap-arounds prove. Then it returns when the first of them is unblocked.
- */
-function continueSearch(
-  turn: Turn,
-  { keys, wraps, isWhole }: Page,
-  { isShort, unblockedAt }: { readonly isShort: boolean; readonly unblockedAt: Instant },
-): Instant | undefined {
-  const laps = (turn.search?.laps ?? 0) + Number(wraps);
-  const nextAt = Math.min(turn.search?.nextAt ?? Infinity, unblockedAt);
-  turn.search = undefined;
-  if (!isShort || isWhole || laps >= 2) return nextAt;
-  turn.after = keys.at(-1);
-  turn.search = { laps, nextAt };
-  return undefined;
 }

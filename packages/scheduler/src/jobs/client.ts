@@ -111,7 +111,7 @@ export function jobCalls<W extends JobHandlers>(
         return (await insertAll(store, [record], transaction))[0] as JobView;
       insertShared ??= batched((records) =>
         insertRecords(records, {
-          insert: worker()?.insert ?? ((jobs, how) => store.insertJobs(jobs, undefined, how)),
+          insert: (jobs, how) => store.insertJobs(jobs, undefined, how),
           load: (keys) => store.loadJobs(keys),
           transact: (work) => requireFlow(store).transact(work),
         }),

@@ -72,6 +72,20 @@ export async function sendEvents(
   return results;
 }
 
+/**
+ * The write for one event, for a caller that stores it in its own way, and the function to call
+ * once it is stored. Undefined if the event is ignored, or concerns a schedule.
+ */
+export function prepareEvent(
+  runtime: Runtime,
+  sending: Sending,
+): { readonly write: JobWrite; publish(): void } | undefined {
+  if (sending.record.scheduleUid !== undefined) return undefined;
+  const job = advance([{ sending, index: 0 }], runtime.retention);
+  const { write } = job;
+  return write && { write, publish: () => publish(runtime, job, [], runtime.store.now()) };
+}
+
 /** An event that is not stored yet, and its position in the call. */
 interface Pending {
   readonly sending: Sending;

@@ -1,9 +1,9 @@
 import type { Instant } from "@mesh/input";
 import type { SchedulerEvent } from "../events.ts";
 import { waitMsOf } from "../jobs/record.ts";
+import { waitAtMost } from "../runtime/clock.ts";
 import type { Recorder, Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
-import { waitAtMost } from "../runtime/timers.ts";
 import { type Rollup, type RollupSpan, rollupKey } from "../stores/monitor.ts";
 import type { JobRecord } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";

@@ -1,8 +1,8 @@
 import { decideWait, type FlowLimits, type WaitFacts, type WaitReason } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { readUsage } from "../flow/claim.ts";
 import { requireFlow } from "../flow/definitions.ts";
 import { NO_GROUP } from "../flow/keys.ts";
+import { readUsage } from "../flow/usage.ts";
 import { decideForJob } from "../jobs/dependencies.ts";
 import { factsOf, flowOf, readJob } from "../jobs/record.ts";
 import { groupBy } from "../runtime/lists.ts";

@@ -1,6 +1,6 @@
 import { isStoreError } from "../stores/errors.ts";
+import { waitAtMost } from "./clock.ts";
 import { inNeutralContext } from "./neutral-context.ts";
-import { waitAtMost } from "./timers.ts";
 
 const MAX_BATCH = 1000;
 /** A batch that takes longer, for example on a lock, no longer delays the next. */
@@ -28,31 +28,27 @@ export function batched<Item, Result>(
       }
     }
   };
-  const add = inBatches(sendAll, 1);
+  const add = inBatches(sendAll);
   return (item) => new Promise((resolve, reject) => add({ item, resolve, reject }));
 }
 
 /**
  * Returns a function that adds an item. A lone item is sent at once, and those that arrive
- * meanwhile form the next batch. Up to `parallel` batches are in flight if they are at least half
- * full. `send` must not reject.
+ * meanwhile form the next batch. `send` must not reject.
  */
-export function inBatches<Item>(
-  send: (items: readonly Item[]) => Promise<void>,
-  parallel: number,
-): (item: Item) => void {
+function inBatches<Item>(send: (items: readonly Item[]) => Promise<void>): (item: Item) => void {
   const waiting: Item[] = [];
-  let inFlight = 0;
+  let isSending = false;
   const sendWaiting = async (): Promise<void> => {
-    while (waiting.length >= (inFlight === 1 ? 1 : MAX_BATCH / 2)) {
+    while (waiting.length > 0) {
       await waitAtMost(send(waiting.splice(0, MAX_BATCH)), SLOW_MS);
     }
-    inFlight -= 1;
+    isSending = false;
   };
   return (item) => {
     waiting.push(item);
-    if (inFlight >= (waiting.length < MAX_BATCH / 2 ? 1 : parallel)) return;
-    inFlight += 1;
+    if (isSending) return;
+    isSending = true;
     // A batch runs in no caller's context. Fake timers replace queueMicrotask, but not promises.
     void inNeutralContext(() => Promise.resolve().then(sendWaiting));
   };

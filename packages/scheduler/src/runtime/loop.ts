@@ -1,8 +1,7 @@
-// Fake timers of a test replace the global one, and `stop()` would wait forever.
-import { setImmediate } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
 import { withError } from "../events.ts";
 import { isStoreError } from "../stores/errors.ts";
+import { type Cancel, type Clock, systemClock } from "./clock.ts";
 import type { Runtime } from "./context.ts";
 import { inNeutralContext } from "./neutral-context.ts";
 
@@ -22,12 +21,13 @@ const RETRY_MS = 1_000;
 export function startLoop(
   runtime: Pick<Runtime, "store" | "emit" | "failing">,
   pass: () => Promise<Instant | undefined>,
+  clock: Clock = systemClock,
 ): Loop {
   const { now } = runtime.store;
   let isWanted = false;
   let isStopped = false;
   let running: Promise<void> | undefined;
-  let timer: ReturnType<typeof setTimeout> | undefined;
+  let cancelTimer: Cancel | undefined;
 
   const once = async (): Promise<Instant | undefined> => {
     try {
@@ -42,16 +42,16 @@ export function startLoop(
   const run = async (): Promise<void> => {
     while (isWanted && !isStopped) {
       // Yields to the event loop, which also merges the wake-ups of one tick.
-      await setImmediate();
+      await clock.yield();
       isWanted = false;
-      clearTimeout(timer);
+      cancelTimer?.();
       const next = await once();
       if (isStopped) break;
       // Jitter keeps processes that started together from polling together.
-      const idle = IDLE_MS * (1 - Math.random() / 4);
+      const idle = IDLE_MS * (1 - clock.random() / 4);
       const wait = next === undefined ? idle : Math.min(Math.max(0, next - now()), idle);
       if (wait === 0) isWanted = true;
-      else timer = setTimeout(wake, wait);
+      else cancelTimer = clock.after(wait, wake);
     }
     running = undefined;
   };
@@ -64,7 +64,7 @@ export function startLoop(
     wake,
     async stop() {
       isStopped = true;
-      clearTimeout(timer);
+      cancelTimer?.();
       await running;
       runtime.failing.delete(pass);
     },

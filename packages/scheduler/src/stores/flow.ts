@@ -45,6 +45,8 @@ export interface RateStarts {
 export interface HandlerState extends Pick<HandlerRecord, "limits"> {
   readonly hasPauses: boolean;
   readonly hasUngroupedJobs: boolean;
+  /** An unfinished Job has a debounce key. */
+  readonly hasDebouncedJobs?: boolean | undefined;
   /** The earliest due time among Jobs that `promote` has yet to add to their groups. */
   readonly nextDelayedAt?: Instant | undefined;
   /** A recent position of the turn among the groups. */
@@ -58,12 +60,20 @@ export interface LeasedJob extends JobKey, Scope {
 
 /** Reads and writes that commit together. */
 export interface FlowTransaction {
-  /** Excludes other claims for the handler. False if one is in progress. */
+  /**
+   * Excludes other claims for the handler. False if one is in progress.
+   *
+   * @deprecated Claim with `Store.claimJobs`.
+   */
   tryLock(work: string): Promise<boolean>;
   handler(work: string): Promise<HandlerState>;
   /** Adds delayed Jobs that are now due to their groups. */
   promote(work: string, limit: number): Promise<void>;
-  /** The keys of groups with waiting Jobs, ascending. */
+  /**
+   * The keys of groups with waiting Jobs, ascending.
+   *
+   * @deprecated Claim with `Store.claimJobs`.
+   */
   groups(work: string, after: string, limit: number): Promise<readonly string[]>;
   /** The number of leases by group key. */
   countLeases(work: string): Promise<ReadonlyMap<string, number>>;
@@ -79,9 +89,12 @@ export interface FlowTransaction {
   /**
    * Leases up to a quota of Jobs from each group, and returns them by group in start order. It
    * skips Jobs that have a predecessor, as `predecessors` finds them.
+   *
+   * @deprecated Claim with `Store.claimJobs`.
    */
   claim(request: GroupClaim): Promise<ReadonlyMap<string, readonly JobRecord[]>>;
   addStarts(work: string, starts: readonly RateStarts[]): Promise<void>;
+  /** @deprecated The store keeps the order of turns itself. */
   saveTurn(scope: Scope): Promise<void>;
   /** The ids of the group's first waiting Job and of a blocker with the same debounce key. */
   predecessors(

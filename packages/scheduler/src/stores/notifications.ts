@@ -5,6 +5,14 @@ import { isFree } from "./records.ts";
 /** What may concern those who wait: due Jobs, due schedules, or a change of a claimed Job. */
 export type News = "jobs" | "schedules" | "changes" | "events" | "output";
 
+/** `works` are the handlers whose Jobs are concerned, if the sender knows them. */
+export type NewsListener = (news: News, works?: readonly string[]) => void;
+
+/** The handlers of these Jobs, each once. */
+export const worksOf = (jobs: readonly JobRecord[]): readonly string[] => [
+  ...new Set(jobs.map(({ work }) => work)),
+];
+
 /** The notifications for writes: a Job became claimable, or a running one may have to stop. */
 export function notificationsOf(writes: readonly JobWrite[]): readonly News[] {
   const news: News[] = [];

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { PlacedWork, Placement } from "../jobs/remote-assignment.ts";
+import type { QueueStore, ReservedJob } from "./exchange.ts";
 import type {
   JobFilter,
   ListedRun,
@@ -12,7 +13,7 @@ import type { FlowStore } from "./flow.ts";
 import type { JobDataStore } from "./job-data.ts";
 import type { ManageStore } from "./manage.ts";
 import type { MonitorStore } from "./monitor.ts";
-import type { News, StoreWarning } from "./notifications.ts";
+import type { NewsListener, StoreWarning } from "./notifications.ts";
 import type {
   EditResult,
   JobKey,
@@ -37,6 +38,8 @@ export interface Store {
   /** For tables of your own, which share the commits; absent where there is no database. */
   readonly database?: Database | undefined;
   readonly flow?: FlowStore | undefined;
+  /** Without it a worker calls `saveJobs`, `reserveJobs` and `claimJobs` one after another. */
+  readonly queues?: QueueStore | undefined;
   /** Needed by `jobs`, `counts`, `retryMany` and `cancelMany`. */
   readonly manage?: ManageStore | undefined;
   readonly monitor?: MonitorStore | undefined;
@@ -53,8 +56,8 @@ export interface Store {
   now(): Instant;
   /** The useful number of concurrent write transactions. */
   readonly writers: number;
-  /** Subscribes to notifications of commits by any process. */
-  onNews(listener: (news: News) => void): () => void;
+  /** Subscribes to notifications of commits by any process. Without `works`, any may be meant. */
+  onNews(listener: NewsListener): () => void;
   /** Calls back when the store works with a limitation that an operator should know of. */
   onWarning?(listener: (warning: StoreWarning) => void): () => void;
 
@@ -71,7 +74,7 @@ export interface Store {
   /** Claims due Jobs, round-robin across handlers and oldest first for each. */
   claimJobs(request: ClaimRequest): Promise<readonly JobRecord[]>;
   /**
-   * Reserves Jobs in the order of `claimJobs`, until it is the turn of a handler that is not short.
+   * Reserves Jobs of short handlers without limits, in the order of `claimJobs`.
    * They stay pending, and others skip them for `leaseMs`. `keepJobs` turns that into a lease.
    */
   reserveJobs?(
@@ -79,7 +82,11 @@ export interface Store {
     isShort: (work: string) => boolean,
   ): Promise<readonly ReservedJob[]>;
   /** Returns claimed Jobs whose lease has expired. */
-  lapsedJobs(works: readonly string[], limit: number): Promise<readonly JobRecord[]>;
+  lapsedJobs(
+    works: readonly string[],
+    limit: number,
+    options?: { readonly ofAllHandlers?: boolean | undefined },
+  ): Promise<readonly JobRecord[]>;
   /** When the next Job of these kinds of work is due, or the next lease of one ends. */
   nextDueAt(works: readonly string[], of: "waiting" | "claimed"): Promise<Instant | undefined>;
   /** Updates Jobs, and returns those without a version conflict. Retries notify workers. */
@@ -189,7 +196,6 @@ export interface Store {
 
 /** What a worker asks for. */
 export interface ClaimRequest {
-  /** Pass the same array each time: a store keeps its cursors by it. */
   readonly works: readonly string[];
   readonly worker: string;
   readonly limit: number;
@@ -202,13 +208,6 @@ export interface ClaimRequest {
   readonly onControlled?: ((work: string) => void) | undefined;
   /** No time passes between the claim and the start, as on a virtual clock. */
   readonly startsAtOnce?: boolean | undefined;
-}
-
-/** A Job that a worker has prefetched. */
-export interface ReservedJob {
-  readonly record: JobRecord;
-  /** An earlier reservation expired, so the Job may have crashed that worker. */
-  readonly wasAbandoned: boolean;
 }
 
 export interface InsertOptions {

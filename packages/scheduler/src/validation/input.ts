@@ -114,7 +114,7 @@ export function checkRunDue(options: unknown): void {
   check(options, shape, "runDue received invalid options");
 }
 
-const startShape = mapOf({}, { concurrency: wholeNumber(1, 100_000) });
+const startShape = mapOf({}, { concurrency: wholeNumber(1, 100_000), prefetch: flag });
 
 export function checkStart(options: unknown): void {
   check(options, startShape, "invalid start options");

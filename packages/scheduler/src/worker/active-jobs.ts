@@ -1,17 +1,20 @@
 import { crashIsolationMs, currentTask, deadlineOf } from "@mesh/jobs";
+import { firstSuccessEvent } from "../events.ts";
 import type { AttemptEnding } from "../handlers/tools.ts";
+import { errorOf } from "../handlers/values.ts";
 import { readJob, type WorkState } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
+import { firstSuccess } from "../jobs/writes.ts";
+import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
-import { MAX_TIMER_MS, waitAtMost } from "../runtime/timers.ts";
 import { stateOf } from "../schedules/decide.ts";
 import type { JobRecord } from "../stores/records.ts";
 import { endOf, LOST, runHandler } from "./execute.ts";
 import type { Handler } from "./handler.ts";
 import { recordAttempt } from "./pace.ts";
-import { giveBack, report, reportLate } from "./report.ts";
+import type { Queue } from "./queues.ts";
+import { giveBack, report, reportInExchange, reportLate } from "./report.ts";
 import type { Running, StartingJob, WorkerState } from "./state.ts";
-import { isFirstSuccess } from "./successes.ts";
 
 /** Starts the handler of a claimed Job, in a slot that it has occupied `since` a monotonic time. */
 export function startAttempt(
@@ -29,14 +32,16 @@ export function startAttempt(
     isolatedUntil: record.history ? startedAt + crashIsolationMs(readJob(record)) : 0,
     ending: undefined,
     isRecorded,
-    deadlineTimer: undefined,
-    graceTimer: undefined,
+    cancelDeadline: undefined,
+    cancelGrace: undefined,
     abandonFor: undefined,
     isInterrupted: false,
     isReleased: false,
   };
   worker.running.add(attempt);
   worker.busy += 1;
+  queueOf(worker, record).running += 1;
+  worker.starvation = undefined;
   worker.countStarted += 1;
   worker.progressAt = startedAt;
   worker.runtime.recorder?.started(record);
@@ -59,36 +64,71 @@ function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
   attempt.ending = ending;
   clearTimers(attempt);
   worker.busy -= 1;
-  const runMs = performance.now() - attempt.startedAt;
+  queueOf(worker, attempt.record).running -= 1;
+  const runMs = worker.clock.elapsed() - attempt.startedAt;
   recordAttempt(worker.pace, attempt.record, runMs);
   worker.runtime.recorder?.ended(attempt.record, runMs);
-  if (isFirstSuccess(attempt, ending)) worker.succeed(attempt);
+  if (isFirstSuccess(attempt, ending)) storeFirstSuccess(worker, attempt, ending);
   else void storeEnding(worker, attempt, ending);
   // The next attempt can start while this ending is stored.
   worker.onFreeSlot();
 }
 
-/** Follows the write of a first success. */
-export function afterSuccess(worker: WorkerState, attempt: Running, isStored: boolean): void {
-  if (isStored) forget(worker, attempt);
-  else void storeEnding(worker, attempt, attempt.ending as AttemptEnding);
+const queueOf = ({ queues }: WorkerState, { work }: JobRecord): Queue =>
+  queues.all.get(work) as Queue;
+
+const isFirstSuccess = (
+  { record, isReleased }: Running,
+  { status, result }: AttemptEnding,
+): boolean =>
+  status === "stopped" &&
+  !isReleased &&
+  !errorOf(result) &&
+  (record.history ?? record.scheduleUid) === undefined;
+
+/**
+ * Most attempts are the first of their Job, and succeed. That is stored as columns, from which
+ * `replayJob` derives its state, so these attempts are written without building that state at all.
+ */
+function storeFirstSuccess(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
+  const { store, retention, emit } = worker.runtime;
+  const { record, ttlSeconds = retention.jobSeconds } = attempt;
+  const at = store.now();
+  worker.write({
+    write: firstSuccess(record, { at, keepSeconds: ttlSeconds, result: ending.result }),
+    endsAttempt: true,
+    settle(isStored) {
+      if (!isStored) return void storeEnding(worker, attempt, ending, false);
+      emit(firstSuccessEvent(record, at));
+      forget(worker, attempt);
+    },
+  });
 }
 
+/** Tries the exchange first, unless that has just failed, and then writes until it is stored. */
 async function storeEnding(
   worker: WorkerState,
   attempt: Running,
   ending: AttemptEnding,
+  triesExchange = true,
 ): Promise<void> {
+  const mayExchange = triesExchange && !isCutShort(attempt) && !attempt.isReleased;
+  if (mayExchange && (await reportInExchange(worker, attempt, ending))) {
+    return forget(worker, attempt);
+  }
   if (!isCutShort(attempt)) await report(worker, attempt, ending);
   else if (!attempt.isReleased) await release(worker, attempt);
   forget(worker, attempt);
+  // A limit's slot is free only now.
+  const queue = queueOf(worker, attempt.record);
+  if (queue.report?.isLimited) worker.wakeQueue(queue.name);
 }
 
 function forget(worker: WorkerState, attempt: Running): void {
   worker.running.delete(attempt);
   if (worker.running.size === 0) for (const listener of worker.idleListeners.splice(0)) listener();
-  // Claims pause while too many results wait, and a limit's slot is free only now.
-  if (worker.isBehind || worker.controlled.has(attempt.record.work)) worker.wake();
+  // Claims pause while too many results wait.
+  worker.onStored();
 }
 
 /** Undoes the claim of an interrupted attempt, or else records it as lost. */
@@ -101,9 +141,9 @@ async function release(worker: WorkerState, attempt: Running): Promise<void> {
 const isCutShort = ({ isInterrupted, ending }: Running): boolean =>
   isInterrupted && ending?.status === "failed" && ending.snoozeUntil === undefined;
 
-function clearTimers({ deadlineTimer, graceTimer }: Running): void {
-  clearTimeout(deadlineTimer);
-  clearTimeout(graceTimer);
+function clearTimers({ cancelDeadline, cancelGrace }: Running): void {
+  cancelDeadline?.();
+  cancelGrace?.();
 }
 
 function signalOf(attempt: Running): AbortSignal {
@@ -133,8 +173,11 @@ export function abort(worker: WorkerState, attempt: Running, cause: AbortCause):
   if (cause === "cancelled") attempt.abandonFor ??= cause;
   if (cause === "deadline" || cause === "takenOver") attempt.abandonFor = cause;
   if (!isFirst && attempt.abandonFor === before) return;
-  clearTimeout(attempt.graceTimer);
-  attempt.graceTimer = setTimeout(() => void endGrace(worker, attempt, text), worker.graceMs);
+  attempt.cancelGrace?.();
+  attempt.cancelGrace = worker.clock.after(
+    worker.graceMs,
+    () => void endGrace(worker, attempt, text),
+  );
   attempt.abortReason ??= Object.assign(new Error(text), { code });
   inNeutralContext(() => attempt.controller?.abort(attempt.abortReason));
 }
@@ -183,7 +226,7 @@ function watchDeadline(worker: WorkerState, attempt: Running): void {
   const wait = (): void => {
     const left = Math.max(0, end - now());
     const next = left > MAX_TIMER_MS ? wait : expire;
-    attempt.deadlineTimer = setTimeout(next, Math.min(left, MAX_TIMER_MS));
+    attempt.cancelDeadline = worker.clock.after(left, next);
   };
   const expire = async (): Promise<void> => {
     const { record } = attempt;
@@ -223,7 +266,7 @@ export function allStored({ running, idleListeners }: WorkerState): Promise<void
 export async function abortAll(worker: WorkerState): Promise<void> {
   const { running, graceMs, runtime } = worker;
   for (const attempt of running) abort(worker, attempt, "stopping");
-  await waitAtMost(allStored(worker), graceMs);
+  await waitAtMost(allStored(worker), graceMs, worker.clock);
   const late = [...running];
   for (const attempt of late) {
     attempt.isReleased = true;

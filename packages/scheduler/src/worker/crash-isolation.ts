@@ -17,7 +17,7 @@ export async function deferSuspects(
   const { store } = worker.runtime;
   const suspects = claimed.filter(({ state }) => crashIsolationMs(state) > 0);
   if (suspects.length === 0) return claimed;
-  const now = performance.now();
+  const now = worker.clock.elapsed();
   const isolated = [...worker.running].find(({ isolatedUntil }) => isolatedUntil > now);
   const deferred = new Set(isolated === undefined ? suspects.slice(1) : suspects);
   if (deferred.size === 0) return claimed;
@@ -28,7 +28,7 @@ export async function deferSuspects(
   const writes = Array.from(deferred, ({ record }) => ({
     before: record,
     // Spread out, so that one is due soon after the current suspect ends.
-    next: givenBack(record, store.now() + Math.round(delayMs * (0.5 + Math.random()))),
+    next: givenBack(record, store.now() + Math.round(delayMs * (0.5 + worker.clock.random()))),
   }));
   await store.saveJobs(writes);
   return claimed.filter((job) => !deferred.has(job));

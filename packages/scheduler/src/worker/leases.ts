@@ -14,6 +14,7 @@ import type { Running, WorkerState } from "./state.ts";
 const MAX_EXTENSION_MS = 30 * 60_000;
 /** When to try again for a Job whose row was locked. */
 const LOCKED_MS = 100;
+const RECLAIMED_JOBS = 200;
 const EXTENSION_LASTS_MS = 60 * 60_000;
 
 /** The lease to ask for now: longer than configured if the event loop was recently blocked. */
@@ -26,7 +27,7 @@ export function currentLeaseMs(worker: WorkerState): number {
 /** Notices that heartbeats could not be sent in time. Returns the monotonic time. */
 function detectBlocking(worker: WorkerState): number {
   const { runtime, running, leaseMs, extension } = worker;
-  const now = performance.now();
+  const now = worker.clock.elapsed();
   const blockedMs = Math.round(now - worker.tickAt);
   worker.tickAt = now;
   // Up to a third of a lease has passed when its heartbeat is due.
@@ -56,7 +57,7 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
   if (attempts.length === 0) return;
   const leaseMs = currentLeaseMs(worker);
   const dueAt = store.now() + leaseMs;
-  const leaseEndsAt = performance.now() + leaseMs;
+  const leaseEndsAt = worker.clock.elapsed() + leaseMs;
   // A retry can start here before its lost attempt has ended: the later one holds the lease.
   const latest = new Map(attempts.map((attempt) => [keyText(attempt.record), attempt]));
   const records = Array.from(latest.values(), ({ record }) => record);
@@ -75,7 +76,7 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
   for (const attempt of changed) {
     const record = byKey.get(keyText(attempt.record));
     if (record !== undefined && isSameJob(record, attempt.record)) {
-      const isLocked = record.version === attempt.record.version;
+      const isLocked = isSameClaim(record, attempt.record);
       if (isLocked) retryAt = store.now() + LOCKED_MS;
       if (isLocked || hasCompletedItself(attempt, record)) continue;
     }
@@ -95,6 +96,12 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
   return retryAt;
 }
 
+/** After a failover that lost a claim, the next claim of that Job has the same version. */
+const isSameClaim = (stored: JobRecord, known: JobRecord): boolean =>
+  stored.version === known.version &&
+  (stored.worker === undefined ||
+    (stored.worker === known.worker && stored.claimedAt === known.claimedAt));
+
 /** After `complete`, the handler may run on without a lease. */
 function hasCompletedItself(attempt: Running, stored: JobRecord): boolean {
   if (stored.status !== "succeeded") return false;
@@ -110,32 +117,16 @@ function hasCompletedItself(attempt: Running, stored: JobRecord): boolean {
 
 /** A result is normally stored long before the lease of its attempt matters. */
 function needsRenewal(
-  { leaseMs }: WorkerState,
+  { leaseMs, clock }: WorkerState,
   { abandonFor, ending, leaseEndsAt }: Running,
 ): boolean {
   if (abandonFor === "takenOver") return false;
-  return ending === undefined || leaseEndsAt - performance.now() < leaseMs * 0.9;
+  return ending === undefined || leaseEndsAt - clock.elapsed() < leaseMs * 0.9;
 }
 
 /** Whether workers may not yet have stored what they did during a recent outage. */
-export function followsOutage({ outageAt, leaseMs }: WorkerState): boolean {
-  return performance.now() - outageAt < leaseMs / 2;
-}
-
-/** Runs a claim, and counts it as an outage if it fails or takes longer than a heartbeat. */
-export async function watchingForOutage<T>(
-  worker: WorkerState,
-  claim: () => Promise<T>,
-): Promise<T> {
-  let expectedBy = performance.now() + worker.leaseMs / 3;
-  try {
-    return await claim();
-  } catch (error) {
-    expectedBy = -Infinity;
-    throw error;
-  } finally {
-    if (performance.now() > expectedBy) worker.outageAt = performance.now();
-  }
+export function followsOutage({ outageAt, leaseMs, clock }: WorkerState): boolean {
+  return clock.elapsed() - outageAt < leaseMs / 2;
 }
 
 /** Aborts attempts whose lease could not be renewed in time: another process may claim them. */
@@ -146,24 +137,26 @@ export function abortExpired(worker: WorkerState): void {
   }
 }
 
-/** A pass that declares attempts with an expired lease lost. Returns when the next lease ends. */
+/**
+ * A pass that declares attempts with an expired lease lost, also those of handlers that this worker
+ * lacks. Returns when the next lease of its own handlers ends.
+ */
 export function reclaimer(worker: WorkerState): () => Promise<Instant | undefined> {
   const { runtime, works, leaseMs } = worker;
   const { store } = runtime;
   let hasFailed = false;
   let hasWaited = false;
   return async () => {
-    if (works.length === 0) return undefined;
     const followsFailure = hasFailed;
-    const startedAt = performance.now();
+    const startedAt = worker.clock.elapsed();
     hasFailed = true;
     // A process that slept is not dead.
     await renewLeases(worker);
-    const records = await store.lapsedJobs(works, 200);
+    const records = await store.lapsedJobs(works, RECLAIMED_JOBS, { ofAllHandlers: true });
     hasFailed = false;
     // An outage kept the others from renewing, too: give them time for one heartbeat.
-    const wasDelayed = followsFailure || performance.now() - startedAt > leaseMs / 3;
-    if (wasDelayed) worker.outageAt = performance.now();
+    const wasDelayed = followsFailure || worker.clock.elapsed() - startedAt > leaseMs / 3;
+    if (wasDelayed) worker.outageAt = worker.clock.elapsed();
     hasWaited = wasDelayed && records.length > 0 && !hasWaited;
     if (hasWaited) return store.now() + leaseMs / 2;
     const expired = await readJobs(runtime, records, givenBack);
@@ -172,6 +165,7 @@ export function reclaimer(worker: WorkerState): () => Promise<Instant | undefine
       runtime,
       expired.map((job) => endOf(job, LOST, at)),
     );
+    if (records.length === RECLAIMED_JOBS) return at;
     const nextAt = await store.nextDueAt(works, "claimed");
     // A lease that is taken from now on ends no sooner than this.
     const latest = Math.min(nextAt ?? Infinity, at + leaseMs);

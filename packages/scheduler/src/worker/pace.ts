@@ -1,14 +1,18 @@
-/** A handler is short if its attempts hold a slot for less than this on average. */
-const SHORT_MS = 20;
-/** A worker prefetches what it will start within this time. */
-const HORIZON_MS = 5;
+/** A handler is short if its attempts take less than this many round trips on average. */
+const SHORT_ROUND_TRIPS = 10;
+const MIN_SHORT_MS = 50;
+const MAX_SHORT_MS = 250;
+/** A worker prefetches what it will start during this many exchanges. */
+const HORIZON_EXCHANGES = 2.5;
+const MIN_HORIZON_MS = 5;
+const MAX_HORIZON_MS = 250;
 /** Attempts in a row that must have been short before anything is prefetched. */
 const MIN_STREAK = 20;
 export const MAX_PREFETCH = 1_000;
 /** Bounds the memory of prefetched inputs. */
 const MAX_PREFETCH_CHARACTERS = 4_000_000;
 
-/** How fast a worker has recently finished its attempts, as moving averages. */
+/** How fast a worker has recently finished its attempts and exchanges, as moving averages. */
 export interface Pace {
   readonly handlers: Map<string, { meanMs: number }>;
   /** Of all short attempts. */
@@ -16,6 +20,9 @@ export interface Pace {
   meanCharacters: number;
   /** Short attempts since prefetched Jobs last had to be released. */
   streak: number;
+  exchangeMs: number;
+  /** The fastest recent exchange, which is mostly the network. */
+  roundTripMs: number;
 }
 
 export const newPace = (): Pace => ({
@@ -23,6 +30,8 @@ export const newPace = (): Pace => ({
   meanMs: 0,
   meanCharacters: 0,
   streak: 0,
+  exchangeMs: 0,
+  roundTripMs: 0,
 });
 
 /** Adds an attempt that held its slot for `durationMs`. */
@@ -34,22 +43,36 @@ export function recordAttempt(
   const handler = pace.handlers.get(work) ?? { meanMs: durationMs };
   pace.handlers.set(work, handler);
   handler.meanMs += (durationMs - handler.meanMs) / 8;
-  if (handler.meanMs >= SHORT_MS) return;
+  if (handler.meanMs >= shortMs(pace)) return;
   pace.streak += 1;
   const weight = 1 / Math.min(pace.streak, 64);
   pace.meanMs += (durationMs - pace.meanMs) * weight;
   pace.meanCharacters += (spec.length - pace.meanCharacters) * weight;
 }
 
-/** False for a handler that has not finished an attempt yet. */
-export function isShort({ handlers }: Pace, work: string): boolean {
-  return (handlers.get(work)?.meanMs ?? Infinity) < SHORT_MS;
+/** Adds an exchange that claimed. */
+export function recordExchange(pace: Pace, durationMs: number): void {
+  pace.exchangeMs += (durationMs - pace.exchangeMs) / 8;
+  pace.roundTripMs = Math.min(durationMs, pace.roundTripMs + 1);
 }
 
-/** How many Jobs to hold ready for this many slots. It at most doubles from claim to claim. */
-export function prefetchCount({ meanMs, meanCharacters, streak }: Pace, slots: number): number {
-  if (streak < MIN_STREAK || slots <= 0) return 0;
-  const withinHorizon = (slots * HORIZON_MS) / meanMs;
-  const withinMemory = MAX_PREFETCH_CHARACTERS / meanCharacters;
-  return Math.floor(Math.min(withinHorizon, withinMemory, streak, MAX_PREFETCH));
+/** False for a handler that has not finished an attempt yet. */
+export function isShort(pace: Pace, work: string): boolean {
+  return (pace.handlers.get(work)?.meanMs ?? Infinity) < shortMs(pace);
 }
+
+/** Within this time the worker expects to start all that it has prefetched. */
+export const horizonMs = ({ exchangeMs }: Pace): number =>
+  Math.min(Math.max(HORIZON_EXCHANGES * exchangeMs, MIN_HORIZON_MS), MAX_HORIZON_MS);
+
+/** How many Jobs to hold ready for this many slots. It at most doubles from claim to claim. */
+export function prefetchCount(pace: Pace, slots: number): number {
+  const { meanMs, meanCharacters, streak } = pace;
+  if (streak < MIN_STREAK || slots <= 0) return 0;
+  const withinHorizon = (slots * horizonMs(pace)) / meanMs;
+  const withinMemory = MAX_PREFETCH_CHARACTERS / meanCharacters;
+  return Math.ceil(Math.min(withinHorizon, withinMemory, streak, MAX_PREFETCH));
+}
+
+const shortMs = ({ roundTripMs }: Pace): number =>
+  Math.min(Math.max(SHORT_ROUND_TRIPS * roundTripMs, MIN_SHORT_MS), MAX_SHORT_MS);

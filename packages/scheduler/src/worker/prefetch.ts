@@ -1,18 +1,19 @@
-import { setImmediate } from "node:timers/promises";
+import type { Instant } from "@mesh/input";
 import type { WorkSpec } from "../jobs/record.ts";
+import type { Cancel } from "../runtime/clock.ts";
+import type { ReservedJob } from "../stores/exchange.ts";
 import type { JobRecord, JobWrite } from "../stores/records.ts";
-import { keyText } from "../stores/records.ts";
-import type { ReservedJob } from "../stores/store.ts";
 import { startAttempt } from "./active-jobs.ts";
-import { prefetchCount } from "./pace.ts";
-import { claimAndStart } from "./slots.ts";
+import { horizonMs, prefetchCount } from "./pace.ts";
+import type { Queue } from "./queues.ts";
+import { checkStart, startLeased } from "./start.ts";
 import type { StartingJob, WorkerState } from "./state.ts";
 
 // On a backlog of short Jobs a worker reserves some ahead of its free slots. A reserved Job stays
 // pending in the store, so one that never starts is charged nothing, even after a crash. Most run
 // and finish under their reservation, with one write for the whole attempt.
 
-/** A prefetched Job starts within this time, or is released for other workers. */
+/** A prefetched Job that waits this much longer than expected is released for other workers. */
 const HOLD_MS = 100;
 /** An attempt that runs this long is recorded as running. */
 const RECORD_MS = 50;
@@ -39,21 +40,21 @@ export interface Prefetch {
 }
 
 export function createPrefetch(worker: WorkerState): Prefetch {
-  const { store } = worker.runtime;
+  const { runtime, clock, pace } = worker;
+  const { store } = runtime;
   const batches: Batch[] = [];
   const writes = new Set<Promise<unknown>>();
   let size = 0;
   let sliceEndsAt: number | undefined;
-  let timer: ReturnType<typeof setTimeout> | undefined;
+  let cancelWatch: Cancel | undefined;
 
+  const count = ({ record }: ReservedJob, change: number): void => {
+    (worker.queues.all.get(record.work) as Queue).reserved += change;
+    size += change;
+  };
   const warn = (error: Error): void => {
     const message = `prefetched Jobs wait for their lease to end, because ${error.message}`;
-    worker.runtime.emit({
-      type: "store.warning",
-      at: store.now(),
-      code: "prefetchFailed",
-      message,
-    });
+    runtime.emit({ type: "store.warning", at: store.now(), code: "prefetchFailed", message });
   };
   const track = (write: Promise<unknown>): void => {
     const settled = write.catch(warn).finally(() => writes.delete(settled));
@@ -61,57 +62,67 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   };
   const releaseAll = (): void => {
     const left = batches.splice(0).flatMap(({ jobs, next }) => jobs.slice(next));
-    size = 0;
-    worker.pace.streak = 0;
-    if (left.length > 0) track(store.saveJobs(left.map(releaseOf)));
+    for (const job of left) count(job, -1);
+    pace.streak = 0;
+    if (left.length === 0) return;
+    const rewind = (): void => {
+      for (const { record } of left) worker.wakeQueue(record.work, true);
+    };
+    track(store.saveJobs(left.map(releaseOf)).then(rewind));
   };
   const watch = (): void => {
-    const now = performance.now();
+    const now = clock.elapsed();
     if (now > (batches[0]?.startBy ?? Infinity)) releaseAll();
     const unrecorded = [...worker.running].find((one) => !one.isRecorded && !one.ending);
     if (unrecorded && now - unrecorded.startedAt >= RECORD_MS) worker.renewSoon();
-    timer = size > 0 || unrecorded ? setTimeout(watch, RECORD_MS).unref() : undefined;
+    cancelWatch = size > 0 || unrecorded ? clock.after(RECORD_MS, watch) : undefined;
   };
   const startSlice = (now: number): number => {
-    void setImmediate().then(() => {
+    void clock.yield().then(() => {
       sliceEndsAt = undefined;
       worker.onFreeSlot();
     });
     return now + SLICE_MS;
   };
   const fillSlots = (): void => {
-    let toRecord: JobRecord[] | undefined;
-    while (size > 0 && worker.busy + (toRecord?.length ?? 0) < worker.concurrency) {
+    const toRecord: JobRecord[] = [];
+    while (size > 0 && worker.busy + worker.withheld + toRecord.length < worker.concurrency) {
       const batch = batches[0] as Batch;
-      const now = performance.now();
+      const now = clock.elapsed();
       sliceEndsAt ??= startSlice(now);
-      if (worker.isStopped || now > batch.startBy) releaseAll();
+      if (worker.isStopped || !worker.prefetches || now > batch.startBy) releaseAll();
       if (size === 0 || now > sliceEndsAt) break;
-      const reserved = batch.jobs[batch.next++] as ReservedJob;
-      size -= 1;
-      if (batch.next === batch.jobs.length) batches.shift();
+      const reserved = batch.jobs[batch.next] as ReservedJob;
       const job = unrecordedStart(worker, reserved);
-      if (job !== undefined) startAttempt(worker, job, { since: now, isRecorded: false });
-      else if (toRecord === undefined) toRecord = [reserved.record];
-      else toRecord.push(reserved.record);
+      // After a slow response, too little of the reservation may be left to start under it.
+      if (job && checkStart(job, worker.leaseMs, job.record.claimedAt as Instant) !== "start") {
+        releaseAll();
+        break;
+      }
+      count(reserved, -1);
+      if (++batch.next === batch.jobs.length) batches.shift();
+      if (job === undefined) toRecord.push(reserved.record);
+      else startAttempt(worker, job, { since: now, isRecorded: false });
     }
-    if (toRecord !== undefined) track(recordAndStart(worker, toRecord).finally(worker.onFreeSlot));
+    if (toRecord.length > 0) track(recordAndStart(worker, toRecord).finally(worker.onFreeSlot));
   };
   return {
     size: () => size,
-    target: () => prefetchCount(worker.pace, worker.concurrency - countLongRunning(worker)),
+    target: () =>
+      worker.prefetches && store.reserveJobs
+        ? prefetchCount(pace, worker.concurrency - countLongRunning(worker))
+        : 0,
     add(jobs) {
-      if (jobs[0] === undefined) return;
-      // After a slow response, too little of the reservation may be left to start under it.
-      const spareMs = (jobs[0].record.reservedUntil ?? 0) - store.now() - (worker.leaseMs * 2) / 3;
-      batches.push({ jobs, startBy: performance.now() + Math.min(HOLD_MS, spareMs), next: 0 });
-      size += jobs.length;
-      timer ??= setTimeout(watch, RECORD_MS).unref();
-      fillSlots();
+      if (jobs.length === 0) return;
+      const startBy = clock.elapsed() + horizonMs(pace) + pace.meanMs + HOLD_MS;
+      batches.push({ jobs, startBy, next: 0 });
+      for (const job of jobs) count(job, 1);
+      if (worker.isStopped) releaseAll();
+      else cancelWatch ??= clock.after(RECORD_MS, watch);
     },
     fillSlots,
     async stop() {
-      clearTimeout(timer);
+      cancelWatch?.();
       worker.renewSoon();
       releaseAll();
       await Promise.all(writes);
@@ -139,15 +150,24 @@ function unrecordedStart(
   }
 }
 
-function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[]): Promise<unknown> {
-  return claimAndStart(worker, reserved.length, async () => {
-    const writes = reserved.map((before) => ({
-      before,
-      next: claimedRecord(worker, before, before.version + 1),
-    }));
-    const written = new Set((await worker.runtime.store.saveJobs(writes)).map(keyText));
-    return writes.flatMap(({ next }) => (written.has(keyText(next)) ? [next] : []));
-  });
+/** Keeps a slot for each Job while an exchange stores its start. */
+async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[]): Promise<void> {
+  // Storing the start of a prefetched Job is part of its pace; an ordinary claim is not.
+  const since = worker.clock.elapsed();
+  let kept = reserved.length;
+  worker.busy += kept;
+  const freeSlots = (): void => {
+    worker.busy -= kept;
+    kept = 0;
+  };
+  const record = (before: JobRecord): Promise<readonly JobRecord[]> =>
+    new Promise((resolve) => {
+      const next = claimedRecord(worker, before, before.version + 1);
+      const settle = (isStored: boolean): void => resolve(isStored ? [next] : []);
+      worker.write({ write: { before, next }, endsAttempt: false, settle });
+    });
+  const leased = await Promise.all(reserved.map(record));
+  await startLeased(worker, leased.flat(), freeSlots, since).finally(freeSlots);
 }
 
 /** The first lease ends with the reservation. */
@@ -173,8 +193,8 @@ function releaseOf({ record }: ReservedJob): JobWrite {
 }
 
 /** Attempts are in the order of their start, so this reads only the old ones. */
-function countLongRunning({ running }: WorkerState): number {
-  const before = performance.now() - RECORD_MS;
+function countLongRunning({ running, clock, pace }: WorkerState): number {
+  const before = clock.elapsed() - RECORD_MS - pace.meanMs;
   let count = 0;
   for (const { startedAt, ending } of running) {
     if (startedAt > before) break;

@@ -1,15 +1,37 @@
 import { currentTask, lateSuccess } from "@mesh/jobs";
 import type { AttemptEnding } from "../handlers/tools.ts";
 import { flowOf, readJob } from "../jobs/record.ts";
-import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
+import { isSameJob, isStartedAnew, prepareEvent } from "../jobs/transitions.ts";
+import { sleep } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { isStoreError } from "../stores/errors.ts";
+import { isSimpleUpdate } from "../stores/exchange.ts";
 import type { JobRecord } from "../stores/records.ts";
 import { endOf } from "./execute.ts";
 import type { Running, WorkerState } from "./state.ts";
 
 /** How long a result is kept for a database that is down or locked. */
 const OUTAGE_MS = 3_600_000;
+
+/** Stores how an attempt ended with the next exchange. False if it needs `report` instead. */
+export function reportInExchange(
+  worker: WorkerState,
+  attempt: Running,
+  ending: AttemptEnding,
+): Promise<boolean> | false {
+  const { runtime } = worker;
+  // A handler that completed its Job in its own transaction has changed the row.
+  if (ending.completion !== undefined) return false;
+  const event = prepareEvent(runtime, endOf(attempt, ending, runtime.store.now()));
+  if (event === undefined || !isSimpleUpdate(event.write)) return false;
+  return new Promise((resolve) => {
+    const settle = (isStored: boolean): void => {
+      if (isStored) event.publish();
+      resolve(isStored);
+    };
+    worker.write({ write: event.write, endsAttempt: true, settle });
+  });
+}
 
 /** Stores how an attempt ended, and retries while the store fails. */
 export async function report(
@@ -34,7 +56,7 @@ export async function report(
         );
         break;
       }
-      await new Promise((resolve) => setTimeout(resolve, delayMs));
+      await sleep(worker.clock, delayMs);
     }
   }
   runtime.failing.delete(attempt);

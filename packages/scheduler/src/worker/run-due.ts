@@ -1,7 +1,7 @@
 import { resolveDependencies } from "../jobs/dependencies.ts";
 import { passTime } from "../jobs/maintenance.ts";
+import { waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { waitAtMost } from "../runtime/timers.ts";
 import { decideDue } from "../schedules/tick.ts";
 import type { Worker } from "./worker.ts";
 

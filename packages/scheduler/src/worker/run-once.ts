@@ -8,6 +8,9 @@ import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
 import { endOf, runHandler } from "./execute.ts";
 import type { Handler } from "./handler.ts";
+import { checkStart, expiryOfClaim } from "./start.ts";
+
+const LEASE_MS = 3_600_000;
 
 /**
  * Does all that is due now, once and without a timer: for tests, whose time is their own. Returns
@@ -29,11 +32,15 @@ export async function passOnce(
     worker: "test",
     limit: 100,
     startsAtOnce: true,
-    leaseMs: 3_600_000,
+    leaseMs: LEASE_MS,
   });
   for (const record of claimed) {
-    onStart?.();
     const { spec } = readJob(record).job;
+    if (checkStart({ record, spec }, LEASE_MS, store.now()) === "expire") {
+      await sendEvents(runtime, [expiryOfClaim(record, store.now())]);
+      continue;
+    }
+    onStart?.();
     const controller = new AbortController();
     const handler = handlers.get(record.work) as Handler;
     const signal = () => controller.signal;

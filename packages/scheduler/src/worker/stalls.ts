@@ -1,7 +1,41 @@
+import { followsOutage } from "./leases.ts";
 import type { WorkerState } from "./state.ts";
 
 /** After how many leases without a free slot a worker counts as stalled. */
 const STALL_LEASES = 10;
+/** How long claims may find due Jobs without starting one, unless a lease is shorter. */
+const STARVED_MS = 10_000;
+
+/**
+ * Follows a claim, of which `late` Jobs arrived too late to start. Reports once when the worker has
+ * room and due Jobs, and still starts none.
+ */
+export function noteClaim(worker: WorkerState, late: number, now: number): void {
+  const { runtime, queues, leaseMs } = worker;
+  const locked = [...queues.all.values()].filter(({ lockedClaims }) => lockedClaims > 0);
+  // After an outage, expired reservations are left alone on purpose.
+  if (late === 0 && (locked.length === 0 || followsOutage(worker))) {
+    // Late Jobs return to their queues, so only an empty claim of those ends the starvation.
+    if (!worker.starvation?.isLate || [...queues.all.values()].every(({ dueAt }) => dueAt > now)) {
+      worker.starvation = undefined;
+    }
+    return;
+  }
+  worker.starvation ??= { since: now, isLate: late > 0, isReported: false };
+  const { starvation } = worker;
+  const starvedMs = now - starvation.since;
+  if (starvation.isReported || starvedMs < Math.min(STARVED_MS, leaseMs)) return;
+  starvation.isReported = true;
+  const names = locked.slice(0, 5).map(({ name }) => name);
+  const cause =
+    late > 0
+      ? "claims take more than a third of a lease\n" +
+        `help: check the database and the network, or raise leaseSeconds (${leaseMs / 1000})`
+      : `due Jobs of ${names.join(", ")} are locked\n` +
+        "help: end the transaction that holds them; see pg_stat_activity";
+  const message = `slots are free, but no Job has started for ${Math.round(starvedMs / 1000)} s: ${cause}`;
+  runtime.emit({ type: "worker.stalled", at: runtime.store.now(), message });
+}
 
 /** A pass that reports once when handlers hold every slot for long while Jobs are waiting. */
 export function stallWatcher(worker: WorkerState): () => Promise<number> {
@@ -11,7 +45,7 @@ export function stallWatcher(worker: WorkerState): () => Promise<number> {
   return async () => {
     const { progressAt, busy, running, concurrency } = worker;
     const at = store.now();
-    const stalledMs = performance.now() - progressAt;
+    const stalledMs = worker.clock.elapsed() - progressAt;
     const isFull = Math.min(busy, running.size) >= concurrency;
     if (!isFull || stalledMs < STALL_LEASES * leaseMs || reportedFor === progressAt) {
       return at + leaseMs;

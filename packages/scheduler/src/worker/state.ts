@@ -2,10 +2,12 @@ import type { Instant } from "@mesh/input";
 import type { AttemptEnding } from "../handlers/tools.ts";
 import type { WorkSpec } from "../jobs/record.ts";
 import type { Sending, Sent } from "../jobs/transitions.ts";
+import type { Cancel, Clock } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobRecord } from "../stores/records.ts";
+import type { JobRecord, JobWrite } from "../stores/records.ts";
 import type { Handler } from "./handler.ts";
 import type { Pace } from "./pace.ts";
+import type { Queues } from "./queues.ts";
 
 export interface WorkerOptions {
   /** The name under which this process claims. */
@@ -18,6 +20,9 @@ export interface WorkerOptions {
   readonly leaseMs: number;
   /** How long a handler may take to end after its signal is aborted. */
   readonly graceMs: number;
+  /** False also keeps each slot until its result is stored. */
+  readonly prefetches: boolean;
+  readonly clock: Clock;
 }
 
 /** A Job that this process has claimed. */
@@ -27,6 +32,14 @@ export type ClaimedJob = Pick<Sending, "record" | "state">;
 export interface StartingJob {
   readonly record: JobRecord;
   readonly spec: WorkSpec;
+}
+
+/** A write that waits for the next exchange. */
+export interface PendingWrite {
+  readonly write: JobWrite;
+  readonly endsAttempt: boolean;
+  /** Gets false after a conflict or an error. */
+  readonly settle: (isStored: boolean) => void;
 }
 
 /** An attempt that runs in this process. Its times are on the monotonic clock. */
@@ -44,8 +57,8 @@ export interface Running {
   ending: AttemptEnding | undefined;
   /** False while it runs under a reservation, and the store shows its Job as pending. */
   isRecorded: boolean;
-  deadlineTimer: ReturnType<typeof setTimeout> | undefined;
-  graceTimer: ReturnType<typeof setTimeout> | undefined;
+  cancelDeadline: Cancel | undefined;
+  cancelGrace: Cancel | undefined;
   /** Why the handler is abandoned if it outlasts the grace period. */
   abandonFor: "cancelled" | "deadline" | "takenOver" | undefined;
   /** The lease was lost or the process stops, so a failure of the handler does not count. */
@@ -59,30 +72,35 @@ export interface WorkerState extends WorkerOptions {
   readonly runtime: Runtime;
   readonly works: readonly string[];
   readonly running: Set<Running>;
-  /** Sends events in one batch with those of other attempts that end at the same time. */
+  readonly queues: Queues;
+  /** Sends events that no exchange can carry, in one batch with others of the same time. */
   readonly send: (sending: Sending) => Promise<Sent | undefined>;
-  /** Stores the success of a first attempt, also in a batch. */
-  readonly succeed: (attempt: Running) => void;
-  readonly wake: () => void;
+  /** Stores a write with the next exchange. */
+  readonly write: (pending: PendingWrite) => void;
+  /** Asks for the queue again, from its start if Jobs were put back into it. */
+  readonly wakeQueue: (name: string, rewinds?: boolean) => void;
   readonly onFreeSlot: () => void;
+  readonly onStored: () => void;
   /** Called once, when no attempt is running or waiting to be stored. */
   readonly idleListeners: (() => void)[];
   readonly pace: Pace;
-  /** The handlers that were claimed through flow control. */
-  readonly controlled: Set<string>;
   countStarted: number;
-  notifiedAt: number;
   /** When the store or the event loop was last unavailable for long enough to endanger leases. */
   outageAt: number;
   readonly renewSoon: () => void;
   concurrency: number;
+  prefetches: boolean;
   /** Slots in use, including those reserved for a claim in progress. */
   busy: number;
-  /** Older Jobs may be waiting, so a new one must not be claimed by its insert. */
-  isBehind: boolean;
+  /** Free slots that prefetched Jobs leave to queues that need leases. */
+  withheld: number;
+  /** `start()` waits for the worker to be listed, and no handler may run before that. */
+  isListed: boolean;
   isStopped: boolean;
   /** When an attempt last started. */
   progressAt: number;
+  /** Since when claims have found due Jobs without starting one. */
+  starvation: { readonly since: number; readonly isLate: boolean; isReported: boolean } | undefined;
   /** When the event loop was last seen running. */
   tickAt: number;
   /** Added to leases after the event loop was blocked. */

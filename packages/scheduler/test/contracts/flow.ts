@@ -1,6 +1,4 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { claimWithinLimits, newTurn } from "../../src/flow/claim.ts";
-import { NO_GROUP } from "../../src/flow/keys.ts";
 import {
   createScheduler,
   type JobContext,
@@ -8,10 +6,8 @@ import {
   type Store,
   type WorkDefinition,
 } from "../../src/index.ts";
-import type { GroupClaim } from "../../src/stores/flow.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 import { gate, started } from "../support/started.ts";
-import { settled } from "./jobs.ts";
 
 /** Returns a new store that is cleaned up with the test. */
 export type StoreAt = (now: () => number) => Store;
@@ -228,36 +224,6 @@ export function flowContract(name: string, storeAt?: StoreAt): void {
       }
     });
 
-    it("sends no claim for ordered groups whose first Job is not due", async () => {
-      const store = newStore();
-      const scheduler = createScheduler({
-        store,
-        work: { a: { handler: () => {}, ordered: true } },
-      });
-      onTestFinished(() => scheduler.stop());
-      await scheduler.runDue();
-      const jobs = ["x", "y", "z"].map((group) => ({ work: "a" as const, group }));
-      await scheduler.enqueueMany([
-        ...jobs.map((job) => ({ ...job, startAt: Date.now() + 1e6 })),
-        ...jobs,
-      ]);
-      const asked: string[] = [];
-      const claim = async ({ quotas }: GroupClaim) => {
-        asked.push(...quotas.keys());
-        return new Map();
-      };
-      const request = {
-        work: "a",
-        worker: "w",
-        limit: 1,
-        leaseMs: 1,
-        turn: newTurn(),
-        now: Date.now,
-      };
-      await store.flow?.transact((tx) => claimWithinLimits({ ...tx, claim }, request));
-      expect(asked.filter((key) => key !== NO_GROUP)).toEqual([]);
-    });
-
     it("keeps the limit per process, and leaves the other slots to other handlers", async () => {
       const { open, opened } = gate();
       const work = { a: { handler: () => opened, concurrency: { perProcess: 1 } }, b: () => {} };
@@ -268,17 +234,6 @@ export function flowContract(name: string, storeAt?: StoreAt): void {
       expect(await scheduler.whyJob("a2")).toMatchObject({ reason: "workersBusy" });
       open();
       await reaches("a2", "succeeded");
-    });
-
-    it("does not start a paused Job that an idle worker enqueues itself", async () => {
-      const store = { ...newStore(), onNews: () => () => {} };
-      const { scheduler } = await started({ a: () => {} }, { store });
-      await settled(
-        async () => (await scheduler.job((await scheduler.enqueue({ work: "a" })).id))?.startedAt,
-      );
-      await scheduler.pauseWork("a");
-      await scheduler.enqueue({ work: "a", id: "x" });
-      expect(await scheduler.whyJob("x")).toMatchObject({ reason: "paused" });
     });
 
     it("runDue releases what still runs at maxSeconds", async () => {

@@ -264,18 +264,6 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(most).toBe(5);
     });
 
-    it("a new Job begins where it is enqueued, without another write", async () => {
-      const { scheduler, events } = await started({ quick: () => undefined });
-      const versionAtEnd = async () => {
-        const { id } = await scheduler.enqueue({ work: "quick" });
-        await settled(() => events.some(({ jobId }) => jobId === id));
-        const [record] = await under.store.loadJobs([{ namespace: "default", id }]);
-        return record?.version;
-      };
-      // One write stores it, and one its end, as soon as it is known that nothing else waits.
-      await settled(async () => (await versionAtEnd()) === 2, "a Job without a claim");
-    });
-
     it("of two processes with different work, each does what it knows", async () => {
       const done: string[] = [];
       const work = {

@@ -1,10 +1,11 @@
 import { carryStarts, compareQueued } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { claimWithinLimits, newTurn, type Turn } from "../../flow/claim.ts";
+import { claimQueues, type QueueTransaction } from "../../flow/claim.ts";
 import { NO_GROUP } from "../../flow/keys.ts";
 import { rateChanges } from "../../flow/rate-changes.ts";
 import { TO_STOP } from "../../jobs/remote-assignment.ts";
-import { groupBy, interleave } from "../../runtime/lists.ts";
+import { groupBy } from "../../runtime/lists.ts";
+import type { ExchangeRequest, ExchangeResult } from "../exchange.ts";
 import type {
   FlowStore,
   FlowTransaction,
@@ -22,9 +23,9 @@ import { edgeKey } from "./job-data.ts";
 import type { Tables } from "./tables.ts";
 
 /** Flow control in memory, and the claims that it governs. */
-export interface MemoryFlow extends Pick<Store, "claimJobs" | "insertJobs"> {
+export interface MemoryFlow extends Pick<Store, "insertJobs"> {
   readonly flow: FlowStore;
-  nextDueAt(works: readonly string[]): Instant | undefined;
+  claim(request: ExchangeRequest): Promise<Omit<ExchangeResult, "stored">>;
 }
 
 interface FlowTables {
@@ -49,58 +50,18 @@ export function memoryFlow(
     ...claimOperations(tables, now),
     ...enqueueOperations(tables, now, notify),
   };
-  const turns = new Map<string, Turn>();
-  /** By handler: when its last claim expected the next Job to become claimable. */
-  const blockedUntil = new Map<string, Instant>();
-  let lastServed = "";
+  /** By handler: its groups in the order of their turns. */
+  const turns = new Map<string, Set<string>>();
   let last: Promise<unknown> = Promise.resolve();
   const transact: FlowStore["transact"] = (work) => {
     const result = last.then(() => work(tx));
     last = result.catch(() => undefined);
     return result;
   };
-  const claimInTurn: Store["claimJobs"] = async ({ works, ...request }) => {
-    const claimed = new Map<string, readonly JobRecord[]>();
-    const first = works.indexOf(lastServed) + 1;
-    const due = new Set([...jobs.values()].flatMap((job) => (isDue(job, now()) ? job.work : [])));
-    const open = [...works.slice(first), ...works.slice(0, first)].filter((work) => due.has(work));
-    for (const work of works) blockedUntil.delete(work);
-    for (let left = request.limit; left > 0 && open.length > 0; ) {
-      const limit = Math.ceil(left / open.length);
-      const work = open.shift() as string;
-      const before = claimed.get(work) ?? [];
-      const turn = turns.get(work) ?? newTurn();
-      turns.set(work, turn);
-      const countRunning = (): number => (request.countRunning?.(work) ?? 0) + before.length;
-      const result = await claimWithinLimits(tx, {
-        ...request,
-        work,
-        limit,
-        turn,
-        now,
-        countRunning,
-      });
-      blockedUntil.set(work, result.nextAt);
-      claimed.set(work, before.concat(result.jobs));
-      left -= result.jobs.length;
-      if (result.jobs.length > 0) lastServed = work;
-      if (result.jobs.length === limit) open.push(work);
-    }
-    return interleave([...claimed.values()]);
-  };
   return {
     insertJobs: tx.insert,
-    claimJobs: (request) => transact(() => claimInTurn(request)),
-    nextDueAt(works) {
-      const next = [...jobs.values()]
-        .filter((job) => isFree(job) && works.includes(job.work))
-        .reduce(
-          (min, { work, dueAt = min }) =>
-            Math.min(min, Math.max(dueAt, blockedUntil.get(work) ?? dueAt)),
-          Infinity,
-        );
-      return next === Infinity ? undefined : next;
-    },
+    claim: (request) =>
+      transact(() => claimQueues({ ...tx, ...turnOperations(tx, turns, now) }, request, now)),
     flow: {
       transact,
       handlers: async () => [...handlers.values()],
@@ -180,7 +141,10 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
     handler: async (work) => ({
       limits: handlers.get(work)?.limits,
       hasPauses: pausesOf(tables, work, now()).length > 0,
-      hasUngroupedJobs: true,
+      hasUngroupedJobs: unfinished(work).some(
+        (job) => isDue(job, now()) && groupOf(job) === NO_GROUP,
+      ),
+      hasDebouncedJobs: unfinished(work).some(({ flow }) => flow?.debounceKey !== undefined),
       nextDelayedAt: unfinished(work)
         .filter((job) => isFree(job) && !isDue(job, now()))
         .reduce((min, { dueAt = min }) => Math.min(min, dueAt), Infinity),
@@ -250,6 +214,46 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
       return { inGroup: first === job ? undefined : first?.id, sameKey: sameKeyAhead(job)?.id };
     },
   } satisfies Partial<FlowTransaction>;
+}
+
+/** For one exchange. No trigger wakes a group here, so each exchange tries all of them again. */
+function turnOperations(
+  tx: FlowTransaction,
+  turns: Map<string, Set<string>>,
+  now: () => Instant,
+): Omit<QueueTransaction, keyof FlowTransaction> {
+  /** By handler: the groups that this exchange has found blocked, and until when. */
+  const blocked = new Map<string, Map<string, Instant>>();
+  return {
+    canReserve: false,
+    async take({ worker = "", ...request }) {
+      const claimed = await tx.claim({ ...request, worker });
+      const taken = (record: JobRecord) => ({ record, wasAbandoned: false });
+      return new Map(Array.from(claimed, ([key, jobs]) => [key, jobs.map(taken)]));
+    },
+    async turns(work, { hasUngroupedJobs }) {
+      const due = new Set(await tx.groups(work, NO_GROUP, Infinity));
+      if (hasUngroupedJobs) due.add(NO_GROUP);
+      const order = new Set([...(turns.get(work) ?? []), ...due].filter((key) => due.has(key)));
+      turns.set(work, order);
+      return [...order].filter((key) => !blocked.get(work)?.has(key));
+    },
+    async endTurns(work, ends) {
+      const own = blocked.get(work) ?? new Map<string, Instant>();
+      blocked.set(work, own);
+      for (const { groupKey, readyAt = Infinity } of ends) {
+        turns.get(work)?.delete(groupKey);
+        turns.get(work)?.add(groupKey);
+        if (readyAt > now()) own.set(groupKey, readyAt);
+      }
+    },
+    async outlook(work) {
+      const { nextDelayedAt = Infinity } = await tx.handler(work);
+      const times = [...(blocked.get(work)?.values() ?? [])];
+      // Every end of an attempt notifies here, so waiting groups need no poll.
+      return { nextAt: times.reduce((a, b) => Math.min(a, b), nextDelayedAt), hasGroups: false };
+    },
+  };
 }
 
 function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (news: News) => void) {

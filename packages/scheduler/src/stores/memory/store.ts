@@ -1,6 +1,8 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { isHeldRun } from "../../schedules/held-runs.ts";
+import { claimMethods } from "../claims.ts";
+import { type Exchange, storedFlags } from "../exchange.ts";
 import { withNames } from "../name-conflicts.ts";
 import { type News, notificationsOf } from "../notifications.ts";
 import {
@@ -68,21 +70,52 @@ const earliest = (instants: Iterable<Instant | undefined>): Instant | undefined 
 
 function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (news: News) => void) {
   const keyOf = ({ namespace, id }: JobRecord) => ({ namespace, id });
-  const { flow, insertJobs, claimJobs, nextDueAt } = memoryFlow({ jobs, ...tables }, now, notify);
   const jobsWith = (only?: "deadlines" | "expiries") =>
     [...jobs.values()].filter(
       ({ status }) =>
         only === undefined || isTerminalJob(status as JobStatus) === (only === "expiries"),
     );
+  const { flow, insertJobs, claim } = memoryFlow({ jobs, ...tables }, now, notify);
+  const saveJobs: Store["saveJobs"] = async (writes) => {
+    const written = writes.filter((write) => writeJob({ jobs, ...tables }, write));
+    const ended = new Set(
+      written.flatMap(({ endsRun, before }) => (endsRun ? (before.scheduleUid ?? []) : [])),
+    );
+    for (const record of tables.schedules.values()) {
+      if (!ended.has(record.uid) || !record.waitsForRun) continue;
+      tables.schedules.set(record.uid, { ...record, wakeAt: now(), waitsForRun: false });
+      notify("schedules");
+    }
+    // The end of an attempt can free a Job that waits for a limit.
+    if (written.some(({ endsRun }) => endsRun)) notify("jobs");
+    for (const news of notificationsOf(written)) notify(news);
+    return written.map(({ before }) => keyOf(before));
+  };
+  const waitingWorks: Store["waitingWorks"] = async () => {
+    const waiting = [...jobs.values()].filter(({ worker }) => worker === undefined);
+    return [...new Set(waiting.map(({ work }) => work))].flatMap((work) => {
+      const since = earliest(waiting.map((job) => (job.work === work ? job.dueAt : undefined)));
+      return since === undefined ? [] : [{ work, since }];
+    });
+  };
+  const exchange: Exchange = async (request) => ({
+    stored: storedFlags(request.writes, await saveJobs(request.writes)),
+    ...(await claim(request)),
+  });
+  const { claimJobs, nextDueAt } = claimMethods(exchange, { now, waitingWorks, pollMs: Infinity });
   return {
     flow,
     monitor: memoryMonitor(jobs, flow, now),
     insertJobs,
     claimJobs,
+    saveJobs,
+    waitingWorks,
+    queues: { exchange, replaces: { claimJobs, saveJobs } },
     loadJobs: async (keys) => keys.flatMap((key) => jobs.get(keyText(key)) ?? []),
-    async lapsedJobs(works, limit) {
+    async lapsedJobs(works, limit, options) {
       const claimed = [...jobs.values()].filter(
-        ({ work, worker }) => worker !== undefined && works.includes(work),
+        ({ work, worker }) =>
+          worker !== undefined && (options?.ofAllHandlers || works.includes(work)),
       );
       return dueBy(claimed, now(), limit, ({ dueAt }) => dueAt);
     },
@@ -92,21 +125,6 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (ne
         ({ work, worker }) => works.includes(work) && worker !== undefined,
       );
       return earliest(all.map(({ dueAt }) => dueAt));
-    },
-    async saveJobs(writes) {
-      const written = writes.filter((write) => writeJob({ jobs, ...tables }, write));
-      const ended = new Set(
-        written.flatMap(({ endsRun, before }) => (endsRun ? (before.scheduleUid ?? []) : [])),
-      );
-      for (const record of tables.schedules.values()) {
-        if (!ended.has(record.uid) || !record.waitsForRun) continue;
-        tables.schedules.set(record.uid, { ...record, wakeAt: now(), waitsForRun: false });
-        notify("schedules");
-      }
-      // The end of an attempt can free a Job that waits for a limit.
-      if (written.some(({ endsRun }) => endsRun)) notify("jobs");
-      for (const news of notificationsOf(written)) notify(news);
-      return written.map(({ before }) => keyOf(before));
     },
     async keepJobs(records, leaseMs) {
       const kept = records.filter((job) => {
@@ -118,18 +136,13 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (ne
     },
     wakingJobs: async (limit, only) => dueBy(jobsWith(only), now(), limit, ({ wakeAt }) => wakeAt),
     nextWakeAt: async (only) => earliest(jobsWith(only).map(({ wakeAt }) => wakeAt)),
-    async waitingWorks() {
-      const waiting = [...jobs.values()].filter(({ worker }) => worker === undefined);
-      return [...new Set(waiting.map(({ work }) => work))].flatMap((work) => {
-        const since = earliest(waiting.map((job) => (job.work === work ? job.dueAt : undefined)));
-        return since === undefined ? [] : [{ work, since }];
-      });
-    },
   } satisfies Partial<Store>;
 }
 
 const isUnchanged = (read: JobRecord, stored: JobRecord | undefined): boolean =>
-  stored?.version === read.version && stored.createdAt === read.createdAt;
+  stored?.version === read.version &&
+  stored.createdAt === read.createdAt &&
+  (stored.worker === read.worker || !stored.worker || !read.worker);
 
 function writeJob(tables: Tables, { before, next, final }: JobWrite): boolean {
   const { jobs, ledger } = tables;

@@ -1,5 +1,6 @@
 import type { JobKey, JobRecord } from "../records.ts";
-import type { Database } from "../sql/database.ts";
+import type { Row } from "../sql/builder.ts";
+import type { Database, Statement } from "../sql/database.ts";
 import type { JobDriver } from "../sql/jobs.ts";
 import { INDEX_ORDER } from "./session.ts";
 
@@ -11,36 +12,13 @@ const texts = (parameter: string): string => `string_to_array(${parameter}, e'\\
 const numbers = (parameter: string): string => `${texts(parameter)}::bigint[]`;
 
 /** PostgreSQL's statements for the usual batches. */
-export function batchWrites({ run, table }: Database): Pick<JobDriver, "insertNew" | "complete"> {
+export function batchWrites(database: Database): Pick<JobDriver, "insertNew" | "complete"> {
+  const { run, table } = database;
   const insert = `insert into ${table("jobs")} (
       namespace, id, work, spec, run, created_at, due_at, wake_at, version, status)
     select *, 1, 'pending'
     from unnest(${texts("$1")}, ${texts("$2")}, ${texts("$3")}, ${texts("$4")}, ${texts("$5")},
       ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")})`;
-
-  /** Returns the positions of the updated Jobs. */
-  const complete = `with completed as (
-      update ${table("jobs")} j
-      set version = i.version,
-        status = 'succeeded',
-        worker = $1,
-        claimed_at = i.claimed_at,
-        ended_at = i.ended_at,
-        wake_at = i.wake_at,
-        result = i.result,
-        due_at = null,
-        lease_expires_at = null,
-        remote_state = null,
-        reserved_until = null
-      from unnest(${texts("$2")}, ${texts("$3")}, ${numbers("$4")}, ${numbers("$5")},
-          ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")}, ${texts("$9")})
-        with ordinality as i(
-          namespace, id, created_at, version, claimed_at, ended_at, wake_at, result, n)
-      where j.namespace = i.namespace and j.id = i.id
-        and j.created_at + 0 = i.created_at and j.version = i.version - 1
-      returning i.n - 1 as position)
-    select coalesce(json_agg(position), '[]') as positions from completed
-    ${INDEX_ORDER}`;
 
   return {
     insertNew(jobs) {
@@ -59,31 +37,72 @@ export function batchWrites({ run, table }: Database): Pick<JobDriver, "insertNe
       return run(insert, columnsOf(jobs, fields));
     },
     complete(jobs) {
-      const worker = jobs[0]?.worker;
-      const isUsual = (job: JobRecord): boolean =>
-        job.status === "succeeded" &&
-        job.history === undefined &&
-        job.worker === worker &&
-        hasPlainKey(job);
-      if (!jobs.every(isUsual)) return undefined;
-      const fields = [
-        "namespace",
-        "id",
-        "createdAt",
-        "version",
-        "claimedAt",
-        "endedAt",
-        "wakeAt",
-        "result",
-      ] as const;
-      return run(complete, [worker, ...columnsOf(jobs, fields)]).then(([row]) =>
-        (JSON.parse(row?.positions as string) as readonly number[]).map(
-          (i) => jobs[i] as JobRecord,
-        ),
-      );
+      if (!jobs.every((job) => isUsualSuccess(job, jobs[0]?.worker))) return undefined;
+      return run(...completeStatement(database, jobs)).then((rows) => completedOf(jobs, rows));
     },
   };
 }
+
+/** Whether `completeStatement` can store this state of a Job. */
+export const isUsualSuccess = (job: JobRecord, worker: string | undefined): boolean =>
+  job.status === "succeeded" &&
+  job.history === undefined &&
+  job.worker === worker &&
+  hasPlainKey(job);
+
+const COMPLETED = [
+  "namespace",
+  "id",
+  "createdAt",
+  "version",
+  "claimedAt",
+  "endedAt",
+  "wakeAt",
+  "result",
+] as const;
+
+const completeTexts = new WeakMap<Database, string>();
+
+/** Stores the first-attempt successes of one worker. */
+export function completeStatement(database: Database, jobs: readonly JobRecord[]): Statement {
+  const text = completeTexts.get(database) ?? completeText(database);
+  completeTexts.set(database, text);
+  return [text, [jobs[0]?.worker, ...columnsOf(jobs, COMPLETED)]];
+}
+
+/** The Jobs that had no conflict, given the rows of their `completeStatement`. */
+export function completedOf(
+  jobs: readonly JobRecord[],
+  [row]: readonly Row[],
+): readonly JobRecord[] {
+  const positions = JSON.parse((row?.positions ?? "[]") as string) as readonly number[];
+  return positions.map((i) => jobs[i] as JobRecord);
+}
+
+/** Returns the positions of the updated Jobs. */
+const completeText = ({ table }: Database): string => `with completed as (
+      update ${table("jobs")} j
+      set version = i.version,
+        status = 'succeeded',
+        worker = $1,
+        claimed_at = i.claimed_at,
+        ended_at = i.ended_at,
+        wake_at = i.wake_at,
+        result = i.result,
+        due_at = null,
+        lease_expires_at = null,
+        remote_state = null,
+        reserved_until = null
+      from unnest(${texts("$2")}, ${texts("$3")}, ${numbers("$4")}, ${numbers("$5")},
+          ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")}, ${texts("$9")})
+        with ordinality as i(
+          namespace, id, created_at, version, claimed_at, ended_at, wake_at, result, n)
+      where j.namespace = i.namespace and j.id = i.id
+        and j.created_at + 0 = i.created_at and j.version = i.version - 1
+        and coalesce(j.worker, $1) = $1
+      returning i.n - 1 as position)
+    select coalesce(json_agg(position), '[]') as positions from completed
+    ${INDEX_ORDER}`;
 
 /** Whether the Job is as `enqueue` creates it. */
 export const isFresh = ({

@@ -1,5 +1,6 @@
 import { performance } from "node:perf_hooks";
 import { inNeutralContext } from "../../runtime/neutral-context.ts";
+import { worksOf } from "../notifications.ts";
 import type { JobRecord } from "../records.ts";
 import type { Row } from "../sql/builder.ts";
 import type { Database } from "../sql/database.ts";
@@ -55,16 +56,21 @@ export function callerEnqueue(database: Database): CallerEnqueue {
     return xid === undefined ? [] : [{ namespace, id, xid }];
   };
   let lastAt = -Infinity;
-  const notifyAfter = async (transaction: unknown, xid?: string): Promise<void> => {
+  const notifyAfter = async (
+    transaction: unknown,
+    works: readonly string[],
+    xid?: string,
+  ): Promise<void> => {
     const wasQuiet = performance.now() - lastAt > QUIET_MS;
     lastAt = performance.now();
-    if (wasQuiet) await database.notify("jobs", within(transaction));
-    else watcher.add(xid ?? ((await selectText(transaction, CURRENT_XID, [])) as string));
+    if (wasQuiet) await database.notify("jobs", within(transaction), works);
+    else watcher.add(xid ?? ((await selectText(transaction, CURRENT_XID, [])) as string), works);
   };
   return {
     async insertWithin(transaction, jobs) {
       const added = await insert(transaction, jobs);
-      if (added[0] !== undefined) await notifyAfter(transaction, added[0].xid as string);
+      if (added[0] !== undefined)
+        await notifyAfter(transaction, worksOf(jobs), added[0].xid as string);
       return added;
     },
     notifyAfter,
@@ -73,8 +79,12 @@ export function callerEnqueue(database: Database): CallerEnqueue {
 }
 
 /** Notifies workers when transactions end. After a rollback they merely find nothing. */
-function commitWatcher(database: Database): { add(xid: string): void; close(): Promise<void> } {
-  const open = new Set<string>();
+function commitWatcher(database: Database): {
+  add(xid: string, works: readonly string[]): void;
+  close(): Promise<void>;
+} {
+  /** The handlers that each open transaction has enqueued for. */
+  const open = new Map<string, ReadonlySet<string>>();
   let timer: ReturnType<typeof setTimer> | undefined;
   let isPolling = false;
   let delayMs = MIN_POLL_MS;
@@ -85,20 +95,22 @@ function commitWatcher(database: Database): { add(xid: string): void; close(): P
     timer = inNeutralContext(() => setTimer(() => void poll(), ms).unref());
   };
   const poll = async (): Promise<void> => {
-    const xids = [...open];
+    const xids = [...open.keys()];
     isPolling = true;
     const rows = await database.run(STILL_OPEN, [`{${xids}}`]).catch(() => undefined);
     isPolling = false;
     const stillOpen = new Set(rows?.map(({ id }) => id) ?? xids);
-    const ended = xids.filter((xid) => !stillOpen.has(xid) && open.delete(xid));
-    if (ended.length > 0) void database.notify("jobs");
+    const ended = xids.filter((xid) => !stillOpen.has(xid));
+    const works = new Set(ended.flatMap((xid) => [...(open.get(xid) ?? [])]));
+    for (const xid of ended) open.delete(xid);
+    if (works.size > 0) void database.notify("jobs", undefined, [...works]);
     const idleMs = performance.now() - addedAt;
     if (open.size === 0) timer = undefined;
     else schedule(Math.min(2 * delayMs, Math.max(BUSY_POLL_MS, idleMs / 2), MAX_POLL_MS));
   };
   return {
-    add(xid) {
-      if (open.size < MAX_WATCHED) open.add(xid);
+    add(xid, works) {
+      if (open.size < MAX_WATCHED) open.set(xid, new Set([...(open.get(xid) ?? []), ...works]));
       addedAt = performance.now();
       if (!isPolling && (timer === undefined || delayMs > BUSY_POLL_MS)) schedule(MIN_POLL_MS);
     },

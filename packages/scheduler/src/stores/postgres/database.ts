@@ -20,7 +20,7 @@ export function postgresDatabase(
   schema: string,
   listen: PostgresPool,
   mayMigrate = true,
-): Database {
+): { readonly database: Database; readonly calls: Calls } {
   const warningListeners = new Set<(warning: StoreWarning) => void>();
   const warn = (warning: StoreWarning): void => {
     for (const listener of warningListeners) listener(warning);
@@ -33,7 +33,7 @@ export function postgresDatabase(
   const planner = statistics(run, prefix);
   /** Counts closes, and departures of the last scheduler: both end a migration's retries. */
   let cancellations = 0;
-  return {
+  const database: Database = {
     table: (name) => `${prefix}.${name}`,
     isPostgres: true,
     rows: (columns) => {
@@ -69,7 +69,7 @@ export function postgresDatabase(
     urgent: heartbeats(pool, schema, listenerOf(listen), calls),
     transact: transactions(calls, warn),
     async sendAll(run, statements, what) {
-      const [text, values] = together([...statements, ...what.map(news.statement)]);
+      const [text, values] = together([...statements, ...what.map((one) => news.statement(one))]);
       await run(text, values);
     },
     within,
@@ -82,11 +82,12 @@ export function postgresDatabase(
       };
     },
     grew: planner.grew,
-    async notify(what, own) {
-      if (own === undefined) news.notify(what);
-      else await own(...news.statement(what));
+    async notify(what, own, works) {
+      if (own === undefined) news.notify(what, works);
+      else await own(...news.statement(what, works));
     },
   };
+  return { database, calls };
 }
 
 function transactions(calls: Calls, warn: (warning: StoreWarning) => void): Database["transact"] {

@@ -9,6 +9,7 @@ export type PostgresMigration = Migration & {
   readonly tables?: readonly string[];
   readonly views?: readonly string[];
   readonly sequences?: readonly string[];
+  readonly functions?: readonly string[];
   /** An index that it creates, whose existence proves that it was applied. */
   readonly marker?: string;
 } & (
@@ -82,7 +83,7 @@ $migration$`;
 /** Objects are named one by one, because the schema may also hold those of the application. */
 export function grantStatements(set: PostgresMigrations, role: string): readonly string[] {
   const schema = quote(set.schema);
-  const declared = (kind: "tables" | "views" | "sequences") =>
+  const declared = (kind: "tables" | "views" | "sequences" | "functions") =>
     set.migrations.flatMap((migration) => migration[kind] ?? []);
   const grant = (privileges: string, name: string): string =>
     `grant ${privileges} ${schema}.${name} to ${quote(role)}`;
@@ -90,6 +91,7 @@ export function grantStatements(set: PostgresMigrations, role: string): readonly
     ...declared("views").map((view) => grant("select on", view)),
     ...declared("tables").map((table) => grant("select, insert, update, delete on", table)),
     ...declared("sequences").map((sequence) => grant("usage on sequence", sequence)),
+    ...declared("functions").map((name) => grant("execute on function", name)),
   ];
   return [
     `grant usage on schema ${schema} to ${quote(role)}`,
@@ -112,7 +114,7 @@ export const lockTable = (table: string, timeoutMs = LOCK_MS): readonly string[]
 
 /** Grants may run before an upgrade, when the objects that it adds do not exist yet. */
 const ifExists = (grant: string): string =>
-  `do 'begin ${grant.replaceAll("'", "''")}; exception when undefined_table then null; end'`;
+  `do 'begin ${grant.replaceAll("'", "''")}; exception when undefined_table or undefined_function then null; end'`;
 
 function applyIfPending(
   set: PostgresMigrations,

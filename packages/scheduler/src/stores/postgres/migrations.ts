@@ -9,6 +9,7 @@ import { jobData } from "./migrations/007-job-data.ts";
 import { scheduleKeys } from "./migrations/008-schedule-keys.ts";
 import { rollups } from "./migrations/009-rollups.ts";
 import { deadlines } from "./migrations/010-deadlines.ts";
+import { turns } from "./migrations/011-turns.ts";
 import { quote } from "./names.ts";
 
 /** Append only: a released migration never changes. Each is given the quoted schema name. */
@@ -23,6 +24,7 @@ const MIGRATIONS = [
   scheduleKeys,
   rollups,
   deadlines,
+  turns,
 ];
 
 /** The migrations of the scheduler's tables in `schema`. */

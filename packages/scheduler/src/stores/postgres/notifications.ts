@@ -1,5 +1,5 @@
 import { rangeError } from "../../errors.ts";
-import type { News, StoreWarning } from "../notifications.ts";
+import type { News, NewsListener, StoreWarning } from "../notifications.ts";
 import type { Run, Statement } from "../sql/database.ts";
 import { listenerOf } from "./listener.ts";
 import { ignore, type PostgresPool, sizeOf } from "./pool.ts";
@@ -8,6 +8,11 @@ import { setTimer } from "./waiting.ts";
 /** Under load a notification for each commit would cost more than it helps. */
 const NOTIFY_MS = 5;
 const ALL_NEWS: readonly News[] = ["jobs", "schedules", "changes", "events", "output"];
+
+/** PostgreSQL allows 8000 bytes, and a character takes up to three. */
+const MAX_PAYLOAD = 2_500;
+
+type Works = readonly string[] | undefined;
 
 interface NotificationOptions {
   readonly pool: PostgresPool;
@@ -21,13 +26,13 @@ interface NotificationOptions {
 export function notifications({ pool, listen, schema, run, warn }: NotificationOptions) {
   const channel = `${schema}_news`;
   const self = Math.random().toString(36).slice(2);
-  const listeners = new Set<(news: News) => void>();
+  const listeners = new Set<NewsListener>();
   const warned = new Set<string>();
-  /** What was sent just now, and whether there is more of it to send. */
-  const justSent = new Map<News, boolean>();
+  /** What was sent just now, and the handlers of each notification that has arrived since. */
+  const justSent = new Map<News, Works[]>();
   let unsubscribe = ignore;
-  const callListeners = (news: News): void => {
-    for (const listener of listeners) listener(news);
+  const callListeners = (news: News, works?: Works): void => {
+    for (const listener of listeners) listener(news, works);
   };
   const subscribe = (): (() => void) =>
     listenerOf(listen).subscribe({
@@ -35,27 +40,31 @@ export function notifications({ pool, listen, schema, run, warn }: NotificationO
       pool,
       run,
       onNotification(payload) {
-        const [news, sender] = payload.split(" ");
-        if (sender !== self) callListeners(news as News);
+        const [news, sender, ...works] = payload.split(" ");
+        if (sender !== self) callListeners(news as News, worksIn(works.join(" ")));
       },
-      poll: () => ALL_NEWS.forEach(callListeners),
+      poll: () => ALL_NEWS.forEach((news) => void callListeners(news)),
       warn(warning) {
         if (!warned.has(warning.code)) warn(warning);
         warned.add(warning.code);
       },
     });
-  const notifyOthers = (news: News): void => {
-    justSent.set(news, false);
+  const notifyOthers = (news: News, works: Works): void => {
+    const later: Works[] = [];
+    justSent.set(news, later);
     // A lost notification delays a Job until the next poll, and never loses it.
-    run(...statement(channel, `${news} ${self}`)).catch(ignore);
+    run(...statement(channel, payloadOf(news, self, works))).catch(ignore);
     setTimer(() => {
-      const isMore = justSent.get(news);
       justSent.delete(news);
-      if (isMore) notifyOthers(news);
+      if (later.length === 0) return;
+      notifyOthers(
+        news,
+        later.includes(undefined) ? undefined : [...new Set(later.flat() as string[])],
+      );
     }, NOTIFY_MS);
   };
   return {
-    onNews(listener: (news: News) => void) {
+    onNews(listener: NewsListener) {
       if (listen === pool && sizeOf(pool) === 1) {
         const message = "the pool must have 2 clients or more: one is reserved for notifications";
         throw rangeError("invalidArgument", message);
@@ -67,14 +76,31 @@ export function notifications({ pool, listen, schema, run, warn }: NotificationO
       };
     },
     /** What is committed already is news at once here, and soon in other processes. */
-    notify(news: News) {
-      callListeners(news);
-      if (justSent.has(news)) justSent.set(news, true);
-      else notifyOthers(news);
+    notify(news: News, works: Works) {
+      callListeners(news, works);
+      const later = justSent.get(news);
+      if (later === undefined) notifyOthers(news, works);
+      else later.push(works);
     },
     /** Within a transaction, the database sends it when that is committed. */
-    statement: (news: News) => statement(channel, news),
+    statement: (news: News, works?: Works) => statement(channel, payloadOf(news, "-", works)),
   };
+}
+
+/** The kind, the sender and the handlers as JSON. Earlier releases read only the first two. */
+function payloadOf(news: News, sender: string, works: Works): string {
+  const names = JSON.stringify(works) ?? "";
+  return `${news} ${sender} ${names.length > MAX_PAYLOAD ? "" : names}`.trim();
+}
+
+/** Anyone can send on a channel, so anything but a list stands for all handlers. */
+function worksIn(text: string): Works {
+  try {
+    const works: unknown = text === "" ? undefined : JSON.parse(text);
+    return Array.isArray(works) ? works : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /** `pg_notify` returns void, which Prisma cannot read as a column. */

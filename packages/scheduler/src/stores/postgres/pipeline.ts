@@ -1,20 +1,22 @@
 import { createHash } from "node:crypto";
 import type { Row } from "../sql/builder.ts";
+import type { Statement } from "../sql/database.ts";
 import type { PostgresClient } from "./pool.ts";
 import { UNLIMITED_MS } from "./waiting.ts";
 
-/** One statement, between commands that take no parameters and return no rows. */
+/** Statements, between commands that take no parameters and return no rows. */
 export interface Pipeline {
   readonly before: readonly string[];
-  readonly text: string;
-  readonly values: readonly unknown[];
+  /** If there are several, each must be one that returns rows. */
+  readonly statements: readonly Statement[];
   readonly after: readonly string[];
   readonly isPrepared: boolean;
 }
 
 export interface Result {
-  readonly rows: readonly Row[];
-  /** The command tag of the statement, if no commands follow it. */
+  /** The rows of each statement. */
+  readonly results: readonly (readonly Row[])[];
+  /** The command tag of the last statement, if no commands follow it. */
   readonly command?: string | undefined;
 }
 
@@ -37,12 +39,13 @@ interface Field {
 /**
  * Sends a pipeline in one round trip, without the pool's `query_timeout`. A timeout must be set by
  * an earlier command, because a statement already waits for table locks while it is parsed.
- * Clients that take no custom queries, such as pg-native, need up to three round trips.
+ * Clients that take no custom queries, such as pg-native, need a round trip for each part.
  */
 export function sendPipeline(client: PostgresClient, pipeline: Pipeline): Promise<Result> {
   const driver = client as { connection?: Partial<Wire>; pipeline?: boolean };
   const takesCustomQueries = driver.connection?.parse !== undefined && !driver.pipeline;
-  if (!takesCustomQueries || !pipeline.values.every(isScalar)) return sendInTurn(client, pipeline);
+  const hasOnlyScalars = pipeline.statements.every(([, values]) => values.every(isScalar));
+  if (!takesCustomQueries || !hasOnlyScalars) return sendInTurn(client, pipeline);
   return new Promise((resolve, reject) => {
     const query = customQuery(preparedOn(client), pipeline, (error, result) =>
       result === undefined ? reject(error) : resolve(result),
@@ -53,14 +56,20 @@ export function sendPipeline(client: PostgresClient, pipeline: Pipeline): Promis
 }
 
 async function sendInTurn(client: PostgresClient, pipeline: Pipeline): Promise<Result> {
-  const { before, text, values, after, isPrepared } = pipeline;
+  const { before, statements, after, isPrepared } = pipeline;
   const query = (config: object) => client.query({ ...config, query_timeout: UNLIMITED_MS });
   if (before.length > 0) await query({ text: before.join("; ") });
-  // pg keeps its own list of prepared statements, so these need names of their own.
-  const name = isPrepared ? `${nameOf(text)}_pg` : undefined;
-  const result = await query({ name, text, values, types: TYPES });
+  const results: (readonly Row[])[] = [];
+  let command: string | undefined;
+  for (const [text, values] of statements) {
+    // pg keeps its own list of prepared statements, so these need names of their own.
+    const name = isPrepared ? `${nameOf(text)}_pg` : undefined;
+    const result = await query({ name, text, values, types: TYPES });
+    results.push(result.rows as readonly Row[]);
+    command = result.command;
+  }
   if (after.length > 0) await query({ text: after.join("; ") });
-  return result as Result;
+  return { results, command };
 }
 
 /** A `Submittable` of pg. The driver and tracing libraries may replace its `callback`. */
@@ -69,18 +78,25 @@ function customQuery(
   pipeline: Pipeline,
   callback: (error: unknown, result?: Result) => void,
 ) {
-  const name = pipeline.isPrepared ? nameOf(pipeline.text) : "";
-  const rows: Row[] = [];
+  const texts = [
+    ...pipeline.before.filter(isPlanned),
+    ...pipeline.statements.map(([text]) => text),
+  ];
+  const names = pipeline.isPrepared ? texts.map(nameOf) : [];
+  const results: Row[][] = [];
+  let rows: Row[] = [];
   let fields: readonly Field[] = [];
   let emptyRow: Row = {};
   let command: string | undefined;
   return {
-    text: pipeline.text,
+    text: pipeline.statements.at(-1)?.[0],
     query_timeout: UNLIMITED_MS,
     callback,
-    submit: (wire: Wire): void => write(wire, pipeline, name, prepared.has(name)),
+    submit: (wire: Wire): void => write(wire, pipeline, prepared),
     handleRowDescription(message: { fields: readonly Field[] }): void {
       fields = message.fields;
+      rows = [];
+      results.push(rows);
       emptyRow = Object.fromEntries(fields.map(({ name }) => [name, null]));
     },
     handleDataRow(message: { fields: readonly (string | null)[] }): void {
@@ -97,36 +113,44 @@ function customQuery(
     },
     handleEmptyQuery: (): void => undefined,
     handleError(error: unknown): void {
-      prepared.delete(name);
+      for (const name of names) prepared.delete(name);
       this.callback(error);
     },
     handleReadyForQuery(): void {
-      if (name !== "") prepared.add(name);
-      this.callback(null, { rows, command });
+      for (const name of names) prepared.add(name);
+      this.callback(null, { results, command });
     },
   };
 }
 
-function write(wire: Wire, pipeline: Pipeline, name: string, isParsed: boolean): void {
+function write(wire: Wire, pipeline: Pipeline, prepared: ReadonlySet<string>): void {
+  const bind = (text: string, values: readonly unknown[], isPrepared: boolean): void => {
+    const name = isPrepared ? nameOf(text) : "";
+    if (!prepared.has(name)) {
+      // A failed attempt or another copy of this package may have prepared it already.
+      if (name !== "") wire.close({ type: "S", name });
+      wire.parse({ text, name });
+    }
+    wire.bind({ statement: name, values: values.map(encode) });
+  };
   const command = (text: string): void => {
-    wire.parse({ text });
-    wire.bind({});
+    bind(text, [], pipeline.isPrepared && isPlanned(text));
     wire.execute({});
   };
   wire.stream.cork?.();
   pipeline.before.forEach(command);
-  if (!isParsed) {
-    // A failed attempt or another copy of this package may have prepared it already.
-    if (name !== "") wire.close({ type: "S", name });
-    wire.parse({ text: pipeline.text, name });
+  for (const [text, values] of pipeline.statements) {
+    bind(text, values, pipeline.isPrepared);
+    wire.describe({ type: "P" });
+    wire.execute({});
   }
-  wire.bind({ statement: name, values: pipeline.values.map(encode) });
-  wire.describe({ type: "P" });
-  wire.execute({});
   pipeline.after.forEach(command);
   wire.sync();
   wire.stream.uncork?.();
 }
+
+/** Other commands gain nothing from being prepared. */
+const isPlanned = (command: string): boolean => command.startsWith("select");
 
 const isScalar = (value: unknown): boolean => value === null || typeof value !== "object";
 
@@ -152,14 +176,14 @@ function preparedOn(client: PostgresClient): Set<string> {
   return prepared;
 }
 
-const names = new Map<string, string>();
+const namesByText = new Map<string, string>();
 
 /** The name depends only on the text, so it means the same to all who share a connection. */
 function nameOf(text: string): string {
-  let name = names.get(text);
+  let name = namesByText.get(text);
   if (name === undefined) {
     name = `mesh_${createHash("sha1").update(text).digest("hex").slice(0, 24)}`;
-    names.set(text, name);
+    namesByText.set(text, name);
   }
   return name;
 }

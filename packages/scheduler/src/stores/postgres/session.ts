@@ -1,5 +1,6 @@
 import { StoreError } from "../errors.ts";
-import type { Run } from "../sql/database.ts";
+import type { Row } from "../sql/builder.ts";
+import type { Run, Statement } from "../sql/database.ts";
 import { noResponse, READ_ONLY, sqlStateOf } from "./errors.ts";
 import { type Pipeline, type Result, sendPipeline } from "./pipeline.ts";
 import type { PostgresClient, Timeouts } from "./pool.ts";
@@ -10,6 +11,8 @@ import { withTimeout } from "./waiting.ts";
 export interface Session {
   /** Commits one statement. */
   readonly run: Run;
+  /** Commits statements that return rows in one round trip, optionally with a shorter lock wait. */
+  runAll(statements: readonly Statement[], lockMs?: number): Promise<(readonly Row[])[]>;
   /** Commits everything that `work` sends, or nothing. */
   transact<T>(work: (run: Run) => Promise<T>): Promise<T>;
   /** Whether the client must be discarded. */
@@ -36,10 +39,10 @@ const PIN_PLAN = `select where concat(
   set_config('plan_cache_mode', 'force_generic_plan', true)) is null`;
 
 export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared = false): Session {
-  const begin = [
+  const begin = (lockMs = timeouts.lockMs): readonly string[] => [
     // Our statements rely on row locks and on seeing what was committed while they waited.
     "begin isolation level read committed",
-    `set local lock_timeout = ${timeouts.lockMs}`,
+    `set local lock_timeout = ${Math.min(lockMs, timeouts.lockMs)}`,
     `set local statement_timeout = ${timeouts.statementMs}`,
   ];
   let isBroken = false;
@@ -48,13 +51,17 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
       isBroken = true;
       return noResponse(timeoutMs);
     });
-  const between =
-    (first: readonly string[], after: readonly string[]): Run =>
-    async (text, values) => {
-      const before = text.endsWith(INDEX_ORDER) ? [...first, PIN_PLAN] : first;
-      return (await send({ before, text, values: values.map(asParameter), after, isPrepared }))
-        .rows;
-    };
+  const sendBetween = async (
+    first: readonly string[],
+    given: readonly Statement[],
+    after: readonly string[],
+  ): Promise<(readonly Row[])[]> => {
+    const before = given.some(([text]) => text.endsWith(INDEX_ORDER))
+      ? [...first, PIN_PLAN]
+      : first;
+    const statements = given.map(([text, values]): Statement => [text, values.map(asParameter)]);
+    return [...(await send({ before, statements, after, isPrepared })).results];
+  };
   const rollBack = async (error: unknown): Promise<never> => {
     // Closing a client in mid-transaction makes a pooler discard its server connection, too.
     isBroken ||= sqlStateOf(error) === READ_ONLY;
@@ -65,12 +72,15 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     }
     throw error;
   };
+  const runAll: Session["runAll"] = (statements, lockMs) =>
+    sendBetween(begin(lockMs), statements, ["commit"]).catch(rollBack);
   return {
-    run: (text, values) => between(begin, ["commit"])(text, values).catch(rollBack),
+    run: (...statement) => runAll([statement]).then(firstOf),
+    runAll,
     async transact(work) {
       try {
-        await send(command(IDLE_TIMEOUT, begin));
-        const result = await work(between([], []));
+        await send(command(IDLE_TIMEOUT, begin()));
+        const result = await work((...statement) => sendBetween([], [statement], []).then(firstOf));
         // This is the response to a commit after `work` has swallowed an error.
         if ((await send(command("commit"))).command === "ROLLBACK") {
           const help = "look for the failed statement in the server's log";
@@ -86,5 +96,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
 }
 
 function command(text: string, before: readonly string[] = []): Pipeline {
-  return { before, text, values: [], after: [], isPrepared: false };
+  return { before, statements: [[text, []]], after: [], isPrepared: false };
 }
+
+const firstOf = ([rows = []]: readonly (readonly Row[])[]): readonly Row[] => rows;

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import type { News, StoreWarning } from "../notifications.ts";
+import type { News, NewsListener, StoreWarning } from "../notifications.ts";
 import type { Dialect, Row } from "./builder.ts";
 
 /** Sends one statement; within a transaction, or by itself. */
@@ -30,7 +30,7 @@ export interface Database extends Dialect {
   sendAll(run: Run, statements: readonly Statement[], news: readonly News[]): Promise<void>;
   /** Sends in a transaction of the caller's. */
   within(transaction: unknown): Run;
-  onNews(listener: (news: News) => void): () => void;
+  onNews(listener: NewsListener): () => void;
   readonly onWarning?: ((listener: (warning: StoreWarning) => void) => () => void) | undefined;
   /** Tells how many rows were inserted. */
   grew(rows: number): void;
@@ -38,5 +38,5 @@ export interface Database extends Dialect {
    * Tells every process, once what was written with `run` is committed. It rejects only within a
    * transaction, which a failed statement has ended.
    */
-  notify(news: News, run?: Run): Promise<void>;
+  notify(news: News, run?: Run, works?: readonly string[]): Promise<void>;
 }

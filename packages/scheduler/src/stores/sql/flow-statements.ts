@@ -36,28 +36,39 @@ export function flowStatements(dialect: Dialect) {
     order by group_key limit 1`;
 
   // In a claim, $1 is the groups with their quotas, $2 the handler, $3 now, $4 the end of the lease
-  // and $5 the worker.
-  const startable = `due_at <= $3 and worker is null
+  // or reservation, and $5 the latest end of a reservation that counts as expired.
+  const unreserved = "(reserved_until is null or reserved_until <= $5)";
+  const startable = `due_at <= $3 and worker is null and ${unreserved}
     and (debounce_key is null or (${sameKeyAhead}) is null)`;
   const candidate = `select ${address} as address, priority, due_at, ${seq} as seq from ${jobs} c`;
   const byPriority = `${candidate} ${isPostgres ? "" : "indexed by mesh_jobs_sorted"}
     where work = $2 and lane = 'sorted' and group_key = i."groupKey" and ${startable}
     order by priority desc, due_at, ${seq}
     limit i."count"${skipLocked}`;
-  const claim = (picked: string): string => `update ${jobs}
-    set version = version + 1,
-      status = 'running',
-      worker = $5,
-      claimed_at = $3,
-      lease_expires_at = $4,
-      due_at = null,
-      reserved_until = null,
-      unique_key = case when debounce_key is null then unique_key end
+  const take = (changes: string, picked: string): string => `update ${jobs}
+    set version = version + 1, ${changes}
     where ${address} ${among(
       `select address from ${isPostgres ? `${rows(GROUP)} i, lateral` : ""} (${picked}) picked`,
     )}
     returning namespace, id, version, work, spec, run, history, schedule_uid, created_at, wake_at,
-      group_key, priority, ${seq} as "seq"`;
+      due_at, was_abandoned, group_key, priority, ${seq} as "seq"`;
+  const claim = (picked: string): { readonly lease: string; readonly reserve: string } => ({
+    /** $6 is the worker. */
+    lease: take(
+      `status = 'running',
+      worker = $6,
+      claimed_at = $3,
+      lease_expires_at = $4,
+      due_at = null,
+      reserved_until = null,
+      unique_key = case when debounce_key is null then unique_key end`,
+      picked,
+    ),
+    reserve: take(
+      "reserved_until = $4, was_abandoned = was_abandoned or reserved_until is not null",
+      picked,
+    ),
+  });
   const findByKey = `select ${JOB_COLUMNS}
     from ${rows(UNIQUE_KEY)} i
     join ${jobs} j on j.work = i."work" and j.unique_key = i."uniqueKey"
@@ -70,6 +81,8 @@ export function flowStatements(dialect: Dialect) {
       (select last_group from ${table("handlers")} where work = $1) as last_group,
       exists (select 1 from ${table("work_pauses")}
         where work = $1 and until_at > $2) as has_pauses,
+      exists (select 1 from ${jobs} where work = $1 and debounce_key is not null
+        and coalesce(due_at, lease_expires_at) is not null) as has_debounced,
       (select min(due_at) from ${jobs} where work = $1 and lane = 'fifo' and ${waiting}) as fifo_at,
       (select group_key from ${jobs} where work = $1 and lane = 'sorted' and ${waiting}
         order by group_key limit 1) as first_group,
@@ -124,8 +137,7 @@ export function flowStatements(dialect: Dialect) {
     claimUngrouped: claim(`select * from (${byPriority}) sorted
       union all
       select * from (${candidate}
-        where work = $2 and lane = 'fifo' and due_at <= $3 and worker is null
-          and (reserved_until is null or reserved_until <= $3)
+        where work = $2 and lane = 'fifo' and due_at <= $3 and worker is null and ${unreserved}
         order by due_at, ${seq}
         limit i."count"${skipLocked}) fifo
       order by priority desc, due_at, seq

@@ -1,4 +1,6 @@
+import { compareQueued, type QueuePosition } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
+import type { QueueTransaction } from "../../flow/claim.ts";
 import { NO_GROUP } from "../../flow/keys.ts";
 import { groupBy } from "../../runtime/lists.ts";
 import type {
@@ -30,14 +32,14 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
   const ofJobs = jobStatements(database);
   return {
     async transact(work, transaction) {
-      let hasWritten = false;
+      const works = new Set<string>();
       const write = async (
         send: Run,
         text: string,
         jobs: readonly JobRecord[],
       ): Promise<readonly JobKey[]> => {
         const keys = await send(text, [insertRows(jobs)]);
-        hasWritten ||= keys.length > 0;
+        if (keys.length > 0) for (const job of jobs) works.add(job.work);
         database.grew(keys.length);
         return keys as unknown as readonly JobKey[];
       };
@@ -64,7 +66,9 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
         });
       const isOwn = transaction === undefined;
       const result = await (isOwn ? database.transact(on) : on(database.within(transaction)));
-      if (hasWritten) await (isOwn ? database.notify("jobs") : driver.notifyAfter(transaction));
+      if (works.size === 0) return result;
+      if (isOwn) await database.notify("jobs", undefined, [...works]);
+      else await driver.notifyAfter(transaction, [...works]);
       return result;
     },
     async handlers(transaction) {
@@ -75,7 +79,7 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
     async setPause({ work, groupKey }, pause) {
       if (pause === undefined) await run(sql.resume, [work, groupKey]);
       else await run(sql.pause, [work, groupKey, pause.until, pause.reason ?? null]);
-      await database.notify("jobs");
+      await database.notify("jobs", undefined, [work]);
     },
     pauses: async () =>
       (await run(sql.allPauses, [now()])).map(
@@ -117,7 +121,8 @@ const groupRows = (keys: readonly string[]): Rows => ({
   items: keys.map((groupKey) => ({ groupKey })),
 });
 
-function claimOperations(send: Run, sql: FlowStatements, now: () => Instant) {
+/** The operations of a `FlowTransaction` that concern claims. */
+export function claimOperations(send: Run, sql: FlowStatements, now: () => Instant) {
   return {
     async handler(work) {
       const at = now();
@@ -128,6 +133,7 @@ function claimOperations(send: Run, sql: FlowStatements, now: () => Instant) {
         limits: (row.limits ?? undefined) as string | undefined,
         lastGroup: (row.last_group ?? undefined) as string | undefined,
         hasPauses: Boolean(row.has_pauses),
+        hasDebouncedJobs: Boolean(row.has_debounced),
         hasUngroupedJobs: fifoAt <= at || row.first_group === NO_GROUP,
         nextDelayedAt: Math.min(delayedAt, fifoAt > at ? fifoAt : Infinity),
       };
@@ -156,31 +162,9 @@ function claimOperations(send: Run, sql: FlowStatements, now: () => Instant) {
       (await send(sql.stalledGroups, [groupRows(keys), work, now()])).map(
         ({ found }) => found as string,
       ),
-    async claim({ work, quotas, isOrdered, worker, leaseMs }) {
-      const at = now();
-      const hold = { worker, at, until: at + leaseMs };
-      const byStatement = groupBy(
-        Array.from(quotas, ([groupKey, count]) => ({ groupKey, count })),
-        ({ groupKey }) =>
-          groupKey === NO_GROUP
-            ? sql.claimUngrouped
-            : isOrdered
-              ? sql.claimInOrder
-              : sql.claimByPriority,
-      );
-      let rows: Row[] = [];
-      for (const [text, items] of byStatement) {
-        rows = rows.concat(
-          await send(text, [{ columns: GROUP, items }, work, at, hold.until, worker]),
-        );
-      }
-      // They start in the same tick, so their due times, which the claim has cleared, do not
-      // matter.
-      rows.sort((a, b) => Number(b.priority) - Number(a.priority) || Number(a.seq) - Number(b.seq));
-      const byGroup = groupBy(rows, (row) => row.group_key as string);
-      return new Map(
-        Array.from(byGroup, ([key, own]) => [key, own.map((row) => takenJob(row, hold).record)]),
-      );
+    async claim(request) {
+      const taken = await takeOperation(send, sql)({ ...request, now: now(), expiredBy: now() });
+      return new Map(Array.from(taken, ([key, jobs]) => [key, jobs.map(({ record }) => record)]));
     },
     addStarts: async (work, items) =>
       void (await send(sql.addStarts, [{ columns: GROUP, items }, work])),
@@ -193,4 +177,33 @@ function claimOperations(send: Run, sql: FlowStatements, now: () => Instant) {
       };
     },
   } satisfies Partial<FlowTransaction>;
+}
+
+/** Leases or reserves the Jobs of groups, with one statement for each kind of group. */
+export function takeOperation(send: Run, sql: FlowStatements): QueueTransaction["take"] {
+  return async ({ work, quotas, isOrdered, worker, leaseMs, now, expiredBy }) => {
+    const hold = { worker, at: now, until: now + leaseMs };
+    const ofGroups = isOrdered ? sql.claimInOrder : sql.claimByPriority;
+    const byStatement = groupBy(
+      Array.from(quotas, ([groupKey, count]) => ({ groupKey, count })),
+      ({ groupKey }) =>
+        (groupKey === NO_GROUP ? sql.claimUngrouped : ofGroups)[worker ? "lease" : "reserve"],
+    );
+    let rows: Row[] = [];
+    for (const [text, items] of byStatement) {
+      const values = [{ columns: GROUP, items }, work, now, hold.until, expiredBy];
+      rows = rows.concat(await send(text, worker ? [...values, worker] : values));
+    }
+    // A lease clears the due time, which no longer matters: leased Jobs start in the same tick.
+    const positionOf = (row: Row): QueuePosition => ({
+      priority: row.priority as number,
+      dueAt: (row.due_at ?? 0) as Instant,
+      seq: row.seq as number,
+    });
+    rows.sort((a, b) => compareQueued(positionOf(a), positionOf(b)));
+    const byGroup = groupBy(rows, (row) => row.group_key as string);
+    return new Map(
+      Array.from(byGroup, ([key, own]) => [key, own.map((row) => takenJob(row, hold))]),
+    );
+  };
 }

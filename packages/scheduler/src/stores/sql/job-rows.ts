@@ -1,8 +1,8 @@
 import type { Instant } from "@mesh/input";
 import { isSorted } from "../../flow/keys.ts";
 import { PLACED, TO_STOP } from "../../jobs/remote-assignment.ts";
+import type { ReservedJob } from "../exchange.ts";
 import type { JobRecord } from "../records.ts";
-import type { ReservedJob } from "../store.ts";
 import type { Columns, Row } from "./builder.ts";
 
 // `JobRecord` is a released type whose `dueAt` is a due time, a lease end or a remote state. The
@@ -98,6 +98,9 @@ export const JOB_UPDATE: Columns = [
   ["history", "history", "text"],
   ["result", "result", "text"],
 ];
+
+/** The same, and the worker that the writer believes to hold the Job. */
+export const JOB_WRITE: Columns = [...JOB_UPDATE, ["holder", "holder", "text"]];
 
 /** The fields of `insertOf`. */
 export const JOB_INSERT: Columns = [

@@ -1,18 +1,20 @@
+import { INDEX_ORDER } from "../postgres/session.ts";
 import { type Dialect, nameWithin, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
-import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, JOB_UPDATE } from "./job-rows.ts";
+import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, JOB_UPDATE, JOB_WRITE } from "./job-rows.ts";
 
 export type JobStatements = ReturnType<typeof jobStatements>;
 
 /** Whether the handler of the row `i` has limits or pauses. Expired pauses count until pruned. */
-export const hasControls = (table: Dialect["table"]): string => `(
+const hasControls = (table: Dialect["table"]): string => `(
   (select h.limits from ${table("handlers")} h where h.work = i."work") is not null
   or (select 1 from ${table("work_pauses")} p where p.work = i."work" limit 1) is not null)`;
 
 /**
  * The statements that write and read Jobs by key; `i` is the batch of rows in $1. Versions restart
  * when an id is reused, so a guarded write also compares the creation time. Its `+ 0` keeps the
- * planner on the primary key, because many Jobs can share a creation time.
+ * planner on the primary key, because many Jobs can share a creation time. After a failover that
+ * lost a claim, two workers can have the same version, so the write also compares the worker.
  */
 export function jobStatements(dialect: Dialect) {
   const { table, rows, isPostgres, impatient, skipLocked } = dialect;
@@ -75,9 +77,10 @@ export function jobStatements(dialect: Dialect) {
         ended_at = i."endedAt",
         history = i."history",
         result = i."result"
-      from ${rows(JOB_UPDATE)} i
+      from ${rows(JOB_WRITE)} i
       where ${job}.namespace = i."namespace" and ${job}.id = i."id"
         and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version" - 1
+        and coalesce(${job}.worker = i."holder", true)
       returning ${job}.namespace, ${job}.id`,
 
     remove: `delete from ${jobs}
@@ -97,15 +100,17 @@ export function jobStatements(dialect: Dialect) {
       where ${job}.namespace = i."namespace" and ${job}.id = i."id"
         and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version"
         and coalesce(${job}.lease_expires_at, ${job}.reserved_until) is not null
+        and coalesce(${job}.worker = i."worker", true)
         and ${isUnlocked}
       returning ${job}.namespace, ${job}.id`,
 
-    /** $1 is the handlers as a JSON array, $2 is now, $3 the limit. */
+    /** $1 is the handlers as a JSON array, $2 is now, $3 the limit. $4 is true for all handlers. */
     expiredLeases: `select ${JOB_COLUMNS}
       from ${jobs} j
-      where work in (select value from ${handlers}) and lease_expires_at <= $2
-      order by lease_expires_at
-      limit $3${skipLocked}`,
+      where lease_expires_at <= $2 and ($4 or work in (select value from ${handlers}))
+      order by work, lease_expires_at
+      limit $3${skipLocked}
+      ${INDEX_ORDER}`,
 
     /** $1 is the handlers as a JSON array. */
     nextLeaseEnd: `select min((

@@ -1,6 +1,8 @@
-import type { FlowStore } from "../flow.ts";
+import { claimMethods } from "../claims.ts";
+import type { Exchange } from "../exchange.ts";
+import type { Scope } from "../flow.ts";
 import { statusAfterRemoval } from "../job-data.ts";
-import { notificationsOf } from "../notifications.ts";
+import { notificationsOf, worksOf } from "../notifications.ts";
 import {
   isFree,
   type JobKey,
@@ -27,24 +29,26 @@ import {
   JOB_INSERT,
   JOB_KEY,
   JOB_UPDATE,
+  JOB_WRITE,
   jobOf,
   updateOf,
 } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { where } from "./lists.ts";
-import { type QueueStatements, queue } from "./queue.ts";
 import type { ExpiryDriver } from "./retention.ts";
 
 /** What each database does in its own way. */
 export interface JobDriver {
-  readonly queue: QueueStatements;
+  readonly exchange: Exchange;
+  /** Gives a turn to each of $3 groups after the handler $1 and group $2, and returns them. */
+  readonly wakeGroups: string;
   readonly deleteExpired: ExpiryDriver;
   /** Inserts all Jobs or none in a caller's transaction, and wakes workers after its commit. */
   insertWithin(transaction: unknown, jobs: readonly JobRecord[]): Promise<readonly Row[]>;
   /** Rejects for a connection on which no transaction is open. */
   checkOpen(transaction: unknown): Promise<void>;
   /** Wakes workers once a caller's transaction has committed. */
-  notifyAfter(transaction: unknown): Promise<void>;
+  notifyAfter(transaction: unknown, works: readonly string[]): Promise<void>;
   /** Excludes other transactions that claim for a handler; absent where only one runs at a time. */
   tryLock?(run: Run, work: string): Promise<boolean>;
   /** Waits for the locks of `tryLock`, and holds them until commit. */
@@ -55,12 +59,50 @@ export interface JobDriver {
   complete?(jobs: readonly JobRecord[]): Promise<readonly JobKey[]> | undefined;
 }
 
+/** A completion in another process sends no notification, so a blocked queue is polled. */
+const BLOCKED_POLL_MS = 250;
+
 /** The store's methods for Jobs that run in the scheduler's own processes. */
-export function jobMethods(database: Database, driver: JobDriver, flow: FlowStore) {
+export function jobMethods(database: Database, driver: JobDriver) {
   const sql = jobStatements(database);
   const { run, now } = database;
-  const { claimJobs, reserveJobs, nextDueAt } = queue(database, driver.queue, flow);
+  const announce = (writes: readonly JobWrite[]): void => {
+    for (const news of notificationsOf(writes)) {
+      void database.notify(news, undefined, worksOf(writes.map(({ before }) => before)));
+    }
+  };
+  const exchange: Exchange = async (request) => {
+    const result = await driver.exchange(request);
+    announce(request.writes);
+    return result;
+  };
+  const waitingWorks = async (): Promise<readonly WaitingWork[]> =>
+    (await run(sql.waitingHandlers, [])) as unknown as readonly WaitingWork[];
+  const claims = claimMethods(exchange, { now, waitingWorks, pollMs: BLOCKED_POLL_MS });
+  const replaced = {
+    claimJobs: claims.claimJobs,
+    // A caller's `{ ...store, claimJobs }` must see every Job, so it turns prefetch off.
+    async reserveJobs(this: Store, request, isShort) {
+      return this.claimJobs === claims.claimJobs ? claims.reserveJobs(request, isShort) : [];
+    },
+    async saveJobs(writes) {
+      const written = await saveJobs(database, sql, driver, writes);
+      announce(writes);
+      return written;
+    },
+  } satisfies Partial<Store>;
   return {
+    ...replaced,
+    queues: {
+      exchange,
+      replaces: replaced,
+      wakeGroups: async (after, limit) =>
+        (await run(driver.wakeGroups, [
+          after.work,
+          after.groupKey,
+          limit,
+        ])) as unknown as readonly Scope[],
+    },
     async insertJobs(jobs, transaction, options) {
       const isShared = jobs.length > 1 && !options?.isOneCall;
       const added = await (transaction === undefined
@@ -69,31 +111,23 @@ export function jobMethods(database: Database, driver: JobDriver, flow: FlowStor
         : driver.insertWithin(transaction, jobs));
       database.grew(added.length);
       if (transaction === undefined && added.length > 0 && jobs.some(isFree)) {
-        await database.notify("jobs");
+        await database.notify("jobs", undefined, worksOf(jobs));
       }
       return added.map(keyOf);
     },
     loadJobs: (keys, transaction) =>
       loadJobs(transaction === undefined ? run : database.within(transaction), sql, keys),
-    claimJobs,
-    // A caller's `{ ...store, claimJobs }` must see every Job, so it turns prefetch off.
-    async reserveJobs(this: Store, request, isShort) {
-      return this.claimJobs === claimJobs ? reserveJobs(request, isShort) : [];
-    },
-    async saveJobs(writes) {
-      const written = await saveJobs(database, sql, driver, writes);
-      for (const news of notificationsOf(writes)) void database.notify(news);
-      return written;
-    },
     async keepJobs(jobs, leaseMs) {
       const values = [updateRows([...jobs]), now() + leaseMs];
       return (await database.urgent(sql.renewLeases, values)).map(keyOf);
     },
-    lapsedJobs: async (works, limit) =>
-      (await run(sql.expiredLeases, [JSON.stringify(works), now(), limit])).map(jobOf),
+    async lapsedJobs(works, limit, { ofAllHandlers = false } = {}) {
+      const values = [JSON.stringify(works), now(), limit, ofAllHandlers];
+      return (await run(sql.expiredLeases, values)).map(jobOf);
+    },
     nextDueAt: async (works, of) =>
       of === "waiting"
-        ? nextDueAt(works)
+        ? claims.nextDueAt(works)
         : firstInstant(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
     async listJobs({ namespace, only, since, after, limit }) {
       const jobs = database.table("jobs");
@@ -111,8 +145,7 @@ export function jobMethods(database: Database, driver: JobDriver, flow: FlowStor
         order by created_at desc, id desc limit $${query.values.length + 1}`;
       return (await run(text, [...query.values, limit])).map(jobOf);
     },
-    waitingWorks: async () =>
-      (await run(sql.waitingHandlers, [])) as unknown as readonly WaitingWork[],
+    waitingWorks,
   } satisfies Partial<Store>;
 }
 
@@ -170,13 +203,9 @@ export async function writeJobs(
   sql: JobStatements,
   writes: readonly JobWrite[],
 ): Promise<readonly JobKey[]> {
-  const changed: JobRecord[] = [];
-  const removed: JobRecord[] = [];
-  for (const { before, next } of writes) {
-    if (next === undefined) removed.push(before);
-    else changed.push(next);
-  }
-  const updated = changed.length === 0 ? [] : await run(sql.update, [updateRows(changed)]);
+  const changed = writes.filter(({ next }) => next !== undefined);
+  const removed = writes.flatMap(({ before, next }) => (next === undefined ? before : []));
+  const updated = changed.length === 0 ? [] : await run(sql.update, [writeRows(changed)]);
   const deleted = removed.length === 0 ? [] : await run(sql.remove, [updateRows(removed)]);
   if (deleted.length > 0) {
     const gone = new Set(deleted.map((row) => keyText(keyOf(row))));
@@ -204,7 +233,16 @@ function updateRows(jobs: JobRecord[]): Rows {
   return { columns: JOB_UPDATE, items: jobs.sort(byKey).map(updateOf) };
 }
 
+/** The parameter of the statement `update`, sorted like `updateRows`. */
+export function writeRows(writes: readonly JobWrite[]): Rows {
+  const sorted = [...writes].sort((a, b) => byKey(a.before, b.before));
+  const items = sorted.map(({ before, next }) =>
+    Object.assign(updateOf(next as JobRecord), { holder: before.worker }),
+  );
+  return { columns: JOB_WRITE, items };
+}
+
 const keyOf = ({ namespace, id }: Row | JobKey): JobKey => ({ namespace, id }) as JobKey;
 const compare = (a: string, b: string): number => (a === b ? 0 : a < b ? -1 : 1);
-const byKey = (a: JobKey, b: JobKey): number =>
+export const byKey = (a: JobKey, b: JobKey): number =>
   compare(a.namespace, b.namespace) || compare(a.id, b.id);

@@ -30,7 +30,7 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     await closed;
   };
   const flow = sqlFlow(database, driver);
-  const jobs = jobMethods(database, driver, flow);
+  const jobs = jobMethods(database, driver);
   const schedules = scheduleMethods(database);
   /** What a wrong clock has put off is still to be woken. */
   let isAhead = false;

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { LostRaceError, StoreError } from "../errors.ts";
-import type { News, StoreWarning } from "../notifications.ts";
+import type { News, NewsListener, StoreWarning } from "../notifications.ts";
 import type { Dialect } from "../sql/builder.ts";
 import { isRows } from "../sql/builder.ts";
 import type { Database, Run } from "../sql/database.ts";
@@ -43,12 +43,13 @@ export function sqliteDatabase(
   driver: SqliteDriver | undefined,
 ): Database {
   const { current, opened, checked, ...lifecycle } = fileHandle(name, driver);
-  const broadcast = (news: News): void => {
-    for (const user of current()?.users ?? []) user.notify(news);
+  const broadcast = (news: News, works?: readonly string[]): void => {
+    for (const user of current()?.users ?? []) user.notify(news, works);
   };
-  const notify: Database["notify"] = async (news, run) => {
-    if (run === undefined || run === current()?.run) realTimers.setImmediate(broadcast, news);
-    else for (const delay of POLLS_MS) realTimers.setTimeout(broadcast, delay, news).unref();
+  const notify: Database["notify"] = async (news, run, works) => {
+    if (run === undefined || run === current()?.run)
+      realTimers.setImmediate(broadcast, news, works);
+    else for (const delay of POLLS_MS) realTimers.setTimeout(broadcast, delay, news, works).unref();
   };
   const transact: Database["transact"] = async (work) => {
     for (;;) {
@@ -91,8 +92,8 @@ export function sqliteDatabase(
 
 /** One store's share of a file, which other stores of the process may have open too. */
 function fileHandle(name: string, given: SqliteDriver | undefined) {
-  const news = emitter<News>();
-  const warnings = emitter<StoreWarning>();
+  const news = emitter<Parameters<NewsListener>>();
+  const warnings = emitter<[StoreWarning]>();
   const user: FileUser = { notify: news.emit, warn: warnings.emit, canWarn: warnings.hasListeners };
   const accepted = new WeakSet<SqliteDatabase>();
   let file: OpenFile | undefined;
@@ -161,15 +162,15 @@ function join(file: OpenFile, driver: SqliteDriver, path: string, user: FileUser
   return file;
 }
 
-function emitter<T>() {
-  const listeners = new Set<(value: T) => void>();
+function emitter<T extends unknown[]>() {
+  const listeners = new Set<(...values: T) => void>();
   return {
-    listen(listener: (value: T) => void): () => void {
+    listen(listener: (...values: T) => void): () => void {
       listeners.add(listener);
       return () => void listeners.delete(listener);
     },
-    emit(value: T): void {
-      for (const listener of listeners) listener(value);
+    emit(...values: T): void {
+      for (const listener of listeners) listener(...values);
     },
     hasListeners: () => listeners.size > 0,
   };

@@ -1,5 +1,5 @@
 import { StoreError } from "../errors.ts";
-import type { News, StoreWarning } from "../notifications.ts";
+import type { NewsListener, StoreWarning } from "../notifications.ts";
 import type { Run } from "../sql/database.ts";
 import { type Commits, groupCommits, realTimers, untilFree } from "./commits.ts";
 import { type Connection, connect, logStillInUse } from "./connection.ts";
@@ -9,7 +9,7 @@ import { migrateSqlite } from "./migrate.ts";
 
 /** A store that has a file open. */
 export interface FileUser {
-  notify(news: News): void;
+  readonly notify: NewsListener;
   warn(warning: StoreWarning): void;
   /** Whether anybody receives the warnings. If not, the store fails instead of warning. */
   canWarn(): boolean;

@@ -9,6 +9,7 @@ import { jobData } from "./migrations/007-job-data.ts";
 import { scheduleKeys } from "./migrations/008-schedule-keys.ts";
 import { rollups } from "./migrations/009-rollups.ts";
 import { deadlines } from "./migrations/010-deadlines.ts";
+import { turns } from "./migrations/011-turns.ts";
 
 /** Append only: a released migration never changes. */
 export const MIGRATIONS: readonly Migration[] = [
@@ -22,4 +23,5 @@ export const MIGRATIONS: readonly Migration[] = [
   scheduleKeys,
   rollups,
   deadlines,
+  turns,
 ];

@@ -1,0 +1,54 @@
+import type { FlowLimits, FlowUsage } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import { FOREVER } from "@mesh/views";
+import { groupBy } from "../runtime/lists.ts";
+import type { FlowTransaction, HandlerState } from "../stores/flow.ts";
+import { NO_GROUP } from "./keys.ts";
+
+const CLOCK_SKEW_MS = 1_000;
+
+interface Usage {
+  readonly limits: FlowLimits;
+  readonly handler: FlowUsage;
+  /** Reads the usage of groups; undefined for `NO_GROUP`. */
+  groups(keys: readonly string[]): Promise<readonly (FlowUsage | undefined)[]>;
+}
+
+/** The facts for `decideStarts` at the instant `at`, which a claim and `whyJob` share. */
+export async function readUsage(
+  tx: Pick<FlowTransaction, "countLeases" | "pauses" | "starts">,
+  work: string,
+  state: HandlerState,
+  at: Instant,
+): Promise<Usage> {
+  const limits = JSON.parse(state.limits ?? "{}") as FlowLimits;
+  const { rateLimit } = limits;
+  // Starts that expire later were counted under a longer window, or by a clock that was ahead.
+  const through = Math.ceil(at + 2 * (rateLimit?.perSeconds ?? 0) * 1000 + CLOCK_SKEW_MS);
+  const leases =
+    state.limits === undefined ? new Map<string, number>() : await tx.countLeases(work);
+  const read = async (
+    keys: readonly string[],
+    isMetered: boolean,
+  ): Promise<readonly FlowUsage[]> => {
+    const pauses = state.hasPauses ? await tx.pauses(work, keys) : undefined;
+    const starts = groupBy(
+      isMetered ? await tx.starts(work, keys, { after: at, through }) : [],
+      ({ groupKey }) => groupKey,
+    );
+    return keys.map((key) => {
+      const until = pauses?.get(key)?.until;
+      const pausedUntil = until === FOREVER ? Infinity : until;
+      return { running: leases.get(key) ?? 0, starts: starts.get(key), pausedUntil };
+    });
+  };
+  const [whole] = await read([NO_GROUP], rateLimit !== undefined && !rateLimit.perGroup);
+  return {
+    limits,
+    handler: { ...whole, running: [...leases.values()].reduce((sum, count) => sum + count, 0) },
+    async groups(keys) {
+      const usages = await read(keys, rateLimit?.perGroup === true);
+      return usages.map((usage, i) => (keys[i] === NO_GROUP ? undefined : usage));
+    },
+  };
+}

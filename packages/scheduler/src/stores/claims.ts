@@ -1,0 +1,132 @@
+import type { Instant } from "@mesh/input";
+import { groupBy } from "../runtime/lists.ts";
+import {
+  type Exchange,
+  type QueueReport,
+  type QueueRequest,
+  type ReservedJob,
+  storedFlags,
+} from "./exchange.ts";
+import type { ClaimRequest, Store } from "./store.ts";
+
+// Adapters between the exchange and the released methods of a store, in both directions.
+
+interface ClaimOptions extends Pick<Store, "now" | "waitingWorks"> {
+  /** How soon a blocked queue is due again, where the end of an attempt sends no notification. */
+  readonly pollMs: number;
+}
+
+export interface ClaimMethods extends Required<Pick<Store, "claimJobs" | "reserveJobs">> {
+  /** When the next Job of these handlers is due, and not blocked as far as the last claim saw. */
+  nextDueAt(works: readonly string[]): Promise<Instant | undefined>;
+}
+
+/** A store's methods that only claim, as exchanges without results. */
+export function claimMethods(exchange: Exchange, options: ClaimOptions): ClaimMethods {
+  const { now, waitingWorks, pollMs } = options;
+  /** The last report of each queue, the least recently served first. */
+  const known = new Map<string, { report: QueueReport; at: Instant }>();
+
+  async function take(
+    request: ClaimRequest,
+    isShort?: (work: string) => boolean,
+  ): Promise<readonly ReservedJob[]> {
+    const wanted = new Set(request.works);
+    const inTurn = [...wanted].filter((work) => !known.has(work));
+    let open = inTurn.concat([...known.keys()].filter((work) => wanted.has(work)));
+    let taken: readonly ReservedJob[] = [];
+    // One exchange passes a bounded number of blocked groups, and may leave some unread.
+    while (open.length > 0 && taken.length < request.limit) {
+      const left = request.limit - taken.length;
+      const earlier = groupBy(taken, ({ record }) => record.work);
+      const at = now();
+      const claim = exchange({
+        ...request,
+        writes: [],
+        slots: isShort ? 0 : left,
+        ahead: isShort ? left : 0,
+        queues: open.map((name) => ({
+          name,
+          running: (request.countRunning?.(name) ?? 0) + (earlier.get(name)?.length ?? 0),
+          mayReserve: isShort?.(name) ?? false,
+          cursor: known.get(name)?.report.cursor,
+        })),
+      });
+      // Earlier exchanges are committed, and their Jobs must not wait for a lease to expire.
+      const result = await (taken.length === 0 ? claim : claim.catch(() => undefined));
+      if (result === undefined) break;
+      const served = groupBy(result.jobs, ({ record }) => record.work);
+      const countOf = ({ name }: QueueReport): number => served.get(name)?.length ?? 0;
+      for (const report of [...result.queues].sort((a, b) => countOf(a) - countOf(b))) {
+        if (countOf(report) > 0) known.delete(report.name);
+        known.set(report.name, { report, at });
+        if (report.isLimited) request.onControlled?.(report.name);
+      }
+      taken = taken.concat(result.jobs);
+      open = result.queues.flatMap(({ name, state }) => (state === "backlog" ? name : []));
+    }
+    return taken;
+  }
+
+  return {
+    claimJobs: async (request) => (await take(request)).map(({ record }) => record),
+    reserveJobs: take,
+    async nextDueAt(works) {
+      let nextAt = Infinity;
+      for (const { work, since } of await waitingWorks()) {
+        if (!works.includes(work)) continue;
+        const last = known.get(work);
+        const isBlocked = last !== undefined && since <= last.at && isSettled(last.report);
+        const dueAt = isBlocked ? Math.min(last.report.nextAt, last.at + pollMs) : since;
+        nextAt = Math.min(nextAt, dueAt);
+      }
+      return nextAt === Infinity ? undefined : nextAt;
+    },
+  };
+}
+
+const isSettled = ({ state }: QueueReport): boolean =>
+  state !== "skipped" && state !== "backlog" && state !== "locked";
+
+/** The store's own exchange, unless a caller has overridden a method that it would bypass. */
+export function ownExchange(store: Store): Exchange | undefined {
+  const { exchange, replaces = {} } = store.queues ?? {};
+  const isIntact =
+    store.claimJobs === replaces.claimJobs &&
+    store.reserveJobs === replaces.reserveJobs &&
+    store.saveJobs === replaces.saveJobs;
+  return isIntact ? exchange : undefined;
+}
+
+/** The exchange of a caller's own store. Its claims are for all of `works`, and report as one. */
+export function exchangeOfMethods(
+  store: Store,
+  works: readonly string[],
+  countRunning: (work: string) => number,
+): Exchange {
+  return async ({ writes, queues, slots, ahead, ...rest }) => {
+    // The worker repeats a write that was not stored, and reports its error then.
+    const written = writes.length === 0 ? [] : await store.saveJobs(writes).catch(() => []);
+    const limited = new Set<string>();
+    const onControlled = (work: string): unknown => limited.add(work);
+    const request = { ...rest, works, countRunning, onControlled };
+    const isShort = (work: string): boolean =>
+      queues.some(({ name, mayReserve }) => mayReserve && name === work);
+    const reserved =
+      ahead > 0 ? await store.reserveJobs?.({ ...request, limit: ahead }, isShort) : undefined;
+    const leased = slots > 0 ? await store.claimJobs({ ...request, limit: slots }) : [];
+    const jobs = leased.map((record) => ({ record, wasAbandoned: false })).concat(reserved ?? []);
+    const mayHaveMore = jobs.length > 0 || slots === 0;
+    const nextAt = mayHaveMore ? undefined : await store.nextDueAt(works, "waiting");
+    const isFull = jobs.length === slots + ahead;
+    const reportOf = ({ name, mayReserve }: QueueRequest): QueueReport => ({
+      name,
+      state: isFull ? "backlog" : mayHaveMore ? "skipped" : "drained",
+      nextAt: nextAt ?? Infinity,
+      // A store that reserves nothing is asked for leases next.
+      isLimited: limited.has(name) || (mayReserve && !reserved?.length),
+      hasProcessLimit: false,
+    });
+    return { stored: storedFlags(writes, written), jobs, queues: queues.map(reportOf) };
+  };
+}

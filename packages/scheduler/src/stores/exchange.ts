@@ -1,0 +1,106 @@
+import type { Instant } from "@mesh/input";
+import type { Scope } from "./flow.ts";
+import { type JobKey, type JobRecord, type JobWrite, keyText } from "./records.ts";
+
+// The part of a store that a worker's cycle runs on: "these attempts ended, and there is room for
+// so many more" goes in, and Jobs come back. Limits belong to a queue, which is named after its
+// handler.
+
+export interface QueueStore {
+  readonly exchange: Exchange;
+  /** The methods whose work `exchange` does. A store that overrides one is called through them. */
+  readonly replaces: Readonly<Partial<Record<"claimJobs" | "reserveJobs" | "saveJobs", unknown>>>;
+  /** Gives a turn to the next groups with due Jobs, in case one has lost it, and returns them. */
+  wakeGroups?(after: Scope, limit: number): Promise<readonly Scope[]>;
+}
+
+/** Stores results and claims Jobs in one transaction and one round trip. */
+export type Exchange = (request: ExchangeRequest) => Promise<ExchangeResult>;
+
+export interface ExchangeRequest {
+  readonly worker: string;
+  readonly leaseMs: number;
+  /** Updates for which `isSimpleUpdate` holds. They are stored first, which frees their slots. */
+  readonly writes: readonly JobWrite[];
+  /** In the order of their turns. */
+  readonly queues: readonly QueueRequest[];
+  /** The most Jobs to lease. */
+  readonly slots: number;
+  /** The most Jobs to reserve. They stay pending, and other workers skip them for `leaseMs`. */
+  readonly ahead: number;
+  /** Skips expired reservations too, because an outage may have kept their holders from writing. */
+  readonly keepsReservations?: boolean | undefined;
+  /** No time passes between the claim and the start, as on a virtual clock. */
+  readonly startsAtOnce?: boolean | undefined;
+}
+
+export interface QueueRequest {
+  readonly name: string;
+  /** Its attempts in this process, for its limit per process. */
+  readonly running: number;
+  /** Its Jobs are reserved instead of leased, unless the queue turns out to be limited. */
+  readonly mayReserve: boolean;
+  /** From the last report of this queue. Without it the store reads from the start. */
+  readonly cursor?: unknown;
+}
+
+export interface ExchangeResult {
+  /** For each write: false after a version conflict, or if a lock was in the way. */
+  readonly stored: readonly boolean[];
+  /** In start order. A leased Job has a `worker`, and a reserved one has none. */
+  readonly jobs: readonly ReservedJob[];
+  readonly queues: readonly QueueReport[];
+}
+
+/** A Job that a worker has prefetched. */
+export interface ReservedJob {
+  readonly record: JobRecord;
+  /** An earlier reservation expired, so the Job may have crashed that worker. */
+  readonly wasAbandoned: boolean;
+}
+
+/**
+ * Why a claim took no more Jobs of a queue:
+ *
+ * - `skipped`: there was no room left when its turn came.
+ * - `backlog`: it filled its share.
+ * - `locked`: another process was claiming from it.
+ * - `drained`: no other Job is due.
+ * - `waiting`: the other Jobs wait for their group or debounce key. A new Job may start.
+ * - `full`: it is at a concurrency limit, until an attempt ends.
+ * - `paused`: a pause or its rate limit stops it until `nextAt`.
+ */
+export type QueueState =
+  | "skipped"
+  | "backlog"
+  | "locked"
+  | "drained"
+  | "waiting"
+  | "full"
+  | "paused";
+
+export interface QueueReport {
+  readonly name: string;
+  readonly state: QueueState;
+  /** When time alone can make a Job claimable; `Infinity` if never. Past if a due Job is locked. */
+  readonly nextAt: Instant;
+  /** It has limits or debounce keys: its Jobs are never reserved, and an end can free another. */
+  readonly isLimited: boolean;
+  /** Two requests that are under way at once could together exceed this limit. */
+  readonly hasProcessLimit: boolean;
+  readonly cursor?: unknown;
+}
+
+/** Whether the write changes nothing but the Job's own row, so that an exchange can carry it. */
+export const isSimpleUpdate = ({ before, next, final, endsRun }: JobWrite): boolean =>
+  next !== undefined && final === undefined && !(endsRun && before.scheduleUid);
+
+/** For each write, whether its key is among those that were written. */
+export function storedFlags(
+  writes: readonly JobWrite[],
+  written: readonly object[],
+): readonly boolean[] {
+  if (written.length === writes.length) return writes.map(() => true);
+  const keys = new Set((written as readonly JobKey[]).map(keyText));
+  return writes.map(({ before }) => keys.delete(keyText(before)));
+}

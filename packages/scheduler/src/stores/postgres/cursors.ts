@@ -1,0 +1,160 @@
+import type { Instant } from "@mesh/input";
+import { FOREVER } from "@mesh/views";
+import type { QueueReport, QueueState } from "../exchange.ts";
+
+// A claim reads each index from a cursor, so dead rows cost it nothing. A Job can appear behind a
+// cursor, as when its transaction commits late, so a claim sometimes rewinds and reads from the
+// start. That is cheap until an old snapshot keeps dead rows from being removed. Rewinds then
+// become rare enough to take a fixed share of the time.
+
+/** Where the next claim reads a queue. The names are those of the type `claim_state`. */
+export interface Position {
+  readonly is_rewind: boolean;
+  readonly due_at: Instant;
+  readonly seq: number;
+  readonly levels: Readonly<Record<string, readonly [dueAt: Instant, seq: number]>>;
+  readonly scanned_rank: number;
+  /** No delayed Job or timed turn is due before this, and no unknown priority has an older Job. */
+  readonly since: Instant;
+  readonly turns_from: number;
+  readonly leases_from: Instant;
+  /** Set if the ended attempts may pass on their slots without a count. */
+  readonly full_under?: string | undefined;
+}
+
+export interface Cursor {
+  readonly position: Position;
+  /** The last claim left due Jobs behind, so newer Jobs are far ahead of the position. */
+  readonly hasBacklog: boolean;
+  readonly rewoundAt: Instant;
+  /** What the last two rewinds cost. One can be slow by chance, as on a new connection. */
+  readonly rewindCostsMs: readonly [number, number];
+  /** The queue was exactly at its global limit when its leases were last counted. */
+  readonly full?: { readonly limits: string; readonly countedAt: Instant } | undefined;
+}
+
+/** What the function `claim` says about a queue, as far as it is read here. */
+export interface ClaimState extends Omit<Position, "full_under"> {
+  readonly name: string;
+  readonly state: QueueState | "busy";
+  readonly next_at: Instant | null;
+  readonly limits: string | null;
+  readonly has_debounce: boolean;
+  readonly global_room: number | null;
+  readonly was_counted: boolean;
+  readonly timer_at: Instant | null;
+  readonly scan_ms: number;
+}
+
+/** The last row of the function `claim`. */
+export interface Report {
+  readonly queues: readonly ClaimState[];
+  readonly outlooks: Readonly<Record<string, [isWaiting: boolean, nextAt: Instant | null]>> | null;
+  readonly inspectMs: number;
+}
+
+export const START = Number.MIN_SAFE_INTEGER;
+/** How long a backlog can hide a Job behind the cursor, and a full queue go without a count. */
+const RECHECK_MS = 250;
+/** Between rewinds, Jobs that commit at most this late are still found at once. */
+const LOOKBACK_MS = 250;
+const TIMER_LOOKBACK_MS = 1_000;
+/** Rewinds get one part in this many of the time. */
+const REWIND_SHARE = 50;
+const MAX_REWIND_DELAY_MS = 10_000;
+/** What a claim takes when it meets no dead row. */
+const BASE_MS = { claim: 1, queue: 0.03, job: 0.005 };
+
+/** The position for a claim at `now`. `endsLeases` if the same exchange ends some of the queue. */
+export function positionAt(
+  cursor: Cursor | undefined,
+  now: Instant,
+  endsLeases: boolean,
+): Position {
+  if (cursor === undefined) return rewound({ levels: {}, turns_from: 0 });
+  const { position, hasBacklog, rewoundAt, full } = cursor;
+  const rewindDelayMs = rewindDelayOf(cursor);
+  const isSlow = rewindDelayMs > RECHECK_MS;
+  const waitMs = Math.max(rewindDelayMs, hasBacklog ? RECHECK_MS : 0);
+  const isFull = endsLeases && full !== undefined && isWithin(now, full.countedAt, waitMs);
+  const full_under = isFull ? full.limits : undefined;
+  if (!isWithin(now, rewoundAt, waitMs)) {
+    // A priority that is known and empty is cheaper to skip than one that is unknown.
+    const levels = isSlow ? mapLevels(position, () => [START, 0]) : {};
+    return { ...rewound({ levels, turns_from: position.turns_from }), full_under };
+  }
+  const lookBack = (at: readonly [Instant, number]): readonly [Instant, number] =>
+    at[0] < now - LOOKBACK_MS ? at : [now - LOOKBACK_MS, 0];
+  const fifo = [position.due_at, position.seq] as const;
+  const isPlain = Object.keys(position.levels).length === 0;
+  const [due_at, seq] = hasBacklog && isPlain ? fifo : lookBack(fifo);
+  const levels = mapLevels(position, lookBack);
+  const leases_from = isSlow ? position.leases_from : START;
+  return { ...position, is_rewind: false, due_at, seq, levels, leases_from, full_under };
+}
+
+/** One claim of a queue: what was sent, and the Jobs that it gave. */
+interface Claim {
+  readonly cursor: Cursor | undefined;
+  readonly now: Instant;
+  readonly jobs: number;
+}
+
+/** The report of one queue for the worker, with the cursor for its next claim. */
+export function readReport(report: Report, queue: ClaimState, claim: Claim): QueueReport {
+  const { name, limits, is_rewind, due_at, seq, levels, scanned_rank, turns_from } = queue;
+  const { cursor: before, now } = claim;
+  const [isWaiting, at] = (queue.state === "drained" && report.outlooks?.[name]) || [
+    false,
+    queue.next_at,
+  ];
+  const state = queue.state === "busy" ? "locked" : isWaiting ? "waiting" : queue.state;
+  const since = is_rewind ? Math.min(queue.timer_at ?? now, now - TIMER_LOOKBACK_MS) : queue.since;
+  const leases_from = is_rewind ? queue.leases_from : (before?.position.leases_from ?? START);
+  const baseMs = BASE_MS.claim + BASE_MS.queue * report.queues.length + BASE_MS.job * claim.jobs;
+  const costs = before?.rewindCostsMs ?? [0, 0];
+  const counted = limits === null ? undefined : { limits, countedAt: now };
+  const cursor: Cursor = {
+    position: { is_rewind, due_at, seq, levels, scanned_rank, since, turns_from, leases_from },
+    hasBacklog: queue.state !== "drained",
+    rewoundAt: is_rewind ? now : (before?.rewoundAt ?? now),
+    rewindCostsMs: is_rewind ? [costs[1], report.inspectMs + queue.scan_ms - baseMs] : costs,
+    full: queue.global_room !== 0 ? undefined : queue.was_counted ? counted : before?.full,
+  };
+  const mayHaveMissed = !is_rewind && !cursor.hasBacklog;
+  const rewindAt = Math.max(now + 1, cursor.rewoundAt + rewindDelayOf(cursor));
+  const nextAt = at === null || at === FOREVER ? Infinity : at;
+  return {
+    name,
+    state,
+    nextAt: mayHaveMissed ? Math.min(nextAt, rewindAt) : nextAt,
+    isLimited: limits !== null || queue.has_debounce,
+    hasProcessLimit: limits?.includes('"perProcess"') ?? false,
+    cursor,
+  };
+}
+
+const rewindDelayOf = ({ rewindCostsMs }: Cursor): number =>
+  Math.floor(Math.min(Math.max(0, Math.min(...rewindCostsMs)) * REWIND_SHARE, MAX_REWIND_DELAY_MS));
+
+/** The cursor of turns never skips a row, so a rewind keeps it. */
+const rewound = (kept: Pick<Position, "levels" | "turns_from">): Position => ({
+  ...kept,
+  is_rewind: true,
+  due_at: START,
+  seq: 0,
+  scanned_rank: START,
+  since: START,
+  leases_from: START,
+});
+
+/** False after the clock was set back. */
+const isWithin = (now: Instant, from: Instant, ms: number): boolean =>
+  now >= from && now < from + ms;
+
+function mapLevels(
+  { levels }: Position,
+  move: (at: readonly [Instant, number]) => readonly [Instant, number],
+): Position["levels"] {
+  return Object.fromEntries(Object.entries(levels).map(([rank, at]) => [rank, move(at)]));
+}

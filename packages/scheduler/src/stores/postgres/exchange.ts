@@ -1,0 +1,165 @@
+import type { Instant } from "@mesh/input";
+import { groupBy, interleave } from "../../runtime/lists.ts";
+import {
+  type Exchange,
+  type ExchangeRequest,
+  type ExchangeResult,
+  type ReservedJob,
+  storedFlags,
+} from "../exchange.ts";
+import type { JobRecord, JobWrite } from "../records.ts";
+import type { Row } from "../sql/builder.ts";
+import type { Database, Statement } from "../sql/database.ts";
+import { takenJob } from "../sql/job-rows.ts";
+import { jobStatements } from "../sql/job-statements.ts";
+import { byKey, writeRows } from "../sql/jobs.ts";
+import { completedOf, completeStatement, isUsualSuccess } from "./batch-writes.ts";
+import type { Calls } from "./calls.ts";
+import { type Cursor, positionAt, type Report, readReport, START } from "./cursors.ts";
+import { LOCK_TIMEOUT, sqlStateOf } from "./errors.ts";
+import { INDEX_ORDER, type Session } from "./session.ts";
+
+/** A result whose row is locked, as by its handler's open transaction, delays claims this long. */
+const RESULT_LOCK_MS = 100;
+
+interface ExchangeOptions {
+  readonly calls: Calls;
+  /** With the name of a queue, the name of its lock. All releases must use the same. */
+  readonly lockPrefix: string;
+  /** False if the store's clock is a test's, which does not advance during a claim. */
+  readonly isClockReal: boolean;
+}
+
+/** Sends the results and the call of the function `claim` together, as one transaction. */
+export function postgresExchange(database: Database, options: ExchangeOptions): Exchange {
+  const { update } = jobStatements(database);
+  const claimText = `select * from ${database.table("claim")}($1) ${INDEX_ORDER}`;
+
+  async function send(session: Session, request: ExchangeRequest): Promise<ExchangeResult> {
+    const { writes, worker } = request;
+    const successes: JobRecord[] = [];
+    const others: JobWrite[] = [];
+    for (const write of writes) {
+      if (isUsualSuccess(write.next as JobRecord, worker)) successes.push(write.next as JobRecord);
+      else others.push(write);
+    }
+    const claim =
+      request.queues.length > 0 ? newClaim(request, database.now(), options) : undefined;
+    const statements: readonly (Statement | undefined)[] = [
+      successes.length > 0 ? completeStatement(database, successes.sort(byKey)) : undefined,
+      others.length > 0 ? [update, [writeRows(others)]] : undefined,
+      claim && [claimText, [claim.argument]],
+    ];
+    const results = await session.runAll(
+      statements.filter((statement) => statement !== undefined),
+      writes.length > 0 ? RESULT_LOCK_MS : undefined,
+    );
+    const [completed = [], updated = [], claimed = []] = statements.map(
+      (statement) => statement && results.shift(),
+    );
+    const done = new Set(completedOf(successes, completed));
+    const isUpdated = storedFlags(others, updated).values();
+    const stored = writes.map(({ next }) =>
+      isUsualSuccess(next as JobRecord, worker)
+        ? done.has(next as JobRecord)
+        : isUpdated.next().value === true,
+    );
+    return { stored, ...(claim?.read(claimed) ?? { jobs: [], queues: [] }) };
+  }
+
+  return (request) =>
+    options.calls.withSession((session) =>
+      send(session, request).catch(async (error: unknown) => {
+        if (sqlStateOf(error) !== LOCK_TIMEOUT || request.writes.length === 0) throw error;
+        const stored = request.writes.map(() => false);
+        if (request.queues.length === 0) return { stored, jobs: [], queues: [] };
+        return { ...(await send(session, { ...request, writes: [] })), stored };
+      }),
+    );
+}
+
+/** The argument of the function `claim`, and the way to read its rows. */
+function newClaim(request: ExchangeRequest, now: Instant, options: ExchangeOptions) {
+  const { worker, queues } = request;
+  const heldUntil = now + request.leaseMs;
+  const ended = groupBy(request.writes.filter(endsLease), ({ before }) => before.work);
+  const cursors = queues.map(({ cursor }) => cursor as Cursor | undefined);
+  const positions = queues.map(({ name }, i) => positionAt(cursors[i], now, ended.has(name)));
+  const argument = JSON.stringify({
+    worker,
+    now,
+    held_until: heldUntil,
+    expired_by: request.keepsReservations ? START : now,
+    slots: request.slots,
+    ahead: request.ahead,
+    lock_prefix: options.lockPrefix,
+    starts_at_once: request.startsAtOnce === true,
+    is_clock_real: options.isClockReal,
+    queues: queues.map(({ name, running, mayReserve }, i) => ({
+      name,
+      running_here: running,
+      may_reserve: mayReserve,
+      ended:
+        positions[i]?.full_under &&
+        ended.get(name)?.map(({ before: { namespace, id } }) => ({ namespace, id })),
+      ...positions[i],
+    })),
+  });
+  const [lease, reservation] = [worker, undefined].map((by) => ({
+    worker: by,
+    at: now,
+    until: heldUntil,
+  })) as [Hold, Hold];
+  const read = (rows: readonly Row[]): Omit<ExchangeResult, "stored"> => {
+    const byQueue = groupBy(rows.slice(0, -1), (row) => row.work as string);
+    const inTurns = Array.from(byQueue.values(), (own) =>
+      interleave([...groupBy(own, (row) => row.group_key as string).values()]),
+    );
+    const jobs: readonly ReservedJob[] = interleave(inTurns).map((row) =>
+      takenJob(row, row.due_at === null ? lease : reservation),
+    );
+    const report = JSON.parse(rows.at(-1)?.report as string) as Report;
+    const reports = report.queues.map((queue, i) =>
+      readReport(report, queue, {
+        cursor: cursors[i],
+        now,
+        jobs: byQueue.get(queue.name)?.length ?? 0,
+      }),
+    );
+    return { jobs, queues: reports };
+  };
+  return { argument, read };
+}
+
+type Hold = Parameters<typeof takenJob>[1];
+
+/** An attempt that started under a reservation may never have had a lease. */
+const endsLease = ({ before }: JobWrite): boolean =>
+  before.worker !== undefined && before.reservedUntil === undefined;
+
+/** Gives a turn to each of $3 groups after the handler $1 and group $2, and returns them. */
+export function wakeGroupsStatement({ table }: Database): string {
+  const next = (work: string, groupKey: string): string => `select work, group_key
+    from ${table("jobs")}
+    where due_at is not null and worker is null and lane = 'sorted'
+      and (work, group_key) > (${work}, ${groupKey})
+    order by work, group_key limit 1`;
+  return `with recursive found(work, group_key, n) as (
+      select *, 1 from (${next("$1", "$2")}) first
+      union all
+      select next.*, n + 1 from found, lateral (${next("found.work", "found.group_key")}) next
+      where n < $3),
+    woken as (
+      insert into ${table("turns")} (work, group_key, first_rank, first_due_at, first_seq)
+      select work, group_key, ${START}, ${START}, 0 from found where group_key <> '')
+    select work, group_key as "groupKey" from found
+    ${INDEX_ORDER}`;
+}
+
+/** Takes the lock named $1 until commit. Its pinned plans hold for the rest of the transaction. */
+export const LOCK_QUEUE = `select pg_try_advisory_xact_lock(hashtextextended($1, 0)) as is_locked
+  ${INDEX_ORDER}`;
+
+/** Waits for the locks named in the JSON array $1, and holds them until commit. */
+export const AWAIT_QUEUES = `select count(pg_advisory_xact_lock(hashtextextended(name, 0)))
+  from json_array_elements_text($1::json) name`;

@@ -1,0 +1,667 @@
+// Part of migration 11: the claim as functions of the database, so that it takes one round trip and
+// holds no lock across the network. `flow/claim.ts` is the same algorithm for the other stores, and
+// a property shows that both take the Jobs that `@mesh/concurrency` allows.
+//
+// `claim` inspects all queues in one statement, and then deals the room to them in rounds.
+// `claim_queue` applies a queue's limits, and `pick_groups` and `pick_ungrouped` lock its Jobs.
+// Each round writes the leases and reservations of all queues together.
+//
+// Every scan starts at a cursor that the caller got from the previous claim, so that it skips dead
+// rows. `../cursors.ts` decides when to read from the start again. The caller pins the plans with
+// `INDEX_ORDER`.
+
+export const CLAIM_FUNCTIONS = [
+  "claim",
+  "claim_queue",
+  "await_queue",
+  "pick_groups",
+  "pick_ungrouped",
+];
+
+export const claimFunctions = (schema: string): readonly string[] => [
+  ...types(schema),
+  pickUngrouped(schema),
+  pickGroups(schema),
+  awaitQueue(schema),
+  claimQueue(schema),
+  claim(schema),
+];
+
+const START = "-9007199254740991";
+const FOREVER = "8640000000000000";
+/** Ascends in start order. */
+const RANK = "-priority::bigint";
+/** Beyond the rank of every priority. */
+const LAST_RANK = "4294967296";
+const WAITING = "due_at is not null and worker is null";
+const UNRESERVED = "(reserved_until is null or reserved_until <= r.expired_by)";
+const BY_RANK = `order by ${RANK}, due_at, seq`;
+
+/** No other Job with the debounce key of `j` runs, or is earlier and unfinished. */
+const isFirstOfKey = (schema: string): string => `(j.debounce_key is null or q.has_debounce and (
+    select true from ${schema}.jobs o
+    where o.work = j.work and o.debounce_key = j.debounce_key and o.seq <> j.seq
+      and coalesce(o.due_at, o.lease_expires_at) is not null
+      and (o.seq < j.seq or o.lease_expires_at is not null)
+    limit 1) is null)`;
+
+const mayStart = (schema: string): string =>
+  `due_at <= r.now and worker is null and ${UNRESERVED} and ${isFirstOfKey(schema)}`;
+
+const types = (schema: string): readonly string[] => [
+  `create type ${schema}.claim_request as (
+    worker text,
+    now bigint,
+    held_until bigint,
+    expired_by bigint,
+    slots int,
+    ahead int,
+    lock_prefix text,
+    starts_at_once boolean,
+    is_clock_real boolean)`,
+
+  `create type ${schema}.claim_state as (
+    name text,
+    running_here int,
+    may_reserve boolean,
+    -- The leases that this transaction ended, and the limits under which the queue was last full.
+    ended jsonb,
+    full_under text,
+    -- The cursor. Priority 0 has its position in due_at and seq, and other ranks in levels.
+    is_rewind boolean,
+    due_at bigint,
+    seq bigint,
+    levels jsonb,
+    scanned_rank bigint,
+    since bigint,
+    turns_from bigint,
+    leases_from bigint,
+    -- What the inspection found.
+    limits text,
+    has_debounce boolean,
+    has_sorted boolean,
+    has_ungrouped boolean,
+    has_turns boolean,
+    timer_at bigint,
+    first_due_at bigint,
+    first_seq bigint,
+    -- The progress of the claim.
+    state text,
+    next_at bigint,
+    global_room int,
+    was_counted boolean,
+    spare_turns int,
+    scan_ms float8,
+    picked tid[])`,
+
+  `create type ${schema}.claim_turn as (
+    group_key text collate "C",
+    turns tid[],
+    first_rank bigint,
+    first_due_at bigint,
+    first_seq bigint,
+    slots int,
+    room int,
+    blocked_until bigint)`,
+];
+
+const claim = (schema: string): string => `create function ${schema}.claim(request jsonb)
+  returns table (
+    namespace text, id text, version int, work text, spec text, run text, history text,
+    schedule_uid text, created_at bigint, wake_at bigint, due_at bigint, was_abandoned boolean,
+    group_key text, report text)
+  language plpgsql as $$
+  #variable_conflict use_column
+  declare
+    r ${schema}.claim_request := jsonb_populate_record(null::${schema}.claim_request, request);
+    began timestamptz := clock_timestamp();
+    queues ${schema}.claim_state[];
+    queue ${schema}.claim_state;
+    -- Index 1 is for leases, and 2 for reservations.
+    room int[] := array[r.slots, r.ahead];
+    contenders int[];
+    kind int;
+    leased tid[];
+    reserved tid[];
+    inspect_ms float8;
+    states text[];
+    outlooks json;
+  begin
+    queues := array(${inspect(schema)});
+    inspect_ms := extract(epoch from clock_timestamp() - began) * 1000;
+
+    for round in 1..8 loop
+      contenders := array[0, 0];
+      foreach queue in array queues loop
+        continue when queue.state not in ('skipped', 'backlog', 'locked');
+        kind := 1 + queue.may_reserve::int;
+        contenders[kind] := contenders[kind] + (room[kind] > 0)::int;
+      end loop;
+      exit when contenders = array[0, 0];
+
+      leased := '{}';
+      reserved := '{}';
+      for i in 1..cardinality(queues) loop
+        queue := queues[i];
+        kind := 1 + queue.may_reserve::int;
+        continue when queue.state not in ('skipped', 'backlog', 'locked') or room[kind] = 0;
+        -- Waiting for a lock delays no other queue while nothing has been taken.
+        queue := ${schema}.claim_queue(queue, r, (room[kind] - 1) / contenders[kind] + 1,
+          round = 2 and room = array[r.slots, r.ahead]);
+        contenders[kind] := contenders[kind] - 1;
+        room[kind] := room[kind] - cardinality(queue.picked);
+        if queue.may_reserve then
+          reserved := reserved || queue.picked;
+        else
+          leased := leased || queue.picked;
+        end if;
+        queue.picked := null;
+        -- Two tries are enough, and the caller comes back.
+        queue.state := case when queue.state = 'locked' and round > 1 then 'busy' else queue.state end;
+        queues[i] := queue;
+      end loop;
+
+      if leased <> '{}' then
+        return query update ${schema}.jobs j
+          set version = version + 1,
+            status = 'running',
+            worker = r.worker,
+            claimed_at = r.now,
+            lease_expires_at = r.held_until,
+            due_at = null,
+            reserved_until = null,
+            unique_key = case when debounce_key is null then unique_key end
+          from unnest(leased) as picked (address)
+          where j.ctid = picked.address
+          returning namespace, id, version, work, spec, run, history, schedule_uid, created_at,
+            wake_at, null::bigint, null::boolean, nullif(group_key, '') collate "default", null::text;
+      end if;
+      -- This changes no indexed column, so PostgreSQL updates each row within its page.
+      if reserved <> '{}' then
+        return query update ${schema}.jobs j
+          set version = version + 1,
+            reserved_until = r.held_until,
+            was_abandoned = was_abandoned or reserved_until is not null
+          from unnest(reserved) as picked (address)
+          where j.ctid = picked.address
+          returning namespace, id, version, work, spec, run, history, schedule_uid, created_at,
+            wake_at, due_at, nullif(was_abandoned, false), nullif(group_key, '') collate "default",
+            null::text;
+      end if;
+    end loop;
+
+    foreach queue in array queues loop
+      states := states || queue.state;
+    end loop;
+    if 'drained' = any(states) then
+      outlooks := (${outlook(schema)});
+    end if;
+    report := json_build_object('queues', queues, 'outlooks', outlooks, 'inspectMs', inspect_ms);
+    return next;
+  end $$`;
+
+/** Finds what is due in each queue without taking a lock. An idle or paused queue ends here. */
+const inspect = (schema: string): string => `select row(
+      q.name, q.running_here, q.may_reserve and limits is null and not has_debounce,
+      q.ended, q.full_under, q.is_rewind,
+      case when sorted.found then q.due_at else least(fifo.due_at, r.now) end,
+      case when sorted.found then q.seq when fifo.due_at <= r.now then fifo.seq else 0 end,
+      q.levels, case when sorted.found then q.scanned_rank else ${LAST_RANK} end,
+      q.since, least(turn.xid, oldest.xid), q.leases_from,
+      limits, has_debounce, sorted.found, due.has_ungrouped, turn.xid is not null, timer_at,
+      coalesce(fifo.due_at, r.now), coalesce(fifo.seq, 0),
+      case
+        when paused_until is not null then 'paused'
+        when due.has_ungrouped or turn.xid is not null or timer_at <= r.now then 'skipped'
+        else 'drained' end,
+      paused_until, null, false, 0, 0, null)::${schema}.claim_state
+    from (select pg_snapshot_xmin(pg_current_snapshot())::text::bigint as xid) oldest
+    cross join (
+      select name, running_here, may_reserve, ended, full_under, is_rewind, due_at, seq, levels,
+        scanned_rank, since, turns_from, leases_from
+      from jsonb_populate_recordset(null::${schema}.claim_state, request -> 'queues')) q
+    cross join lateral (select
+      (select limits from ${schema}.handlers where work = q.name) as limits,
+      (select until_at from ${schema}.work_pauses
+        where work = q.name and group_key = '' and until_at > r.now) as paused_until,
+      (select true from ${schema}.jobs
+        where work = q.name and debounce_key is not null
+          and coalesce(due_at, lease_expires_at) is not null
+        order by debounce_key limit 1) is not null as has_debounce,
+      ${nextTimer(schema)} as timer_at
+      offset 0) facts
+    cross join lateral (select
+      not q.is_rewind and (q.scanned_rank < ${LAST_RANK} or q.levels <> '{}')
+      or (select true from ${schema}.jobs
+        where work = q.name and group_key = '' and lane = 'sorted' and ${WAITING}
+          and due_at >= q.since
+        ${BY_RANK} limit 1) is not null as found
+      offset 0) sorted
+    left join lateral (
+      select due_at, seq from ${schema}.jobs
+      where work = q.name and lane = 'fifo' and ${WAITING} and (due_at, seq) >= (q.due_at, q.seq)
+      order by due_at, seq limit 1) fifo on true
+    left join lateral (
+      select xid from ${schema}.turns
+      where work = q.name and ready_at = 0
+        -- A cursor beyond the oldest transaction is from before a restore.
+        and xid >= case when q.turns_from <= oldest.xid then q.turns_from else 0 end
+      order by xid, seq limit 1) turn on true
+    cross join lateral (select
+      sorted.found or coalesce(fifo.due_at <= r.now, false) as has_ungrouped) due`;
+
+/** When the next delayed Job or timed turn of the queue `q` is due. */
+const nextTimer = (schema: string): string => `least(
+        (select due_at from ${schema}.jobs
+          where work = q.name and lane = 'delayed' and ${WAITING} and due_at >= q.since
+          order by due_at, seq limit 1),
+        (select ready_at from ${schema}.turns
+          where work = q.name and ready_at > 0 and ready_at >= q.since
+          order by ready_at limit 1))`;
+
+/** For each drained queue: whether Jobs wait for their group or key, and when the next is due. */
+const outlook = (schema: string): string => `select json_object_agg(q.name, json_build_array(
+      q.has_debounce or (select true from ${schema}.turns where work = q.name and is_bookmark
+        order by group_key desc, seq desc limit 1) is not null,
+      least(
+        ${nextTimer(schema)},
+        (select greatest(due_at, reserved_until) from ${schema}.jobs
+          where work = q.name and lane = 'fifo' and ${WAITING}
+            and (due_at, seq) >= (q.first_due_at, q.first_seq)
+          order by due_at, seq limit 1),
+        (select due_at from ${schema}.jobs
+          where work = q.name and lane = 'fifo' and ${WAITING}
+            and (due_at, seq) >= (q.first_due_at, q.first_seq) and ${UNRESERVED}
+          order by due_at, seq limit 1),
+        (select greatest(due_at, reserved_until) from ${schema}.jobs j
+          where q.has_sorted and q.is_rewind
+            and work = q.name and group_key = '' and lane = 'sorted' and ${WAITING}
+            and ${isFirstOfKey(schema)}
+          ${BY_RANK} limit 1))))
+    from unnest(queues) q
+    where q.state = 'drained'`;
+
+/** Waits briefly for a claim of another process. One of an earlier release can take much longer. */
+const awaitQueue = (schema: string): string => `create function ${schema}.await_queue(key bigint)
+  returns boolean language plpgsql set lock_timeout = 20 as $$
+  begin
+    perform pg_advisory_xact_lock(key);
+    return true;
+  exception when lock_not_available then
+    return false;
+  end $$`;
+
+/** Picks up to `quota` Jobs within the limits of the queue. */
+const claimQueue = (schema: string): string => `create function ${schema}.claim_queue(
+    inout q ${schema}.claim_state, r ${schema}.claim_request, quota int, may_wait boolean)
+  language plpgsql as $$
+  declare
+    limits jsonb := q.limits::jsonb;
+    global int := limits #> '{concurrency,global}';
+    process_room int := (limits #> '{concurrency,perProcess}')::int - q.running_here;
+    window_ms float8 := (limits #> '{rateLimit,perSeconds}')::float8 * 1000;
+    is_rate_per_group boolean := coalesce((limits #> '{rateLimit,perGroup}')::boolean, false);
+    -- The slots of a full queue pass from ended attempts to new ones without a count or a lock,
+    -- because the number of leases does not grow.
+    must_count boolean := global is not null and q.global_room is null
+      and q.full_under is distinct from q.limits;
+    lock_key bigint;
+    rate_room int;
+    rate_until bigint;
+    taken int;
+    step_ms bigint;
+    expiry bigint;
+  begin
+    q.picked := '{}';
+    if must_count or window_ms is not null or q.has_debounce or q.has_turns or q.timer_at <= r.now
+    then
+      lock_key := hashtextextended(r.lock_prefix || q.name, 0);
+      if not (pg_try_advisory_xact_lock(lock_key) or may_wait and ${schema}.await_queue(lock_key))
+      then
+        q.state := 'locked';
+        return;
+      end if;
+      -- Limits change under this lock, so the inspection may have read the previous ones.
+      if q.limits is distinct from (select h.limits from ${schema}.handlers h where work = q.name)
+      then
+        q.state := 'busy';
+        return;
+      end if;
+    end if;
+
+    if limits is not null and q.is_rewind then
+      q.leases_from := coalesce((select lease_expires_at from ${schema}.jobs
+        where work = q.name and lease_expires_at >= q.leases_from and lease_expires_at < r.now
+        order by lease_expires_at limit 1), r.now) - 5000;
+    end if;
+    if must_count then
+      q.was_counted := true;
+      q.global_room := global - (select count(*) from (select from ${schema}.jobs
+        where work = q.name and lease_expires_at >= q.leases_from
+        order by lease_expires_at) leases);
+    elsif global is not null and q.global_room is null then
+      q.global_room := (select count(*)
+        from (select distinct * from jsonb_to_recordset(q.ended) as e (namespace text, id text)) e
+        where (select xmin = pg_current_xact_id()::xid and lease_expires_at is null
+          from ${schema}.jobs where namespace = e.namespace and id = e.id));
+    end if;
+    if window_ms is not null and not is_rate_per_group then
+      select (limits #> '{rateLimit,starts}')::int - coalesce(sum(count), 0), min(expires_at)
+      into rate_room, rate_until
+      from ${schema}.rate_starts
+      where work = q.name and group_key = '' and ${IN_WINDOW};
+    end if;
+
+    quota := least(quota, q.global_room, rate_room, process_room);
+    if quota > 0 then
+      if q.timer_at <= r.now and q.state in ('skipped', 'locked') then
+        update ${schema}.jobs set lane = 'sorted'
+        where ctid = any(array(select ctid from ${schema}.jobs
+          where work = q.name and lane = 'delayed' and worker is null
+            and due_at between q.since and r.now
+          order by due_at, seq limit 5000 for update skip locked));
+        if found then
+          q.has_sorted := true;
+          q.has_ungrouped := true;
+        end if;
+        update ${schema}.turns set ready_at = 0, xid = default
+        where ctid = any(array(select ctid from ${schema}.turns
+          where work = q.name and ready_at > 0 and ready_at between q.since and r.now
+          order by ready_at limit 5000));
+        q.has_turns := (select true from ${schema}.turns
+          where work = q.name and ready_at = 0 and xid >= q.turns_from
+          order by xid, seq limit 1) is not null;
+      end if;
+      if q.has_turns then
+        q := ${schema}.pick_groups(q, r, quota);
+      else
+        q := ${schema}.pick_ungrouped(q, r, quota);
+      end if;
+    end if;
+
+    taken := cardinality(q.picked);
+    if window_ms is not null and taken > 0 then
+      -- A handler starts a little after its claim, so a start counts a little longer than its
+      -- window. Expiries are rounded up to share about 1000 rows per window.
+      step_ms := case when r.starts_at_once then 1 else ceil(window_ms / 1000) end;
+      expiry := step_ms * ceil((r.now + window_ms
+        + case when r.starts_at_once then 0 else least(window_ms * 0.05, 50) end
+        + case when r.is_clock_real
+          then extract(epoch from clock_timestamp() - now()) * 1000 else 0 end) / step_ms);
+      insert into ${schema}.rate_starts as s (work, group_key, expires_at, count)
+      select q.name, case when is_rate_per_group then group_key else '' end, expiry, count(*)
+      from ${schema}.jobs
+      where ctid = any(q.picked) and (length(group_key) > 0 or not is_rate_per_group)
+        -- The worker fails a Job that is past its deadline, and does not start it.
+        and coalesce(wake_at > r.now, true)
+      group by 2
+      on conflict (work, group_key, expires_at) do update set count = s.count + excluded.count;
+    end if;
+
+    q.global_room := q.global_room - taken;
+    q.running_here := q.running_here + taken;
+    if q.global_room <= 0 or process_room <= taken then
+      q.state := 'full';
+    elsif rate_room <= 0 then
+      q.state := 'paused';
+      q.next_at := rate_until;
+    elsif q.has_ungrouped or q.has_turns then
+      q.state := 'backlog';
+    else
+      q.state := 'drained';
+    end if;
+  end $$`;
+
+/** Starts that expire later were counted by a clock that was ahead. */
+const IN_WINDOW = `expires_at > r.now
+  and expires_at <= r.now + 2 * window_ms + 1000 + extract(epoch from clock_timestamp() - now()) * 1000`;
+
+/**
+ * Picks Jobs without a group, by priority. Each priority in `levels` is read from its own position.
+ * The ranks between them were empty up to `scanned_rank`, so only recent Jobs can be there.
+ */
+const pickUngrouped = (schema: string): string => {
+  const sorted = `select ctid, ${RANK} as rank, due_at, seq from ${schema}.jobs j
+    where work = q.name and group_key = '' and lane = 'sorted' and ${mayStart(schema)}`;
+  const fifo = `select ctid, 0::bigint as rank, due_at, seq from ${schema}.jobs
+    where work = q.name and lane = 'fifo' and due_at <= r.now and worker is null
+      and (due_at, seq) >= (q.due_at, q.seq) and ${UNRESERVED}
+    order by due_at, seq limit quota for update skip locked`;
+  const ofLevel = `${sorted} and (${RANK}, due_at, seq) >= (level, from_due_at, from_seq)
+      and ${RANK} <= level
+    ${BY_RANK} limit quota for update skip locked`;
+  const collect = (jobs: string): string =>
+    `select coalesce(array_agg(ctid), '{}'), max(array[rank, due_at, seq]) into found_jobs, last
+      from (${jobs}) jobs`;
+  return `create function ${schema}.pick_ungrouped(
+    inout q ${schema}.claim_state, r ${schema}.claim_request, quota int)
+  language plpgsql as $$
+  declare
+    began timestamptz := clock_timestamp();
+    found_jobs tid[];
+    last bigint[];
+    level bigint;
+    previous bigint := ${START};
+    from_due_at bigint;
+    from_seq bigint;
+    known_levels bigint[];
+  begin
+    if not q.has_sorted then
+      ${collect(fifo)};
+      q.picked := q.picked || found_jobs;
+      quota := quota - cardinality(found_jobs);
+      q.due_at := coalesce(last[2], q.due_at);
+      q.seq := coalesce(last[3], q.seq);
+    else
+      known_levels := array(select jsonb_object_keys(q.levels)::bigint
+        union all values (0), (${LAST_RANK}) order by 1);
+      foreach level in array known_levels loop
+        from_due_at := case when level <= q.scanned_rank then q.since else ${START} end;
+        ${collect(`${sorted} and ${RANK} > previous and ${RANK} < level and due_at >= from_due_at
+          ${BY_RANK} limit quota for update skip locked`)};
+        q.picked := q.picked || found_jobs;
+        quota := quota - cardinality(found_jobs);
+        if last is not null and (cardinality(known_levels) < 10 or level <= q.scanned_rank) then
+          q.levels := q.levels || jsonb_build_object(last[1], last[2:3]);
+        end if;
+        exit when quota = 0;
+        q.scanned_rank := greatest(q.scanned_rank, level);
+        exit when level = ${LAST_RANK};
+
+        if level = 0 then
+          from_due_at := q.due_at;
+          from_seq := q.seq;
+          ${collect(`select * from (${ofLevel}) sorted union all select * from (${fifo}) fifo
+            order by due_at, seq limit quota`)};
+        else
+          from_due_at := q.levels -> level::text -> 0;
+          from_seq := q.levels -> level::text -> 1;
+          ${collect(ofLevel)};
+        end if;
+        q.picked := q.picked || found_jobs;
+        quota := quota - cardinality(found_jobs);
+        last := case when quota = 0 then last else array[level, r.now, 0] end;
+        if level = 0 then
+          q.due_at := last[2];
+          q.seq := last[3];
+        else
+          q.levels := q.levels || jsonb_build_object(level, last[2:3]);
+        end if;
+        exit when quota = 0;
+        previous := level;
+      end loop;
+    end if;
+    q.has_ungrouped := quota = 0;
+    q.scan_ms := q.scan_ms + extract(epoch from clock_timestamp() - began) * 1000;
+  end $$`;
+};
+
+/** More rows of one group than this are merged over several turns. */
+const MAX_MERGED = 10_000;
+
+/** Deals `quota` to the groups whose turn it is. The Jobs without a group take a turn together. */
+const pickGroups = (schema: string): string => {
+  const inGroup = `work = q.name and group_key = t.group_key and ${WAITING}`;
+  const fromPosition = `${inGroup} and lane = 'sorted'
+    and (${RANK}, due_at) >= (t.first_rank, t.first_due_at)`;
+  const inOrder = `${inGroup} and group_key <> '' and seq >= t.first_seq`;
+  const firstDelayed = (columns: string): string => `select ${columns} from ${schema}.jobs
+    where ${inGroup} and group_key <> '' and lane = 'delayed' order by seq + 0 limit 1`;
+  const pick = (jobs: string): string => `select coalesce(array_agg(ctid), '{}'),
+        coalesce(array_agg(n), '{}')
+      into found_jobs, served
+      from (select job.ctid, t.ordinality as n
+        from unnest(page) with ordinality t, lateral (${jobs} for update skip locked) job
+        where t.room > 0 and t.group_key <> ''
+        limit quota) jobs;
+      -- Open groups after the last one that was served keep their place.
+      last_visited := case when cardinality(found_jobs) < quota then cardinality(page)
+        else coalesce(served[quota], 0) end`;
+  /** Replaces the rows of each visited group by a bookmark at `head`, its next waiting Job. */
+  const endTurns = (head: string): string => `with visited as (
+        select t.*, cardinality(array_positions(served, t.ordinality)) as taken
+        from unnest(page) with ordinality t
+        where t.group_key <> '' and (t.ordinality <= last_visited or t.room <= 0)),
+      removed as (
+        delete from ${schema}.turns where ctid = any(array(select unnest(turns) from visited))),
+      bookmarks as (
+        insert into ${schema}.turns (
+          work, group_key, is_bookmark, first_rank, first_due_at, first_seq, ready_at)
+        select q.name, t.group_key, true, head.first_rank, head.first_due_at, head.first_seq,
+          case
+            when t.blocked_until is not null then nullif(t.blocked_until, ${FOREVER})
+            when t.slots <= t.taken then null
+            when t.taken > 0 then 0
+            -- Its first Job is locked, or waits for a debounce key in another group.
+            when head.free_at <= r.now then r.now + 250
+            else head.free_at end
+        from visited t, lateral (${head}) head
+        returning ready_at)
+      select coalesce(bool_or(ready_at = 0), false) into has_rotated from bookmarks`;
+  // A reserved Job still waits, so the bookmark stays at or before it.
+  const remains = "(q.may_reserve or ctid <> all(found_jobs))";
+  return `create function ${schema}.pick_groups(
+    inout q ${schema}.claim_state, r ${schema}.claim_request, quota int)
+  language plpgsql as $$
+  declare
+    limits jsonb := q.limits::jsonb;
+    is_ordered boolean := coalesce((limits -> 'ordered')::boolean, false);
+    per_group int := case when is_ordered then 1 else (limits #> '{concurrency,perGroup}')::int end;
+    window_ms float8 := (limits #> '{rateLimit,perSeconds}')::float8 * 1000;
+    rate_limit int := case when (limits #> '{rateLimit,perGroup}')::boolean
+      then (limits #> '{rateLimit,starts}')::int end;
+    page_size int := quota + q.spare_turns;
+    page ${schema}.claim_turn[];
+    turn ${schema}.claim_turn;
+    page_turns int := 0;
+    open_groups int := 0;
+    ungrouped_place int;
+    share int;
+    found_jobs tid[];
+    served bigint[];
+    last_visited bigint;
+    has_rotated boolean;
+  begin
+    if q.has_ungrouped then
+      insert into ${schema}.turns (work, group_key)
+      select q.name, '' where (select true from ${schema}.turns
+        where work = q.name and group_key = '' and ready_at < 1 and xid >= q.turns_from
+        order by xid limit 1) is null;
+    end if;
+
+    page := array(select row(
+        g.group_key, merged.turns,
+        case when merged.is_partial then ${START} else merged.first_rank end,
+        case when merged.is_partial then ${START} else merged.first_due_at end,
+        case when merged.is_partial then 0 else merged.first_seq end,
+        usage.slots,
+        case when usage.paused_until is not null then 0
+          else least(quota, usage.slots, rate_limit - rate.starts) end,
+        coalesce(usage.paused_until, case when rate.starts >= rate_limit then rate.until end)
+      )::${schema}.claim_turn
+      from (select group_key, min(n) as n
+        from (select group_key, row_number() over () as n
+          from (select group_key from ${schema}.turns
+            where work = q.name and ready_at = 0 and xid >= q.turns_from
+            order by xid, seq limit page_size) next_turns) numbered
+        group by group_key
+        order by 2) g
+      cross join lateral (
+        select array_agg(ctid) as turns, count(*) >= ${MAX_MERGED} as is_partial,
+          min(first_rank) as first_rank, min(first_due_at) as first_due_at,
+          min(first_seq) as first_seq
+        from ((select ctid, first_rank, first_due_at, first_seq from ${schema}.turns
+            where work = q.name and group_key = g.group_key and ready_at < 1
+              and xid >= q.turns_from
+            order by xid limit ${MAX_MERGED})
+          union all
+          (select ctid, first_rank, first_due_at, first_seq from ${schema}.turns
+            where work = q.name and group_key = g.group_key and is_bookmark
+            order by seq desc limit 1)) own) merged
+      cross join lateral (select
+        (select until_at from ${schema}.work_pauses
+          where work = q.name and group_key = g.group_key and until_at > r.now) as paused_until,
+        per_group - (select count(*) from (select from ${schema}.jobs
+          where per_group is not null
+            and work = q.name and group_key = g.group_key and group_key <> ''
+            and lease_expires_at is not null and lease_expires_at + 0 >= q.leases_from
+          order by lease_expires_at + 0 desc limit per_group) leases) as slots
+        offset 0) usage
+      cross join lateral (
+        select coalesce(sum(count), 0) as starts, min(expires_at) as until
+        from (select count, expires_at from ${schema}.rate_starts
+          where rate_limit is not null and work = q.name
+            and group_key = g.group_key and ${IN_WINDOW}
+          order by expires_at) counted) rate);
+
+    foreach turn in array page loop
+      page_turns := page_turns + cardinality(turn.turns);
+      open_groups := open_groups + (turn.room > 0 or turn.group_key = '')::int;
+      if turn.group_key = '' and open_groups <= quota then
+        ungrouped_place := open_groups;
+        delete from ${schema}.turns where ctid = any(turn.turns);
+      end if;
+    end loop;
+    share := greatest(1, quota / greatest(1, open_groups));
+    if ungrouped_place is not null and q.has_ungrouped then
+      q := ${schema}.pick_ungrouped(q, r, share);
+      quota := quota - cardinality(q.picked);
+    end if;
+
+    if is_ordered then
+      ${pick(`select ctid from ${schema}.jobs j
+        where ctid = (select ctid from (
+            (select ctid, seq from ${schema}.jobs where ${inOrder} order by seq limit 1)
+            union all
+            (${firstDelayed("ctid, seq")})) heads
+          order by seq limit 1)
+          -- The addition keeps the planner from reading an index of waiting Jobs.
+          and due_at + 0 <= r.now and worker is null and ${UNRESERVED} and ${isFirstOfKey(schema)}`)};
+      ${endTurns(
+        `select t.first_rank, t.first_due_at, seq as first_seq,
+            -- A delayed first Job wakes the group when it is due.
+            case when seq < coalesce((${firstDelayed("seq")}), seq + 1) then due_at end as free_at
+          from ${schema}.jobs where ${inOrder} and ${remains}
+          order by seq limit 1`,
+      )};
+    else
+      ${pick(`select ctid from ${schema}.jobs j where ${fromPosition} and ${mayStart(schema)}
+        ${BY_RANK} limit least(share, t.room)`)};
+      ${endTurns(
+        `select ${RANK} as first_rank, due_at as first_due_at, t.first_seq,
+            greatest(due_at, reserved_until) as free_at
+          from ${schema}.jobs where ${fromPosition} and ${remains}
+          ${BY_RANK} limit 1`,
+      )};
+    end if;
+    q.picked := q.picked || found_jobs;
+
+    q.has_turns := has_rotated or last_visited < cardinality(page) or (
+      page_turns >= page_size and (select true from ${schema}.turns
+        where work = q.name and ready_at = 0 and xid >= q.turns_from
+        order by xid, seq limit 1) is not null);
+    if cardinality(found_jobs) < quota and not has_rotated then
+      q.spare_turns := least(4 * q.spare_turns + 4, 1000);
+    end if;
+  end $$`;
+};

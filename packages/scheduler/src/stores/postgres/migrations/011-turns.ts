@@ -1,0 +1,151 @@
+import type { PostgresMigration } from "../migration-sql.ts";
+import { CLAIM_FUNCTIONS, claimFunctions } from "./011-claim.ts";
+
+// A claim reads only the groups that may start a Job. They are the ready rows of `turns`, in the
+// order of their turns. Triggers append a row whenever a group may have become able to start one,
+// so no writer locks a group, and writers of earlier releases take part without knowing it.
+//
+// A claim replaces all rows of a group by one bookmark: ready again, ready at a later time, or
+// without a time until a trigger wakes the group. Each row also has a position at or before the
+// Jobs that it stands for, so a claim starts reading there and not at the group's dead rows.
+
+const WAITING = "due_at is not null and worker is null";
+
+/** Adds the turns of groups, and the function that claims for all queues at once. */
+export const turns = (schema: string): PostgresMigration => ({
+  isCompatible: true,
+  marker: "turns_ready",
+  locks: ["jobs", "handlers", "work_pauses"],
+  tables: ["turns"],
+  functions: CLAIM_FUNCTIONS,
+  statements: [
+    // Rows are ordered by transaction, because no open transaction can commit one behind the oldest
+    // running transaction id. That gives claims a cursor that never skips a row.
+    `create table ${schema}.turns (
+      work text not null,
+      group_key text collate "C" not null,
+      ready_at bigint default 0,
+      xid bigint not null default pg_current_xact_id()::text::bigint,
+      seq bigint generated always as identity,
+      is_bookmark boolean not null default false,
+      first_rank bigint,
+      first_due_at bigint,
+      first_seq bigint)`,
+    // Logical replication refuses deletes from a table without a key.
+    `alter table ${schema}.turns replica identity full`,
+    // Each statement must have only one index that fits it, whatever the statistics say. So the
+    // predicates differ, and some keys are expressions that no older index can be ordered by.
+    `create index turns_ready on ${schema}.turns (work, xid, seq) where ready_at = 0`,
+    `create index turns_of_group on ${schema}.turns (work, group_key, xid) where ready_at < 1`,
+    `create index turns_timed on ${schema}.turns (work, ready_at) where ready_at > 0`,
+    `create index turns_bookmarks on ${schema}.turns (work, group_key, seq) where is_bookmark`,
+    `create index jobs_ranked on ${schema}.jobs (work, group_key, (-priority::bigint), due_at, seq)
+      where ${WAITING} and lane = 'sorted'`,
+    `create index jobs_delayed_in_group on ${schema}.jobs (work, group_key, (seq + 0))
+      where ${WAITING} and lane = 'delayed' and group_key <> ''`,
+    `create index jobs_leases_in_group on ${schema}.jobs (work, group_key, (lease_expires_at + 0))
+      where lease_expires_at is not null and group_key <> ''`,
+    addTurns(schema, `${schema}.jobs`),
+    ...triggers(schema),
+    ...protectReservations(schema),
+    ...claimFunctions(schema),
+    grantToWriters(schema),
+  ],
+});
+
+/** Delayed Jobs need no turn: they get one when a claim moves them to the sorted lane. */
+const addTurns = (schema: string, jobs: string): string =>
+  `insert into ${schema}.turns (work, group_key, first_rank, first_due_at, first_seq)
+    select work, group_key, min(-priority::bigint), min(due_at), min(seq)
+    from ${jobs}
+    where group_key <> '' and lane = 'sorted' and ${WAITING}
+    group by work, group_key
+    order by min(seq)`;
+
+const triggers = (schema: string): readonly string[] => [
+  `create function ${schema}.wake_new_groups() returns trigger language plpgsql as $$
+    begin
+      perform from new_jobs where group_key <> '' limit 1;
+      if found then
+        ${addTurns(schema, "new_jobs")};
+      end if;
+      return null;
+    end $$`,
+  `create trigger wake_on_insert after insert on ${schema}.jobs referencing new table as new_jobs
+    for each statement execute function ${schema}.wake_new_groups()`,
+
+  // An attempt ended, or a Job began or stopped waiting. Claims and heartbeats wake nothing. A
+  // debounced Job can leave its group, where it may have held others back.
+  `create function ${schema}.wake_changed_groups() returns trigger language plpgsql as $$
+    begin
+      insert into ${schema}.turns (work, group_key, first_rank, first_due_at, first_seq)
+      select work, group_key, min(rank), min(due_at), min(seq) filter (where due_at is not null)
+      from (
+        select work, group_key, case when due_at is not null then -priority::bigint end as rank,
+          due_at, seq
+        from new_jobs
+        where group_key <> '' and lease_expires_at is null and reserved_until is null
+        union all
+        select work, group_key, null, null, seq
+        from old_jobs
+        where group_key <> '' and debounce_key is not null and due_at is not null) changed
+      group by work, group_key
+      order by min(seq);
+      return null;
+    end $$`,
+  `create trigger wake_on_update after update on ${schema}.jobs
+    referencing old table as old_jobs new table as new_jobs
+    for each statement execute function ${schema}.wake_changed_groups()`,
+
+  `create function ${schema}.wake_group() returns trigger language plpgsql as $$
+    begin
+      insert into ${schema}.turns (work, group_key) values (old.work, old.group_key);
+      return null;
+    end $$`,
+  `create trigger wake_on_delete after delete on ${schema}.jobs for each row
+    when (old.group_key <> '' and coalesce(old.due_at, old.lease_expires_at) is not null)
+    execute function ${schema}.wake_group()`,
+  `create trigger wake_on_resume after update or delete on ${schema}.work_pauses for each row
+    when (old.group_key <> '')
+    execute function ${schema}.wake_group()`,
+
+  `create function ${schema}.wake_all_groups() returns trigger language plpgsql as $$
+    begin
+      insert into ${schema}.turns (work, group_key)
+      select work, group_key from ${schema}.turns
+      where work = old.work and is_bookmark and ready_at is distinct from 0;
+      return null;
+    end $$`,
+  `create trigger wake_on_new_limits after update on ${schema}.handlers for each row
+    when (old.limits is distinct from new.limits)
+    execute function ${schema}.wake_all_groups()`,
+];
+
+/**
+ * Release 9348852 reserves only plain Jobs, so it would claim a reserved one that has a priority or
+ * a group. Only claims set `unique_key`, so other writes do not pay for this trigger.
+ */
+const protectReservations = (schema: string): readonly string[] => [
+  `create function ${schema}.skip_row() returns trigger language plpgsql as $$
+    begin
+      return null;
+    end $$`,
+  `create trigger protect_reservation before update of unique_key on ${schema}.jobs for each row
+    when (old.reserved_until > new.claimed_at and old.worker is null)
+    execute function ${schema}.skip_row()`,
+];
+
+/** The triggers run as whoever writes Jobs, including a running process of an earlier release. */
+const grantToWriters = (schema: string): string => `declare
+      writer text;
+    begin
+      for writer in
+        select distinct case grantee when 0 then 'public' else grantee::regrole::text end
+        from pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)))
+        where oid = '${schema}.jobs'::regclass and privilege_type in ('INSERT', 'UPDATE', 'DELETE')
+      loop
+        execute 'grant select, insert, update, delete on ${schema}.turns to ' || writer;
+        execute 'grant execute on function
+          ${CLAIM_FUNCTIONS.map((name) => `${schema}.${name}`).join(", ")} to ' || writer;
+      end loop;
+    end`;

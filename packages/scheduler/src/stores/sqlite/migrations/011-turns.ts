@@ -1,0 +1,52 @@
+import type { Migration } from "../../sql/migrate.ts";
+
+/** Gives the group of the row `of` a turn, unless it is already waiting for one. */
+const wake = (of: string): string => `delete from mesh_turns
+    where work = ${of}.work and group_key = ${of}.group_key and ready_at > 0;
+  insert into mesh_turns (work, group_key, ready_at)
+    select ${of}.work, ${of}.group_key, 0
+    where ${of}.group_key <> '' and not exists (
+      select 1 from mesh_turns where work = ${of}.work and group_key = ${of}.group_key);`;
+
+const WAKE_WAITING_GROUPS = `insert or replace into mesh_turns (work, group_key, ready_at)
+  select work, group_key, 0 from mesh_jobs
+  where due_at is not null and worker is null and lane = 'sorted' and group_key <> ''
+  group by work, group_key
+  order by min(rowid)`;
+
+/**
+ * Lists the groups that may start a Job, now (0) or at a later time; the rowid is the order of
+ * their turns. Triggers add a group whenever it may have become able to start one.
+ */
+export const turns: Migration = {
+  statements: [
+    `create table mesh_turns (
+      work text not null,
+      group_key text not null,
+      ready_at int not null,
+      primary key (work, group_key))`,
+    "create index mesh_turns_ready on mesh_turns (work, ready_at)",
+    WAKE_WAITING_GROUPS,
+    `create trigger mesh_wake_on_insert after insert on mesh_jobs
+      when new.group_key <> '' and new.lane = 'sorted'
+      begin ${wake("new")} end`,
+    // An attempt ended, or a Job began or stopped waiting. Claims and heartbeats wake nothing.
+    `create trigger mesh_wake_on_update after update of due_at, lane, reserved_until on mesh_jobs
+      when (old.group_key <> '' or new.group_key <> '')
+        and new.lease_expires_at is null and coalesce(new.reserved_until, 0) = 0
+        and coalesce(old.due_at, old.lease_expires_at, new.due_at) is not null
+      begin ${wake("old")} ${wake("new")} end`,
+    `create trigger mesh_wake_on_delete after delete on mesh_jobs
+      when old.group_key <> '' and coalesce(old.due_at, old.lease_expires_at) is not null
+      begin ${wake("old")} end`,
+    `create trigger mesh_wake_on_resume after delete on mesh_work_pauses
+      begin ${wake("old")} end`,
+    `create trigger mesh_wake_on_new_pause after update on mesh_work_pauses
+      begin ${wake("old")} end`,
+    `create trigger mesh_wake_on_new_limits after update of limits on mesh_handlers
+      when old.limits is not new.limits
+      begin
+        update mesh_turns set ready_at = 0 where work = old.work;
+      end`,
+  ],
+};

@@ -1,0 +1,168 @@
+import type { Instant } from "@mesh/input";
+import type { Clock } from "../runtime/clock.ts";
+import type { QueueReport, QueueState } from "../stores/exchange.ts";
+
+// An exchange asks only for the queues that may have a Job to start. A queue becomes due by a
+// notification, by the end of one of its attempts, or at the time that its last report gave. A
+// poll covers lost notifications. The more queues there are, the less often each is polled, so
+// that idle and blocked ones together cost a bounded share of the time.
+
+/** What a worker knows about one queue. Its times are on the monotonic clock. */
+export interface Queue {
+  readonly name: string;
+  /** Its attempts that occupy a slot. */
+  running: number;
+  /** Its prefetched Jobs that have not started. */
+  reserved: number;
+  /** The exchanges under way that ask for it. */
+  asked: number;
+  /** When a wake-up or a poll makes it due. With a backlog it is always due. */
+  dueAt: number;
+  /** Undefined before the first claim. */
+  report: QueueReport | undefined;
+  reportedAt: number;
+  cursor: unknown;
+  /** Claims in a row that filled their share. */
+  fullClaims: number;
+  /** Claims in a row that took nothing although a Job was due. */
+  lockedClaims: number;
+}
+
+export interface Queues {
+  /** By name, the least recently served first. */
+  readonly all: Map<string, Queue>;
+  readonly clock: Clock;
+  /** When the last notification arrived. */
+  notifiedAt: number;
+}
+
+/** A queue as an exchange left it. */
+export interface Outcome {
+  readonly report: QueueReport;
+  /** The Jobs that it gave. */
+  readonly count: number;
+}
+
+/** How often a queue in each state is polled. An end in another process sends no notification. */
+const POLL_MS: Partial<Record<QueueState, number>> = { waiting: 250, full: 250, paused: 2_000 };
+const IDLE_POLL_MS = 10_000;
+/** Queues in one state are together polled at most once in this time. */
+const POLL_SPACING_MS = 25;
+/** One more poll after a notification finds the Jobs of a producer that exited before its next. */
+const FOLLOW_UP_MS = 500;
+/** New Jobs do not unblock a queue, so their notifications wake it at most this often. */
+const BLOCKED_WAKE_MS = 250;
+const MAX_LOCKED_DELAY_MS = 50;
+
+export function newQueues(names: readonly string[], clock: Clock): Queues {
+  const queueOf = (name: string): Queue => ({
+    name,
+    running: 0,
+    reserved: 0,
+    asked: 0,
+    dueAt: -Infinity,
+    report: undefined,
+    reportedAt: -Infinity,
+    cursor: undefined,
+    fullClaims: 0,
+    lockedClaims: 0,
+  });
+  return { all: new Map(names.map((name) => [name, queueOf(name)])), clock, notifiedAt: -Infinity };
+}
+
+/** The queues that an exchange may ask for now, in the order of their turns. */
+export function dueQueues({ all }: Queues, now: number): readonly Queue[] {
+  const due: Queue[] = [];
+  for (const queue of all.values()) {
+    const isExclusive = queue.report?.hasProcessLimit ?? true;
+    const isDue = queue.dueAt <= now || queue.report?.state === "backlog";
+    if (isDue && !(isExclusive && queue.asked > 0)) due.push(queue);
+  }
+  return due;
+}
+
+/** When the first queue that is not due yet will be. */
+export function nextDueAt({ all }: Queues, now: number): number {
+  let next = Infinity;
+  for (const { dueAt } of all.values()) if (dueAt > now && dueAt < next) next = dueAt;
+  return next;
+}
+
+/** Whether another process or a caller's transaction keeps a due Job from being claimed. */
+export const hasLockedJobs = ({ all }: Queues): boolean =>
+  [...all.values()].some(({ lockedClaims }) => lockedClaims > 0);
+
+/** Follows a notification about the Jobs of these handlers, or of any. */
+export function notify(queues: Queues, works: readonly string[] | undefined): void {
+  const { all, clock } = queues;
+  const now = clock.elapsed();
+  const isBlocked = ({ report }: Queue): boolean =>
+    report?.state === "paused" || report?.state === "full";
+  const woken = works?.flatMap((name) => all.get(name) ?? []) ?? [...all.values()];
+  const blockedWakeMs = spaced(BLOCKED_WAKE_MS, woken.filter(isBlocked).length);
+  for (const queue of woken) {
+    queue.dueAt = Math.min(queue.dueAt, isBlocked(queue) ? queue.reportedAt + blockedWakeMs : now);
+  }
+  const isFollowedUp = now < queues.notifiedAt + FOLLOW_UP_MS;
+  queues.notifiedAt = now;
+  if (isFollowedUp) return;
+  const followUpAt = now + spaced(FOLLOW_UP_MS, all.size);
+  for (const queue of all.values()) {
+    if (queue.report?.state === "drained") queue.dueAt = Math.min(queue.dueAt, followUpAt);
+  }
+}
+
+/** Marks the queues as asked for. What wakes one from now on counts for the next exchange. */
+export function beginClaim(asked: readonly Queue[]): void {
+  for (const queue of asked) {
+    queue.asked += 1;
+    queue.dueAt = Infinity;
+  }
+}
+
+/** Applies the reports of an exchange, and moves the queues that it served to the back. */
+export function endClaim(
+  queues: Queues,
+  outcomes: readonly Outcome[],
+  { sentAt, receivedAt }: { readonly sentAt: Instant; readonly receivedAt: Instant },
+): void {
+  const { all, clock } = queues;
+  const now = clock.elapsed();
+  // The queue that got the remainder of an uneven deal goes last.
+  const inTurn = [...outcomes].sort((a, b) => a.count - b.count);
+  for (const { report, count } of inTurn) {
+    const queue = all.get(report.name) as Queue;
+    queue.report = report;
+    queue.cursor = report.cursor;
+    if (count > 0 && all.delete(queue.name)) all.set(queue.name, queue);
+  }
+  const inState = new Map<QueueState | undefined, number>();
+  for (const { report } of all.values()) {
+    inState.set(report?.state, (inState.get(report?.state) ?? 0) + 1);
+  }
+  // Jitter keeps processes that started together from polling together.
+  const idleMs =
+    now < queues.notifiedAt + FOLLOW_UP_MS
+      ? spaced(FOLLOW_UP_MS, all.size)
+      : IDLE_POLL_MS * (1 - clock.random() / 4);
+  for (const { report, count } of inTurn) {
+    const queue = all.get(report.name) as Queue;
+    const { state, nextAt } = report;
+    if (state === "skipped") {
+      queue.dueAt = now;
+      continue;
+    }
+    const isLocked = state === "locked" || (state !== "backlog" && nextAt <= sentAt);
+    queue.reportedAt = now;
+    queue.lockedClaims = isLocked && count === 0 ? queue.lockedClaims + 1 : 0;
+    if (state !== "locked") queue.fullClaims = state === "backlog" ? queue.fullClaims + 1 : 0;
+    const pollMs = POLL_MS[state];
+    const waitMs = isLocked
+      ? Math.min(2 ** queue.lockedClaims - 2, MAX_LOCKED_DELAY_MS)
+      : Math.min(nextAt - receivedAt, pollMs ? spaced(pollMs, inState.get(state) ?? 0) : idleMs);
+    queue.dueAt = Math.min(queue.dueAt, now + waitMs);
+  }
+}
+
+const spaced = (pollMs: number, queues: number): number =>
+  Math.max(pollMs, queues * POLL_SPACING_MS);

@@ -1,0 +1,60 @@
+import type { Instant } from "@mesh/input";
+import { deadlineOf, decideStart } from "@mesh/jobs";
+import { readJobs } from "../jobs/maintenance.ts";
+import { readJob } from "../jobs/record.ts";
+import type { Sending } from "../jobs/transitions.ts";
+import { sendEvents } from "../jobs/transitions.ts";
+import type { JobRecord } from "../stores/records.ts";
+import { startAttempt } from "./active-jobs.ts";
+import { deferSuspects } from "./crash-isolation.ts";
+import { giveBack, givenBack } from "./report.ts";
+import type { StartingJob, WorkerState } from "./state.ts";
+
+/** The one check before a handler is called, whichever way its Job arrived. */
+export function checkStart(
+  { record, spec }: StartingJob,
+  leaseMs: number,
+  now: Instant,
+): ReturnType<typeof decideStart> {
+  const deadlineAt = spec.activeDeadlineSeconds && deadlineOf(readJob(record).job);
+  return decideStart({ deadlineAt, heldUntil: record.dueAt as Instant, leaseMs, now });
+}
+
+/** The event that fails a claimed Job at its deadline. The claim does not count as an attempt. */
+export function expiryOfClaim(record: JobRecord, at: Instant): Sending {
+  return { record, state: readJob(givenBack(record, at)), event: { type: "timeReached", at } };
+}
+
+/**
+ * Starts leased Jobs in the slots that `freeSlots` frees just before. Those that have no slot are
+ * released. Returns how many were released because too little of their lease was left.
+ */
+export async function startLeased(
+  worker: WorkerState,
+  records: readonly JobRecord[],
+  freeSlots: () => void,
+  since?: number,
+): Promise<number> {
+  const { runtime, leaseMs, clock } = worker;
+  const jobs = await deferSuspects(worker, await readJobs(runtime, records, givenBack));
+  freeSlots();
+  const expired: Sending[] = [];
+  const released: { readonly record: JobRecord }[] = [];
+  let late = 0;
+  // Checked for each Job, because a handler can block the process before the next one starts.
+  for (const { record, state } of jobs) {
+    const job = { record, spec: state.job.spec };
+    const now = runtime.store.now();
+    const decision = checkStart(job, leaseMs, now);
+    const used = worker.prefetches ? worker.busy : Math.max(worker.busy, worker.running.size);
+    if (decision === "expire") expired.push(expiryOfClaim(record, now));
+    else if (decision === "start" && !worker.isStopped && used < worker.concurrency) {
+      startAttempt(worker, job, { since: since ?? clock.elapsed(), isRecorded: true });
+    } else released.push(job);
+    if (decision === "release") late += 1;
+  }
+  if (expired.length + released.length === 0) return 0;
+  await Promise.all([sendEvents(runtime, expired), giveBack(worker, released)]);
+  for (const { record } of [...expired, ...released]) worker.wakeQueue(record.work, true);
+  return late;
+}
