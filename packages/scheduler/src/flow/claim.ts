@@ -113,7 +113,12 @@ export async function claimQueues(
 function newQueue(request: QueueRequest): Queue {
   const { name } = request;
   const report = { name, nextAt: Infinity, isLimited: false, hasProcessLimit: false };
-  return { request, report: { ...report, state: "skipped" }, jobs: [], spareTurns: 0 };
+  return {
+    request,
+    report: { ...report, state: "skipped", prefetch: "any" },
+    jobs: [],
+    spareTurns: 0,
+  };
 }
 
 /** Takes up to `quota` Jobs within the limits of the queue, and updates its report. */
@@ -127,8 +132,10 @@ async function claimQueue(
   const { name: work, running } = queue.request;
   let state = await tx.handler(work);
   const isLimited = state.limits !== undefined || state.hasDebouncedJobs === true;
+  // No round trip has to be hidden here, so a queue with limits only gets leases.
+  const prefetch = isLimited ? "none" : "any";
   if (reserves && isLimited) {
-    queue.report = { ...queue.report, isLimited };
+    queue.report = { ...queue.report, isLimited, prefetch };
     return;
   }
   if (queue.report.state === "skipped" && (state.nextDelayedAt ?? Infinity) <= now) {
@@ -140,7 +147,7 @@ async function claimQueue(
   const whole = decideStarts({ limits, handler, runningInProcess, now });
   const hasProcessLimit = limits.concurrency?.perProcess !== undefined;
   const end = (result: QueueReport["state"], nextAt = Infinity): void => {
-    queue.report = { name: work, state: result, nextAt, isLimited, hasProcessLimit };
+    queue.report = { name: work, state: result, nextAt, isLimited, prefetch, hasProcessLimit };
   };
   if (whole.count === 0) return end(isTimed(whole) ? "paused" : "full", whole.until);
 

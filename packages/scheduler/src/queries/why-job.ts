@@ -64,7 +64,7 @@ export async function explainJobWait(
     isBehindSameKey: ahead.sameKey !== undefined,
     workers: slotsFor(work, workers, byWorker),
   });
-  if (reason === "ready" && (record.reservedUntil ?? now) > now) {
+  if (reason !== "paused" && (record.reservedUntil ?? now) > now) {
     const message = `${id} was prefetched; if that worker has died, it waits for the lease to end`;
     return { reason: "workersBusy", message, until: new Date(record.reservedUntil as Instant) };
   }

@@ -123,8 +123,9 @@ export function exchangeOfMethods(
       name,
       state: isFull ? "backlog" : mayHaveMore ? "skipped" : "drained",
       nextAt: nextAt ?? Infinity,
+      isLimited: limited.has(name),
       // A store that reserves nothing is asked for leases next.
-      isLimited: limited.has(name) || (mayReserve && !reserved?.length),
+      prefetch: limited.has(name) || (mayReserve && !reserved?.length) ? "none" : "any",
       hasProcessLimit: false,
     });
     return { stored: storedFlags(writes, written), jobs, queues: queues.map(reportOf) };

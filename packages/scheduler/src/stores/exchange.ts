@@ -22,6 +22,10 @@ export interface ExchangeRequest {
   readonly leaseMs: number;
   /** Updates for which `isSimpleUpdate` holds. They are stored first, which frees their slots. */
   readonly writes: readonly JobWrite[];
+  /** Those of the writes that end an attempt whose slot a successor has taken. */
+  readonly passedOn?: readonly JobWrite[] | undefined;
+  /** Successors that have started. They get their leases if and only if the writes are stored. */
+  readonly started?: readonly JobRecord[] | undefined;
   /** In the order of their turns. */
   readonly queues: readonly QueueRequest[];
   /** The most Jobs to lease. */
@@ -38,8 +42,12 @@ export interface QueueRequest {
   readonly name: string;
   /** Its attempts in this process, for its limit per process. */
   readonly running: number;
-  /** Its Jobs are reserved instead of leased, unless the queue turns out to be limited. */
+  /** Its Jobs are reserved instead of leased, if its limits allow that. */
   readonly mayReserve: boolean;
+  /** False only finds out whether its limits leave room. */
+  readonly mayLease?: boolean | undefined;
+  /** Jobs to reserve after the leases, if its report allows successors. */
+  readonly successors?: number | undefined;
   /** From the last report of this queue. Without it the store reads from the start. */
   readonly cursor?: unknown;
 }
@@ -47,6 +55,8 @@ export interface QueueRequest {
 export interface ExchangeResult {
   /** For each write: false after a version conflict, or if a lock was in the way. */
   readonly stored: readonly boolean[];
+  /** For each started successor, whether it has its lease. */
+  readonly leased?: readonly boolean[] | undefined;
   /** In start order. A leased Job has a `worker`, and a reserved one has none. */
   readonly jobs: readonly ReservedJob[];
   readonly queues: readonly QueueReport[];
@@ -84,8 +94,10 @@ export interface QueueReport {
   readonly state: QueueState;
   /** When time alone can make a Job claimable; `Infinity` if never. Past if a due Job is locked. */
   readonly nextAt: Instant;
-  /** It has limits or debounce keys: its Jobs are never reserved, and an end can free another. */
+  /** It has limits or debounce keys, so the end of one attempt can free another. */
   readonly isLimited: boolean;
+  /** Whether its reserved Jobs may start in any slot, only in one of its own, or not at all. */
+  readonly prefetch: "any" | "successors" | "none";
   /** Two requests that are under way at once could together exceed this limit. */
   readonly hasProcessLimit: boolean;
   readonly cursor?: unknown;
@@ -97,7 +109,7 @@ export const isSimpleUpdate = ({ before, next, final, endsRun }: JobWrite): bool
 
 /** For each write, whether its key is among those that were written. */
 export function storedFlags(
-  writes: readonly JobWrite[],
+  writes: readonly Pick<JobWrite, "before">[],
   written: readonly object[],
 ): readonly boolean[] {
   if (written.length === writes.length) return writes.map(() => true);

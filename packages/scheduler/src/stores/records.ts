@@ -72,6 +72,8 @@ export interface JobWrite {
   readonly next?: JobRecord | undefined;
   /** The run is over: its schedule may wait for that. */
   readonly endsRun?: boolean | undefined;
+  /** It ends a reservation that has expired, so the Job may have crashed that worker. */
+  readonly isAbandoned?: boolean | undefined;
   /** What the ledger keeps of a run that failed, or whose record is removed. */
   readonly final?: FinalResult | undefined;
 }

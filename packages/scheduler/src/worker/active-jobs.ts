@@ -15,13 +15,14 @@ import { recordAttempt } from "./pace.ts";
 import type { Queue } from "./queues.ts";
 import { giveBack, report, reportInExchange, reportLate } from "./report.ts";
 import type { Running, StartingJob, WorkerState } from "./state.ts";
+import { mayPassSlot, releaseSuccessors, takeSuccessor } from "./successors.ts";
 
 /** Starts the handler of a claimed Job, in a slot that it has occupied `since` a monotonic time. */
 export function startAttempt(
   worker: WorkerState,
   { record, spec }: StartingJob,
   { since: startedAt, isRecorded }: { readonly since: number; readonly isRecorded: boolean },
-): void {
+): Running {
   const attempt: Running = {
     record,
     ttlSeconds: spec.ttlSecondsAfterFinished,
@@ -36,6 +37,7 @@ export function startAttempt(
     cancelGrace: undefined,
     abandonFor: undefined,
     isInterrupted: false,
+    hasHandedOver: false,
     isReleased: false,
   };
   worker.running.add(attempt);
@@ -57,19 +59,43 @@ export function startAttempt(
       else reportLate(worker, attempt, ending).catch(() => undefined);
     },
   );
+  return attempt;
 }
 
-/** Frees the slot and stores the ending. */
+/** Ends the attempt. If successors are on their way, its slot waits for them. */
 function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
   attempt.ending = ending;
   clearTimers(attempt);
-  worker.busy -= 1;
-  queueOf(worker, attempt.record).running -= 1;
   const runMs = worker.clock.elapsed() - attempt.startedAt;
   recordAttempt(worker.pace, attempt.record, runMs);
   worker.runtime.recorder?.ended(attempt.record, runMs);
+  const { jobs, awaiting } = queueOf(worker, attempt.record).successors;
+  if (awaiting !== undefined && jobs.length === 0)
+    awaiting.push(() => vacate(worker, attempt, ending));
+  else vacate(worker, attempt, ending);
+}
+
+/** Frees the slot or hands it to a successor, and stores the ending. */
+function vacate(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
+  const queue = queueOf(worker, attempt.record);
+  queue.successors.slots = queue.running;
+  worker.busy -= 1;
+  queue.running -= 1;
+  const hasSuccessors = queue.successors.jobs.length > 0;
+  const mayPass = hasSuccessors && mayPassSlot(worker, attempt, ending);
+  if (hasSuccessors && !mayPass) releaseSuccessors(worker, queue);
+  const successor = mayPass ? takeSuccessor(worker, queue) : undefined;
+  attempt.hasHandedOver = successor !== undefined;
   if (isFirstSuccess(attempt, ending)) storeFirstSuccess(worker, attempt, ending);
   else void storeEnding(worker, attempt, ending);
+  if (successor !== undefined) {
+    const heir = startAttempt(worker, successor, {
+      since: worker.clock.elapsed(),
+      isRecorded: false,
+    });
+    heir.leaseEndsAt = Math.min(heir.leaseEndsAt, attempt.leaseEndsAt);
+    worker.heirs.push(heir);
+  }
   // The next attempt can start while this ending is stored.
   worker.onFreeSlot();
 }
@@ -96,7 +122,7 @@ function storeFirstSuccess(worker: WorkerState, attempt: Running, ending: Attemp
   const at = store.now();
   worker.write({
     write: firstSuccess(record, { at, keepSeconds: ttlSeconds, result: ending.result }),
-    endsAttempt: true,
+    kind: attempt.hasHandedOver ? "handover" : "end",
     settle(isStored) {
       if (!isStored) return void storeEnding(worker, attempt, ending, false);
       emit(firstSuccessEvent(record, at));

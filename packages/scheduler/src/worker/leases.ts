@@ -7,6 +7,7 @@ import type { JobRecord } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 import { abort, isSameAttempt } from "./active-jobs.ts";
 import { endOf, LOST } from "./execute.ts";
+import { releaseOf } from "./held-jobs.ts";
 import { givenBack } from "./report.ts";
 import type { Running, WorkerState } from "./state.ts";
 
@@ -159,7 +160,13 @@ export function reclaimer(worker: WorkerState): () => Promise<Instant | undefine
     if (wasDelayed) worker.outageAt = worker.clock.elapsed();
     hasWaited = wasDelayed && records.length > 0 && !hasWaited;
     if (hasWaited) return store.now() + leaseMs / 2;
-    const expired = await readJobs(runtime, records, givenBack);
+    // A reservation that holds its group's slot has no attempt to lose.
+    const releases = records.flatMap((record) =>
+      record.worker === undefined ? { ...releaseOf({ record }), isAbandoned: true } : [],
+    );
+    if (releases.length > 0) await store.saveJobs(releases);
+    const leased = records.filter((record) => record.worker !== undefined);
+    const expired = await readJobs(runtime, leased, givenBack);
     const at = store.now();
     await sendEvents(
       runtime,

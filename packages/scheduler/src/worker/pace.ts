@@ -6,6 +6,8 @@ const MAX_SHORT_MS = 250;
 const HORIZON_EXCHANGES = 2.5;
 const MIN_HORIZON_MS = 5;
 const MAX_HORIZON_MS = 250;
+/** A prefetched Job that waits this much longer than expected is released for other workers. */
+const HOLD_MS = 100;
 /** Attempts in a row that must have been short before anything is prefetched. */
 const MIN_STREAK = 20;
 export const MAX_PREFETCH = 1_000;
@@ -62,8 +64,11 @@ export function isShort(pace: Pace, work: string): boolean {
 }
 
 /** Within this time the worker expects to start all that it has prefetched. */
-export const horizonMs = ({ exchangeMs }: Pace): number =>
+const horizonMs = ({ exchangeMs }: Pace): number =>
   Math.min(Math.max(HORIZON_EXCHANGES * exchangeMs, MIN_HORIZON_MS), MAX_HORIZON_MS);
+
+/** How long a reserved Job may wait for its start. */
+export const waitLimitMs = (pace: Pace): number => horizonMs(pace) + pace.meanMs + HOLD_MS;
 
 /** How many Jobs to hold ready for this many slots. It at most doubles from claim to claim. */
 export function prefetchCount(pace: Pace, slots: number): number {

@@ -1,20 +1,19 @@
 import type { Instant } from "@mesh/input";
-import type { WorkSpec } from "../jobs/record.ts";
 import type { Cancel } from "../runtime/clock.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
-import type { JobRecord, JobWrite } from "../stores/records.ts";
+import type { JobRecord } from "../stores/records.ts";
 import { startAttempt } from "./active-jobs.ts";
-import { horizonMs, prefetchCount } from "./pace.ts";
+import { checkStart, claimedRecord, releaseOf, unrecordedStart } from "./held-jobs.ts";
+import { prefetchCount, waitLimitMs } from "./pace.ts";
 import type { Queue } from "./queues.ts";
-import { checkStart, startLeased } from "./start.ts";
-import type { StartingJob, WorkerState } from "./state.ts";
+import { startLeased } from "./start.ts";
+import type { WorkerState } from "./state.ts";
+import { releaseSuccessors } from "./successors.ts";
 
 // On a backlog of short Jobs a worker reserves some ahead of its free slots. A reserved Job stays
 // pending in the store, so one that never starts is charged nothing, even after a crash. Most run
 // and finish under their reservation, with one write for the whole attempt.
 
-/** A prefetched Job that waits this much longer than expected is released for other workers. */
-const HOLD_MS = 100;
 /** An attempt that runs this long is recorded as running. */
 const RECORD_MS = 50;
 /** Handlers that never wait for I/O yield to the event loop this often. */
@@ -33,6 +32,8 @@ export interface Prefetch {
   /** How many Jobs the worker should hold now. */
   target(): number;
   add(jobs: readonly ReservedJob[]): void;
+  /** From now on releases reserved Jobs that wait too long, and records long attempts. */
+  watch(): void;
   /** Starts Jobs in the free slots. */
   fillSlots(): void;
   /** Releases all Jobs, and resolves when every write is stored or has failed. */
@@ -73,9 +74,16 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   const watch = (): void => {
     const now = clock.elapsed();
     if (now > (batches[0]?.startBy ?? Infinity)) releaseAll();
+    const holding = [...worker.queues.all.values()].filter(({ successors }) => successors.jobs[0]);
+    for (const queue of holding) {
+      if (now <= (queue.successors.jobs[0]?.startBy ?? now)) continue;
+      releaseSuccessors(worker, queue);
+      pace.streak = 0;
+    }
     const unrecorded = [...worker.running].find((one) => !one.isRecorded && !one.ending);
     if (unrecorded && now - unrecorded.startedAt >= RECORD_MS) worker.renewSoon();
-    cancelWatch = size > 0 || unrecorded ? clock.after(RECORD_MS, watch) : undefined;
+    cancelWatch =
+      size + holding.length > 0 || unrecorded ? clock.after(RECORD_MS, watch) : undefined;
   };
   const startSlice = (now: number): number => {
     void clock.yield().then(() => {
@@ -113,41 +121,23 @@ export function createPrefetch(worker: WorkerState): Prefetch {
         ? prefetchCount(pace, worker.concurrency - countLongRunning(worker))
         : 0,
     add(jobs) {
-      if (jobs.length === 0) return;
-      const startBy = clock.elapsed() + horizonMs(pace) + pace.meanMs + HOLD_MS;
-      batches.push({ jobs, startBy, next: 0 });
+      const startBy = clock.elapsed() + waitLimitMs(pace);
+      if (jobs.length > 0) batches.push({ jobs, startBy, next: 0 });
       for (const job of jobs) count(job, 1);
-      if (worker.isStopped) releaseAll();
-      else cancelWatch ??= clock.after(RECORD_MS, watch);
+      if (worker.isStopped && size > 0) releaseAll();
+    },
+    watch() {
+      if (!worker.isStopped) cancelWatch ??= clock.after(RECORD_MS, watch);
     },
     fillSlots,
     async stop() {
       cancelWatch?.();
       worker.renewSoon();
       releaseAll();
+      for (const queue of worker.queues.all.values()) releaseSuccessors(worker, queue);
       await Promise.all(writes);
     },
   };
-}
-
-/**
- * The Job as if it were claimed, or undefined if its start must be stored first: where a lost
- * attempt has to be counted, or a schedule or a deadline depends on whether it runs.
- */
-function unrecordedStart(
-  worker: WorkerState,
-  { record: reserved, wasAbandoned }: ReservedJob,
-): StartingJob | undefined {
-  const { history, scheduleUid, wakeAt } = reserved;
-  if (wasAbandoned || (history ?? scheduleUid ?? wakeAt) !== undefined) return undefined;
-  const record = claimedRecord(worker, reserved, reserved.version);
-  try {
-    const spec = JSON.parse(record.spec) as WorkSpec;
-    return spec.countsLost || spec.failurePolicy ? undefined : { record, spec };
-  } catch {
-    // The recorded start reports why it cannot be read.
-    return undefined;
-  }
 }
 
 /** Keeps a slot for each Job while an exchange stores its start. */
@@ -164,32 +154,10 @@ async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[
     new Promise((resolve) => {
       const next = claimedRecord(worker, before, before.version + 1);
       const settle = (isStored: boolean): void => resolve(isStored ? [next] : []);
-      worker.write({ write: { before, next }, endsAttempt: false, settle });
+      worker.write({ write: { before, next }, kind: "other", settle });
     });
   const leased = await Promise.all(reserved.map(record));
   await startLeased(worker, leased.flat(), freeSlots, since).finally(freeSlots);
-}
-
-/** The first lease ends with the reservation. */
-function claimedRecord(
-  { id, runtime }: WorkerState,
-  reserved: JobRecord,
-  version: number,
-): JobRecord {
-  const claimedAt = runtime.store.now();
-  return {
-    ...reserved,
-    version,
-    status: "running",
-    worker: id,
-    claimedAt,
-    dueAt: reserved.reservedUntil,
-  };
-}
-
-/** The Job keeps its place in the queue. */
-function releaseOf({ record }: ReservedJob): JobWrite {
-  return { before: record, next: { ...record, version: record.version + 1 } };
 }
 
 /** Attempts are in the order of their start, so this reads only the old ones. */

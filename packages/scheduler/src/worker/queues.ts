@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { Clock } from "../runtime/clock.ts";
-import type { QueueReport, QueueState } from "../stores/exchange.ts";
+import type { QueueReport, QueueState, ReservedJob } from "../stores/exchange.ts";
 
 // An exchange asks only for the queues that may have a Job to start. A queue becomes due by a
 // notification, by the end of one of its attempts, or at the time that its last report gave. A
@@ -14,6 +14,7 @@ export interface Queue {
   running: number;
   /** Its prefetched Jobs that have not started. */
   reserved: number;
+  readonly successors: Successors;
   /** The exchanges under way that ask for it. */
   asked: number;
   /** When a wake-up or a poll makes it due. With a backlog it is always due. */
@@ -26,6 +27,23 @@ export interface Queue {
   fullClaims: number;
   /** Claims in a row that took nothing although a Job was due. */
   lockedClaims: number;
+}
+
+/** The reserved Jobs that can only start in a slot that the queue already has. */
+export interface Successors {
+  /** Each with the cursor from which a claim finds it again. */
+  readonly jobs: {
+    readonly job: ReservedJob;
+    readonly startBy: number;
+    readonly cursor: unknown;
+  }[];
+  /** The cursor of the last request for more. */
+  cursor: unknown;
+  /** While that request is under way: the ended attempts whose slots wait for it. */
+  awaiting: (() => void)[] | undefined;
+  /** The attempts that the queue ran when one last ended. */
+  slots: number;
+  restsUntil: number;
 }
 
 export interface Queues {
@@ -59,6 +77,7 @@ export function newQueues(names: readonly string[], clock: Clock): Queues {
     name,
     running: 0,
     reserved: 0,
+    successors: { jobs: [], cursor: undefined, awaiting: undefined, slots: 0, restsUntil: 0 },
     asked: 0,
     dueAt: -Infinity,
     report: undefined,
@@ -132,7 +151,10 @@ export function endClaim(
   const inTurn = [...outcomes].sort((a, b) => a.count - b.count);
   for (const { report, count } of inTurn) {
     const queue = all.get(report.name) as Queue;
-    queue.report = report;
+    // A queue that the claim did not reach is as it was.
+    const isUnread =
+      report.state === "skipped" && queue.report !== undefined && report.prefetch === "any";
+    queue.report = isUnread ? queue.report : report;
     queue.cursor = report.cursor;
     if (count > 0 && all.delete(queue.name)) all.set(queue.name, queue);
   }

@@ -8,7 +8,8 @@ import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
 import { endOf, runHandler } from "./execute.ts";
 import type { Handler } from "./handler.ts";
-import { checkStart, expiryOfClaim } from "./start.ts";
+import { checkStart } from "./held-jobs.ts";
+import { expiryOfClaim } from "./start.ts";
 
 const LEASE_MS = 3_600_000;
 

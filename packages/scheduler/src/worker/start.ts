@@ -1,5 +1,4 @@
 import type { Instant } from "@mesh/input";
-import { deadlineOf, decideStart } from "@mesh/jobs";
 import { readJobs } from "../jobs/maintenance.ts";
 import { readJob } from "../jobs/record.ts";
 import type { Sending } from "../jobs/transitions.ts";
@@ -7,18 +6,9 @@ import { sendEvents } from "../jobs/transitions.ts";
 import type { JobRecord } from "../stores/records.ts";
 import { startAttempt } from "./active-jobs.ts";
 import { deferSuspects } from "./crash-isolation.ts";
+import { checkStart } from "./held-jobs.ts";
 import { giveBack, givenBack } from "./report.ts";
-import type { StartingJob, WorkerState } from "./state.ts";
-
-/** The one check before a handler is called, whichever way its Job arrived. */
-export function checkStart(
-  { record, spec }: StartingJob,
-  leaseMs: number,
-  now: Instant,
-): ReturnType<typeof decideStart> {
-  const deadlineAt = spec.activeDeadlineSeconds && deadlineOf(readJob(record).job);
-  return decideStart({ deadlineAt, heldUntil: record.dueAt as Instant, leaseMs, now });
-}
+import type { WorkerState } from "./state.ts";
 
 /** The event that fails a claimed Job at its deadline. The claim does not count as an attempt. */
 export function expiryOfClaim(record: JobRecord, at: Instant): Sending {

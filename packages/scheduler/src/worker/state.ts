@@ -7,7 +7,7 @@ import type { Runtime } from "../runtime/context.ts";
 import type { JobRecord, JobWrite } from "../stores/records.ts";
 import type { Handler } from "./handler.ts";
 import type { Pace } from "./pace.ts";
-import type { Queues } from "./queues.ts";
+import type { Queue, Queues } from "./queues.ts";
 
 export interface WorkerOptions {
   /** The name under which this process claims. */
@@ -37,7 +37,8 @@ export interface StartingJob {
 /** A write that waits for the next exchange. */
 export interface PendingWrite {
   readonly write: JobWrite;
-  readonly endsAttempt: boolean;
+  /** `handover` is an end whose slot a successor has taken. */
+  readonly kind: "end" | "handover" | "other";
   /** Gets false after a conflict or an error. */
   readonly settle: (isStored: boolean) => void;
 }
@@ -63,6 +64,8 @@ export interface Running {
   abandonFor: "cancelled" | "deadline" | "takenOver" | undefined;
   /** The lease was lost or the process stops, so a failure of the handler does not count. */
   isInterrupted: boolean;
+  /** A successor runs under its lease. */
+  hasHandedOver: boolean;
   /** The stopping process has released the Job: the handler's result no longer counts. */
   isReleased: boolean;
 }
@@ -88,12 +91,18 @@ export interface WorkerState extends WorkerOptions {
   /** When the store or the event loop was last unavailable for long enough to endanger leases. */
   outageAt: number;
   readonly renewSoon: () => void;
+  /** Resolves when the leases are renewed. Concurrent calls share a statement. */
+  readonly renew: () => Promise<unknown>;
   concurrency: number;
   prefetches: boolean;
   /** Slots in use, including those reserved for a claim in progress. */
   busy: number;
   /** Free slots that prefetched Jobs leave to queues that need leases. */
   withheld: number;
+  /** The due queues that wait for a slot. */
+  contenders: readonly Queue[];
+  /** Successors that have started, and get their leases with the next exchange. */
+  readonly heirs: Running[];
   /** `start()` waits for the worker to be listed, and no handler may run before that. */
   isListed: boolean;
   isStopped: boolean;

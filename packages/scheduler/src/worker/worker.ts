@@ -69,8 +69,11 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     pace: newPace(),
     outageAt: -Infinity,
     renewSoon: () => renewals.wake(),
+    renew: batched<void, void>((calls) => renewLeases(worker).then(() => calls)),
     busy: 0,
     withheld: 0,
+    contenders: [],
+    heirs: [],
     isListed: false,
     isStopped: false,
     progressAt: clock.elapsed(),
@@ -140,7 +143,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       worker.isStopped = true;
       const idle = Promise.all([
         prefetch.stop(),
-        exchanger.stop().then(prefetch.stop),
+        exchanger.stop().then(prefetch.stop).then(exchanger.stop),
         ...watchers.map((watcher) => watcher.stop()),
       ]);
       if (drainMs > 0) await waitAtMost(Promise.race([allStored(worker), aborted]), drainMs, clock);

@@ -40,6 +40,8 @@ export interface ClaimState extends Omit<Position, "full_under"> {
   readonly next_at: Instant | null;
   readonly limits: string | null;
   readonly has_debounce: boolean;
+  readonly may_prefetch: boolean;
+  readonly may_succeed: boolean;
   readonly global_room: number | null;
   readonly was_counted: boolean;
   readonly timer_at: Instant | null;
@@ -65,18 +67,14 @@ const MAX_REWIND_DELAY_MS = 10_000;
 /** What a claim takes when it meets no dead row. */
 const BASE_MS = { claim: 1, queue: 0.03, job: 0.005 };
 
-/** The position for a claim at `now`. `endsLeases` if the same exchange ends some of the queue. */
-export function positionAt(
-  cursor: Cursor | undefined,
-  now: Instant,
-  endsLeases: boolean,
-): Position {
+/** The position for a claim at `now`. `knowsRoom` if its exchange frees the only free slots. */
+export function positionAt(cursor: Cursor | undefined, now: Instant, knowsRoom: boolean): Position {
   if (cursor === undefined) return rewound({ levels: {}, turns_from: 0 });
   const { position, hasBacklog, rewoundAt, full } = cursor;
   const rewindDelayMs = rewindDelayOf(cursor);
   const isSlow = rewindDelayMs > RECHECK_MS;
   const waitMs = Math.max(rewindDelayMs, hasBacklog ? RECHECK_MS : 0);
-  const isFull = endsLeases && full !== undefined && isWithin(now, full.countedAt, waitMs);
+  const isFull = knowsRoom && full !== undefined && isWithin(now, full.countedAt, waitMs);
   const full_under = isFull ? full.limits : undefined;
   if (!isWithin(now, rewoundAt, waitMs)) {
     // A priority that is known and empty is cheaper to skip than one that is unknown.
@@ -129,9 +127,15 @@ export function readReport(report: Report, queue: ClaimState, claim: Claim): Que
     state,
     nextAt: mayHaveMissed ? Math.min(nextAt, rewindAt) : nextAt,
     isLimited: limits !== null || queue.has_debounce,
+    prefetch: prefetchOf(queue),
     hasProcessLimit: limits?.includes('"perProcess"') ?? false,
     cursor,
   };
+}
+
+function prefetchOf(queue: ClaimState): QueueReport["prefetch"] {
+  if (queue.may_prefetch) return "any";
+  return queue.may_succeed && (queue.global_room ?? 0) >= 0 ? "successors" : "none";
 }
 
 const rewindDelayOf = ({ rewindCostsMs }: Cursor): number =>

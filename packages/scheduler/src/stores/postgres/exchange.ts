@@ -4,6 +4,7 @@ import {
   type Exchange,
   type ExchangeRequest,
   type ExchangeResult,
+  type QueueRequest,
   type ReservedJob,
   storedFlags,
 } from "../exchange.ts";
@@ -12,7 +13,7 @@ import type { Row } from "../sql/builder.ts";
 import type { Database, Statement } from "../sql/database.ts";
 import { takenJob } from "../sql/job-rows.ts";
 import { jobStatements } from "../sql/job-statements.ts";
-import { byKey, writeRows } from "../sql/jobs.ts";
+import { byKey, updateRows, writeRows } from "../sql/jobs.ts";
 import { completedOf, completeStatement, isUsualSuccess } from "./batch-writes.ts";
 import type { Calls } from "./calls.ts";
 import { type Cursor, positionAt, type Report, readReport, START } from "./cursors.ts";
@@ -32,29 +33,32 @@ interface ExchangeOptions {
 
 /** Sends the results and the call of the function `claim` together, as one transaction. */
 export function postgresExchange(database: Database, options: ExchangeOptions): Exchange {
-  const { update } = jobStatements(database);
+  const { update, leaseStarted } = jobStatements(database);
   const claimText = `select * from ${database.table("claim")}($1) ${INDEX_ORDER}`;
 
   async function send(session: Session, request: ExchangeRequest): Promise<ExchangeResult> {
-    const { writes, worker } = request;
+    const { writes, worker, started = [] } = request;
+    const now = database.now();
     const successes: JobRecord[] = [];
     const others: JobWrite[] = [];
     for (const write of writes) {
       if (isUsualSuccess(write.next as JobRecord, worker)) successes.push(write.next as JobRecord);
       else others.push(write);
     }
-    const claim =
-      request.queues.length > 0 ? newClaim(request, database.now(), options) : undefined;
+    const claim = request.queues.length > 0 ? newClaim(request, now, options) : undefined;
     const statements: readonly (Statement | undefined)[] = [
       successes.length > 0 ? completeStatement(database, successes.sort(byKey)) : undefined,
       others.length > 0 ? [update, [writeRows(others)]] : undefined,
+      started.length > 0
+        ? [leaseStarted, [updateRows([...started]), now + request.leaseMs]]
+        : undefined,
       claim && [claimText, [claim.argument]],
     ];
     const results = await session.runAll(
       statements.filter((statement) => statement !== undefined),
       writes.length > 0 ? RESULT_LOCK_MS : undefined,
     );
-    const [completed = [], updated = [], claimed = []] = statements.map(
+    const [completed = [], updated = [], renewed = [], claimed = []] = statements.map(
       (statement) => statement && results.shift(),
     );
     const done = new Set(completedOf(successes, completed));
@@ -64,7 +68,11 @@ export function postgresExchange(database: Database, options: ExchangeOptions): 
         ? done.has(next as JobRecord)
         : isUpdated.next().value === true,
     );
-    return { stored, ...(claim?.read(claimed) ?? { jobs: [], queues: [] }) };
+    const leased = storedFlags(
+      started.map((before) => ({ before })),
+      renewed,
+    );
+    return { stored, leased, ...(claim?.read(claimed) ?? { jobs: [], queues: [] }) };
   }
 
   return (request) =>
@@ -73,7 +81,7 @@ export function postgresExchange(database: Database, options: ExchangeOptions): 
         if (sqlStateOf(error) !== LOCK_TIMEOUT || request.writes.length === 0) throw error;
         const stored = request.writes.map(() => false);
         if (request.queues.length === 0) return { stored, jobs: [], queues: [] };
-        return { ...(await send(session, { ...request, writes: [] })), stored };
+        return { ...(await send(session, { ...request, writes: [], started: [] })), stored };
       }),
     );
 }
@@ -82,9 +90,17 @@ export function postgresExchange(database: Database, options: ExchangeOptions): 
 function newClaim(request: ExchangeRequest, now: Instant, options: ExchangeOptions) {
   const { worker, queues } = request;
   const heldUntil = now + request.leaseMs;
-  const ended = groupBy(request.writes.filter(endsLease), ({ before }) => before.work);
+  const passedOn = new Set(request.passedOn);
+  const ends = groupBy(request.writes.filter(endsAttempt), ({ before }) => before.work);
+  const freedBy = (name: string): readonly JobRecord[] =>
+    (ends.get(name) ?? []).flatMap((write) => (passedOn.has(write) ? [] : write.before));
+  // An attempt that started under a reservation may never have had a lease.
+  const knowsRoom = ({ name, cursor }: QueueRequest): boolean =>
+    (cursor as Cursor | undefined)?.full !== undefined &&
+    ends.has(name) &&
+    freedBy(name).every(({ reservedUntil }) => reservedUntil === undefined);
   const cursors = queues.map(({ cursor }) => cursor as Cursor | undefined);
-  const positions = queues.map(({ name }, i) => positionAt(cursors[i], now, ended.has(name)));
+  const positions = queues.map((queue, i) => positionAt(cursors[i], now, knowsRoom(queue)));
   const argument = JSON.stringify({
     worker,
     now,
@@ -95,13 +111,14 @@ function newClaim(request: ExchangeRequest, now: Instant, options: ExchangeOptio
     lock_prefix: options.lockPrefix,
     starts_at_once: request.startsAtOnce === true,
     is_clock_real: options.isClockReal,
-    queues: queues.map(({ name, running, mayReserve }, i) => ({
+    queues: queues.map(({ name, running, mayReserve, mayLease = true, successors = 0 }, i) => ({
       name,
       running_here: running,
       may_reserve: mayReserve,
+      may_lease: mayLease,
+      successors,
       ended:
-        positions[i]?.full_under &&
-        ended.get(name)?.map(({ before: { namespace, id } }) => ({ namespace, id })),
+        positions[i]?.full_under && freedBy(name).map(({ namespace, id }) => ({ namespace, id })),
       ...positions[i],
     })),
   });
@@ -133,9 +150,7 @@ function newClaim(request: ExchangeRequest, now: Instant, options: ExchangeOptio
 
 type Hold = Parameters<typeof takenJob>[1];
 
-/** An attempt that started under a reservation may never have had a lease. */
-const endsLease = ({ before }: JobWrite): boolean =>
-  before.worker !== undefined && before.reservedUntil === undefined;
+const endsAttempt = ({ before }: JobWrite): boolean => before.worker !== undefined;
 
 /** Gives a turn to each of $3 groups after the handler $1 and group $2, and returns them. */
 export function wakeGroupsStatement({ table }: Database): string {

@@ -32,7 +32,10 @@ export function jobOf(row: Row): JobRecord {
     status: row.status,
     spec: row.spec,
     createdAt: row.created_at,
-    dueAt: remote ?? row.lease_expires_at ?? row.due_at ?? undefined,
+    dueAt:
+      remote ??
+      (row.worker === null ? row.due_at : (row.lease_expires_at ?? row.due_at)) ??
+      undefined,
     wakeAt: row.wake_at ?? undefined,
     worker: row.worker ?? undefined,
     claimedAt: row.claimed_at ?? undefined,
@@ -100,7 +103,11 @@ export const JOB_UPDATE: Columns = [
 ];
 
 /** The same, and the worker that the writer believes to hold the Job. */
-export const JOB_WRITE: Columns = [...JOB_UPDATE, ["holder", "holder", "text"]];
+export const JOB_WRITE: Columns = [
+  ...JOB_UPDATE,
+  ["holder", "holder", "text"],
+  ["isAbandoned", "was_abandoned", "boolean"],
+];
 
 /** The fields of `insertOf`. */
 export const JOB_INSERT: Columns = [

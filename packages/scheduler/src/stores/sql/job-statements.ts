@@ -51,6 +51,20 @@ export function jobStatements(dialect: Dialect) {
     ? `(select true from ${jobs} l where l.namespace = i."namespace" and l.id = i."id"
         for no key update skip locked)`
     : "true";
+  const lease = (condition: string): string => `update ${jobs}
+      set lease_expires_at = $2,
+        due_at = null,
+        reserved_until = null,
+        status = i."status",
+        worker = i."worker",
+        claimed_at = i."claimedAt"
+      from ${rows(JOB_UPDATE)} i
+      where ${job}.namespace = i."namespace" and ${job}.id = i."id"
+        and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version"
+        and coalesce(${job}.lease_expires_at, ${job}.reserved_until) is not null
+        and coalesce(${job}.worker = i."worker", true)
+        and ${condition}
+      returning ${job}.namespace, ${job}.id`;
   return {
     data: jobDataStatements(dialect),
 
@@ -70,7 +84,8 @@ export function jobStatements(dialect: Dialect) {
         lease_expires_at = i."leaseExpiresAt",
         remote_state = i."remoteState",
         reserved_until = null,
-        lane = case lane when 'sorted' then 'delayed' else lane end,
+        was_abandoned = coalesce(i."isAbandoned", was_abandoned),
+        lane = case when lane <> 'sorted' or due_at = i."dueAt" then lane else 'delayed' end,
         wake_at = i."wakeAt",
         worker = i."worker",
         claimed_at = i."claimedAt",
@@ -89,20 +104,10 @@ export function jobStatements(dialect: Dialect) {
       returning ${job}.namespace, ${job}.id`,
 
     /** $2 is the end of the lease. Also records an attempt that started under a reservation. */
-    renewLeases: `update ${jobs}
-      set lease_expires_at = $2,
-        due_at = null,
-        reserved_until = null,
-        status = i."status",
-        worker = i."worker",
-        claimed_at = i."claimedAt"
-      from ${rows(JOB_UPDATE)} i
-      where ${job}.namespace = i."namespace" and ${job}.id = i."id"
-        and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version"
-        and coalesce(${job}.lease_expires_at, ${job}.reserved_until) is not null
-        and coalesce(${job}.worker = i."worker", true)
-        and ${isUnlocked}
-      returning ${job}.namespace, ${job}.id`,
+    renewLeases: lease(isUnlocked),
+
+    /** The same for successors, which must not be skipped. */
+    leaseStarted: lease("true"),
 
     /** $1 is the handlers as a JSON array, $2 is now, $3 the limit. $4 is true for all handlers. */
     expiredLeases: `select ${JOB_COLUMNS}

@@ -229,15 +229,15 @@ export async function writeJobs(
 }
 
 /** Sorts `jobs` by key: rows are locked in that order, which prevents deadlocks. */
-function updateRows(jobs: JobRecord[]): Rows {
+export function updateRows(jobs: JobRecord[]): Rows {
   return { columns: JOB_UPDATE, items: jobs.sort(byKey).map(updateOf) };
 }
 
 /** The parameter of the statement `update`, sorted like `updateRows`. */
 export function writeRows(writes: readonly JobWrite[]): Rows {
   const sorted = [...writes].sort((a, b) => byKey(a.before, b.before));
-  const items = sorted.map(({ before, next }) =>
-    Object.assign(updateOf(next as JobRecord), { holder: before.worker }),
+  const items = sorted.map(({ before, next, isAbandoned }) =>
+    Object.assign(updateOf(next as JobRecord), { holder: before.worker, isAbandoned }),
   );
   return { columns: JOB_WRITE, items };
 }

@@ -15,6 +15,7 @@ export const CLAIM_FUNCTIONS = [
   "claim_queue",
   "await_queue",
   "pick_groups",
+  "pick_successors",
   "pick_ungrouped",
 ];
 
@@ -24,6 +25,7 @@ export const claimFunctions = (schema: string): readonly string[] => [
   pickGroups(schema),
   awaitQueue(schema),
   claimQueue(schema),
+  pickSuccessors(schema),
   claim(schema),
 ];
 
@@ -64,6 +66,8 @@ const types = (schema: string): readonly string[] => [
     name text,
     running_here int,
     may_reserve boolean,
+    may_lease boolean,
+    successors int,
     -- The leases that this transaction ended, and the limits under which the queue was last full.
     ended jsonb,
     full_under text,
@@ -78,6 +82,8 @@ const types = (schema: string): readonly string[] => [
     leases_from bigint,
     -- What the inspection found.
     limits text,
+    may_prefetch boolean,
+    may_succeed boolean,
     has_debounce boolean,
     has_sorted boolean,
     has_ungrouped boolean,
@@ -105,6 +111,10 @@ const types = (schema: string): readonly string[] => [
     blocked_until bigint)`,
 ];
 
+/** With the pages of `pick_groups`, this bounds the blocked groups that one claim passes. */
+const MAX_ROUNDS = 8;
+const IS_OPEN = "queue.may_lease and queue.state in ('skipped', 'backlog', 'locked')";
+
 const claim = (schema: string): string => `create function ${schema}.claim(request jsonb)
   returns table (
     namespace text, id text, version int, work text, spec text, run text, history text,
@@ -121,6 +131,8 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
     room int[] := array[r.slots, r.ahead];
     contenders int[];
     kind int;
+    is_last boolean;
+    limited text[];
     leased tid[];
     reserved tid[];
     inspect_ms float8;
@@ -130,34 +142,45 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
     queues := array(${inspect(schema)});
     inspect_ms := extract(epoch from clock_timestamp() - began) * 1000;
 
-    for round in 1..8 loop
+    for round in 1..${MAX_ROUNDS + 1} loop
       contenders := array[0, 0];
       foreach queue in array queues loop
-        continue when queue.state not in ('skipped', 'backlog', 'locked');
+        continue when not (${IS_OPEN});
         kind := 1 + queue.may_reserve::int;
         contenders[kind] := contenders[kind] + (room[kind] > 0)::int;
       end loop;
-      exit when contenders = array[0, 0];
+      is_last := contenders = array[0, 0] or round > ${MAX_ROUNDS};
 
       leased := '{}';
       reserved := '{}';
       for i in 1..cardinality(queues) loop
         queue := queues[i];
-        kind := 1 + queue.may_reserve::int;
-        continue when queue.state not in ('skipped', 'backlog', 'locked') or room[kind] = 0;
-        -- Waiting for a lock delays no other queue while nothing has been taken.
-        queue := ${schema}.claim_queue(queue, r, (room[kind] - 1) / contenders[kind] + 1,
-          round = 2 and room = array[r.slots, r.ahead]);
-        contenders[kind] := contenders[kind] - 1;
-        room[kind] := room[kind] - cardinality(queue.picked);
-        if queue.may_reserve then
+        if is_last then
+          continue when queue.may_prefetch or not queue.may_succeed;
+          queue := ${schema}.pick_successors(queue, r);
           reserved := reserved || queue.picked;
         else
-          leased := leased || queue.picked;
+          kind := 1 + queue.may_reserve::int;
+          continue when not (${IS_OPEN}) or room[kind] = 0;
+          -- Waiting for a lock delays no other queue while nothing has been taken.
+          queue := ${schema}.claim_queue(queue, r, (room[kind] - 1) / contenders[kind] + 1,
+            round = 2 and room = array[r.slots, r.ahead]);
+          contenders[kind] := contenders[kind] - 1;
+          room[kind] := room[kind] - cardinality(queue.picked);
+          if queue.may_reserve then
+            reserved := reserved || queue.picked;
+          else
+            leased := leased || queue.picked;
+          end if;
+          if queue.may_reserve and queue.limits is not null then
+            limited := limited || queue.name;
+          end if;
+          -- Two tries are enough, and the caller comes back.
+          if queue.state = 'locked' and round > 1 then
+            queue.state := 'busy';
+          end if;
         end if;
         queue.picked := null;
-        -- Two tries are enough, and the caller comes back.
-        queue.state := case when queue.state = 'locked' and round > 1 then 'busy' else queue.state end;
         queues[i] := queue;
       end loop;
 
@@ -176,11 +199,13 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
           returning namespace, id, version, work, spec, run, history, schedule_uid, created_at,
             wake_at, null::bigint, null::boolean, nullif(group_key, '') collate "default", null::text;
       end if;
-      -- This changes no indexed column, so PostgreSQL updates each row within its page.
+      -- Under a limit per group, a reservation counts like a lease. Otherwise this changes no
+      -- indexed column, so PostgreSQL updates each row within its page.
       if reserved <> '{}' then
         return query update ${schema}.jobs j
           set version = version + 1,
             reserved_until = r.held_until,
+            lease_expires_at = case when work = any(limited) then r.held_until end,
             was_abandoned = was_abandoned or reserved_until is not null
           from unnest(reserved) as picked (address)
           where j.ctid = picked.address
@@ -188,6 +213,7 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
             wake_at, due_at, nullif(was_abandoned, false), nullif(group_key, '') collate "default",
             null::text;
       end if;
+      exit when is_last;
     end loop;
 
     foreach queue in array queues loop
@@ -202,13 +228,14 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
 
 /** Finds what is due in each queue without taking a lock. An idle or paused queue ends here. */
 const inspect = (schema: string): string => `select row(
-      q.name, q.running_here, q.may_reserve and limits is null and not has_debounce,
+      q.name, q.running_here, q.may_reserve and allowed.may_prefetch, q.may_lease, q.successors,
       q.ended, q.full_under, q.is_rewind,
       case when sorted.found then q.due_at else least(fifo.due_at, r.now) end,
       case when sorted.found then q.seq when fifo.due_at <= r.now then fifo.seq else 0 end,
       q.levels, case when sorted.found then q.scanned_rank else ${LAST_RANK} end,
       q.since, least(turn.xid, oldest.xid), q.leases_from,
-      limits, has_debounce, sorted.found, due.has_ungrouped, turn.xid is not null, timer_at,
+      limits, allowed.may_prefetch, allowed.may_succeed,
+      has_debounce, sorted.found, due.has_ungrouped, turn.xid is not null, timer_at,
       coalesce(fifo.due_at, r.now), coalesce(fifo.seq, 0),
       case
         when paused_until is not null then 'paused'
@@ -217,8 +244,8 @@ const inspect = (schema: string): string => `select row(
       paused_until, null, false, 0, 0, null)::${schema}.claim_state
     from (select pg_snapshot_xmin(pg_current_snapshot())::text::bigint as xid) oldest
     cross join (
-      select name, running_here, may_reserve, ended, full_under, is_rewind, due_at, seq, levels,
-        scanned_rank, since, turns_from, leases_from
+      select name, running_here, may_reserve, may_lease, successors, ended, full_under, is_rewind,
+        due_at, seq, levels, scanned_rank, since, turns_from, leases_from
       from jsonb_populate_recordset(null::${schema}.claim_state, request -> 'queues')) q
     cross join lateral (select
       (select limits from ${schema}.handlers where work = q.name) as limits,
@@ -248,7 +275,12 @@ const inspect = (schema: string): string => `select row(
         and xid >= case when q.turns_from <= oldest.xid then q.turns_from else 0 end
       order by xid, seq limit 1) turn on true
     cross join lateral (select
-      sorted.found or coalesce(fifo.due_at <= r.now, false) as has_ungrouped) due`;
+      sorted.found or coalesce(fifo.due_at <= r.now, false) as has_ungrouped) due
+    cross join lateral (select
+      not has_debounce and coalesce(limits !~ '"(global|perProcess|rateLimit)"', true)
+        as may_prefetch,
+      not has_debounce and paused_until is null and limits !~ '"(perGroup|ordered|rateLimit)"'
+        as may_succeed) allowed`;
 
 /** When the next delayed Job or timed turn of the queue `q` is due. */
 const nextTimer = (schema: string): string => `least(
@@ -313,7 +345,8 @@ const claimQueue = (schema: string): string => `create function ${schema}.claim_
     expiry bigint;
   begin
     q.picked := '{}';
-    if must_count or window_ms is not null or q.has_debounce or q.has_turns or q.timer_at <= r.now
+    if quota > 0 and (
+      must_count or window_ms is not null or q.has_debounce or q.has_turns or q.timer_at <= r.now)
     then
       lock_key := hashtextextended(r.lock_prefix || q.name, 0);
       if not (pg_try_advisory_xact_lock(lock_key) or may_wait and ${schema}.await_queue(lock_key))
@@ -322,7 +355,8 @@ const claimQueue = (schema: string): string => `create function ${schema}.claim_
         return;
       end if;
       -- Limits change under this lock, so the inspection may have read the previous ones.
-      if q.limits is distinct from (select h.limits from ${schema}.handlers h where work = q.name)
+      if q.limits is not null
+        and q.limits is distinct from (select h.limits from ${schema}.handlers h where work = q.name)
       then
         q.state := 'busy';
         return;
@@ -410,6 +444,38 @@ const claimQueue = (schema: string): string => `create function ${schema}.claim_
     else
       q.state := 'drained';
     end if;
+  end $$`;
+
+/**
+ * Picks Jobs that will start only in slots that the queue already has, so no limit applies to them.
+ * A queue that got no lease first learns whether it is within its limits.
+ */
+const pickSuccessors = (schema: string): string => `create function ${schema}.pick_successors(
+    inout q ${schema}.claim_state, r ${schema}.claim_request)
+  language plpgsql as $$
+  declare
+    limited ${schema}.claim_state;
+  begin
+    if q.state = 'skipped' then
+      q := ${schema}.claim_queue(q, r, 0, false);
+    end if;
+    q.picked := '{}';
+    if (q.limits::jsonb #> '{concurrency,perProcess}')::int < q.running_here then
+      q.may_succeed := false;
+    end if;
+    if q.successors = 0 or q.state not in ('full', 'backlog') or q.global_room < 0
+      or not q.may_succeed then
+      return;
+    end if;
+    limited := q;
+    q.limits := null;
+    q.global_room := null;
+    q.may_reserve := true;
+    q.state := 'skipped';
+    q := ${schema}.claim_queue(q, r, q.successors, false);
+    q.limits := limited.limits;
+    q.global_room := limited.global_room;
+    q.state := limited.state;
   end $$`;
 
 /** Starts that expire later were counted by a clock that was ahead. */

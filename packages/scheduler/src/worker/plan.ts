@@ -1,0 +1,150 @@
+import { ownExchange } from "../stores/claims.ts";
+import { isShort } from "./pace.ts";
+import type { Prefetch } from "./prefetch.ts";
+import { dueQueues, type Queue } from "./queues.ts";
+import type { PendingWrite, WorkerState } from "./state.ts";
+import { missingSuccessors, releaseSuccessors } from "./successors.ts";
+
+// What the next exchange asks for. A due queue gets Jobs in one of three ways:
+//
+// - Leases, for free slots. The slot is empty until the exchange returns.
+// - Reservations, for a backlog of short Jobs that any slot may start; see `prefetch.ts`.
+// - Successors, for the slots that a queue with a global limit already has; see `successors.ts`.
+//
+// A queue's Jobs start in order, so it gets no lease while it has reserved Jobs, and only one of
+// the exchanges under way reserves.
+
+/** Exchanges under way at once, on a database that can run several. */
+const MAX_IN_FLIGHT = 3;
+const MAX_WRITES = 1_000;
+/** Claims pause while this many results wait to be stored. */
+export const MAX_UNSTORED = 1_000;
+/** After this many full claims, a queue that needs leases ends prefetch, to get its turns. */
+const BACKLOG_CLAIMS = 3;
+/** Results that free no slot join an exchange under way only in such numbers, or this long after. */
+const LONE_RESULTS = { count: 100, delayMs: 10 };
+
+export interface Ask {
+  readonly queue: Queue;
+  readonly mayLease: boolean;
+  readonly mayReserve: boolean;
+  readonly successors: number;
+}
+
+export interface Plan {
+  readonly writes: readonly PendingWrite[];
+  readonly asks: readonly Ask[];
+  readonly slots: number;
+  readonly ahead: number;
+  readonly plannedAt: number;
+}
+
+export interface Situation {
+  readonly prefetch: Prefetch;
+  /** The plan takes its writes from this list. */
+  readonly pending: PendingWrite[];
+  readonly inFlight: readonly Plan[];
+  /** False while claims rest after a failure. */
+  readonly mayClaim: boolean;
+  readonly now: number;
+}
+
+/** The next exchange, if there is something to send and another may be under way. */
+export function nextPlan(worker: WorkerState, situation: Situation): Plan | undefined {
+  const { pending, inFlight, now } = situation;
+  const maxInFlight = worker.runtime.store.writers > 1 ? MAX_IN_FLIGHT : 1;
+  if (inFlight.length >= maxInFlight) return undefined;
+  const due = mayClaim(worker, situation) ? dueQueues(worker.queues, now) : [];
+  const claim = planClaim(worker, situation, due);
+  const sinceLastMs = now - (inFlight.at(-1)?.plannedAt ?? -Infinity);
+  // The last connection is for an exchange that claims.
+  const maySendAlone =
+    pending.length > 0 &&
+    inFlight.length < Math.max(1, maxInFlight - 1) &&
+    (pending.length >= LONE_RESULTS.count || sinceLastMs >= LONE_RESULTS.delayMs);
+  if (claim.asks.length === 0 && !maySendAlone) return undefined;
+  return { ...claim, writes: pending.splice(0, MAX_WRITES), plannedAt: now };
+}
+
+function mayClaim(worker: WorkerState, situation: Situation): boolean {
+  // The methods of a caller's own store claim for all queues, so two calls could exceed a limit.
+  const isSerial = ownExchange(worker.runtime.store) === undefined;
+  return (
+    situation.mayClaim &&
+    worker.isListed &&
+    !worker.isStopped &&
+    worker.running.size - worker.busy < MAX_UNSTORED &&
+    !(isSerial && situation.inFlight.some(({ asks }) => asks.length > 0))
+  );
+}
+
+/** Also tells the worker which queues wait for a slot. */
+function planClaim(
+  worker: WorkerState,
+  situation: Situation,
+  due: readonly Queue[],
+): Pick<Plan, "asks" | "slots" | "ahead"> {
+  const { prefetch, inFlight, now } = situation;
+  const reserving = new Set(
+    inFlight.flatMap(({ asks }) => asks.filter(reserves).map(({ queue }) => queue)),
+  );
+  const free = freeSlots(worker, situation);
+  const target = due.length > 0 && !isPrefetchContested(worker) ? prefetch.target() : 0;
+  const isPrefetched = (queue: Queue): boolean =>
+    target > 0 && queue.fullClaims + queue.reserved > 0 && !needsLeases(worker, queue);
+  const open = due.filter((queue) => !reserving.has(queue));
+  const leasing = open.filter((queue) => !isPrefetched(queue) && queue.reserved === 0);
+  // A queue that was full needs no slot to learn whether it still is.
+  const contenders = leasing.filter((queue) => !isProbed(queue));
+  worker.contenders = contenders.filter(({ fullClaims }) => free === 0 || fullClaims > 0);
+
+  const asks: Ask[] = [];
+  for (const queue of leasing) {
+    if (free > 0 && queue.report?.state === "backlog") releaseSuccessors(worker, queue);
+    const wanted = missingSuccessors(worker, queue, now);
+    const mayLease = free > 0 && queue.successors.jobs.length === 0;
+    const successors = reserving.size === 0 ? wanted : 0;
+    const isWorthAsking =
+      wanted > 0
+        ? queue.asked === 0 && (successors > 0 || (mayLease && queue.running === 0))
+        : mayLease || (isProbed(queue) && queue.asked === 0 && reserving.size === 0);
+    if (isWorthAsking) asks.push({ queue, mayLease, mayReserve: false, successors });
+  }
+  const slots = asks.some(({ mayLease }) => mayLease) ? free : 0;
+  worker.withheld = Number(
+    slots === 0 && contenders.some((one) => one.fullClaims < BACKLOG_CLAIMS),
+  );
+
+  const missing = target + free - slots - prefetch.size();
+  const prefetched =
+    reserving.size === 0 && missing >= target / 4
+      ? open.filter((queue) => isPrefetched(queue) && queue.asked === 0)
+      : [];
+  for (const queue of prefetched)
+    asks.push({ queue, mayLease: true, mayReserve: true, successors: 0 });
+  return { asks, slots, ahead: prefetched.length > 0 ? missing : 0 };
+}
+
+export const reserves = ({ mayReserve, successors }: Ask): boolean => mayReserve || successors > 0;
+
+const isProbed = ({ report }: Queue): boolean =>
+  report?.state === "full" && report.prefetch === "successors";
+
+const needsLeases = ({ pace }: WorkerState, { name, report }: Queue): boolean =>
+  report?.prefetch !== "any" || !isShort(pace, name);
+
+const isPrefetchContested = (worker: WorkerState): boolean =>
+  [...worker.queues.all.values()].some(
+    (queue) => queue.fullClaims >= BACKLOG_CLAIMS && needsLeases(worker, queue),
+  );
+
+/** Without prefetch, a slot is free only in or after the exchange that stores its result. */
+function freeSlots(worker: WorkerState, { pending, inFlight }: Situation): number {
+  const { concurrency, busy, running } = worker;
+  if (worker.prefetches) return Math.max(0, concurrency - busy);
+  const countEnds = (writes: readonly PendingWrite[]): number =>
+    writes.filter(({ kind }) => kind !== "other").length;
+  let used = running.size - countEnds(pending.slice(0, MAX_WRITES));
+  for (const { slots, writes } of inFlight) used += Math.max(0, slots - countEnds(writes));
+  return Math.max(0, concurrency - Math.max(busy, used));
+}

@@ -1,0 +1,90 @@
+import type { Instant } from "@mesh/input";
+import type { AttemptEnding } from "../handlers/tools.ts";
+import type { ReservedJob } from "../stores/exchange.ts";
+import { checkStart, releaseOf, unrecordedStart } from "./held-jobs.ts";
+import { isShort, prefetchCount, waitLimitMs } from "./pace.ts";
+import type { Queue } from "./queues.ts";
+import type { Running, StartingJob, WorkerState } from "./state.ts";
+
+// Under a global limit, a slot would be empty for a round trip after each attempt. So the worker
+// reserves successors, and one starts in the slot of an attempt that has just ended. The limit
+// holds because the lease of that attempt counts until one transaction both ends it and gives the
+// successor a lease.
+
+/** How long a queue gets no successors after one that could not start without a stored start. */
+const REST_MS = 1_000;
+
+/** The successors to reserve for the queue now. */
+export function missingSuccessors(worker: WorkerState, queue: Queue, now: number): number {
+  const { pace } = worker;
+  const mayHaveAny =
+    worker.prefetches &&
+    queue.report?.prefetch === "successors" &&
+    now >= queue.successors.restsUntil &&
+    isShort(pace, queue.name) &&
+    !isSlotWanted(worker, queue);
+  if (!mayHaveAny) return 0;
+  const slots = Math.max(queue.running, queue.successors.slots);
+  const count = prefetchCount(pace, slots);
+  return count === 0 ? 0 : Math.max(0, Math.max(count, slots) - queue.successors.jobs.length);
+}
+
+/** Adds what an exchange has reserved, or releases all if the queue may have none any more. */
+export function addSuccessors(
+  worker: WorkerState,
+  queue: Queue,
+  jobs: readonly ReservedJob[],
+): void {
+  const { successors } = queue;
+  const startBy = worker.clock.elapsed() + waitLimitMs(worker.pace);
+  for (const job of jobs) successors.jobs.push({ job, startBy, cursor: successors.cursor });
+  if (worker.isStopped || queue.report?.prefetch !== "successors") releaseSuccessors(worker, queue);
+}
+
+/** Whether the attempt has a lease that is certain to count until its end is stored. */
+export function mayPassSlot(worker: WorkerState, attempt: Running, ending: AttemptEnding): boolean {
+  const { abortReason, record, leaseEndsAt } = attempt;
+  return (
+    (abortReason ?? ending.completion ?? record.scheduleUid) === undefined &&
+    leaseEndsAt - worker.clock.elapsed() > worker.leaseMs / 3
+  );
+}
+
+/** The Job to start in a slot of the queue. If the first cannot, all are released, to keep order. */
+export function takeSuccessor(worker: WorkerState, queue: Queue): StartingJob | undefined {
+  const [first] = queue.successors.jobs;
+  if (first === undefined) return undefined;
+  const now = worker.clock.elapsed();
+  const job = unrecordedStart(worker, first.job);
+  if (job === undefined) queue.successors.restsUntil = now + REST_MS;
+  const mayStart =
+    job !== undefined &&
+    now <= first.startBy &&
+    !worker.isStopped &&
+    worker.prefetches &&
+    worker.busy < worker.concurrency &&
+    !isSlotWanted(worker, queue) &&
+    checkStart(job, worker.leaseMs, job.record.claimedAt as Instant) === "start";
+  if (!mayStart) return void releaseSuccessors(worker, queue);
+  queue.successors.jobs.shift();
+  return job;
+}
+
+/** Returns them to the queue with the next exchange, which then finds them in their places. */
+export function releaseSuccessors(worker: WorkerState, queue: Queue): void {
+  const released = queue.successors.jobs.splice(0);
+  if (released[0] === undefined) return;
+  queue.cursor = released[0].cursor;
+  for (const { job } of released) {
+    const write = releaseOf(job);
+    // If the second try fails too, the reservation expires by itself.
+    const settle = (isStored: boolean): unknown =>
+      isStored || worker.runtime.store.saveJobs([write]).catch(() => undefined);
+    worker.write({ write, kind: "other", settle });
+  }
+  worker.wakeQueue(queue.name);
+}
+
+/** Queues take turns for slots, so none keeps its own while another waits. */
+const isSlotWanted = ({ contenders }: WorkerState, queue: Queue): boolean =>
+  contenders.some((other) => other !== queue);
