@@ -163,7 +163,8 @@ it("the manual's rollback returns a SQLite file to e67ec33, and it upgrades agai
 
   const page = readFileSync(new URL("../../../../docs/library/sqlite.md", import.meta.url), "utf8");
   const connection = new Driver(location);
-  connection.exec(/^begin immediate;.*?^commit;/ms.exec(page)?.[0] as string);
+  const section = page.slice(page.indexOf("## Upgrade from e67ec33"));
+  connection.exec(/^begin immediate;.*?^commit;/ms.exec(section)?.[0] as string);
   connection.close();
   expect(await listJobs(previous)).toEqual(jobs);
   expect(await listJobs(current)).toEqual(jobs);

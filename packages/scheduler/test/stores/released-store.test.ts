@@ -1,8 +1,8 @@
-import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
-import { describe, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { jobViewContract } from "../contracts/job-view.ts";
 import { releasedQueueContract } from "../contracts/released-queue.ts";
@@ -26,11 +26,15 @@ function schemaOf(file: string) {
   return rows.map(({ sql }) => sql.match(/\w+|\S/g)?.join(" ")).sort();
 }
 
+function scratchFile(): string {
+  const scratch = mkdtempSync(join(tmpdir(), "mesh-released-"));
+  onTestFinished(() => rmSync(scratch, { recursive: true }));
+  return join(scratch, "store.db");
+}
+
 function storeIn(folder: string): ReleasedStore {
   const create = async (contents: "released" | "empty"): Promise<TestDatabase> => {
-    const scratch = mkdtempSync(join(tmpdir(), "mesh-released-"));
-    onTestFinished(() => rmSync(scratch, { recursive: true }));
-    const file = join(scratch, "store.db");
+    const file = scratchFile();
     if (contents === "released") copyFileSync(fixture("sqlite.db", folder), file);
     return { store: (now) => sqliteStore(file, { now }), schema: async () => schemaOf(file) };
   };
@@ -45,4 +49,21 @@ describe.each(BASIC_STORES)("the SQLite file of %s", (folder) => {
 
 describe("the SQLite file of 9348852, with queue data", () => {
   releasedQueueContract(storeIn("9348852"));
+});
+
+it("the manual's rollback restores the SQLite schema of 9348852", async () => {
+  const file = scratchFile();
+  copyFileSync(fixture("sqlite.db", "9348852"), file);
+  const released = schemaOf(file);
+  const store = sqliteStore(file);
+  await store.open();
+  await store.close();
+  expect(schemaOf(file)).not.toEqual(released);
+
+  const page = readFileSync(new URL("../../../../docs/library/sqlite.md", import.meta.url), "utf8");
+  const section = page.slice(page.indexOf("## Upgrade from 9348852"));
+  const database = new DatabaseSync(file);
+  database.exec(/^begin immediate;.*?^commit;/ms.exec(section)?.[0] as string);
+  database.close();
+  expect(schemaOf(file)).toEqual(released);
 });
