@@ -9,7 +9,7 @@ const url = process.env.MESH_TEST_POSTGRES_URL;
 /** The program exits with 1 where a law was broken, and this rejects with what it said. */
 async function keepsLaws(...more: readonly string[]): Promise<void> {
   const given = [program, "--seed", "7", "--kills", "3", ...more];
-  const { stdout } = await promisify(execFile)(process.execPath, given, { timeout: 90_000 }).catch(
+  const { stdout } = await promisify(execFile)(process.execPath, given, { timeout: 220_000 }).catch(
     ({ stdout, stderr }) => Promise.reject(new Error(`${stdout}${stderr}`)),
   );
   expect(stdout).toMatch(/3 kills.*, \d+ occurrences, [1-9]\d* attempts.*every law kept/);

@@ -176,9 +176,9 @@ describe.skipIf(!serverUrl)("limits across stores", () => {
     queue.finishAll();
     await queue.start(2, { leaseSeconds: 3 });
     await expect.poll(() => queue.client.workers(), WAIT).toHaveLength(2);
-    // job_counts has no group: it gains a row per statement, and merges them now and then.
+    // These have no group: job_counts gains a row per statement, and rollups one per interval.
     const tables = `select tablename from pg_tables
-      where schemaname = $1 and tablename not in ('jobs', 'job_counts')`;
+      where schemaname = $1 and tablename not in ('jobs', 'job_counts', 'rollups')`;
     const { rows } = await queue.admin.query(tables, [queue.schema]);
     const sizes = () =>
       Promise.all(rows.map(async ({ tablename }) => [tablename, await queue.count(tablename)]));

@@ -2,6 +2,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type EnqueuedJob } from "../../src/index.ts";
 import { firstSuccess } from "../../src/jobs/writes.ts";
+import { readOverview } from "../../src/monitor/overview.ts";
+import type { Exchange, QueueStore } from "../../src/stores/exchange.ts";
 import type { Store } from "../../src/stores/store.ts";
 import { gate, started } from "../support/started.ts";
 import { type StoreUnderTest, settled } from "./jobs.ts";
@@ -13,14 +15,13 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
     const under = await make();
     onTestFinished(() => under.end());
     const reserved: string[] = [];
-    const store: Store = {
-      ...under.store,
-      async reserveJobs(request, isShort) {
-        const jobs = (await under.store.reserveJobs?.(request, isShort)) ?? [];
-        reserved.push(...jobs.map(({ record }) => record.id));
-        return jobs;
-      },
+    const queues = under.store.queues as QueueStore;
+    const exchange: Exchange = async (request) => {
+      const result = await queues.exchange(request);
+      reserved.push(...result.jobs.flatMap(({ record }) => (record.worker ? [] : record.id)));
+      return result;
     };
+    const store: Store = { ...under.store, queues: { ...queues, exchange } };
     const client = createScheduler({ store });
     onTestFinished(() => client.stop());
     const jobs = Array.from({ length: count }, (_, i) => ({ work: "a", id: `j${i}`, ...fields }));
@@ -70,7 +71,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
     it("never reserves a slow handler's Jobs, also beside a backlog of short ones", async () => {
       const { store, client, reserved, allSucceed } = await backlog(1_000);
       await client.enqueueMany(Array.from({ length: 40 }, (_, i) => ({ work: "b", id: `s${i}` })));
-      await started({ a: () => {}, b: () => sleep(30) }, { store });
+      await started({ a: () => {}, b: () => sleep(300) }, { store });
       await allSucceed();
       expect(new Set(reserved.map((id) => id[0]))).toEqual(new Set(["j"]));
     });
@@ -148,16 +149,26 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
     it("stops claiming while results cannot be stored", async () => {
       const { store } = await backlog(5_000);
       const { open, opened } = gate();
+      const blocked = gate();
+      let stored = 0;
       const saveJobs: Store["saveJobs"] = async (writes) => {
-        if (writes[0]?.endsRun) await opened;
+        // By then the worker prefetches as much as it ever will.
+        if (stored >= 1_000) {
+          blocked.open();
+          await opened;
+        }
+        stored += writes.filter(({ endsRun }) => endsRun).length;
         return store.saveJobs(writes);
       };
       let count = 0;
       await started({ a: () => count++ }, { store: { ...store, saveJobs } });
-      await settled(() => count >= 2_000);
+      await blocked.opened;
+      // No condition shows that a claim was not made.
       await sleep(500);
-      expect(count).toBeLessThan(4_000);
+      const unstored = count - stored;
       open();
+      // 1,000 waiting results, 1,000 prefetched Jobs, and the slots.
+      expect(unstored).toBeLessThan(2_100);
       await settled(() => count === 5_000);
     });
 
@@ -195,6 +206,27 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       expect(count).toBe(300);
     });
 
+    it.each([
+      ["no options", {}, []],
+      ["a priority", { priority: 5 }, []],
+      ["a group", { group: "g" }, [{ group: { name: "g" }, queued: 3, running: 0 }]],
+    ])("shows a reserved Job with %s as queued, and says until when", async (_, fields, groups) => {
+      const { store, client } = await backlog(3, fields);
+      const request = { works: ["a"], worker: "dead", limit: 3, leaseMs: 600_000 };
+      const [first] = (await store.reserveJobs?.(request, () => true)) ?? [];
+      const { reaches } = await started({ a: () => {} }, { store });
+      await client.enqueue({ work: "a", id: "next", ...fields });
+      await reaches("next", "succeeded");
+      expect(await client.whyJob("j0")).toEqual({
+        reason: "workersBusy",
+        message: expect.stringContaining("j0 was prefetched"),
+        until: new Date(first?.record.reservedUntil as number),
+      });
+      expect((await readOverview(store)).handlers).toMatchObject([
+        { counts: { pending: 3, running: 0 }, backlog: { queued: 3 }, groups },
+      ]);
+    });
+
     it("charges nothing for the reservations of a dead worker", async () => {
       const { store, allSucceed } = await backlog(100, { countsLost: true });
       await store.reserveJobs?.(
@@ -217,7 +249,6 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       const { store, client, reserved, allSucceed } = await backlog(300, fields);
       const dead = { works: ["a"], worker: "dead", limit: 300, leaseMs: -1 };
       if (fields === undefined) await store.reserveJobs?.(dead, () => true);
-      reserved.length = 0;
       const statuses = new Set<unknown>();
       const a = async ({ runId, attempt }: { runId: string; attempt: number }) => {
         if (fields && "backoffLimit" in fields && attempt === 1) throw new Error("failed");

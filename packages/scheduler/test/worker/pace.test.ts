@@ -1,12 +1,20 @@
 import { expect, it } from "vitest";
-import { MAX_PREFETCH, newPace, prefetchCount, recordAttempt } from "../../src/worker/pace.ts";
+import {
+  isShort,
+  MAX_PREFETCH,
+  newPace,
+  prefetchCount,
+  recordAttempt,
+  recordExchange,
+} from "../../src/worker/pace.ts";
 
 it.each([
   { attempts: 19, ms: 0, characters: 100, expected: 0 },
   { attempts: 30, ms: 0, characters: 100, expected: 30 },
   { attempts: 9_000, ms: 0, characters: 100, expected: MAX_PREFETCH },
   { attempts: 9_000, ms: 2, characters: 100, expected: 25 },
-  { attempts: 9_000, ms: 20, characters: 100, expected: 0 },
+  { attempts: 9_000, ms: 20, characters: 100, expected: 3 },
+  { attempts: 9_000, ms: 50, characters: 100, expected: 0 },
   { attempts: 9_000, ms: 0, characters: 200_000, expected: 20 },
 ])(
   "ten slots prefetch $expected after $attempts attempts of $ms ms and $characters characters",
@@ -15,5 +23,20 @@ it.each([
     const job = { work: "a", spec: "x".repeat(characters) };
     for (let i = 0; i < attempts; i += 1) recordAttempt(pace, job, ms);
     expect(prefetchCount(pace, 10)).toBe(expected);
+  },
+);
+
+it.each([
+  { roundTripMs: 0, limitMs: 50 },
+  { roundTripMs: 10, limitMs: 100 },
+  { roundTripMs: 80, limitMs: 250 },
+])(
+  "with a round trip of $roundTripMs ms a handler is short below $limitMs ms",
+  ({ roundTripMs, limitMs }) => {
+    const pace = newPace();
+    for (let i = 0; i < 100; i += 1) recordExchange(pace, roundTripMs);
+    recordAttempt(pace, { work: "below", spec: "" }, limitMs - 1);
+    recordAttempt(pace, { work: "at", spec: "" }, limitMs);
+    expect(["below", "at", "new"].map((work) => isShort(pace, work))).toEqual([true, false, false]);
   },
 );

@@ -14,7 +14,7 @@ async function started<W extends Handlers>(
   const scheduler = createScheduler({ store: memoryStore(Date.now), work, ...options });
   onTestFinished(() => scheduler.stop());
   await scheduler.start({ concurrency });
-  // Its first look is over: from now on, what is enqueued begins at once.
+  // The first claim is over, so that only a notification starts what is enqueued next.
   await wait(50);
   return scheduler;
 }
@@ -74,18 +74,20 @@ it("no handler begins once the scheduler has stopped, whatever the store was doi
 
 it("a handler that outlives its scheduler no longer decides its Job", async () => {
   const store = memoryStore(Date.now);
-  let isOver = false;
-  const slow = async () => {
-    await wait(200);
-    isOver = true;
-  };
+  const ends: ((result: string) => void)[] = [];
+  const slow = () => new Promise<string>((resolve) => ends.push(resolve));
   const first = await started({ slow }, { store, graceSeconds: 0.05 });
   await first.enqueue({ work: "slow", id: "one" });
+  await settled(() => ends.length === 1);
   await first.stop();
-  const second = await started({ slow: () => wait(400) }, { store });
-  await settled(() => isOver);
+  const second = await started({ slow }, { store });
+  await settled(() => ends.length === 2);
+  ends[0]?.("first");
+  // No condition shows that a write was not made.
   await wait(50);
   expect(await second.job("one")).toMatchObject({ status: "running" });
+  ends[1]?.("second");
+  await settled(async () => (await second.job("one"))?.status === "succeeded");
 });
 
 it("a handler that blocks its process for longer than the lease fails no Job by that", async () => {

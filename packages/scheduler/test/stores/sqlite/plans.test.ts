@@ -1,21 +1,45 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it } from "vitest";
 import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
-import type { Dialect } from "../../../src/stores/sql/builder.ts";
+import type { Database } from "../../../src/stores/sql/database.ts";
 import { flowStatements } from "../../../src/stores/sql/flow-statements.ts";
 import { jobStatements } from "../../../src/stores/sql/job-statements.ts";
+import { turnStatements } from "../../../src/stores/sqlite/exchange.ts";
 
-const dialect = sqliteStore(":memory:").database as Dialect;
+const dialect = sqliteStore(":memory:").database as Database;
 const ofJobs = jobStatements(dialect);
-const statements = { ...ofJobs, ...ofJobs.data, ...flowStatements(dialect) };
+const statements = {
+  ...ofJobs,
+  ...ofJobs.data,
+  ...flowStatements(dialect),
+  ...turnStatements(dialect),
+};
+
+function planOf(statement: string): string {
+  const database = new DatabaseSync(":memory:");
+  database.exec(migrationSql());
+  const text = statement.replace(/\bi\."\w+"|\$\d+/g, "?");
+  const steps = database.prepare(`explain query plan ${text}`).all();
+  database.close();
+  return steps.map(({ detail }) => detail).join("\n");
+}
+
+const jobIndexes = (statement: string): string =>
+  [...new Set(planOf(statement).match(/(?<=INDEX mesh_jobs_)\w+/g))].sort().join(" ");
 
 it.each([
   ["claimByPriority", "debounced sorted"],
   ["claimUngrouped", "debounced queue sorted"],
   ["claimInOrder", "debounced ordered"],
+] as const)("%s leases and reserves through the indexes: %s", (name, expected) => {
+  const { lease, reserve } = statements[name];
+  expect([jobIndexes(lease), jobIndexes(reserve)]).toEqual([expected, expected]);
+});
+
+it.each([
   ["groups", "sorted"],
   ["stalledGroups", "ordered"],
-  ["handler", "queue sorted"],
+  ["handler", "debounced queue sorted"],
   ["promote", "queue"],
   ["countLeases", "leases"],
   ["leases", "leases"],
@@ -24,11 +48,21 @@ it.each([
   ["predecessors", "debounced ordered"],
   ["findByKey", "unique"],
   ["takeEnded", "awaited"],
+  ["addTurn", "sorted"],
+  ["nextAt", "debounced queue sorted"],
+  ["wakeGroups", "sorted"],
 ] as const)("%s reads only the indexes: %s", (name, expected) => {
-  const database = new DatabaseSync(":memory:");
-  database.exec(migrationSql());
-  const text = statements[name].replace(/\bi\."\w+"|\$\d+/g, "?");
-  const plan = JSON.stringify(database.prepare(`explain query plan ${text}`).all());
-  database.close();
-  expect([...new Set(plan.match(/(?<=INDEX mesh_jobs_)\w+/g))].sort().join(" ")).toBe(expected);
+  expect(jobIndexes(statements[name])).toBe(expected);
+});
+
+it.each([
+  ["wakeTimed", "(work=? AND ready_at>? AND ready_at<?)"],
+  ["addUngrouped", "(work=? AND ready_at=?)"],
+  ["readyTurns", "(work=? AND ready_at=?)"],
+  ["removeTurn", "(work=? AND group_key=?)"],
+  ["nextAt", "(work=? AND ready_at>? AND ready_at<?)"],
+] as const)("%s seeks turns by %s, and neither scans nor sorts", (name, expected) => {
+  const plan = planOf(statements[name]);
+  expect(plan).toContain(expected);
+  expect(plan).not.toMatch(/SCAN mesh_|TEMP B-TREE/);
 });
