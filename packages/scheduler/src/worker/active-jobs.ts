@@ -37,7 +37,7 @@ export function startAttempt(
     cancelGrace: undefined,
     abandonFor: undefined,
     isInterrupted: false,
-    hasHandedOver: false,
+    slot: "kept",
     isReleased: false,
   };
   worker.running.add(attempt);
@@ -85,16 +85,16 @@ function vacate(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
   const mayPass = hasSuccessors && mayPassSlot(worker, attempt, ending);
   if (hasSuccessors && !mayPass) releaseSuccessors(worker, queue);
   const successor = mayPass ? takeSuccessor(worker, queue) : undefined;
-  attempt.hasHandedOver = successor !== undefined;
+  attempt.slot = successor === undefined ? "freed" : "handedOver";
   if (isFirstSuccess(attempt, ending)) storeFirstSuccess(worker, attempt, ending);
   else void storeEnding(worker, attempt, ending);
   if (successor !== undefined) {
-    const heir = startAttempt(worker, successor, {
+    const next = startAttempt(worker, successor, {
       since: worker.clock.elapsed(),
       isRecorded: false,
     });
-    heir.leaseEndsAt = Math.min(heir.leaseEndsAt, attempt.leaseEndsAt);
-    worker.heirs.push(heir);
+    next.leaseEndsAt = Math.min(next.leaseEndsAt, attempt.leaseEndsAt);
+    worker.startedSuccessors.push(next);
   }
   // The next attempt can start while this ending is stored.
   worker.onFreeSlot();
@@ -122,7 +122,7 @@ function storeFirstSuccess(worker: WorkerState, attempt: Running, ending: Attemp
   const at = store.now();
   worker.write({
     write: firstSuccess(record, { at, keepSeconds: ttlSeconds, result: ending.result }),
-    kind: attempt.hasHandedOver ? "handover" : "end",
+    kind: attempt.slot === "handedOver" ? "handover" : "end",
     settle(isStored) {
       if (!isStored) return void storeEnding(worker, attempt, ending, false);
       emit(firstSuccessEvent(record, at));

@@ -174,7 +174,9 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
   const { writes, asks } = plan;
   const countRunning = (name: string): number => queues.all.get(name)?.running ?? 0;
   const run = ownExchange(store) ?? exchangeOfMethods(store, worker.works, countRunning);
-  const heirs: readonly Running[] = worker.heirs.splice(0).filter(({ ending }) => !ending);
+  const started: readonly Running[] = worker.startedSuccessors
+    .splice(0)
+    .filter(({ slot }) => slot === "kept");
   const began = clock.elapsed();
   try {
     const result = await run({
@@ -182,7 +184,7 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
       leaseMs: currentLeaseMs(worker),
       writes: writes.map(({ write }) => write),
       passedOn: writes.flatMap(({ write, kind }) => (kind === "handover" ? write : [])),
-      started: heirs.map(({ record }) => record),
+      started: started.map(({ record }) => record),
       queues: asks.map(({ queue: { name, running, cursor }, ...ask }) => ({
         name,
         running,
@@ -196,10 +198,10 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
     const tookMs = clock.elapsed() - began;
     if (tookMs > leaseMs / 3) worker.outageAt = clock.elapsed();
     if (asks.length > 0) recordExchange(worker.pace, tookMs);
-    for (const [i, heir] of heirs.entries()) {
+    for (const [i, next] of started.entries()) {
       if (!result.leased?.[i]) continue;
-      heir.isRecorded = true;
-      heir.leaseEndsAt = Math.max(heir.leaseEndsAt, began + leaseMs);
+      next.isRecorded = true;
+      next.leaseEndsAt = Math.max(next.leaseEndsAt, began + leaseMs);
     }
     return result;
   } catch (error) {

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { Cancel } from "../runtime/clock.ts";
+import { sumOf } from "../runtime/lists.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import type { JobRecord } from "../stores/records.ts";
 import { startAttempt } from "./active-jobs.ts";
@@ -118,7 +119,11 @@ export function createPrefetch(worker: WorkerState): Prefetch {
     size: () => size,
     target: () =>
       worker.prefetches && store.reserveJobs
-        ? prefetchCount(pace, worker.concurrency - countLongRunning(worker))
+        ? Math.max(
+            0,
+            prefetchCount(pace, worker.concurrency - countLongRunning(worker)) -
+              countSuccessors(worker),
+          )
         : 0,
     add(jobs) {
       const startBy = clock.elapsed() + waitLimitMs(pace);
@@ -150,14 +155,20 @@ async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[
     worker.busy -= kept;
     kept = 0;
   };
-  const record = (before: JobRecord): Promise<readonly JobRecord[]> =>
-    new Promise((resolve) => {
-      const next = claimedRecord(worker, before, before.version + 1);
-      const settle = (isStored: boolean): void => resolve(isStored ? [next] : []);
-      worker.write({ write: { before, next }, kind: "other", settle });
-    });
-  const leased = await Promise.all(reserved.map(record));
-  await startLeased(worker, leased.flat(), freeSlots, since).finally(freeSlots);
+  const record = async (before: JobRecord): Promise<readonly JobRecord[]> => {
+    const next = claimedRecord(worker, before, before.version + 1);
+    const write = { before, next };
+    // A lock on another Job's row also keeps an exchange from storing this.
+    const isStored =
+      (await new Promise((settle) => worker.write({ write, kind: "other", settle }))) ||
+      (await worker.runtime.store.saveJobs([write])).length > 0;
+    return isStored ? [next] : [];
+  };
+  try {
+    await startLeased(worker, (await Promise.all(reserved.map(record))).flat(), freeSlots, since);
+  } finally {
+    freeSlots();
+  }
 }
 
 /** Attempts are in the order of their start, so this reads only the old ones. */
@@ -170,3 +181,6 @@ function countLongRunning({ running, clock, pace }: WorkerState): number {
   }
   return count;
 }
+
+const countSuccessors = ({ queues }: WorkerState): number =>
+  sumOf([...queues.all.values()], ({ successors }) => successors.jobs.length);

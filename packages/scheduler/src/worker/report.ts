@@ -29,7 +29,11 @@ export function reportInExchange(
       if (isStored) event.publish();
       resolve(isStored);
     };
-    worker.write({ write: event.write, kind: attempt.hasHandedOver ? "handover" : "end", settle });
+    worker.write({
+      write: event.write,
+      kind: attempt.slot === "handedOver" ? "handover" : "end",
+      settle,
+    });
   });
 }
 
@@ -44,7 +48,7 @@ export async function report(
   for (let delayMs = 50; !attempt.isReleased; delayMs = Math.min(delayMs * 2, 2_000)) {
     try {
       // A successor runs under this attempt's lease until it has its own.
-      if (attempt.hasHandedOver) await worker.renew();
+      if (attempt.slot === "handedOver") await worker.renew();
       const sent = await worker.send(endOf(attempt, ending, runtime.store.now()));
       if (sent?.wasIgnored) await reportLate(worker, attempt, ending);
       return noteSuccess(runtime, attempt);

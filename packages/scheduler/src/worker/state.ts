@@ -64,8 +64,8 @@ export interface Running {
   abandonFor: "cancelled" | "deadline" | "takenOver" | undefined;
   /** The lease was lost or the process stops, so a failure of the handler does not count. */
   isInterrupted: boolean;
-  /** A successor runs under its lease. */
-  hasHandedOver: boolean;
+  /** It keeps its slot after its end while it waits for successors. One then runs under its lease. */
+  slot: "kept" | "freed" | "handedOver";
   /** The stopping process has released the Job: the handler's result no longer counts. */
   isReleased: boolean;
 }
@@ -102,7 +102,7 @@ export interface WorkerState extends WorkerOptions {
   /** The due queues that wait for a slot. */
   contenders: readonly Queue[];
   /** Successors that have started, and get their leases with the next exchange. */
-  readonly heirs: Running[];
+  readonly startedSuccessors: Running[];
   /** `start()` waits for the worker to be listed, and no handler may run before that. */
   isListed: boolean;
   isStopped: boolean;

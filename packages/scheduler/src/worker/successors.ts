@@ -25,7 +25,7 @@ export function missingSuccessors(worker: WorkerState, queue: Queue, now: number
     !isSlotWanted(worker, queue);
   if (!mayHaveAny) return 0;
   const slots = Math.max(queue.running, queue.successors.slots);
-  const count = prefetchCount(pace, slots);
+  const count = Math.ceil((prefetchCount(pace, worker.concurrency) * slots) / worker.concurrency);
   return count === 0 ? 0 : Math.max(0, Math.max(count, slots) - queue.successors.jobs.length);
 }
 

@@ -8,7 +8,7 @@ import { startLoop } from "../runtime/loop.ts";
 import type { Scope } from "../stores/flow.ts";
 import { abortAll, allStored } from "./active-jobs.ts";
 import { createExchanger } from "./exchange.ts";
-import { abortExpired, reclaimer, renewLeases } from "./leases.ts";
+import { abortExpired, reclaimer, renewAll, renewLeases } from "./leases.ts";
 import { newPace } from "./pace.ts";
 import { createPrefetch } from "./prefetch.ts";
 import { presenceOf } from "./presence.ts";
@@ -69,11 +69,11 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     pace: newPace(),
     outageAt: -Infinity,
     renewSoon: () => renewals.wake(),
-    renew: batched<void, void>((calls) => renewLeases(worker).then(() => calls)),
+    renew: batched<void, void>((calls) => renewAll(worker).then(() => calls)),
     busy: 0,
     withheld: 0,
     contenders: [],
-    heirs: [],
+    startedSuccessors: [],
     isListed: false,
     isStopped: false,
     progressAt: clock.elapsed(),

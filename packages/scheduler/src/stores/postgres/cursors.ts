@@ -41,7 +41,7 @@ export interface ClaimState extends Omit<Position, "full_under"> {
   readonly limits: string | null;
   readonly has_debounce: boolean;
   readonly may_prefetch: boolean;
-  readonly may_succeed: boolean;
+  readonly allows_successors: boolean;
   readonly global_room: number | null;
   readonly was_counted: boolean;
   readonly timer_at: Instant | null;
@@ -135,7 +135,7 @@ export function readReport(report: Report, queue: ClaimState, claim: Claim): Que
 
 function prefetchOf(queue: ClaimState): QueueReport["prefetch"] {
   if (queue.may_prefetch) return "any";
-  return queue.may_succeed && (queue.global_room ?? 0) >= 0 ? "successors" : "none";
+  return queue.allows_successors && (queue.global_room ?? 0) >= 0 ? "successors" : "none";
 }
 
 const rewindDelayOf = ({ rewindCostsMs }: Cursor): number =>

@@ -83,7 +83,7 @@ const types = (schema: string): readonly string[] => [
     -- What the inspection found.
     limits text,
     may_prefetch boolean,
-    may_succeed boolean,
+    allows_successors boolean,
     has_debounce boolean,
     has_sorted boolean,
     has_ungrouped boolean,
@@ -156,7 +156,7 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
       for i in 1..cardinality(queues) loop
         queue := queues[i];
         if is_last then
-          continue when queue.may_prefetch or not queue.may_succeed;
+          continue when queue.may_prefetch or not queue.allows_successors;
           queue := ${schema}.pick_successors(queue, r);
           reserved := reserved || queue.picked;
         else
@@ -234,7 +234,7 @@ const inspect = (schema: string): string => `select row(
       case when sorted.found then q.seq when fifo.due_at <= r.now then fifo.seq else 0 end,
       q.levels, case when sorted.found then q.scanned_rank else ${LAST_RANK} end,
       q.since, least(turn.xid, oldest.xid), q.leases_from,
-      limits, allowed.may_prefetch, allowed.may_succeed,
+      limits, allowed.may_prefetch, allowed.allows_successors,
       has_debounce, sorted.found, due.has_ungrouped, turn.xid is not null, timer_at,
       coalesce(fifo.due_at, r.now), coalesce(fifo.seq, 0),
       case
@@ -280,7 +280,7 @@ const inspect = (schema: string): string => `select row(
       not has_debounce and coalesce(limits !~ '"(global|perProcess|rateLimit)"', true)
         as may_prefetch,
       not has_debounce and paused_until is null and limits !~ '"(perGroup|ordered|rateLimit)"'
-        as may_succeed) allowed`;
+        as allows_successors) allowed`;
 
 /** When the next delayed Job or timed turn of the queue `q` is due. */
 const nextTimer = (schema: string): string => `least(
@@ -461,10 +461,10 @@ const pickSuccessors = (schema: string): string => `create function ${schema}.pi
     end if;
     q.picked := '{}';
     if (q.limits::jsonb #> '{concurrency,perProcess}')::int < q.running_here then
-      q.may_succeed := false;
+      q.allows_successors := false;
     end if;
     if q.successors = 0 or q.state not in ('full', 'backlog') or q.global_room < 0
-      or not q.may_succeed then
+      or not q.allows_successors then
       return;
     end if;
     limited := q;
