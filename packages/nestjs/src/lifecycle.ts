@@ -26,6 +26,7 @@ export function createLifecycle(
     scheduleNamespace: namespace,
     enqueueOnly,
     concurrency,
+    prefetch,
     drainSeconds = 25,
     ...settings
   } = options;
@@ -49,7 +50,7 @@ export function createLifecycle(
             Logger.warn(`${schedules[index]?.name}: ${message}`, "MeshModule");
           }
         }
-        await scheduler.start({ concurrency });
+        await scheduler.start({ concurrency, prefetch });
       } catch (error) {
         // Nest calls no shutdown hooks after a failed start.
         await scheduler.stop();
