@@ -113,7 +113,21 @@ export function sqliteExchange(database: Database): Exchange {
     database.transact(async (send) => {
       const { writes } = request;
       const updated = writes.length === 0 ? [] : await send(update, [writeRows(writes)]);
-      const claimed = await claimQueues(operations(send), request, now);
+      const claimed = await claimQueues(operations(withFixedPlans(send)), request, now);
       return { stored: storedFlags(writes, updated), ...claimed };
     });
+}
+
+const fixedTexts = new Map<string, string>();
+
+/**
+ * SQLite compiles a statement again for each new value of a parameter that could change its plan,
+ * such as a limit. That costs ten times the claim itself. A plus sign hides the value.
+ */
+function withFixedPlans(send: Run): Run {
+  return (text, values) => {
+    const fixed = fixedTexts.get(text) ?? text.replace(/\$\d+|\bi\."\w+"/g, "+$&");
+    fixedTexts.set(text, fixed);
+    return send(fixed, values);
+  };
 }
