@@ -397,6 +397,11 @@ const claimQueue = (schema: string): string => `create function ${schema}.claim_
         if found then
           q.has_sorted := true;
           q.has_ungrouped := true;
+          -- The inspection has moved the position of priority 0 past these Jobs.
+          if q.timer_at <= q.due_at then
+            q.due_at := q.timer_at;
+            q.seq := 0;
+          end if;
         end if;
         update ${schema}.turns set ready_at = 0, xid = default
         where ctid = any(array(select ctid from ${schema}.turns
