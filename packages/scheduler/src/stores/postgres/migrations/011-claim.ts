@@ -574,7 +574,7 @@ const MAX_MERGED = 10_000;
 const pickGroups = (schema: string): string => {
   const inGroup = `work = q.name and group_key = t.group_key and ${WAITING}`;
   const fromPosition = `${inGroup} and lane = 'sorted'
-    and (${RANK}, due_at) >= (t.first_rank, t.first_due_at)`;
+    and (${RANK}, due_at, seq) >= (t.first_rank, t.first_due_at, t.first_seq)`;
   const inOrder = `${inGroup} and group_key <> '' and seq >= t.first_seq`;
   const firstDelayed = (columns: string): string => `select ${columns} from ${schema}.jobs
     where ${inGroup} and group_key <> '' and lane = 'delayed' order by seq + 0 limit 1`;
@@ -719,7 +719,7 @@ const pickGroups = (schema: string): string => {
       ${pick(`select ctid from ${schema}.jobs j where ${fromPosition} and ${mayStart(schema)}
         ${BY_RANK} limit least(share, t.room)`)};
       ${endTurns(
-        `select ${RANK} as first_rank, due_at as first_due_at, t.first_seq,
+        `select ${RANK} as first_rank, due_at as first_due_at, seq as first_seq,
             greatest(due_at, reserved_until) as free_at
           from ${schema}.jobs where ${fromPosition} and ${remains}
           ${BY_RANK} limit 1`,

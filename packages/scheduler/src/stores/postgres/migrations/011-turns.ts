@@ -109,15 +109,18 @@ const triggers = (schema: string): readonly string[] => [
     when (old.group_key <> '')
     execute function ${schema}.wake_group()`,
 
+  // A bookmark in priority order can lie behind earlier Jobs, which `ordered` has to start first.
   `create function ${schema}.wake_all_groups() returns trigger language plpgsql as $$
     begin
-      insert into ${schema}.turns (work, group_key)
-      select work, group_key from ${schema}.turns
-      where work = old.work and is_bookmark and ready_at is distinct from 0;
+      insert into ${schema}.turns (work, group_key, first_seq)
+      select work, group_key, 0 from ${schema}.turns where work = new.work and is_bookmark;
       return null;
     end $$`,
   `create trigger wake_on_new_limits after update on ${schema}.handlers for each row
     when (old.limits is distinct from new.limits)
+    execute function ${schema}.wake_all_groups()`,
+  `create trigger wake_on_first_limits after insert on ${schema}.handlers for each row
+    when (new.limits is not null)
     execute function ${schema}.wake_all_groups()`,
 ];
 
