@@ -1,0 +1,53 @@
+import { DatabaseSync } from "@photostructure/sqlite";
+import { expect, it } from "vitest";
+import { type SqliteDatabase, sqliteStore } from "../../src/sqlite.ts";
+import { addBlockedGroups, BLOCKERS, driverOf, START } from "../support/exchange.ts";
+
+const MEASURED_JOBS = 40;
+
+/** A driver that counts the statements that it runs, and the rows that they return. */
+function countingDriver() {
+  const counts = { statements: 0, rows: 0 };
+  class Driver implements SqliteDatabase {
+    readonly #database = new DatabaseSync(":memory:");
+    exec = (text: string) => this.#database.exec(text);
+    close = () => this.#database.close();
+    prepare(text: string) {
+      const statement = (this.#database as SqliteDatabase).prepare(text);
+      return {
+        all(...values: unknown[]) {
+          const rows = statement.all(...values);
+          counts.statements += 1;
+          counts.rows += rows.length;
+          return rows;
+        },
+        run(...values: unknown[]) {
+          counts.statements += 1;
+          return statement.run(...values);
+        },
+      };
+    }
+  }
+  return { driver: Driver, counts };
+}
+
+it.each(Object.entries(BLOCKERS))(
+  "on SQLite a Job costs the same statements and rows beside 200 and 2000 %s",
+  async (_, blocker) => {
+    const { driver, counts } = countingDriver();
+    const store = sqliteStore(":memory:", { now: () => START, driver });
+    const queue = await driverOf(store, { a: blocker.limits });
+    const costBeside = async (step: { from: number; to: number }) => {
+      await addBlockedGroups(queue, blocker, step);
+      await queue.enqueue(MEASURED_JOBS, (i) => ({ work: "a", group: `open-${step.to}-${i}` }));
+      Object.assign(counts, { statements: 0, rows: 0 });
+      await queue.run(MEASURED_JOBS, 2);
+      await queue.exchange(0);
+      return { ...counts };
+    };
+    const small = await costBeside({ from: 0, to: 200 });
+    expect(await costBeside({ from: 200, to: 2_000 })).toEqual(small);
+    expect(small.statements / MEASURED_JOBS).toBeGreaterThan(1);
+    expect(small.statements / MEASURED_JOBS).toBeLessThan(20);
+  },
+);
