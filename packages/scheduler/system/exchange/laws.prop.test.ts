@@ -1,0 +1,12 @@
+import { postgresStore } from "../../src/postgres.ts";
+import { exchangeLaws } from "../../test/contracts/exchange-laws.ts";
+import { postgresFixture } from "../postgres-fixture.ts";
+
+exchangeLaws(
+  "PostgreSQL",
+  (now) => {
+    const { newPool, schema } = postgresFixture();
+    return postgresStore(newPool(), { schema, now });
+  },
+  40,
+);

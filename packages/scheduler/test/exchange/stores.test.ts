@@ -1,0 +1,48 @@
+import { expect, it, onTestFinished } from "vitest";
+import { createScheduler, type JobContext } from "../../src/index.ts";
+import { sqliteStore } from "../../src/sqlite.ts";
+import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { exchangeContract, sqlExchangeContract } from "../contracts/exchange.ts";
+import type { StoreAt } from "../contracts/flow.ts";
+import { START } from "../support/exchange.ts";
+
+const sqlite: StoreAt = (now) => sqliteStore(":memory:", { now });
+
+exchangeContract("memory", memoryStore);
+exchangeContract("SQLite", sqlite);
+sqlExchangeContract("SQLite", sqlite);
+
+it.each([0, 1])("the test scheduler starts no Job at its deadline after %i attempts", async (n) => {
+  const calls: string[] = [];
+  const handler = ({ input }: JobContext<string>) => {
+    calls.push(input);
+    if (input === "late") throw new Error("failed");
+  };
+  const rateLimit = { starts: n + 1, perSeconds: 3_600 };
+  const test = createTestScheduler({ now: START, work: { a: { rateLimit, handler } } });
+  const retried = { backoffLimit: 1, backoff: { kind: "Constant", delaySeconds: 5 } } as const;
+  await test.enqueue({
+    work: "a",
+    id: "late",
+    input: "late",
+    ...retried,
+    activeDeadlineSeconds: 10,
+  });
+  if (n > 0) await test.runDue();
+  await test.pauseWork("a", { until: START + 10_000 });
+  // It gets the last start of the window only if the late Job has not spent that.
+  await test.enqueue({ work: "a", input: "next", startAt: START + 10_000 });
+  await test.runUntil(START + 10_000);
+  expect(calls).toEqual([...Array(n).fill("late"), "next"]);
+  expect(await test.job("late")).toMatchObject({ status: "failed", attempts: n });
+});
+
+it.each([0, 1, "false", null, {}])("start refuses prefetch: %j", async (prefetch) => {
+  const scheduler = createScheduler({ store: memoryStore(Date.now), work: { a() {} } });
+  onTestFinished(() => scheduler.stop());
+  await expect(scheduler.start({ prefetch } as never)).rejects.toMatchObject({
+    code: "invalidArgument",
+    message: expect.stringContaining("prefetch"),
+  });
+  expect(await scheduler.workers()).toEqual([]);
+});
