@@ -3,7 +3,7 @@ import type { Instant } from "@mesh/input";
 import type { GroupLoad, LimitUse } from "@mesh/views";
 import { requireFlow } from "../flow/definitions.ts";
 import { groupOfKey, NO_GROUP } from "../flow/keys.ts";
-import { sumOf } from "../runtime/lists.ts";
+import { groupBy, sumOf } from "../runtime/lists.ts";
 import type { LeasedJob, RateStarts } from "../stores/flow.ts";
 import type { Store } from "../stores/store.ts";
 import type { Waiting } from "./backlog.ts";
@@ -41,7 +41,13 @@ const CHECKED_GROUPS = 1_000;
 export async function readLoad(store: Store, facts: HandlerFacts): Promise<HandlerLoad> {
   const limits = JSON.parse(facts.limits ?? "{}") as FlowLimits;
   const usages = await readUsages(store, facts, limits);
+  // A reservation that counts against a limit has no worker, and its Job is still queued.
+  const started = groupBy(
+    facts.leases.filter(({ worker }) => worker),
+    ({ groupKey }) => groupKey,
+  );
   const groups = [...usages.groups]
+    .map(([key, { queued }]) => [key, { queued, running: started.get(key)?.length ?? 0 }] as const)
     .sort(([, a], [, b]) => b.queued + b.running - a.queued - a.running)
     .slice(0, BUSIEST_GROUPS)
     .map(([key, { queued, running }]) => ({ group: groupOfKey(key), queued, running }));

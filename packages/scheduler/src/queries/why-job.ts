@@ -65,6 +65,8 @@ export async function explainJobWait(
     workers: slotsFor(work, workers, byWorker),
   });
   if (reason !== "paused" && (record.reservedUntil ?? now) > now) {
+    // Its own reservation counts against the limits of its group, so they are not the reason.
+    if (workers.length === 0) return { reason: "noWorker", message: `${id} ${noWorkerFor(work)}` };
     const message = `${id} was prefetched; if that worker has died, it waits for the lease to end`;
     return { reason: "workersBusy", message, until: new Date(record.reservedUntil as Instant) };
   }
@@ -177,10 +179,13 @@ function describeWait(
       return `waits because ${rateLimit?.perGroup ? inGroup : work} is limited to ${rate}`;
     }
     case "noWorker":
-      return `waits because no running worker has the handler ${work}`;
+      return noWorkerFor(work);
     case "workersBusy":
       return `waits because no worker has a free slot for ${work}`;
     case "ready":
       return "is ready, and starts when it is its turn";
   }
 }
+
+const noWorkerFor = (work: string): string =>
+  `waits because no running worker has the handler ${work}`;

@@ -214,6 +214,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       const { store, client } = await backlog(3, fields);
       const request = { works: ["a"], worker: "dead", limit: 3, leaseMs: 600_000 };
       const [first] = (await store.reserveJobs?.(request, () => true)) ?? [];
+      expect(await client.whyJob("j0")).toMatchObject({ reason: "noWorker" });
       const { reaches } = await started({ a: () => {} }, { store });
       await client.enqueue({ work: "a", id: "next", ...fields });
       await reaches("next", "succeeded");
