@@ -14,7 +14,7 @@ import { NO_GROUP } from "./keys.ts";
 import { readUsage } from "./usage.ts";
 
 // The claim of the stores that live in this process, where a statement costs no round trip.
-// PostgreSQL has the same algorithm as a function, in its migration 11.
+// Its counterpart on PostgreSQL is a function in migration 11, which also prefetches within limits.
 //
 // Queues take turns for the room, and the groups of a queue take turns for its share. A claim
 // counts leases and asks `@mesh/concurrency`, so no counter exists that could leak a slot. A group
@@ -24,7 +24,7 @@ import { readUsage } from "./usage.ts";
 const MAX_ROUNDS = 6;
 const MAX_SPARE_TURNS = 200;
 const PROMOTED_JOBS = 5_000;
-/** A handler starts a little after its claim, so a start counts this much longer than its window. */
+/** A handler starts a little after its claim, so a start outlasts its window by this much. */
 const RATE_MARGIN = { fraction: 0.05, maxMs: 50 };
 /** Starts are rounded up to share at most about this many rows per window. */
 const RATE_ROWS = 1_000;

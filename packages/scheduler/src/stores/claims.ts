@@ -2,11 +2,13 @@ import type { Instant } from "@mesh/input";
 import { groupBy } from "../runtime/lists.ts";
 import {
   type Exchange,
+  type ExchangeResult,
   type QueueReport,
   type QueueRequest,
   type ReservedJob,
   storedFlags,
 } from "./exchange.ts";
+import type { JobRecord } from "./records.ts";
 import type { ClaimRequest, Store } from "./store.ts";
 
 // Adapters between the exchange and the released methods of a store, in both directions.
@@ -112,22 +114,31 @@ export function exchangeOfMethods(
     const request = { ...rest, works, countRunning, onControlled };
     const isShort = (work: string): boolean =>
       queues.some(({ name, mayReserve }) => mayReserve && name === work);
-    const reserved =
-      ahead > 0 ? await store.reserveJobs?.({ ...request, limit: ahead }, isShort) : undefined;
-    const leased = slots > 0 ? await store.claimJobs({ ...request, limit: slots }) : [];
-    const jobs = leased.map((record) => ({ record, wasAbandoned: false })).concat(reserved ?? []);
-    const mayHaveMore = jobs.length > 0 || slots === 0;
-    const nextAt = mayHaveMore ? undefined : await store.nextDueAt(works, "waiting");
+    let reserved: readonly ReservedJob[] = [];
+    let leased: readonly JobRecord[] = [];
+    let nextAt: Instant | undefined;
+    let failure: ExchangeResult["failure"];
+    const mayHaveMore = (): boolean =>
+      reserved.length + leased.length > 0 || slots === 0 || !!failure;
+    try {
+      if (ahead > 0)
+        reserved = (await store.reserveJobs?.({ ...request, limit: ahead }, isShort)) ?? [];
+      if (slots > 0) leased = await store.claimJobs({ ...request, limit: slots });
+      if (!mayHaveMore()) nextAt = await store.nextDueAt(works, "waiting");
+    } catch (error) {
+      failure = { error };
+    }
+    const jobs = leased.map((record) => ({ record, wasAbandoned: false })).concat(reserved);
     const isFull = jobs.length === slots + ahead;
     const reportOf = ({ name, mayReserve }: QueueRequest): QueueReport => ({
       name,
-      state: isFull ? "backlog" : mayHaveMore ? "skipped" : "drained",
+      state: isFull ? "backlog" : mayHaveMore() ? "skipped" : "drained",
       nextAt: nextAt ?? Infinity,
       isLimited: limited.has(name),
       // A store that reserves nothing is asked for leases next.
-      prefetch: limited.has(name) || (mayReserve && !reserved?.length) ? "none" : "any",
+      prefetch: limited.has(name) || (mayReserve && reserved.length === 0) ? "none" : "any",
       hasProcessLimit: false,
     });
-    return { stored: storedFlags(writes, written), jobs, queues: queues.map(reportOf) };
+    return { stored: storedFlags(writes, written), jobs, queues: queues.map(reportOf), failure };
   };
 }

@@ -23,7 +23,7 @@ export interface ExchangeRequest {
   /** Updates for which `isSimpleUpdate` holds. They are stored first, which frees their slots. */
   readonly writes: readonly JobWrite[];
   /** Those of the writes that end an attempt whose slot a successor has taken. */
-  readonly passedOn?: readonly JobWrite[] | undefined;
+  readonly handovers?: readonly JobWrite[] | undefined;
   /** Successors that have started. They get their leases if and only if the writes are stored. */
   readonly started?: readonly JobRecord[] | undefined;
   /** In the order of their turns. */
@@ -44,7 +44,7 @@ export interface QueueRequest {
   readonly running: number;
   /** Its Jobs are reserved instead of leased, if its limits allow that. */
   readonly mayReserve: boolean;
-  /** False only finds out whether its limits leave room. */
+  /** False only finds out whether its limits leave room. Only for a queue that has successors. */
   readonly mayLease?: boolean | undefined;
   /** Jobs to reserve after the leases, if its report allows successors. */
   readonly successors?: number | undefined;
@@ -60,6 +60,8 @@ export interface ExchangeResult {
   /** In start order. A leased Job has a `worker`, and a reserved one has none. */
   readonly jobs: readonly ReservedJob[];
   readonly queues: readonly QueueReport[];
+  /** A store without transactions across its calls can fail after it has done a part. */
+  readonly failure?: { readonly error: unknown } | undefined;
 }
 
 /** A Job that a worker has prefetched. */

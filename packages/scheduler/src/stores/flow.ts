@@ -49,7 +49,7 @@ export interface HandlerState extends Pick<HandlerRecord, "limits"> {
   readonly hasDebouncedJobs?: boolean | undefined;
   /** The earliest due time among Jobs that `promote` has yet to add to their groups. */
   readonly nextDelayedAt?: Instant | undefined;
-  /** A recent position of the turn among the groups. */
+  /** @deprecated The store keeps the order of turns itself. */
   readonly lastGroup?: string | undefined;
 }
 
@@ -133,7 +133,7 @@ export interface FlowStore {
   transact<T>(work: (tx: FlowTransaction) => Promise<T>, transaction?: unknown): Promise<T>;
   handlers(transaction?: unknown): Promise<readonly HandlerRecord[]>;
   /**
-   * Converts the counted starts to a changed rate limit in the same transaction. Notifies "changes",
+   * Converts the counted starts to a changed rate limit atomically. Notifies "changes",
    * so that the owner of a record notices if it was overwritten.
    */
   saveHandlers(handlers: readonly HandlerRecord[]): Promise<void>;

@@ -15,7 +15,7 @@ import { recordAttempt } from "./pace.ts";
 import type { Queue } from "./queues.ts";
 import { giveBack, report, reportInExchange, reportLate } from "./report.ts";
 import type { Running, StartingJob, WorkerState } from "./state.ts";
-import { mayPassSlot, releaseSuccessors, takeSuccessor } from "./successors.ts";
+import { mayHandOver, releaseSuccessors, takeSuccessor } from "./successors.ts";
 
 /** Starts the handler of a claimed Job, in a slot that it has occupied `since` a monotonic time. */
 export function startAttempt(
@@ -37,7 +37,9 @@ export function startAttempt(
     cancelGrace: undefined,
     abandonFor: undefined,
     isInterrupted: false,
-    slot: "kept",
+    hasSlot: true,
+    successor: undefined,
+    hasLease: isRecorded,
     isReleased: false,
   };
   worker.running.add(attempt);
@@ -82,20 +84,21 @@ function vacate(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
   worker.busy -= 1;
   queue.running -= 1;
   const hasSuccessors = queue.successors.jobs.length > 0;
-  const mayPass = hasSuccessors && mayPassSlot(worker, attempt, ending);
-  if (hasSuccessors && !mayPass) releaseSuccessors(worker, queue);
-  const successor = mayPass ? takeSuccessor(worker, queue) : undefined;
-  attempt.slot = successor === undefined ? "freed" : "handedOver";
-  if (isFirstSuccess(attempt, ending)) storeFirstSuccess(worker, attempt, ending);
-  else void storeEnding(worker, attempt, ending);
+  const isCovering = hasSuccessors && mayHandOver(worker, attempt, ending);
+  if (hasSuccessors && !isCovering) releaseSuccessors(worker, queue);
+  const successor = isCovering ? takeSuccessor(worker, queue) : undefined;
+  attempt.hasSlot = false;
   if (successor !== undefined) {
     const next = startAttempt(worker, successor, {
       since: worker.clock.elapsed(),
       isRecorded: false,
     });
     next.leaseEndsAt = Math.min(next.leaseEndsAt, attempt.leaseEndsAt);
+    attempt.successor = next;
     worker.startedSuccessors.push(next);
   }
+  if (isFirstSuccess(attempt, ending)) storeFirstSuccess(worker, attempt, ending);
+  else void storeEnding(worker, attempt, ending);
   // The next attempt can start while this ending is stored.
   worker.onFreeSlot();
 }
@@ -122,7 +125,7 @@ function storeFirstSuccess(worker: WorkerState, attempt: Running, ending: Attemp
   const at = store.now();
   worker.write({
     write: firstSuccess(record, { at, keepSeconds: ttlSeconds, result: ending.result }),
-    kind: attempt.slot === "handedOver" ? "handover" : "end",
+    kind: attempt.successor ? "handover" : "end",
     settle(isStored) {
       if (!isStored) return void storeEnding(worker, attempt, ending, false);
       emit(firstSuccessEvent(record, at));

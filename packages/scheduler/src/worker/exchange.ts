@@ -7,7 +7,7 @@ import { isStoreError } from "../stores/errors.ts";
 import type { ExchangeResult } from "../stores/exchange.ts";
 import { currentLeaseMs, followsOutage } from "./leases.ts";
 import { recordExchange } from "./pace.ts";
-import { nextPlan, type Plan } from "./plan.ts";
+import { LONE_RESULTS, nextPlan, type Plan } from "./plan.ts";
 import type { Prefetch } from "./prefetch.ts";
 import { beginClaim, endClaim, nextDueAt } from "./queues.ts";
 import { noteClaim } from "./stalls.ts";
@@ -28,7 +28,7 @@ export interface Exchanger {
   add(write: PendingWrite): void;
   /** Resolves when nothing is under way and nothing can be sent. Rejects if a claim fails. */
   quiet(): Promise<void>;
-  /** Resolves when all writes so far are stored or have failed. Later ones are still sent. */
+  /** For a stopped worker: resolves when nothing is left to send. Later writes are still sent. */
   stop(): Promise<void>;
 }
 
@@ -73,7 +73,8 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
     }
     prefetch.fillSlots();
     if (inFlight.size === 0) for (const { resolve } of waiters.splice(0)) resolve();
-    const dueAt = mayClaim ? nextDueAt(queues, now) : retryAt;
+    const flushAt = pending.length > 0 ? now + LONE_RESULTS.delayMs : Infinity;
+    const dueAt = Math.min(flushAt, mayClaim ? nextDueAt(queues, now) : retryAt);
     if (worker.isStopped || dueAt >= (timer?.at ?? Infinity)) return;
     timer?.cancel();
     const cancel = clock.after(dueAt - now, () => {
@@ -106,9 +107,10 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
       }),
     async stop() {
       timer?.cancel();
-      await Promise.all(inFlight.values());
-      if (pending.length > 0) sendAll();
-      await Promise.all(inFlight.values());
+      while (inFlight.size + pending.length > 0) {
+        sendAll();
+        await Promise.all(inFlight.values());
+      }
       runtime.failing.delete(inFlight);
     },
   };
@@ -123,6 +125,7 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
   for (const { queue } of asks.filter((ask) => ask.successors > 0)) {
     Object.assign(queue.successors, { cursor: queue.cursor, awaiting: [] });
   }
+  const rewinds = new Map(asks.map(({ queue }) => [queue.name, queue.rewinds]));
   worker.busy += plan.slots;
   let promised = plan.slots;
   const freePromised = (): void => {
@@ -137,6 +140,7 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
     const outcomes = result.queues.map((report) => ({
       report,
       count: byQueue.get(report.name)?.length ?? 0,
+      rewinds: rewinds.get(report.name),
     }));
     endClaim(worker.queues, outcomes, { sentAt, receivedAt: runtime.store.now() });
     const reserved = result.jobs.filter(({ record }) => record.worker === undefined);
@@ -154,6 +158,7 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
     if (reserved.length > 0) prefetch.watch();
     const leased = result.jobs.flatMap(({ record }) => (record.worker === undefined ? [] : record));
     const late = leased.length === 0 ? 0 : await startLeased(worker, leased, freePromised);
+    if (result.failure !== undefined) throw result.failure.error;
     noteClaim(worker, late, clock.elapsed());
   } finally {
     freePromised();
@@ -176,14 +181,14 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
   const run = ownExchange(store) ?? exchangeOfMethods(store, worker.works, countRunning);
   const started: readonly Running[] = worker.startedSuccessors
     .splice(0)
-    .filter(({ slot }) => slot === "kept");
+    .filter(({ hasSlot }) => hasSlot);
   const began = clock.elapsed();
   try {
     const result = await run({
       worker: worker.id,
       leaseMs: currentLeaseMs(worker),
       writes: writes.map(({ write }) => write),
-      passedOn: writes.flatMap(({ write, kind }) => (kind === "handover" ? write : [])),
+      handovers: writes.flatMap(({ write, kind }) => (kind === "handover" ? write : [])),
       started: started.map(({ record }) => record),
       queues: asks.map(({ queue: { name, running, cursor }, ...ask }) => ({
         name,
@@ -201,6 +206,7 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
     for (const [i, next] of started.entries()) {
       if (!result.leased?.[i]) continue;
       next.isRecorded = true;
+      next.hasLease = true;
       next.leaseEndsAt = Math.max(next.leaseEndsAt, began + leaseMs);
     }
     return result;

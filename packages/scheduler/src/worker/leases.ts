@@ -3,7 +3,6 @@ import { currentTask, isTerminalTask } from "@mesh/jobs";
 import { readJobs } from "../jobs/maintenance.ts";
 import { readJob } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
-import { sleep } from "../runtime/clock.ts";
 import type { JobRecord } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 import { abort, isSameAttempt } from "./active-jobs.ts";
@@ -68,6 +67,7 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
   for (const attempt of renewed) {
     attempt.record = { ...attempt.record, dueAt };
     attempt.leaseEndsAt = leaseEndsAt;
+    attempt.hasLease = true;
   }
   for (const attempt of attempts) attempt.isRecorded = true;
   const changed = attempts.filter((attempt) => !renewed.has(attempt) && !attempt.ending);
@@ -98,13 +98,6 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
   return retryAt;
 }
 
-/** Renews the leases, and repeats that while the row of one is locked. */
-export async function renewAll(worker: WorkerState): Promise<void> {
-  while ((await renewLeases(worker)) !== undefined && !worker.isStopped) {
-    await sleep(worker.clock, LOCKED_MS);
-  }
-}
-
 /** After a failover that lost a claim, the next claim of that Job has the same version. */
 const isSameClaim = (stored: JobRecord, known: JobRecord): boolean =>
   stored.version === known.version &&
@@ -127,10 +120,10 @@ function hasCompletedItself(attempt: Running, stored: JobRecord): boolean {
 /** A result is normally stored long before the lease of its attempt matters. */
 function needsRenewal(
   { leaseMs, clock }: WorkerState,
-  { abandonFor, slot, leaseEndsAt }: Running,
+  { abandonFor, hasSlot, leaseEndsAt }: Running,
 ): boolean {
   if (abandonFor === "takenOver") return false;
-  return slot === "kept" || leaseEndsAt - clock.elapsed() < leaseMs * 0.9;
+  return hasSlot || leaseEndsAt - clock.elapsed() < leaseMs * 0.9;
 }
 
 /** Whether workers may not yet have stored what they did during a recent outage. */

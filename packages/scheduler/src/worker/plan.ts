@@ -18,11 +18,11 @@ import { missingSuccessors, releaseSuccessors } from "./successors.ts";
 const MAX_IN_FLIGHT = 3;
 const MAX_WRITES = 1_000;
 /** Claims pause while this many results wait to be stored. */
-export const MAX_UNSTORED = 1_000;
+const MAX_UNSTORED = 1_000;
 /** After this many full claims, a queue that needs leases ends prefetch, to get its turns. */
 const BACKLOG_CLAIMS = 3;
-/** Results that free no slot join an exchange under way only in such numbers, or this long after. */
-const LONE_RESULTS = { count: 100, delayMs: 10 };
+/** While an exchange is under way, results go out alone only if they are many or have waited. */
+export const LONE_RESULTS = { count: 100, delayMs: 10 };
 
 export interface Ask {
   readonly queue: Queue;
@@ -57,7 +57,7 @@ export function nextPlan(worker: WorkerState, situation: Situation): Plan | unde
   const due = mayClaim(worker, situation) ? dueQueues(worker.queues, now) : [];
   const claim = planClaim(worker, situation, due);
   const sinceLastMs = now - (inFlight.at(-1)?.plannedAt ?? -Infinity);
-  // The last connection is for an exchange that claims.
+  // Results alone never use up the exchanges, so that a claim can always follow at once.
   const maySendAlone =
     pending.length > 0 &&
     inFlight.length < Math.max(1, maxInFlight - 1) &&
@@ -78,7 +78,10 @@ function mayClaim(worker: WorkerState, situation: Situation): boolean {
   );
 }
 
-/** Also tells the worker which queues wait for a slot. */
+/**
+ * Chooses the queues and how each gets its Jobs. It updates the worker's `contenders` and
+ * `withheld`, and releases the successors of a queue that can get leases instead.
+ */
 function planClaim(
   worker: WorkerState,
   situation: Situation,

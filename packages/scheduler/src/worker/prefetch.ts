@@ -30,6 +30,9 @@ interface Batch {
 /** The Jobs that a worker has reserved and not yet started. */
 export interface Prefetch {
   size(): number;
+  /** Whether Jobs are reserved, successors included, or are being released. */
+  holdsJobs(): boolean;
+  readonly track: WorkerState["track"];
   /** How many Jobs the worker should hold now. */
   target(): number;
   add(jobs: readonly ReservedJob[]): void;
@@ -117,6 +120,8 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   };
   return {
     size: () => size,
+    holdsJobs: () => size + countSuccessors(worker) + writes.size > 0,
+    track,
     target: () =>
       worker.prefetches && store.reserveJobs
         ? Math.max(
@@ -165,7 +170,10 @@ async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[
     return isStored ? [next] : [];
   };
   try {
-    await startLeased(worker, (await Promise.all(reserved.map(record))).flat(), freeSlots, since);
+    const results = await Promise.allSettled(reserved.map(record));
+    const leased = results.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+    await startLeased(worker, leased, freeSlots, since);
+    for (const one of results) if (one.status === "rejected") throw one.reason;
   } finally {
     freeSlots();
   }

@@ -23,6 +23,8 @@ export interface Queue {
   report: QueueReport | undefined;
   reportedAt: number;
   cursor: unknown;
+  /** How often the cursor was moved back. An exchange that was sent earlier must not undo that. */
+  rewinds: number;
   /** Claims in a row that filled their share. */
   fullClaims: number;
   /** Claims in a row that took nothing although a Job was due. */
@@ -41,7 +43,7 @@ export interface Successors {
   cursor: unknown;
   /** While that request is under way: the ended attempts whose slots wait for it. */
   awaiting: (() => void)[] | undefined;
-  /** The attempts that the queue ran when one last ended. */
+  /** How many slots the queue had when its last attempt ended. */
   slots: number;
   restsUntil: number;
 }
@@ -59,6 +61,8 @@ export interface Outcome {
   readonly report: QueueReport;
   /** The Jobs that it gave. */
   readonly count: number;
+  /** The queue's `rewinds` when the exchange was sent. */
+  readonly rewinds: number | undefined;
 }
 
 /** How often a queue in each state is polled. An end in another process sends no notification. */
@@ -83,6 +87,7 @@ export function newQueues(names: readonly string[], clock: Clock): Queues {
     report: undefined,
     reportedAt: -Infinity,
     cursor: undefined,
+    rewinds: 0,
     fullClaims: 0,
     lockedClaims: 0,
   });
@@ -131,6 +136,12 @@ export function notify(queues: Queues, works: readonly string[] | undefined): vo
   }
 }
 
+/** Lets the next claim read from an earlier cursor, or from the start, to find released Jobs. */
+export function rewind(queue: Queue, cursor?: unknown): void {
+  queue.cursor = cursor;
+  queue.rewinds += 1;
+}
+
 /** Marks the queues as asked for. What wakes one from now on counts for the next exchange. */
 export function beginClaim(asked: readonly Queue[]): void {
   for (const queue of asked) {
@@ -149,13 +160,12 @@ export function endClaim(
   const now = clock.elapsed();
   // The queue that got the remainder of an uneven deal goes last.
   const inTurn = [...outcomes].sort((a, b) => a.count - b.count);
-  for (const { report, count } of inTurn) {
+  for (const { report, count, rewinds } of inTurn) {
     const queue = all.get(report.name) as Queue;
-    // A queue that the claim did not reach is as it was.
-    const isUnread =
-      report.state === "skipped" && queue.report !== undefined && report.prefetch === "any";
-    queue.report = isUnread ? queue.report : report;
-    queue.cursor = report.cursor;
+    // A queue that the claim did not reach is as it was, unless its limits have changed.
+    const isUnread = report.state === "skipped" && report.prefetch === queue.report?.prefetch;
+    if (!isUnread) queue.report = report;
+    if (rewinds === queue.rewinds) queue.cursor = report.cursor;
     if (count > 0 && all.delete(queue.name)) all.set(queue.name, queue);
   }
   const inState = new Map<QueueState | undefined, number>();

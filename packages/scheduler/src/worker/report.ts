@@ -31,7 +31,7 @@ export function reportInExchange(
     };
     worker.write({
       write: event.write,
-      kind: attempt.slot === "handedOver" ? "handover" : "end",
+      kind: attempt.successor ? "handover" : "end",
       settle,
     });
   });
@@ -47,8 +47,12 @@ export async function report(
   const since = runtime.store.now();
   for (let delayMs = 50; !attempt.isReleased; delayMs = Math.min(delayMs * 2, 2_000)) {
     try {
-      // A successor runs under this attempt's lease until it has its own.
-      if (attempt.slot === "handedOver") await worker.renew();
+      // Ending this lease before its successor has one would let another Job exceed the limit.
+      if (!isCounted(attempt.successor)) await worker.renew();
+      if (!isCounted(attempt.successor)) {
+        await sleep(worker.clock, delayMs);
+        continue;
+      }
       const sent = await worker.send(endOf(attempt, ending, runtime.store.now()));
       if (sent?.wasIgnored) await reportLate(worker, attempt, ending);
       return noteSuccess(runtime, attempt);
@@ -66,6 +70,15 @@ export async function report(
     }
   }
   runtime.failing.delete(attempt);
+}
+
+/** Whether a lease counts for the attempt that now runs in this successor's slot, if any does. */
+function isCounted(successor: Running | undefined): boolean {
+  for (let attempt = successor; attempt !== undefined; attempt = attempt.successor) {
+    if (attempt.hasLease) return true;
+    if (attempt.hasSlot) return false;
+  }
+  return true;
 }
 
 /** Completes the Job if this attempt succeeded after another process had declared it lost. */

@@ -33,7 +33,8 @@ export function noteClaim(worker: WorkerState, late: number, now: number): void 
         `help: check the database and the network, or raise leaseSeconds (${leaseMs / 1000})`
       : `due Jobs of ${names.join(", ")} are locked\n` +
         "help: end the transaction that holds them; see pg_stat_activity";
-  const message = `slots are free, but no Job has started for ${Math.round(starvedMs / 1000)} s: ${cause}`;
+  const seconds = Math.round(starvedMs / 1000);
+  const message = `slots are free, but no Job has started for ${seconds} s: ${cause}`;
   runtime.emit({ type: "worker.stalled", at: runtime.store.now(), message });
 }
 

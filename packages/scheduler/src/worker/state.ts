@@ -64,8 +64,12 @@ export interface Running {
   abandonFor: "cancelled" | "deadline" | "takenOver" | undefined;
   /** The lease was lost or the process stops, so a failure of the handler does not count. */
   isInterrupted: boolean;
-  /** It keeps its slot after its end while it waits for successors. One then runs under its lease. */
-  slot: "kept" | "freed" | "handedOver";
+  /** True until it ends, and after that while successors for its slot are on their way. */
+  hasSlot: boolean;
+  /** The attempt that took over its slot. It runs under this lease until it has its own. */
+  successor: Running | undefined;
+  /** The store has confirmed its lease. */
+  hasLease: boolean;
   /** The stopping process has released the Job: the handler's result no longer counts. */
   isReleased: boolean;
 }
@@ -90,6 +94,8 @@ export interface WorkerState extends WorkerOptions {
   countStarted: number;
   /** When the store or the event loop was last unavailable for long enough to endanger leases. */
   outageAt: number;
+  /** Keeps `stop()` waiting for a write about reserved Jobs, and warns if it fails. */
+  readonly track: (write: Promise<unknown>) => void;
   readonly renewSoon: () => void;
   /** Resolves when the leases are renewed. Concurrent calls share a statement. */
   readonly renew: () => Promise<unknown>;

@@ -3,7 +3,7 @@ import type { AttemptEnding } from "../handlers/tools.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import { checkStart, releaseOf, unrecordedStart } from "./held-jobs.ts";
 import { isShort, prefetchCount, waitLimitMs } from "./pace.ts";
-import type { Queue } from "./queues.ts";
+import { type Queue, rewind } from "./queues.ts";
 import type { Running, StartingJob, WorkerState } from "./state.ts";
 
 // Under a global limit, a slot would be empty for a round trip after each attempt. So the worker
@@ -42,7 +42,7 @@ export function addSuccessors(
 }
 
 /** Whether the attempt has a lease that is certain to count until its end is stored. */
-export function mayPassSlot(worker: WorkerState, attempt: Running, ending: AttemptEnding): boolean {
+export function mayHandOver(worker: WorkerState, attempt: Running, ending: AttemptEnding): boolean {
   const { abortReason, record, leaseEndsAt } = attempt;
   return (
     (abortReason ?? ending.completion ?? record.scheduleUid) === undefined &&
@@ -50,7 +50,7 @@ export function mayPassSlot(worker: WorkerState, attempt: Running, ending: Attem
   );
 }
 
-/** The Job to start in a slot of the queue. If the first cannot, all are released, to keep order. */
+/** The Job to start in a slot of the queue. If the first cannot start, all are released. */
 export function takeSuccessor(worker: WorkerState, queue: Queue): StartingJob | undefined {
   const [first] = queue.successors.jobs;
   if (first === undefined) return undefined;
@@ -74,12 +74,12 @@ export function takeSuccessor(worker: WorkerState, queue: Queue): StartingJob | 
 export function releaseSuccessors(worker: WorkerState, queue: Queue): void {
   const released = queue.successors.jobs.splice(0);
   if (released[0] === undefined) return;
-  queue.cursor = released[0].cursor;
+  rewind(queue, released[0].cursor);
   for (const { job } of released) {
     const write = releaseOf(job);
-    // If the second try fails too, the reservation expires by itself.
-    const settle = (isStored: boolean): unknown =>
-      isStored || worker.runtime.store.saveJobs([write]).catch(() => undefined);
+    const settle = (isStored: boolean): void => {
+      if (!isStored) worker.track(worker.runtime.store.saveJobs([write]));
+    };
     worker.write({ write, kind: "other", settle });
   }
   worker.wakeQueue(queue.name);

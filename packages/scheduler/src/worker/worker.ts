@@ -8,11 +8,11 @@ import { startLoop } from "../runtime/loop.ts";
 import type { Scope } from "../stores/flow.ts";
 import { abortAll, allStored } from "./active-jobs.ts";
 import { createExchanger } from "./exchange.ts";
-import { abortExpired, reclaimer, renewAll, renewLeases } from "./leases.ts";
+import { abortExpired, reclaimer, renewLeases } from "./leases.ts";
 import { newPace } from "./pace.ts";
 import { createPrefetch } from "./prefetch.ts";
 import { presenceOf } from "./presence.ts";
-import { hasLockedJobs, newQueues, notify } from "./queues.ts";
+import { hasLockedJobs, newQueues, notify, rewind } from "./queues.ts";
 import { stallWatcher } from "./stalls.ts";
 import type { WorkerOptions, WorkerState } from "./state.ts";
 
@@ -55,7 +55,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       const queue = worker.queues.all.get(name);
       if (queue === undefined) return;
       queue.dueAt = -Infinity;
-      if (rewinds) queue.cursor = undefined;
+      if (rewinds) rewind(queue);
       exchanger.wake();
     },
     onFreeSlot() {
@@ -69,7 +69,8 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     pace: newPace(),
     outageAt: -Infinity,
     renewSoon: () => renewals.wake(),
-    renew: batched<void, void>((calls) => renewAll(worker).then(() => calls)),
+    renew: batched<void, void>((calls) => renewLeases(worker).then(() => calls)),
+    track: (write) => prefetch.track(write),
     busy: 0,
     withheld: 0,
     contenders: [],
@@ -127,8 +128,8 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
         const before = worker.countStarted;
         for (const work of works) worker.wakeQueue(work, true);
         await Promise.race([exchanger.quiet(), aborted]);
-        if (worker.countStarted > before || prefetch.size() > 0 || worker.busy > 0) continue;
-        if (!hasLockedJobs(worker.queues)) return;
+        if (worker.countStarted > before || worker.busy > 0) continue;
+        if (!hasLockedJobs(worker.queues) && !prefetch.holdsJobs()) return;
         await sleep(clock, LOCKED_MS);
       }
     },
@@ -151,11 +152,12 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       stopped ??= shutDown();
       await Promise.all([stopped, idle]);
       await exchanger.stop();
+      await prefetch.stop();
     },
   };
 }
 
-/** When `idle` asks again for a Job that is due, but locked. */
+/** When `idle` asks again for a Job that is due, but locked or still reserved. */
 const LOCKED_MS = 50;
 const WOKEN_GROUPS = 200;
 /** Waking groups gets one part in this many of the time. */

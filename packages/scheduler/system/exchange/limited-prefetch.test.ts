@@ -107,9 +107,9 @@ it("a successor is counted although the exchange that passes on its slot stores 
   let refused = 0;
   // This is what the store does when a result's row is locked.
   const refusing = newStore((exchange) => async (request) => {
-    if (!request.passedOn?.length) return exchange(request);
+    if (!request.handovers?.length) return exchange(request);
     refused += 1;
-    const result = await exchange({ ...request, writes: [], passedOn: [], started: [] });
+    const result = await exchange({ ...request, writes: [], handovers: [], started: [] });
     return { ...result, stored: request.writes.map(() => false) };
   });
   const limits = { concurrency: { global: 2 } };

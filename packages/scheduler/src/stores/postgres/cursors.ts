@@ -36,7 +36,7 @@ export interface Cursor {
 /** What the function `claim` says about a queue, as far as it is read here. */
 export interface ClaimState extends Omit<Position, "full_under"> {
   readonly name: string;
-  readonly state: QueueState | "busy";
+  readonly state: QueueState | "still locked";
   readonly next_at: Instant | null;
   readonly limits: string | null;
   readonly has_debounce: boolean;
@@ -67,7 +67,10 @@ const MAX_REWIND_DELAY_MS = 10_000;
 /** What a claim takes when it meets no dead row. */
 const BASE_MS = { claim: 1, queue: 0.03, job: 0.005 };
 
-/** The position for a claim at `now`. `knowsRoom` if its exchange frees the only free slots. */
+/**
+ * The position for a claim at `now`. `knowsRoom` says that the exchange ends attempts of the queue,
+ * and that each of them had a lease, so a full queue has exactly their slots free.
+ */
 export function positionAt(cursor: Cursor | undefined, now: Instant, knowsRoom: boolean): Position {
   if (cursor === undefined) return rewound({ levels: {}, turns_from: 0 });
   const { position, hasBacklog, rewoundAt, full } = cursor;
@@ -106,7 +109,7 @@ export function readReport(report: Report, queue: ClaimState, claim: Claim): Que
     false,
     queue.next_at,
   ];
-  const state = queue.state === "busy" ? "locked" : isWaiting ? "waiting" : queue.state;
+  const state = queue.state === "still locked" ? "locked" : isWaiting ? "waiting" : queue.state;
   const since = is_rewind ? Math.min(queue.timer_at ?? now, now - TIMER_LOOKBACK_MS) : queue.since;
   const leases_from = is_rewind ? queue.leases_from : (before?.position.leases_from ?? START);
   const baseMs = BASE_MS.claim + BASE_MS.queue * report.queues.length + BASE_MS.job * claim.jobs;

@@ -90,10 +90,10 @@ export function postgresExchange(database: Database, options: ExchangeOptions): 
 function newClaim(request: ExchangeRequest, now: Instant, options: ExchangeOptions) {
   const { worker, queues } = request;
   const heldUntil = now + request.leaseMs;
-  const passedOn = new Set(request.passedOn);
+  const handovers = new Set(request.handovers);
   const ends = groupBy(request.writes.filter(endsAttempt), ({ before }) => before.work);
   const freedBy = (name: string): readonly JobRecord[] =>
-    (ends.get(name) ?? []).flatMap((write) => (passedOn.has(write) ? [] : write.before));
+    (ends.get(name) ?? []).flatMap((write) => (handovers.has(write) ? [] : write.before));
   // An attempt that started under a reservation may never have had a lease.
   const knowsRoom = ({ name, cursor }: QueueRequest): boolean =>
     (cursor as Cursor | undefined)?.full !== undefined &&
@@ -152,8 +152,15 @@ type Hold = Parameters<typeof takenJob>[1];
 
 const endsAttempt = ({ before }: JobWrite): boolean => before.worker !== undefined;
 
-/** Gives a turn to each of $3 groups after the handler $1 and group $2, and returns them. */
+/**
+ * Gives a turn to each of $3 groups after the handler $1 and group $2, and returns them. It also
+ * deletes turns that no claim would, those of handlers without waiting Jobs.
+ */
 export function wakeGroupsStatement({ table }: Database): string {
+  const turns = table("turns");
+  const lastWork = (condition: string): string =>
+    `select work from ${turns} where ready_at = 0 and ${condition}
+      order by work desc, xid desc, seq desc limit 1`;
   const next = (work: string, groupKey: string): string => `select work, group_key
     from ${table("jobs")}
     where due_at is not null and worker is null and lane = 'sorted'
@@ -165,8 +172,24 @@ export function wakeGroupsStatement({ table }: Database): string {
       select next.*, n + 1 from found, lateral (${next("found.work", "found.group_key")}) next
       where n < $3),
     woken as (
-      insert into ${table("turns")} (work, group_key, first_rank, first_due_at, first_seq)
-      select work, group_key, ${START}, ${START}, 0 from found where group_key <> '')
+      insert into ${turns} (work, group_key, first_rank, first_due_at, first_seq)
+      select work, group_key, ${START}, ${START}, 0 from found
+      where group_key <> '' and (
+        select first_rank from ${turns} t
+        where t.work = found.work and t.group_key = found.group_key and ready_at < 1
+        order by xid desc limit 1) is distinct from ${START}),
+    ready(work) as (
+      (${lastWork("true")})
+      union all
+      select (${lastWork("work < ready.work")}) from ready where work is not null),
+    removed as (
+      delete from ${turns} where ctid = any(array(
+        select unused.ctid from ready, lateral (
+          select ctid from ${turns} where work = ready.work and ready_at = 0
+          order by xid, seq limit 5000 for update skip locked) unused
+        where (select true from ${table("jobs")}
+          where work = ready.work and due_at is not null and worker is null and lane = 'sorted'
+          order by group_key desc, -priority::bigint desc limit 1) is null)))
     select work, group_key as "groupKey" from found
     ${INDEX_ORDER}`;
 }

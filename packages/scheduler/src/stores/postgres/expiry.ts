@@ -95,7 +95,7 @@ function deleteExpiredStatement({ table }: Dialect): string {
         where namespace = d.namespace and after_id = d.id
         order by state) found
       where e.ctid = found.ctid and found.state in ('new', 'watched')
-        -- A statement changes a row once, so an edge between two deleted Jobs must be deleted first.
+        -- A statement changes a row once, so an edge between two deleted Jobs is deleted first.
         and (select count(*) from deleted_edges) >= 0),
     final_results as (
       update ${ledger} l

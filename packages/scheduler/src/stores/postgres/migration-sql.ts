@@ -114,7 +114,8 @@ export const lockTable = (table: string, timeoutMs = LOCK_MS): readonly string[]
 
 /** Grants may run before an upgrade, when the objects that it adds do not exist yet. */
 const ifExists = (grant: string): string =>
-  `do 'begin ${grant.replaceAll("'", "''")}; exception when undefined_table or undefined_function then null; end'`;
+  `do 'begin ${grant.replaceAll("'", "''")};
+    exception when undefined_table or undefined_function then null; end'`;
 
 function applyIfPending(
   set: PostgresMigrations,

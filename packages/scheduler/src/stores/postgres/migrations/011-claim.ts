@@ -1,5 +1,5 @@
 // Part of migration 11: the claim as functions of the database, so that it takes one round trip and
-// holds no lock across the network. `flow/claim.ts` is the same algorithm for the other stores, and
+// holds no lock across the network. `flow/claim.ts` is its counterpart for the other stores, and
 // a property shows that both take the Jobs that `@mesh/concurrency` allows.
 //
 // `claim` inspects all queues in one statement, and then deals the room to them in rounds.
@@ -177,7 +177,7 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
           end if;
           -- Two tries are enough, and the caller comes back.
           if queue.state = 'locked' and round > 1 then
-            queue.state := 'busy';
+            queue.state := 'still locked';
           end if;
         end if;
         queue.picked := null;
@@ -197,7 +197,8 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
           from unnest(leased) as picked (address)
           where j.ctid = picked.address
           returning namespace, id, version, work, spec, run, history, schedule_uid, created_at,
-            wake_at, null::bigint, null::boolean, nullif(group_key, '') collate "default", null::text;
+            wake_at, null::bigint, null::boolean, nullif(group_key, '') collate "default",
+            null::text;
       end if;
       -- Under a limit per group, a reservation counts like a lease. Otherwise this changes no
       -- indexed column, so PostgreSQL updates each row within its page.
@@ -354,11 +355,12 @@ const claimQueue = (schema: string): string => `create function ${schema}.claim_
         q.state := 'locked';
         return;
       end if;
-      -- Limits change under this lock, so the inspection may have read the previous ones.
+      -- A change of a rate limit holds this lock, and may have followed the inspection.
       if q.limits is not null
-        and q.limits is distinct from (select h.limits from ${schema}.handlers h where work = q.name)
+        and q.limits is distinct from (
+          select h.limits from ${schema}.handlers h where work = q.name)
       then
-        q.state := 'busy';
+        q.state := 'still locked';
         return;
       end if;
     end if;
@@ -480,12 +482,16 @@ const pickSuccessors = (schema: string): string => `create function ${schema}.pi
     q := ${schema}.claim_queue(q, r, q.successors, false);
     q.limits := limited.limits;
     q.global_room := limited.global_room;
-    q.state := limited.state;
+    -- Below the limit, a backlog from which nothing could be picked is none.
+    if limited.state = 'full' or q.picked <> '{}' then
+      q.state := limited.state;
+    end if;
   end $$`;
 
 /** Starts that expire later were counted by a clock that was ahead. */
 const IN_WINDOW = `expires_at > r.now
-  and expires_at <= r.now + 2 * window_ms + 1000 + extract(epoch from clock_timestamp() - now()) * 1000`;
+  and expires_at <= r.now + 2 * window_ms + 1000
+    + extract(epoch from clock_timestamp() - now()) * 1000`;
 
 /**
  * Picks Jobs without a group, by priority. Each priority in `levels` is read from its own position.
@@ -707,7 +713,8 @@ const pickGroups = (schema: string): string => {
             (${firstDelayed("ctid, seq")})) heads
           order by seq limit 1)
           -- The addition keeps the planner from reading an index of waiting Jobs.
-          and due_at + 0 <= r.now and worker is null and ${UNRESERVED} and ${isFirstOfKey(schema)}`)};
+          and due_at + 0 <= r.now and worker is null and ${UNRESERVED}
+          and ${isFirstOfKey(schema)}`)};
       ${endTurns(
         `select t.first_rank, t.first_due_at, seq as first_seq,
             -- A delayed first Job wakes the group when it is due.
