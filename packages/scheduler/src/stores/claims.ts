@@ -129,10 +129,11 @@ export function exchangeOfMethods(
       failure = { error };
     }
     const jobs = leased.map((record) => ({ record, wasAbandoned: false })).concat(reserved);
+    const served = new Set(jobs.map(({ record }) => record.work));
     const isFull = jobs.length === slots + ahead;
     const reportOf = ({ name, mayReserve }: QueueRequest): QueueReport => ({
       name,
-      state: isFull ? "backlog" : mayHaveMore() ? "skipped" : "drained",
+      state: isFull && served.has(name) ? "backlog" : mayHaveMore() ? "skipped" : "drained",
       nextAt: nextAt ?? Infinity,
       isLimited: limited.has(name),
       // A store that reserves nothing is asked for leases next.

@@ -7,7 +7,7 @@ import { isStoreError } from "../stores/errors.ts";
 import type { ExchangeResult } from "../stores/exchange.ts";
 import { currentLeaseMs, followsOutage } from "./leases.ts";
 import { recordExchange } from "./pace.ts";
-import { LONE_RESULTS, nextPlan, type Plan } from "./plan.ts";
+import { LONE_RESULTS_MS, nextPlan, type Plan } from "./plan.ts";
 import type { Prefetch } from "./prefetch.ts";
 import { beginClaim, endClaim, nextDueAt } from "./queues.ts";
 import { noteClaim } from "./stalls.ts";
@@ -73,7 +73,7 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
     }
     prefetch.fillSlots();
     if (inFlight.size === 0) for (const { resolve } of waiters.splice(0)) resolve();
-    const flushAt = pending.length > 0 ? now + LONE_RESULTS.delayMs : Infinity;
+    const flushAt = pending.length > 0 ? now + LONE_RESULTS_MS : Infinity;
     const dueAt = Math.min(flushAt, mayClaim ? nextDueAt(queues, now) : retryAt);
     if (worker.isStopped || dueAt >= (timer?.at ?? Infinity)) return;
     timer?.cancel();

@@ -21,8 +21,14 @@ const MAX_WRITES = 1_000;
 const MAX_UNSTORED = 1_000;
 /** After this many full claims, a queue that needs leases ends prefetch, to get its turns. */
 const BACKLOG_CLAIMS = 3;
-/** While an exchange is under way, results go out alone only if they are many or have waited. */
-export const LONE_RESULTS = { count: 100, delayMs: 10 };
+/** While an exchange is under way, results go out alone once they have waited this long. */
+export const LONE_RESULTS_MS = 10;
+/** From this number on they always do. */
+const MANY_RESULTS = 400;
+/** One exchange serves at most this many backlogs beyond its free slots; the others are next. */
+const MAX_BACKLOGS = 8;
+/** How often a queue below its limit is asked whether it still is, while no slot is free. */
+const PROBE_MS = 50;
 
 export interface Ask {
   readonly queue: Queue;
@@ -56,14 +62,20 @@ export function nextPlan(worker: WorkerState, situation: Situation): Plan | unde
   if (inFlight.length >= maxInFlight) return undefined;
   const due = mayClaim(worker, situation) ? dueQueues(worker.queues, now) : [];
   const claim = planClaim(worker, situation, due);
+  const alone = inFlight.filter(({ asks }) => asks.length === 0).length;
   const sinceLastMs = now - (inFlight.at(-1)?.plannedAt ?? -Infinity);
   // Results alone never use up the exchanges, so that a claim can always follow at once.
   const maySendAlone =
     pending.length > 0 &&
-    inFlight.length < Math.max(1, maxInFlight - 1) &&
-    (pending.length >= LONE_RESULTS.count || sinceLastMs >= LONE_RESULTS.delayMs);
+    inFlight.length < Math.max(1, maxInFlight - Number(alone === inFlight.length)) &&
+    (pending.length >= MANY_RESULTS || (alone === 0 && sinceLastMs >= LONE_RESULTS_MS));
   if (claim.asks.length === 0 && !maySendAlone) return undefined;
-  return { ...claim, writes: pending.splice(0, MAX_WRITES), plannedAt: now };
+  // A large batch is stored beside the reservation of the next, instead of delaying it.
+  const isSplit =
+    maxInFlight > 1 &&
+    claim.ahead >= MANY_RESULTS &&
+    !claim.asks.some(({ queue }) => queue.report?.isLimited);
+  return { ...claim, writes: isSplit ? [] : pending.splice(0, MAX_WRITES), plannedAt: now };
 }
 
 function mayClaim(worker: WorkerState, situation: Situation): boolean {
@@ -97,12 +109,16 @@ function planClaim(
     target > 0 && queue.fullClaims + queue.reserved > 0 && !needsLeases(worker, queue);
   const open = due.filter((queue) => !reserving.has(queue));
   const leasing = open.filter((queue) => !isPrefetched(queue) && queue.reserved === 0);
-  // A queue that was full needs no slot to learn whether it still is.
-  const contenders = leasing.filter((queue) => !isProbed(queue));
+  // Other processes soon fill what a limit leaves, so only lasting room is worth a slot.
+  const contenders = leasing.filter((one) => !isProbed(one) || one.fullClaims >= BACKLOG_CLAIMS);
   worker.contenders = contenders.filter(({ fullClaims }) => free === 0 || fullClaims > 0);
 
   const asks: Ask[] = [];
+  let backlogs = 0;
   for (const queue of leasing) {
+    if (queue.report?.state === "backlog" && ++backlogs > free + MAX_BACKLOGS) continue;
+    const isProbeDue =
+      isProbed(queue) && (queue.fullClaims === 0 || now - queue.reportedAt >= PROBE_MS);
     if (free > 0 && queue.report?.state === "backlog") releaseSuccessors(worker, queue);
     const wanted = missingSuccessors(worker, queue, now);
     const mayLease = free > 0 && queue.successors.jobs.length === 0;
@@ -110,7 +126,7 @@ function planClaim(
     const isWorthAsking =
       wanted > 0
         ? queue.asked === 0 && (successors > 0 || (mayLease && queue.running === 0))
-        : mayLease || (isProbed(queue) && queue.asked === 0 && reserving.size === 0);
+        : mayLease || (isProbeDue && queue.asked === 0 && reserving.size === 0);
     if (isWorthAsking) asks.push({ queue, mayLease, mayReserve: false, successors });
   }
   const slots = asks.some(({ mayLease }) => mayLease) ? free : 0;
@@ -121,7 +137,7 @@ function planClaim(
   const missing = target + free - slots - prefetch.size();
   const prefetched =
     reserving.size === 0 && missing >= target / 4
-      ? open.filter((queue) => isPrefetched(queue) && queue.asked === 0)
+      ? open.filter((queue) => isPrefetched(queue) && queue.asked === 0).slice(0, MAX_BACKLOGS)
       : [];
   for (const queue of prefetched)
     asks.push({ queue, mayLease: true, mayReserve: true, successors: 0 });
@@ -130,8 +146,9 @@ function planClaim(
 
 export const reserves = ({ mayReserve, successors }: Ask): boolean => mayReserve || successors > 0;
 
+/** Whether an exchange can tell, without a free slot, if the queue is at its limit. */
 const isProbed = ({ report }: Queue): boolean =>
-  report?.state === "full" && report.prefetch === "successors";
+  report?.prefetch === "successors" && (report.state === "full" || report.state === "backlog");
 
 const needsLeases = ({ pace }: WorkerState, { name, report }: Queue): boolean =>
   report?.prefetch !== "any" || !isShort(pace, name);

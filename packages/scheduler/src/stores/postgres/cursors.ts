@@ -26,9 +26,13 @@ export interface Cursor {
   readonly position: Position;
   /** The last claim left due Jobs behind, so newer Jobs are far ahead of the position. */
   readonly hasBacklog: boolean;
+  /** It also took many, so its queue may be visited too rarely to afford a rewind each time. */
+  readonly isBulk: boolean;
   readonly rewoundAt: Instant;
   /** What the last two rewinds cost. One can be slow by chance, as on a new connection. */
   readonly rewindCostsMs: readonly [number, number];
+  /** When a Job with a group or priority was last found locked. Not every claim looks at it. */
+  readonly lockedAt: Instant;
   /** The queue was exactly at its global limit when its leases were last counted. */
   readonly full?: { readonly limits: string; readonly countedAt: Instant } | undefined;
 }
@@ -44,6 +48,8 @@ export interface ClaimState extends Omit<Position, "full_under"> {
   readonly allows_successors: boolean;
   readonly global_room: number | null;
   readonly was_counted: boolean;
+  readonly has_sorted: boolean;
+  readonly has_locked: boolean;
   readonly timer_at: Instant | null;
   readonly scan_ms: number;
 }
@@ -58,6 +64,7 @@ export interface Report {
 export const START = Number.MIN_SAFE_INTEGER;
 /** How long a backlog can hide a Job behind the cursor, and a full queue go without a count. */
 const RECHECK_MS = 250;
+const BULK = { jobs: 50, recheckMs: 1_000 };
 /** Between rewinds, Jobs that commit at most this late are still found at once. */
 const LOOKBACK_MS = 250;
 const TIMER_LOOKBACK_MS = 1_000;
@@ -76,7 +83,10 @@ export function positionAt(cursor: Cursor | undefined, now: Instant, knowsRoom: 
   const { position, hasBacklog, rewoundAt, full } = cursor;
   const rewindDelayMs = rewindDelayOf(cursor);
   const isSlow = rewindDelayMs > RECHECK_MS;
-  const waitMs = Math.max(rewindDelayMs, hasBacklog ? RECHECK_MS : 0);
+  const waitMs = Math.max(
+    rewindDelayMs,
+    cursor.isBulk ? BULK.recheckMs : hasBacklog ? RECHECK_MS : 0,
+  );
   const isFull = knowsRoom && full !== undefined && isWithin(now, full.countedAt, waitMs);
   const full_under = isFull ? full.limits : undefined;
   if (!isWithin(now, rewoundAt, waitMs)) {
@@ -115,16 +125,21 @@ export function readReport(report: Report, queue: ClaimState, claim: Claim): Que
   const baseMs = BASE_MS.claim + BASE_MS.queue * report.queues.length + BASE_MS.job * claim.jobs;
   const costs = before?.rewindCostsMs ?? [0, 0];
   const counted = limits === null ? undefined : { limits, countedAt: now };
+  const isLocked = queue.has_locked || (queue.has_sorted && (at ?? Infinity) <= now);
+  const lockedAt = claim.jobs > 0 ? START : isLocked ? now : (before?.lockedAt ?? START);
   const cursor: Cursor = {
     position: { is_rewind, due_at, seq, levels, scanned_rank, since, turns_from, leases_from },
+    lockedAt,
     hasBacklog: queue.state !== "drained",
+    isBulk: queue.state === "backlog" && claim.jobs >= BULK.jobs,
     rewoundAt: is_rewind ? now : (before?.rewoundAt ?? now),
     rewindCostsMs: is_rewind ? [costs[1], report.inspectMs + queue.scan_ms - baseMs] : costs,
     full: queue.global_room !== 0 ? undefined : queue.was_counted ? counted : before?.full,
   };
   const mayHaveMissed = !is_rewind && !cursor.hasBacklog;
   const rewindAt = Math.max(now + 1, cursor.rewoundAt + rewindDelayOf(cursor));
-  const nextAt = at === null || at === FOREVER ? Infinity : at;
+  const dueAt = at === null || at === FOREVER ? Infinity : at;
+  const nextAt = !cursor.hasBacklog && isWithin(now, lockedAt, 2 * RECHECK_MS) ? now : dueAt;
   return {
     name,
     state,

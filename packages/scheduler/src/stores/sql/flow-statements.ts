@@ -208,7 +208,8 @@ export function flowStatements(dialect: Dialect) {
       where work = $1 and expires_at > $2
       group by group_key`,
 
-    leases: `select namespace, id, work, group_key as "groupKey", worker from ${jobs}
+    leases: `select namespace, id, work, group_key as "groupKey", coalesce(worker, '') as worker
+      from ${jobs}
       where lease_expires_at is not null
       order by work, lease_expires_at
       ${INDEX_ORDER}`,
@@ -219,8 +220,9 @@ export function flowStatements(dialect: Dialect) {
       order by started_at, id`,
 
     saveWorker: `insert into ${table("workers")} (
-        id, host, pid, works, concurrency, started_at, seen_at, expires_at)
-      values ($1, $2, $3, $4, $5, $6, $7, $8)
+        id, host, pid, works, concurrency, started_at, seen_at, expires_at
+        ${isPostgres ? ", skips_reserved" : ""})
+      values ($1, $2, $3, $4, $5, $6, $7, $8${isPostgres ? ", true" : ""})
       on conflict (id) do update
       set concurrency = excluded.concurrency,
         seen_at = excluded.seen_at,

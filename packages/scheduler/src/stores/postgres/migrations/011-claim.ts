@@ -96,6 +96,7 @@ const types = (schema: string): readonly string[] => [
     next_at bigint,
     global_room int,
     was_counted boolean,
+    has_locked boolean,
     spare_turns int,
     scan_ms float8,
     picked tid[])`,
@@ -242,7 +243,7 @@ const inspect = (schema: string): string => `select row(
         when paused_until is not null then 'paused'
         when due.has_ungrouped or turn.xid is not null or timer_at <= r.now then 'skipped'
         else 'drained' end,
-      paused_until, null, false, 0, 0, null)::${schema}.claim_state
+      paused_until, null, false, false, 0, 0, null)::${schema}.claim_state
     from (select pg_snapshot_xmin(pg_current_snapshot())::text::bigint as xid) oldest
     cross join (
       select name, running_here, may_reserve, may_lease, successors, ended, full_under, is_rewind,
@@ -278,10 +279,13 @@ const inspect = (schema: string): string => `select row(
     cross join lateral (select
       sorted.found or coalesce(fifo.due_at <= r.now, false) as has_ungrouped) due
     cross join lateral (select
-      not has_debounce and coalesce(limits !~ '"(global|perProcess|rateLimit)"', true)
-        as may_prefetch,
-      not has_debounce and paused_until is null and limits !~ '"(perGroup|ordered|rateLimit)"'
-        as allows_successors) allowed`;
+      may_hold and coalesce(limits !~ '"(global|perProcess|rateLimit)"', true) as may_prefetch,
+      may_hold and paused_until is null and coalesce(limits !~ '"(perGroup|ordered|rateLimit)"', false)
+        as allows_successors
+      from (select not has_debounce and not (
+        (sorted.found or turn.xid is not null or coalesce(timer_at <= r.now, false))
+        and exists (select from ${schema}.workers where not skips_reserved and expires_at > r.now)
+      ) as may_hold) holding) allowed`;
 
 /** When the next delayed Job or timed turn of the queue `q` is due. */
 const nextTimer = (schema: string): string => `least(
@@ -614,7 +618,10 @@ const pickGroups = (schema: string): string => {
             else head.free_at end
         from visited t, lateral (${head}) head
         returning ready_at)
-      select coalesce(bool_or(ready_at = 0), false) into has_rotated from bookmarks`;
+      select coalesce(bool_or(ready_at = 0), false),
+        q.has_locked or coalesce(bool_or(ready_at = r.now + 250), false) and not q.has_debounce
+      into has_rotated, q.has_locked
+      from bookmarks`;
   // A reserved Job still waits, so the bookmark stays at or before it.
   const remains = "(q.may_reserve or ctid <> all(found_jobs))";
   return `create function ${schema}.pick_groups(
@@ -699,7 +706,9 @@ const pickGroups = (schema: string): string => {
         delete from ${schema}.turns where ctid = any(turn.turns);
       end if;
     end loop;
-    share := greatest(1, quota / greatest(1, open_groups));
+    -- A group gets a second Job only if no group beyond this page waits for its first.
+    share := case when page_turns >= page_size then 1
+      else greatest(1, quota / greatest(1, open_groups)) end;
     if ungrouped_place is not null and q.has_ungrouped then
       q := ${schema}.pick_ungrouped(q, r, share);
       quota := quota - cardinality(q.picked);

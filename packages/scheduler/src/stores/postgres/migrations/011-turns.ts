@@ -15,7 +15,7 @@ const WAITING = "due_at is not null and worker is null";
 export const turns = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "turns_ready",
-  locks: ["jobs", "handlers", "work_pauses"],
+  locks: ["jobs", "handlers", "work_pauses", "workers"],
   tables: ["turns"],
   functions: CLAIM_FUNCTIONS,
   statements: [
@@ -125,17 +125,19 @@ const triggers = (schema: string): readonly string[] => [
 ];
 
 /**
- * Release 9348852 reserves only plain Jobs, so it would claim a reserved one that has a priority or
- * a group. Only claims set `unique_key`, so other writes do not pay for this trigger.
+ * Release 9348852 would claim a reserved Job that has a priority or a group, so none is reserved
+ * while one of its workers is listed. For one that has only just started, the trigger fails the
+ * claim in a way that it retries. A trigger that skips the row would slow down every update.
  */
 const protectReservations = (schema: string): readonly string[] => [
-  `create function ${schema}.skip_row() returns trigger language plpgsql as $$
+  `alter table ${schema}.workers add column skips_reserved boolean not null default false`,
+  `create function ${schema}.refuse_claim() returns trigger language plpgsql as $$
     begin
-      return null;
+      raise serialization_failure using message = 'a worker of a newer release has reserved the Job';
     end $$`,
-  `create trigger protect_reservation before update of unique_key on ${schema}.jobs for each row
+  `create trigger protect_reservation after update of unique_key on ${schema}.jobs for each row
     when (old.reserved_until > new.claimed_at and old.worker is null)
-    execute function ${schema}.skip_row()`,
+    execute function ${schema}.refuse_claim()`,
 ];
 
 /** The triggers run as whoever writes Jobs, including a running process of an earlier release. */
