@@ -39,7 +39,7 @@ export interface QueueTransaction extends Pick<FlowTransaction, Reads | "addStar
   /** The groups whose turn it is. Among others, the Jobs without a group get a turn too. */
   turns(
     work: string,
-    page: { readonly limit: number; readonly hasUngroupedJobs: boolean },
+    page: Page & { readonly hasUngroupedJobs: boolean },
   ): Promise<readonly string[]>;
   /** Moves the groups to the back, in this order. One without waiting Jobs is removed. */
   endTurns(work: string, ends: readonly TurnEnd[]): Promise<void>;
@@ -68,6 +68,9 @@ interface Queue {
   jobs: readonly ReservedJob[];
   /** Groups to read beyond the quota, after a page on which some were blocked. */
   spareTurns: number;
+  /** How many groups in a row were blocked at the front of the turns. It is the queue's cursor. */
+  passedGroups: number;
+  hasReadFront: boolean;
 }
 
 interface Claim {
@@ -106,7 +109,7 @@ export async function claimQueues(
   }
   return {
     jobs: interleave(queues.map(({ jobs }) => jobs)),
-    queues: queues.map(({ report }) => report),
+    queues: queues.map(({ report, passedGroups }) => ({ ...report, cursor: passedGroups })),
   };
 }
 
@@ -118,6 +121,8 @@ function newQueue(request: QueueRequest): Queue {
     report: { ...report, state: "skipped", prefetch: "any" },
     jobs: [],
     spareTurns: 0,
+    passedGroups: (request.cursor as number | undefined) ?? 0,
+    hasReadFront: false,
   };
 }
 
@@ -152,7 +157,7 @@ async function claimQueue(
   if (whole.count === 0) return end(isTimed(whole) ? "paused" : "full", whole.until);
 
   const total = Math.min(quota, whole.count);
-  const page = { limit: total + queue.spareTurns, hasUngroupedJobs: state.hasUngroupedJobs };
+  const page = { ...nextPage(queue, total), hasUngroupedJobs: state.hasUngroupedJobs };
   const turns = await tx.turns(work, page);
   const keys = turns.length === 0 && state.hasUngroupedJobs ? [NO_GROUP] : turns;
   const stalled = new Set(limits.ordered ? await tx.stalledGroups(work, keys) : []);
@@ -175,11 +180,14 @@ async function claimQueue(
   queue.jobs = queue.jobs.concat(jobs);
   if (jobs.length > 0) await recordStarts(claim, work, limits, taken);
 
+  endPage(queue, page, {
+    isShort: jobs.length < total,
+    passed: jobs.length === 0 ? turns.length : 0,
+  });
   if (jobs.length === total) {
     const isFull = total === whole.count && limits.rateLimit === undefined;
     return end(isFull ? "full" : "backlog");
   }
-  queue.spareTurns = Math.min(4 * queue.spareTurns + 4, MAX_SPARE_TURNS);
   const mayHaveMore =
     turns.length >= page.limit ||
     ends.length < keys.length ||
@@ -187,6 +195,32 @@ async function claimQueue(
   if (mayHaveMore) return end("backlog");
   const { nextAt, hasGroups } = await tx.outlook(work, expiredBy);
   end(hasGroups || state.hasDebouncedJobs ? "waiting" : "drained", nextAt);
+}
+
+interface Page {
+  readonly limit: number;
+  readonly isFromBack: boolean;
+}
+
+/**
+ * Many new groups that are all blocked take a while to pass. Meanwhile every other page is read
+ * from the back, where the groups that are running Jobs line up.
+ */
+function nextPage({ passedGroups, hasReadFront, spareTurns }: Queue, total: number): Page {
+  const isPassing = passedGroups >= MAX_SPARE_TURNS;
+  if (isPassing && hasReadFront) return { limit: total, isFromBack: true };
+  return { limit: total + Math.max(spareTurns, isPassing ? total : 0), isFromBack: false };
+}
+
+function endPage(
+  queue: Queue,
+  { limit, isFromBack }: Page,
+  { isShort, passed }: { readonly isShort: boolean; readonly passed: number },
+): void {
+  const spare = isFromBack ? MAX_SPARE_TURNS : 4 * queue.spareTurns + 4;
+  if (isShort) queue.spareTurns = Math.min(spare, MAX_SPARE_TURNS);
+  if (!isFromBack) queue.passedGroups = passed >= limit ? queue.passedGroups + passed : 0;
+  queue.hasReadFront = !isFromBack;
 }
 
 const isTimed = ({ reason }: StartDecision): boolean =>

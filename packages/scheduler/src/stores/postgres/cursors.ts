@@ -17,7 +17,13 @@ export interface Position {
   /** No delayed Job or timed turn is due before this, and no unknown priority has an older Job. */
   readonly since: Instant;
   readonly turns_from: number;
+  /** Transactions that were open for long, and can still commit turns before `turns_from`. */
+  readonly old_xids: readonly number[];
   readonly leases_from: Instant;
+  /** How many groups in a row were blocked at the front of the turns. */
+  readonly passed_groups: number;
+  /** The Jobs that the last claim took, or a fading share of what an earlier one did. */
+  readonly last_taken: number;
   /** Set if the ended attempts may pass on their slots without a count. */
   readonly full_under?: string | undefined;
 }
@@ -26,8 +32,6 @@ export interface Cursor {
   readonly position: Position;
   /** The last claim left due Jobs behind, so newer Jobs are far ahead of the position. */
   readonly hasBacklog: boolean;
-  /** It also took many, so its queue may be visited too rarely to afford a rewind each time. */
-  readonly isBulk: boolean;
   readonly rewoundAt: Instant;
   /** What the last two rewinds cost. One can be slow by chance, as on a new connection. */
   readonly rewindCostsMs: readonly [number, number];
@@ -79,20 +83,20 @@ const BASE_MS = { claim: 1, queue: 0.03, job: 0.005 };
  * and that each of them had a lease, so a full queue has exactly their slots free.
  */
 export function positionAt(cursor: Cursor | undefined, now: Instant, knowsRoom: boolean): Position {
-  if (cursor === undefined) return rewound({ levels: {}, turns_from: 0 });
+  if (cursor === undefined)
+    return rewound({ levels: {}, turns_from: 0, old_xids: [], passed_groups: 0, last_taken: 0 });
   const { position, hasBacklog, rewoundAt, full } = cursor;
   const rewindDelayMs = rewindDelayOf(cursor);
   const isSlow = rewindDelayMs > RECHECK_MS;
-  const waitMs = Math.max(
-    rewindDelayMs,
-    cursor.isBulk ? BULK.recheckMs : hasBacklog ? RECHECK_MS : 0,
-  );
+  // Among many backlogs, each is visited too rarely to afford a rewind each time.
+  const isBulk = hasBacklog && position.last_taken >= BULK.jobs;
+  const waitMs = Math.max(rewindDelayMs, isBulk ? BULK.recheckMs : hasBacklog ? RECHECK_MS : 0);
   const isFull = knowsRoom && full !== undefined && isWithin(now, full.countedAt, waitMs);
   const full_under = isFull ? full.limits : undefined;
   if (!isWithin(now, rewoundAt, waitMs)) {
     // A priority that is known and empty is cheaper to skip than one that is unknown.
     const levels = isSlow ? mapLevels(position, () => [START, 0]) : {};
-    return { ...rewound({ levels, turns_from: position.turns_from }), full_under };
+    return { ...rewound({ ...position, levels }), full_under };
   }
   const lookBack = (at: readonly [Instant, number]): readonly [Instant, number] =>
     at[0] < now - LOOKBACK_MS ? at : [now - LOOKBACK_MS, 0];
@@ -128,10 +132,21 @@ export function readReport(report: Report, queue: ClaimState, claim: Claim): Que
   const isLocked = queue.has_locked || (queue.has_sorted && (at ?? Infinity) <= now);
   const lockedAt = claim.jobs > 0 ? START : isLocked ? now : (before?.lockedAt ?? START);
   const cursor: Cursor = {
-    position: { is_rewind, due_at, seq, levels, scanned_rank, since, turns_from, leases_from },
+    position: {
+      is_rewind,
+      due_at,
+      seq,
+      levels,
+      scanned_rank,
+      since,
+      turns_from,
+      leases_from,
+      old_xids: queue.old_xids,
+      passed_groups: queue.passed_groups,
+      last_taken: Math.max(claim.jobs, Math.floor(queue.last_taken * 0.75)),
+    },
     lockedAt,
     hasBacklog: queue.state !== "drained",
-    isBulk: queue.state === "backlog" && claim.jobs >= BULK.jobs,
     rewoundAt: is_rewind ? now : (before?.rewoundAt ?? now),
     rewindCostsMs: is_rewind ? [costs[1], report.inspectMs + queue.scan_ms - baseMs] : costs,
     full: queue.global_room !== 0 ? undefined : queue.was_counted ? counted : before?.full,
@@ -160,7 +175,9 @@ const rewindDelayOf = ({ rewindCostsMs }: Cursor): number =>
   Math.floor(Math.min(Math.max(0, Math.min(...rewindCostsMs)) * REWIND_SHARE, MAX_REWIND_DELAY_MS));
 
 /** The cursor of turns never skips a row, so a rewind keeps it. */
-const rewound = (kept: Pick<Position, "levels" | "turns_from">): Position => ({
+const rewound = (
+  kept: Pick<Position, "levels" | "turns_from" | "old_xids" | "passed_groups" | "last_taken">,
+): Position => ({
   ...kept,
   is_rewind: true,
   due_at: START,

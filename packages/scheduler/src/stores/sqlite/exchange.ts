@@ -47,6 +47,9 @@ export function turnStatements(database: Database) {
     readyTurns: `select group_key from mesh_turns where work = $1 and ready_at = 0
       order by rowid limit $2`,
 
+    lastTurns: `select group_key from mesh_turns where work = $1 and ready_at = 0
+      order by rowid desc limit $2`,
+
     removeTurn: `delete from mesh_turns where work = $2 and group_key = i."groupKey"`,
 
     /** $2 is the queue, $3 now. A group without waiting Jobs gets no row. */
@@ -92,10 +95,12 @@ export function sqliteExchange(database: Database): Exchange {
     ...claimOperations(send, ofFlow, now),
     canReserve: true,
     take: takeOperation(send, ofFlow),
-    async turns(work, { limit, hasUngroupedJobs }) {
+    async turns(work, { limit, hasUngroupedJobs, isFromBack }) {
       await send(sql.wakeTimed, [work, now(), limit]);
       if (hasUngroupedJobs) await send(sql.addUngrouped, [work]);
-      return (await send(sql.readyTurns, [work, limit])).map((row) => row.group_key as string);
+      return (await send(isFromBack ? sql.lastTurns : sql.readyTurns, [work, limit])).map(
+        (row) => row.group_key as string,
+      );
     },
     async endTurns(work, ends) {
       await send(sql.removeTurn, [{ columns: TURN, items: ends }, work]);

@@ -60,7 +60,10 @@ const types = (schema: string): readonly string[] => [
     ahead int,
     lock_prefix text,
     starts_at_once boolean,
-    is_clock_real boolean)`,
+    is_clock_real boolean,
+    -- A turn that is not committed yet has one of these old transaction ids, or a recent one.
+    old_xids bigint[],
+    recent_xid bigint)`,
 
   `create type ${schema}.claim_state as (
     name text,
@@ -79,7 +82,10 @@ const types = (schema: string): readonly string[] => [
     scanned_rank bigint,
     since bigint,
     turns_from bigint,
+    old_xids bigint[],
     leases_from bigint,
+    passed_groups int,
+    last_taken int,
     -- What the inspection found.
     limits text,
     may_prefetch boolean,
@@ -98,6 +104,7 @@ const types = (schema: string): readonly string[] => [
     was_counted boolean,
     has_locked boolean,
     spare_turns int,
+    has_read_front boolean,
     scan_ms float8,
     picked tid[])`,
 
@@ -107,6 +114,7 @@ const types = (schema: string): readonly string[] => [
     first_rank bigint,
     first_due_at bigint,
     first_seq bigint,
+    first_leased bigint,
     slots int,
     room int,
     blocked_until bigint)`,
@@ -140,6 +148,16 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
     states text[];
     outlooks json;
   begin
+    -- For the trigger notice_other_claim.
+    perform set_config('mesh.is_claiming', 'on', true);
+    -- One transaction that stays open for long must not hold back the cursor of turns.
+    select coalesce(array_agg(xid) filter (where xid < next_xid - 200), '{}'),
+      least(min(xid) filter (where xid >= next_xid - 200), min(next_xid),
+        pg_current_xact_id_if_assigned()::text::bigint)
+    into r.old_xids, r.recent_xid
+    from (select pg_current_snapshot() as snapshot offset 0) taken
+    cross join lateral (select pg_snapshot_xmax(snapshot)::text::bigint as next_xid) bounds
+    left join lateral (select pg_snapshot_xip(snapshot)::text::bigint as xid) running on true;
     queues := array(${inspect(schema)});
     inspect_ms := extract(epoch from clock_timestamp() - began) * 1000;
 
@@ -235,7 +253,7 @@ const inspect = (schema: string): string => `select row(
       case when sorted.found then q.due_at else least(fifo.due_at, r.now) end,
       case when sorted.found then q.seq when fifo.due_at <= r.now then fifo.seq else 0 end,
       q.levels, case when sorted.found then q.scanned_rank else ${LAST_RANK} end,
-      q.since, least(turn.xid, oldest.xid), q.leases_from,
+      q.since, least(turn.xid, r.recent_xid), r.old_xids, q.leases_from, q.passed_groups, q.last_taken,
       limits, allowed.may_prefetch, allowed.allows_successors,
       has_debounce, sorted.found, due.has_ungrouped, turn.xid is not null, timer_at,
       coalesce(fifo.due_at, r.now), coalesce(fifo.seq, 0),
@@ -243,11 +261,11 @@ const inspect = (schema: string): string => `select row(
         when paused_until is not null then 'paused'
         when due.has_ungrouped or turn.xid is not null or timer_at <= r.now then 'skipped'
         else 'drained' end,
-      paused_until, null, false, false, 0, 0, null)::${schema}.claim_state
-    from (select pg_snapshot_xmin(pg_current_snapshot())::text::bigint as xid) oldest
-    cross join (
+      paused_until, null, false, false, 0, false, 0, null)::${schema}.claim_state
+    from (
       select name, running_here, may_reserve, may_lease, successors, ended, full_under, is_rewind,
-        due_at, seq, levels, scanned_rank, since, turns_from, leases_from
+        due_at, seq, levels, scanned_rank, since, turns_from, old_xids, leases_from,
+        passed_groups, last_taken
       from jsonb_populate_recordset(null::${schema}.claim_state, request -> 'queues')) q
     cross join lateral (select
       (select limits from ${schema}.handlers where work = q.name) as limits,
@@ -273,8 +291,12 @@ const inspect = (schema: string): string => `select row(
     left join lateral (
       select xid from ${schema}.turns
       where work = q.name and ready_at = 0
-        -- A cursor beyond the oldest transaction is from before a restore.
-        and xid >= case when q.turns_from <= oldest.xid then q.turns_from else 0 end
+        -- A cursor beyond the running transactions is from before a restore.
+        and xid >= least(case when q.turns_from <= r.recent_xid then q.turns_from else 0 end, (
+          select min(old_xid) from unnest(q.old_xids) old_xid
+          where (select true from ${schema}.turns
+            where work = q.name and ready_at = 0 and xid = old_xid
+            order by seq limit 1)))
       order by xid, seq limit 1) turn on true
     cross join lateral (select
       sorted.found or coalesce(fifo.due_at <= r.now, false) as has_ungrouped) due
@@ -343,6 +365,7 @@ const claimQueue = (schema: string): string => `create function ${schema}.claim_
     must_count boolean := global is not null and q.global_room is null
       and q.full_under is distinct from q.limits;
     lock_key bigint;
+    began timestamptz;
     rate_room int;
     rate_until bigint;
     taken int;
@@ -369,7 +392,8 @@ const claimQueue = (schema: string): string => `create function ${schema}.claim_
       end if;
     end if;
 
-    if limits is not null and q.is_rewind then
+    began := clock_timestamp();
+    if global is not null and q.is_rewind then
       q.leases_from := coalesce((select lease_expires_at from ${schema}.jobs
         where work = q.name and lease_expires_at >= q.leases_from and lease_expires_at < r.now
         order by lease_expires_at limit 1), r.now) - 5000;
@@ -379,6 +403,7 @@ const claimQueue = (schema: string): string => `create function ${schema}.claim_
       q.global_room := global - (select count(*) from (select from ${schema}.jobs
         where work = q.name and lease_expires_at >= q.leases_from
         order by lease_expires_at) leases);
+      q.scan_ms := q.scan_ms + extract(epoch from clock_timestamp() - began) * 1000;
     elsif global is not null and q.global_room is null then
       q.global_room := (select count(*)
         from (select distinct * from jsonb_to_recordset(q.ended) as e (namespace text, id text)) e
@@ -585,13 +610,15 @@ const pickGroups = (schema: string): string => {
   const inGroup = `work = q.name and group_key = t.group_key and ${WAITING}`;
   const fromPosition = `${inGroup} and lane = 'sorted'
     and (${RANK}, due_at, seq) >= (t.first_rank, t.first_due_at, t.first_seq)`;
+  const ready = `select group_key from ${schema}.turns
+    where work = q.name and ready_at = 0 and xid >= q.turns_from`;
   const inOrder = `${inGroup} and group_key <> '' and seq >= t.first_seq`;
   const firstDelayed = (columns: string): string => `select ${columns} from ${schema}.jobs
     where ${inGroup} and group_key <> '' and lane = 'delayed' order by seq + 0 limit 1`;
   const pick = (jobs: string): string => `select coalesce(array_agg(ctid), '{}'),
-        coalesce(array_agg(n), '{}')
-      into found_jobs, served
-      from (select job.ctid, t.ordinality as n
+        coalesce(array_agg(n), '{}'), array_agg(seq)
+      into found_jobs, served, found_seqs
+      from (select job.ctid, job.seq, t.ordinality as n
         from unnest(page) with ordinality t, lateral (${jobs} for update skip locked) job
         where t.room > 0 and t.group_key <> ''
         limit quota) jobs;
@@ -600,15 +627,19 @@ const pickGroups = (schema: string): string => {
         else coalesce(served[quota], 0) end`;
   /** Replaces the rows of each visited group by a bookmark at `head`, its next waiting Job. */
   const endTurns = (head: string): string => `with visited as (
-        select t.*, cardinality(array_positions(served, t.ordinality)) as taken
+        select t.*, cardinality(array_positions(served, t.ordinality)) as taken,
+          array_position(served, t.ordinality) as first_taken
         from unnest(page) with ordinality t
         where t.group_key <> '' and (t.ordinality <= last_visited or t.room <= 0)),
       removed as (
         delete from ${schema}.turns where ctid = any(array(select unnest(turns) from visited))),
       bookmarks as (
         insert into ${schema}.turns (
-          work, group_key, is_bookmark, first_rank, first_due_at, first_seq, ready_at)
+          work, group_key, is_bookmark, first_rank, first_due_at, first_seq, first_leased, ready_at)
         select q.name, t.group_key, true, head.first_rank, head.first_due_at, head.first_seq,
+          case when per_group is null then 0 else least(t.first_leased, ${FOREVER}, (
+            select min(seq) from unnest(found_seqs[t.first_taken:t.first_taken + t.taken - 1]) seq
+          )) end,
           case
             when t.blocked_until is not null then nullif(t.blocked_until, ${FOREVER})
             when t.slots <= t.taken then null
@@ -634,7 +665,13 @@ const pickGroups = (schema: string): string => {
     window_ms float8 := (limits #> '{rateLimit,perSeconds}')::float8 * 1000;
     rate_limit int := case when (limits #> '{rateLimit,perGroup}')::boolean
       then (limits #> '{rateLimit,starts}')::int end;
-    page_size int := quota + q.spare_turns;
+    -- Many new groups that are all blocked take a while to pass. Meanwhile a claim reads one page
+    -- of them, and one from the back, where the groups that are running Jobs line up.
+    is_passing boolean := q.passed_groups >= 200;
+    is_from_back boolean := is_passing and q.has_read_front;
+    page_size int := case when is_from_back or not is_passing then quota + q.spare_turns
+      -- The pass gets as many pages as the running Jobs, or all the time if there are none.
+      when q.last_taken > 0 then least(q.last_taken * 3 / 2, 1000) else 1000 end;
     page ${schema}.claim_turn[];
     turn ${schema}.claim_turn;
     page_turns int := 0;
@@ -642,6 +679,7 @@ const pickGroups = (schema: string): string => {
     ungrouped_place int;
     share int;
     found_jobs tid[];
+    found_seqs bigint[];
     served bigint[];
     last_visited bigint;
     has_rotated boolean;
@@ -658,39 +696,53 @@ const pickGroups = (schema: string): string => {
         case when merged.is_partial then ${START} else merged.first_rank end,
         case when merged.is_partial then ${START} else merged.first_due_at end,
         case when merged.is_partial then 0 else merged.first_seq end,
-        usage.slots,
-        case when usage.paused_until is not null then 0
-          else least(quota, usage.slots, rate_limit - rate.starts) end,
-        coalesce(usage.paused_until, case when rate.starts >= rate_limit then rate.until end)
+        leases.first_leased,
+        per_group - leases.count,
+        case when pause.paused_until is not null then 0
+          else least(quota, per_group - leases.count, rate_limit - rate.starts) end,
+        coalesce(pause.paused_until, case when rate.starts >= rate_limit then rate.until end)
       )::${schema}.claim_turn
       from (select group_key, min(n) as n
         from (select group_key, row_number() over () as n
-          from (select group_key from ${schema}.turns
-            where work = q.name and ready_at = 0 and xid >= q.turns_from
-            order by xid, seq limit page_size) next_turns) numbered
+          from ((${ready} and not is_from_back order by xid, seq limit page_size)
+            union all
+            (${ready} and is_from_back order by xid desc, seq desc limit page_size)
+          ) next_turns) numbered
         group by group_key
         order by 2) g
       cross join lateral (
         select array_agg(ctid) as turns, count(*) >= ${MAX_MERGED} as is_partial,
           min(first_rank) as first_rank, min(first_due_at) as first_due_at,
-          min(first_seq) as first_seq
-        from ((select ctid, first_rank, first_due_at, first_seq from ${schema}.turns
+          min(first_seq) as first_seq, min(first_leased) as first_leased
+        from ((select ctid, first_rank, first_due_at, first_seq, first_leased
+            from ${schema}.turns
             where work = q.name and group_key = g.group_key and ready_at < 1
               and xid >= q.turns_from
             order by xid limit ${MAX_MERGED})
           union all
-          (select ctid, first_rank, first_due_at, first_seq from ${schema}.turns
+          -- One of the old transactions may have committed since the inspection.
+          (select late.* from unnest(r.old_xids) old_xid, lateral (
+            select ctid, first_rank, first_due_at, first_seq, first_leased
+            from ${schema}.turns
+            where work = q.name and group_key = g.group_key and ready_at < 1 and xid = old_xid
+            limit ${MAX_MERGED}) late)
+          union all
+          (select ctid, first_rank, first_due_at, first_seq, first_leased
+            from ${schema}.turns
             where work = q.name and group_key = g.group_key and is_bookmark
             order by seq desc limit 1)) own) merged
-      cross join lateral (select
-        (select until_at from ${schema}.work_pauses
-          where work = q.name and group_key = g.group_key and until_at > r.now) as paused_until,
-        per_group - (select count(*) from (select from ${schema}.jobs
-          where per_group is not null
+      left join lateral (
+        select until_at as paused_until from ${schema}.work_pauses
+        where work = q.name and group_key = g.group_key and until_at > r.now
+        limit 1) pause on true
+      cross join lateral (
+        select count(*) as count, min(seq) as first_leased
+        from (select seq from ${schema}.jobs
+          where per_group is not null and lease_expires_at is not null
             and work = q.name and group_key = g.group_key and group_key <> ''
-            and lease_expires_at is not null and lease_expires_at + 0 >= q.leases_from
-          order by lease_expires_at + 0 desc limit per_group) leases) as slots
-        offset 0) usage
+            and seq + 0 >= case when merged.is_partial then 0
+              else coalesce(merged.first_leased, 0) end
+          order by seq + 0 limit per_group) counted) leases
       cross join lateral (
         select coalesce(sum(count), 0) as starts, min(expires_at) as until
         from (select count, expires_at from ${schema}.rate_starts
@@ -715,7 +767,7 @@ const pickGroups = (schema: string): string => {
     end if;
 
     if is_ordered then
-      ${pick(`select ctid from ${schema}.jobs j
+      ${pick(`select ctid, seq from ${schema}.jobs j
         where ctid = (select ctid from (
             (select ctid, seq from ${schema}.jobs where ${inOrder} order by seq limit 1)
             union all
@@ -732,7 +784,7 @@ const pickGroups = (schema: string): string => {
           order by seq limit 1`,
       )};
     else
-      ${pick(`select ctid from ${schema}.jobs j where ${fromPosition} and ${mayStart(schema)}
+      ${pick(`select ctid, seq from ${schema}.jobs j where ${fromPosition} and ${mayStart(schema)}
         ${BY_RANK} limit least(share, t.room)`)};
       ${endTurns(
         `select ${RANK} as first_rank, due_at as first_due_at, seq as first_seq,
@@ -748,7 +800,13 @@ const pickGroups = (schema: string): string => {
         where work = q.name and ready_at = 0 and xid >= q.turns_from
         order by xid, seq limit 1) is not null);
     if cardinality(found_jobs) < quota and not has_rotated then
-      q.spare_turns := least(4 * q.spare_turns + 4, 1000);
+      q.spare_turns := case when is_passing then quota else least(4 * q.spare_turns + 4, 1000) end;
+    end if;
+    q.has_read_front := not is_from_back;
+    q.may_lease := q.may_lease and not is_from_back;
+    if not is_from_back then
+      q.passed_groups := case when q.picked = '{}' and q.has_turns
+        then least(q.passed_groups + cardinality(page), 200) else 0 end;
     end if;
   end $$`;
 };

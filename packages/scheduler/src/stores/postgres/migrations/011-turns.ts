@@ -8,6 +8,7 @@ import { CLAIM_FUNCTIONS, claimFunctions } from "./011-claim.ts";
 // A claim replaces all rows of a group by one bookmark: ready again, ready at a later time, or
 // without a time until a trigger wakes the group. Each row also has a position at or before the
 // Jobs that it stands for, so a claim starts reading there and not at the group's dead rows.
+// A bookmark has the same for the group's leases, in `first_leased`.
 
 const WAITING = "due_at is not null and worker is null";
 
@@ -19,8 +20,8 @@ export const turns = (schema: string): PostgresMigration => ({
   tables: ["turns"],
   functions: CLAIM_FUNCTIONS,
   statements: [
-    // Rows are ordered by transaction, because no open transaction can commit one behind the oldest
-    // running transaction id. That gives claims a cursor that never skips a row.
+    // Rows are ordered by transaction, because a snapshot tells which ids can still commit one.
+    // That gives claims a cursor that never skips a row.
     `create table ${schema}.turns (
       work text not null,
       group_key text collate "C" not null,
@@ -30,7 +31,8 @@ export const turns = (schema: string): PostgresMigration => ({
       is_bookmark boolean not null default false,
       first_rank bigint,
       first_due_at bigint,
-      first_seq bigint)`,
+      first_seq bigint,
+      first_leased bigint)`,
     // Logical replication refuses deletes from a table without a key.
     `alter table ${schema}.turns replica identity full`,
     // Each statement must have only one index that fits it, whatever the statistics say. So the
@@ -43,11 +45,11 @@ export const turns = (schema: string): PostgresMigration => ({
       where ${WAITING} and lane = 'sorted'`,
     `create index jobs_delayed_in_group on ${schema}.jobs (work, group_key, (seq + 0))
       where ${WAITING} and lane = 'delayed' and group_key <> ''`,
-    `create index jobs_leases_in_group on ${schema}.jobs (work, group_key, (lease_expires_at + 0))
+    `create index jobs_leases_in_group on ${schema}.jobs (work, group_key, (seq + 0))
       where lease_expires_at is not null and group_key <> ''`,
     addTurns(schema, `${schema}.jobs`),
     ...triggers(schema),
-    ...protectReservations(schema),
+    ...olderWorkers(schema),
     ...claimFunctions(schema),
     grantToWriters(schema),
   ],
@@ -129,7 +131,7 @@ const triggers = (schema: string): readonly string[] => [
  * while one of its workers is listed. For one that has only just started, the trigger fails the
  * claim in a way that it retries. A trigger that skips the row would slow down every update.
  */
-const protectReservations = (schema: string): readonly string[] => [
+const olderWorkers = (schema: string): readonly string[] => [
   `alter table ${schema}.workers add column skips_reserved boolean not null default false`,
   `create function ${schema}.refuse_claim() returns trigger language plpgsql as $$
     begin
@@ -138,6 +140,16 @@ const protectReservations = (schema: string): readonly string[] => [
   `create trigger protect_reservation after update of unique_key on ${schema}.jobs for each row
     when (old.reserved_until > new.claimed_at and old.worker is null)
     execute function ${schema}.refuse_claim()`,
+  // Its claims leave the bookmark as it was, so the group's leases must be counted from the start.
+  `create function ${schema}.recount_group() returns trigger language plpgsql as $$
+    begin
+      insert into ${schema}.turns (work, group_key, first_leased) values (new.work, new.group_key, 0);
+      return null;
+    end $$`,
+  `create trigger notice_other_claim after update of unique_key on ${schema}.jobs for each row
+    when (new.group_key <> '' and new.lease_expires_at is not null
+      and current_setting('mesh.is_claiming', true) is distinct from 'on')
+    execute function ${schema}.recount_group()`,
 ];
 
 /** The triggers run as whoever writes Jobs, including a running process of an earlier release. */
