@@ -253,7 +253,8 @@ const inspect = (schema: string): string => `select row(
       case when sorted.found then q.due_at else least(fifo.due_at, r.now) end,
       case when sorted.found then q.seq when fifo.due_at <= r.now then fifo.seq else 0 end,
       q.levels, case when sorted.found then q.scanned_rank else ${LAST_RANK} end,
-      q.since, least(turn.xid, r.recent_xid), r.old_xids, q.leases_from, q.passed_groups, q.last_taken,
+      q.since, least(turn.xid, r.recent_xid), r.old_xids, q.leases_from,
+      q.passed_groups, q.last_taken,
       limits, allowed.may_prefetch, allowed.allows_successors,
       has_debounce, sorted.found, due.has_ungrouped, turn.xid is not null, timer_at,
       coalesce(fifo.due_at, r.now), coalesce(fifo.seq, 0),
@@ -302,8 +303,8 @@ const inspect = (schema: string): string => `select row(
       sorted.found or coalesce(fifo.due_at <= r.now, false) as has_ungrouped) due
     cross join lateral (select
       may_hold and coalesce(limits !~ '"(global|perProcess|rateLimit)"', true) as may_prefetch,
-      may_hold and paused_until is null and coalesce(limits !~ '"(perGroup|ordered|rateLimit)"', false)
-        as allows_successors
+      may_hold and paused_until is null
+        and coalesce(limits !~ '"(perGroup|ordered|rateLimit)"', false) as allows_successors
       from (select not has_debounce and not (
         (sorted.found or turn.xid is not null or coalesce(timer_at <= r.now, false))
         and exists (select from ${schema}.workers where not skips_reserved and expires_at > r.now)

@@ -135,7 +135,8 @@ const olderWorkers = (schema: string): readonly string[] => [
   `alter table ${schema}.workers add column skips_reserved boolean not null default false`,
   `create function ${schema}.refuse_claim() returns trigger language plpgsql as $$
     begin
-      raise serialization_failure using message = 'a worker of a newer release has reserved the Job';
+      raise serialization_failure
+        using message = 'a worker of a newer release has reserved the Job';
     end $$`,
   `create trigger protect_reservation after update of unique_key on ${schema}.jobs for each row
     when (old.reserved_until > new.claimed_at and old.worker is null)
@@ -143,7 +144,8 @@ const olderWorkers = (schema: string): readonly string[] => [
   // Its claims leave the bookmark as it was, so the group's leases must be counted from the start.
   `create function ${schema}.recount_group() returns trigger language plpgsql as $$
     begin
-      insert into ${schema}.turns (work, group_key, first_leased) values (new.work, new.group_key, 0);
+      insert into ${schema}.turns (work, group_key, first_leased)
+      values (new.work, new.group_key, 0);
       return null;
     end $$`,
   `create trigger notice_other_claim after update of unique_key on ${schema}.jobs for each row
