@@ -45,6 +45,7 @@ export async function explainJobWait(
   const leases = await flow.leases();
   const workers = (await flow.workers()).filter(({ works }) => works.includes(work));
   const byWorker = groupBy(leases, ({ worker }) => worker);
+  const slots = slotsFor(work, workers, byWorker);
   const { tasks, job } = readJob(record);
   const { reason, until } = decideWait({
     limits,
@@ -62,7 +63,7 @@ export async function explainJobWait(
             : "debounced",
     isBehindInGroup: ahead.inGroup !== undefined,
     isBehindSameKey: ahead.sameKey !== undefined,
-    workers: slotsFor(work, workers, byWorker),
+    workers: slots,
   });
   if (reason !== "paused" && (record.reservedUntil ?? now) > now) {
     // Its own reservation counts against the limits of its group, so they are not the reason.
@@ -75,12 +76,16 @@ export async function explainJobWait(
     jobs.map((other) => (other.namespace === record.namespace ? other.id : keyText(other))).sort();
   const ofHandler = leases.filter((lease) => lease.work === work);
   const ofGroup = idsOf(ofHandler.filter((lease) => lease.groupKey === groupKey));
+  const perProcess = limits.concurrency?.perProcess ?? Infinity;
+  const isAtProcessLimit = slots.every(({ running }) => running >= perProcess);
   const blockers: Partial<Record<WaitReason, readonly (string | undefined)[]>> = {
     globalLimit: idsOf(ofHandler),
     groupLimit: ofGroup,
     ordered: ofGroup.length > 0 ? ofGroup : [ahead.inGroup],
     debounced: [ahead.sameKey],
-    workersBusy: idsOf(workers.flatMap((worker) => byWorker.get(worker.id) ?? [])),
+    workersBusy: idsOf(
+      isAtProcessLimit ? ofHandler : workers.flatMap((worker) => byWorker.get(worker.id) ?? []),
+    ),
   };
   const blockedBy = (blockers[reason] ?? [])
     .filter((other) => other !== undefined)
@@ -91,6 +96,7 @@ export async function explainJobWait(
     limits,
     pauses,
     isDue: dueAt <= now,
+    isAtProcessLimit,
   });
   const end = until === undefined ? "" : `, until ${new Date(until).toISOString()}`;
   return {
@@ -144,11 +150,12 @@ interface Circumstances {
   readonly limits: FlowLimits;
   readonly pauses: ReadonlyMap<string, WorkPause>;
   readonly isDue: boolean;
+  readonly isAtProcessLimit: boolean;
 }
 
 function describeWait(
   reason: WaitReason,
-  { work, group, limits, pauses, isDue }: Circumstances,
+  { work, group, limits, pauses, isDue, isAtProcessLimit }: Circumstances,
 ): string {
   const { concurrency, rateLimit } = limits;
   const inGroup = `${work} in the group ${group}`;
@@ -181,7 +188,9 @@ function describeWait(
     case "noWorker":
       return noWorkerFor(work);
     case "workersBusy":
-      return `waits because no worker has a free slot for ${work}`;
+      return isAtProcessLimit
+        ? `waits because ${work} is at its limit of ${concurrency?.perProcess} in every process`
+        : `waits because no worker has a free slot for ${work}`;
     case "ready":
       return "is ready, and starts when it is its turn";
   }

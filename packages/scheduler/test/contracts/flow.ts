@@ -231,7 +231,11 @@ export function flowContract(name: string, storeAt?: StoreAt): void {
       for (const id of ["a1", "a2", "b1"]) await scheduler.enqueue({ work: id.charAt(0), id });
       await reaches("b1", "succeeded");
       await reaches("a1", "running");
-      expect(await scheduler.whyJob("a2")).toMatchObject({ reason: "workersBusy" });
+      expect(await scheduler.whyJob("a2")).toEqual({
+        reason: "workersBusy",
+        message: "a2 waits because a is at its limit of 1 in every process",
+        blockedBy: ["a1"],
+      });
       open();
       await reaches("a2", "succeeded");
     });
