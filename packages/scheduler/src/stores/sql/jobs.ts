@@ -82,8 +82,8 @@ export function jobMethods(database: Database, driver: JobDriver) {
   const replaced = {
     claimJobs: claims.claimJobs,
     // A caller's `{ ...store, claimJobs }` must see every Job, so it turns prefetch off.
-    async reserveJobs(this: Store, request, isShort) {
-      return this.claimJobs === claims.claimJobs ? claims.reserveJobs(request, isShort) : [];
+    async reserveJobs(this: Store | undefined, request, isShort) {
+      return this?.claimJobs === claims.claimJobs ? claims.reserveJobs(request, isShort) : [];
     },
     async saveJobs(writes) {
       const written = await saveJobs(database, sql, driver, writes);

@@ -29,9 +29,9 @@ export function retentionMethods(
   return {
     wakingJobs,
     nextWakeAt: async (only) => firstInstant(await run(sql.nextWake[only ?? "all"], [])),
-    async deleteExpired(this: Store, query) {
-      // A caller's `{ ...store, saveJobs }` must see every deletion.
-      const page = this.saveJobs === saveJobs ? await deletePage(query, now()) : undefined;
+    async deleteExpired(this: Store | undefined, query) {
+      // A wrapper with its own `saveJobs` must see every deletion, and may pass no `this`.
+      const page = this?.saveJobs === saveJobs ? await deletePage(query, now()) : undefined;
       if (page !== undefined) return page;
       const limit = Math.min(query.limit, UNDECIDED);
       const undecided = await wakingJobs(limit, "expiries");
