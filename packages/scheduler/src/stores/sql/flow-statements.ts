@@ -2,6 +2,9 @@ import { INDEX_ORDER } from "../postgres/session.ts";
 import { type Columns, type Dialect, nameWithin } from "./builder.ts";
 import { JOB_COLUMNS, JOB_INSERT, JOB_KEY } from "./job-rows.ts";
 
+/** A claim that read the clock before a start expired must still find that start. */
+const KEEP_STARTS_MS = 60_000;
+
 export const GROUP: Columns = [
   ["groupKey", "group_key", "text"],
   ["count", "count", "int"],
@@ -231,7 +234,8 @@ export function flowStatements(dialect: Dialect) {
     prune: [
       `delete from ${table("workers")} where expires_at <= $1`,
       `delete from ${table("work_pauses")} where until_at <= $1`,
-      `delete from ${table("rate_starts")} where expires_at <= $1`,
+      `delete from ${table("rate_starts")}
+        where expires_at <= cast($1 as bigint) - ${KEEP_STARTS_MS}`,
     ],
   };
 }
