@@ -48,8 +48,11 @@ onEngine("an agent that was killed finds its tasks again", () => {
     await eventually("the removal of the container", async () =>
       (await containerOf(taskId)) === undefined ? true : undefined,
     );
-    const created = watch.seen().filter((e) => e.labels["mesh.taskId"] === taskId);
-    expect(created.map(({ action }) => action)).toEqual(["create", "start", "die", "destroy"]);
+    const seen = () => watch.seen().filter((e) => e.labels["mesh.taskId"] === taskId);
+    await eventually("the event of the removal", async () =>
+      seen().find(({ action }) => action === "destroy"),
+    );
+    expect(seen().map(({ action }) => action)).toEqual(["create", "start", "die", "destroy"]);
     expect(await endingsTold("exits-5")).toBe(1);
     await watch.stop();
   });
