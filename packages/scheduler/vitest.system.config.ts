@@ -16,6 +16,8 @@ const SERIAL = [
   "plans",
   "processes",
   "queue",
+  // Counts dead index entries, which another file's open transaction would keep visible.
+  "exchange/retention",
 ].map((name) => `system/${name}.test.ts`);
 
 const shared = systemTestOptions("scheduler");
