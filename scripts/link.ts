@@ -18,7 +18,7 @@ export interface Link {
   readonly requests: () => number;
   /** Ends every connection and refuses new ones, as a pulled cable would. */
   readonly cut: () => Promise<void>;
-  readonly mend: () => Promise<void>;
+  readonly restore: () => Promise<void>;
   /** Ends every connection. Those made within `ms` are accepted, and never get a response. */
   readonly stall: (ms: number) => Promise<void>;
   readonly stop: () => Promise<void>;
@@ -78,7 +78,7 @@ export async function startLink(
     url: `http://127.0.0.1:${own}`,
     requests: () => requests,
     cut,
-    mend: async () => {
+    restore: async () => {
       server = await listen(own, forward);
     },
     stall: async (ms) => {

@@ -37,7 +37,7 @@ export async function partition(
   const { file, node } = await start(witness, script, policy);
   const link = links.get(node) as Link;
   await link.cut();
-  await reached(witness, ({ job }) => job.completedAt !== undefined).finally(link.mend);
+  await reached(witness, ({ job }) => job.completedAt !== undefined).finally(link.restore);
   const isInOrder = /^1+2+$/.test(await readFile(file, "utf8"));
   return isInOrder ? [] : [`${witness.name}: attempt 2 did not follow the end of attempt 1`];
 }

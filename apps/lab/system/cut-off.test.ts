@@ -40,7 +40,7 @@ onEngine("a node is cut off from its server", () => {
       const lost = (await jobOf(name)).tasks.find(({ id }) => id === taskId);
       return lost?.failureReason === "nodeLost" ? true : undefined;
     });
-    await node.link.mend();
+    await node.link.restore();
   }
 
   async function endOf(name: string): Promise<JobView["state"]> {
@@ -98,7 +98,7 @@ onEngine("a node is cut off from its server", () => {
       watch.seen().find((e) => e.action === "die" && e.labels["mesh.taskId"] === taskId),
     );
     expect(died.at).toBeLessThan(lost.finishedAt ?? 0);
-    await node.link.mend();
+    await node.link.restore();
     const { job, tasks: both } = await endOf("long");
     expect(job).toMatchObject({ status: "succeeded", attempts: 2 });
     expect(both[0]).toEqual(lost);

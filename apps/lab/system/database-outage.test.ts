@@ -31,7 +31,7 @@ onEngine("an outage of the control plane (S4)", { concurrent: true }, () => {
       // Connections are first refused, and then accepted without ever being answered.
       await link.cut();
       await sleep(30_000);
-      await link.mend();
+      await link.restore();
       await link.stall(30_000);
 
       await expect.poll(status, { timeout: 100_000, interval: 1_000 }).toBe("succeeded");

@@ -38,7 +38,7 @@ onEngine("a host keeps time by itself", () => {
       seconds: 130,
     });
     expect(await reported()).toEqual([]);
-    await node.link.mend();
+    await node.link.restore();
     const runs = await eventually("the reports", async () => {
       const found = await reported();
       return found.length >= 2 ? found : undefined;

@@ -86,7 +86,7 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)("mesh dashboard", () => {
     const next = await dashboard.openStream();
     await link.cut();
     expect((await dashboard.get("counts")).status).toBe(503);
-    await link.mend();
+    await link.restore();
     await Promise.all([dashboard.expectEveryView(), next()]);
     await link.stall(1_000);
     expect(await dashboard.stop()).toEqual(CLEAN_EXIT);
