@@ -186,6 +186,10 @@ describe.skipIf(!serverUrl)("limits across stores", () => {
     await queue.client.pauseWork("task", { group: "g1", until: Date.now() + 1_000 });
     await queue.enqueue(oneEach(1_000).map((job) => ({ ...job, unique: job.id })));
     await queue.succeeded(1_000);
+    // An expired start is kept for another minute.
+    await queue.admin.query(
+      `update ${queue.schema}.rate_starts set expires_at = expires_at - 60000`,
+    );
     await expect.poll(sizes, WAIT).toEqual(before);
   });
 
