@@ -48,6 +48,8 @@ const PAGE = 200;
 const DELETE_PAGE = 5_000;
 /** The least wait after a retention pass that was not full, so that expiries are batched. */
 const RETENTION_PAUSE_MS = 1_000;
+/** A slow pass, as over the dead rows that an old snapshot keeps, is followed by a longer wait. */
+const RETENTION_REST = { factor: 10, maxMs: 30_000 };
 
 /** Applies deadlines and deletes expired Jobs. Returns when to run again. */
 export async function passTime(runtime: Runtime): Promise<number | undefined> {
@@ -69,14 +71,19 @@ export async function applyDeadlines(runtime: Runtime): Promise<Instant | undefi
   return (await passDeadlines(runtime)) ? store.now() : store.nextWakeAt("deadlines");
 }
 
-/** Deletes a page of what has expired. Returns when to run again, up to a second late. */
+/** Deletes a page of what has expired. Returns when to run again, which may be a little late. */
 export async function applyRetention(runtime: Runtime): Promise<Instant | undefined> {
   const { store } = runtime;
+  const beganAt = store.now();
   const retention = await passRetention(runtime);
   if (retention === "more") return store.now();
   // The next wake may be a deadline, but finding the next expiry could read every deadline.
   const next = retention === "busy" ? store.now() : await store.nextWakeAt();
-  return next === undefined ? undefined : Math.max(next, store.now() + RETENTION_PAUSE_MS);
+  const now = store.now();
+  const restMs = Math.min((now - beganAt) * RETENTION_REST.factor, RETENTION_REST.maxMs);
+  return next === undefined
+    ? undefined
+    : Math.max(next, now + Math.max(RETENTION_PAUSE_MS, restMs));
 }
 
 /** Returns true if more may be due. */

@@ -96,6 +96,20 @@ it.each(SIZES)("%i expired Jobs cost %i replicas a statement a page", async (cou
   expect(read / count).toBeLessThan(3.5);
 });
 
+it("under an old snapshot a page does not read the Jobs of earlier pages", async () => {
+  const count = 3_000;
+  const { measure, ids, admin, schema } = await backlog(count);
+  await admin.query(`update ${schema}.jobs set wake_at = wake_at - seq`);
+  const snapshot = await admin.connect();
+  onTestFinished(() => snapshot.release(true));
+  await snapshot.query("begin isolation level repeatable read; select from pg_class limit 1");
+  const { read } = await measure(1, async ({ store }) => {
+    while ((await store.deleteExpired?.({ keepMs: 0, limit: 100 }))?.hasMore);
+  });
+  expect(await ids()).toEqual([]);
+  expect(read / count).toBeLessThan(8);
+});
+
 it.each([1_000, 10_000])("the related rows of %i Jobs are found by their keys", async (count) => {
   const { measure, addRelatedRows, admin, schema } = await backlog(count);
   await addRelatedRows();

@@ -2,6 +2,7 @@ import type { Dialect } from "../sql/builder.ts";
 import type { Database } from "../sql/database.ts";
 import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import type { ExpiryDriver } from "../sql/retention.ts";
+import { START } from "./cursors.ts";
 import { sqlStateOf } from "./errors.ts";
 import { INDEX_ORDER } from "./session.ts";
 
@@ -16,12 +17,19 @@ const UNREADABLE = /^(22...|54001)$/;
 export function postgresExpiry(database: Database): ExpiryDriver {
   const text = deleteExpiredStatement(database);
   const lockName = `mesh-retention:${database.table("jobs")}`;
+  // Each page of a backlog continues where the last one ended, because an old snapshot keeps the
+  // deleted rows in the index. The next backlog is read from the start.
+  let cursor = START;
   return async ({ keepMs, limit }, now) => {
+    const from = cursor;
+    cursor = START;
     try {
-      const rows = await database.run(text, [now, keepMs, limit, lockName]);
+      const rows = await database.run(text, [now, keepMs, limit, lockName, from]);
+      const hasMore = rows[0]?.has_more === true;
+      if (hasMore) cursor = Number(rows[0]?.next_from ?? START);
       return {
         isBusy: rows[0]?.is_locked === false,
-        hasMore: rows[0]?.has_more === true,
+        hasMore,
         undecided: rows.filter(({ id }) => id !== null).map(jobOf),
       };
     } catch (error) {
@@ -33,9 +41,10 @@ export function postgresExpiry(database: Database): ExpiryDriver {
 }
 
 /**
- * $1 is now, $2 the retention, $3 the limit, $4 the name of the lock. It has the effect of
- * `expiryOf` and `removal` in jobs/writes.ts. Related rows are looked up for each deleted Job, in
- * an order that only the intended index has, so that stale statistics cannot change the plan.
+ * $1 is now, $2 the retention, $3 the limit, $4 the name of the lock, $5 the cursor. It has the
+ * effect of `expiryOf` and `removal` in jobs/writes.ts. Related rows are looked up for each deleted
+ * Job, in an order that only the intended index has, so that stale statistics cannot change the
+ * plan.
  */
 function deleteExpiredStatement({ table }: Dialect): string {
   const [jobs, ledger] = [table("jobs"), table("ledger")];
@@ -43,16 +52,17 @@ function deleteExpiredStatement({ table }: Dialect): string {
   return `with turn as materialized (
       select pg_try_advisory_xact_lock(hashtextextended($4, 0)) as is_locked),
     due as materialized (
-      select ctid, spec, history, run, schedule_uid, created_at, ended_at, ${IS_HELD} as is_held,
+      select ctid, spec, history, run, schedule_uid, created_at, ended_at, wake_at,
+        ${IS_HELD} as is_held,
         octet_length(spec) + coalesce(octet_length(history), 0)
           + coalesce(octet_length(result), 0) as bytes
       from ${jobs} j
-      where wake_at <= $1 and ${IS_FINISHED} and (select is_locked from turn)
+      where wake_at between $5 and $1 and ${IS_FINISHED} and (select is_locked from turn)
       order by wake_at
       limit $3
       for update skip locked),
     parsed as materialized (
-      select ctid, created_at, ended_at, is_held,
+      select ctid, created_at, ended_at, wake_at, is_held,
         case when strpos(spec, '"ttlSecondsAfterFinished"') > 0
           then (${json("spec")} ->> 'ttlSecondsAfterFinished')::bigint * 1000 end as ttl_ms,
         ${json("history")} -> 'job' as job,
@@ -112,7 +122,9 @@ function deleteExpiredStatement({ table }: Dialect): string {
       where l.ctid = found.ctid and d.schedule_uid is not null)
     select turn.is_locked, ${JOB_COLUMNS},
       (select count(*) = $3 or sum(bytes) > ${PAGE_BYTES} from due)
-        or (select count(*) > ${UNDECIDED} from page where expires_at is null) as has_more
+        or (select count(*) > ${UNDECIDED} from page where expires_at is null) as has_more,
+      (select least(min(wake_at) filter (where expires_at is null), max(wake_at)) from page)
+        as next_from
     from turn
     left join ${jobs} j
       on j.ctid = any(array(select ctid from page where expires_at is null limit ${UNDECIDED}))

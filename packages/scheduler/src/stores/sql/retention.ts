@@ -77,7 +77,9 @@ function retentionStatements({ table, skipLocked, isPostgres }: Dialect) {
     },
 
     nextWake: {
-      all: `select min(wake_at) as at from ${jobs} where wake_at is not null ${inIndexOrder}`,
+      all: `select wake_at as at from ${jobs} where wake_at is not null
+        order by wake_at
+        limit 1 ${inIndexOrder}`,
 
       deadlines: `select wake_at as at
         from ${jobs} ${indexedBy(isPostgres, "jobs_deadlines")}
@@ -93,7 +95,7 @@ function retentionStatements({ table, skipLocked, isPostgres }: Dialect) {
         and not ${IS_HELD} and ${IS_FINISHED}
         and wake_at > coalesce(ended_at, created_at) + $2
       order by created_at, namespace, id
-      limit $6`,
+      limit $6 ${inIndexOrder}`,
 
     /** $1 is the cutoff, $2 the limit. */
     pruneLedger: `delete from ${ledger}
