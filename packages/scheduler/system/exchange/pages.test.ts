@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import type { FlowLimits } from "../../src/index.ts";
 import { postgresStore } from "../../src/postgres.ts";
 import type { Cursor } from "../../src/stores/postgres/cursors.ts";
+import type { Database } from "../../src/stores/sql/database.ts";
 import {
   addBlockedGroups,
   BLOCKERS,
@@ -157,6 +158,48 @@ describe("the pages per Job do not grow with", () => {
       expectFlat(pages);
     },
   );
+});
+
+describe("during the pass over new blocked groups", () => {
+  const inTurn = (i: number) => ({ work: "a", group: `running-${i % 30}` });
+
+  async function flooded(count: number) {
+    const queue = await setUp({ ordered: true });
+    const blocked = (i: number) => ({ work: "a", group: `blocked-${i}` });
+    await queue.enqueue(count, (i) => ({ ...blocked(i), startAt: START + HOUR_MS }));
+    await queue.enqueue(count, blocked);
+    return queue;
+  }
+
+  it("fewer of them are read than Jobs start", async () => {
+    const { enqueue, run, store } = await flooded(5_000);
+    const { run: query, table } = store.database as Database;
+    const unread = async () =>
+      (await query(`select 1 from ${table("turns")} where ready_at = 0`, [])).length;
+    await enqueue(600, inTurn);
+    await run(100, 20);
+    const before = await unread();
+    await run(400, 20);
+    expect(before - (await unread())).toBeGreaterThan(50);
+    expect(before - (await unread())).toBeLessThan(200);
+  });
+
+  it("the other groups take equal turns, and one in their midst is reached", async () => {
+    const queue = await flooded(1_500);
+    await queue.enqueue(1, () => ({ work: "a", group: "midst" }));
+    await queue.enqueue(100, (i) => ({ work: "a", group: `blocked-${i}` }));
+    await queue.enqueue(3_000, inTurn);
+    const starts = new Map<string | undefined, number>();
+    for (let left = 100; left > 0 && !starts.has("midst"); left -= 1) {
+      for (const { record } of (await queue.exchange(10)).jobs) {
+        const { group } = JSON.parse(record.spec);
+        starts.set(group, (starts.get(group) ?? 0) + 1);
+      }
+    }
+    expect(starts.delete("midst")).toBe(true);
+    expect(starts.size).toBe(30);
+    expect(Math.max(...starts.values()) - Math.min(...starts.values())).toBeLessThanOrEqual(3);
+  });
 });
 
 describe("under an old snapshot, the pages per Job do not grow with dead rows", () => {

@@ -7,7 +7,7 @@ import {
   sqlExchangeContract,
 } from "../../test/contracts/exchange.ts";
 import type { StoreAt } from "../../test/contracts/flow.ts";
-import { driverOf, WAIT } from "../../test/support/exchange.ts";
+import { driverOf, START, WAIT } from "../../test/support/exchange.ts";
 import { gate } from "../../test/support/started.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
@@ -17,7 +17,42 @@ const postgres: StoreAt = (now) => {
 };
 
 exchangeContract("PostgreSQL", postgres);
+
+it.each([{}, { priority: 5 }, { group: "g" }])(
+  "another worker's reservation hides no Job with %o that is enqueued during a claim",
+  async (fields) => {
+    const clock = { now: START };
+    const store = postgres(() => clock.now);
+    const { producer, exchange } = await driverOf(store, { a: {} });
+    await producer.enqueue({ work: "a", id: "reserved", ...fields });
+    const request = { works: ["a"], worker: "other", limit: 1, leaseMs: 600_000 };
+    await store.reserveJobs?.(request, () => true);
+    clock.now = START + 2;
+    await producer.enqueue({ work: "a", id: "next", ...fields });
+    // The claim read the clock before the enqueue did.
+    clock.now = START + 1;
+    expect((await exchange(1)).queues[0]?.nextAt).toBe(START + 2);
+    clock.now = START + 2;
+    expect((await exchange(1)).jobs.map(({ record }) => record.id)).toEqual(["next"]);
+  },
+);
 sqlExchangeContract("PostgreSQL", postgres);
+
+it("a group gets its turn after a transaction that was open during many others", async () => {
+  const { admin, newPool, schema } = postgresFixture();
+  const store = postgresStore(newPool(), { schema });
+  const { producer, exchange } = await driverOf(store, { a: {} });
+  const next = async () => (await exchange(1)).jobs.map(({ record }) => record.id);
+  const transaction = await admin.connect();
+  onTestFinished(() => transaction.release(true));
+  await transaction.query("begin");
+  await producer.enqueue({ work: "a", id: "late", group: "g" }, { transaction });
+  for (let i = 0; i < 300; i += 1) await admin.query("select pg_current_xact_id()");
+  await producer.enqueue({ work: "a", id: "early", group: "other" });
+  expect([await next(), await next()]).toEqual([["early"], []]);
+  await transaction.query("commit");
+  expect(await next()).toEqual(["late"]);
+});
 
 async function setUp() {
   const fixture = postgresFixture();

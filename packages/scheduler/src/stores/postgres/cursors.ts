@@ -24,6 +24,10 @@ export interface Position {
   readonly passed_groups: number;
   /** The Jobs that the last claim took, or a fading share of what an earlier one did. */
   readonly last_taken: number;
+  /** While blocked groups are passed: the transaction from which turns are read in order again. */
+  readonly flood_end: number;
+  /** How many of the turns before it the next claim reads, from the back. */
+  readonly back_step: number;
   /** Set if the ended attempts may pass on their slots without a count. */
   readonly full_under?: string | undefined;
 }
@@ -78,13 +82,33 @@ const MAX_REWIND_DELAY_MS = 10_000;
 /** What a claim takes when it meets no dead row. */
 const BASE_MS = { claim: 1, queue: 0.03, job: 0.005 };
 
+/** The cursor of turns never skips a row, so a rewind keeps it. */
+const REWOUND = {
+  is_rewind: true,
+  due_at: START,
+  seq: 0,
+  scanned_rank: START,
+  since: START,
+  leases_from: START,
+};
+
+const FIRST_POSITION: Position = {
+  ...REWOUND,
+  levels: {},
+  turns_from: 0,
+  old_xids: [],
+  passed_groups: 0,
+  last_taken: 0,
+  flood_end: 0,
+  back_step: 0,
+};
+
 /**
  * The position for a claim at `now`. `knowsRoom` says that the exchange ends attempts of the queue,
  * and that each of them had a lease, so a full queue has exactly their slots free.
  */
 export function positionAt(cursor: Cursor | undefined, now: Instant, knowsRoom: boolean): Position {
-  if (cursor === undefined)
-    return rewound({ levels: {}, turns_from: 0, old_xids: [], passed_groups: 0, last_taken: 0 });
+  if (cursor === undefined) return FIRST_POSITION;
   const { position, hasBacklog, rewoundAt, full } = cursor;
   const rewindDelayMs = rewindDelayOf(cursor);
   const isSlow = rewindDelayMs > RECHECK_MS;
@@ -96,7 +120,7 @@ export function positionAt(cursor: Cursor | undefined, now: Instant, knowsRoom: 
   if (!isWithin(now, rewoundAt, waitMs)) {
     // A priority that is known and empty is cheaper to skip than one that is unknown.
     const levels = isSlow ? mapLevels(position, () => [START, 0]) : {};
-    return { ...rewound({ ...position, levels }), full_under };
+    return { ...position, ...REWOUND, levels, full_under };
   }
   const lookBack = (at: readonly [Instant, number]): readonly [Instant, number] =>
     at[0] < now - LOOKBACK_MS ? at : [now - LOOKBACK_MS, 0];
@@ -143,6 +167,8 @@ export function readReport(report: Report, queue: ClaimState, claim: Claim): Que
       leases_from,
       old_xids: queue.old_xids,
       passed_groups: queue.passed_groups,
+      flood_end: queue.flood_end,
+      back_step: queue.back_step,
       last_taken: Math.max(claim.jobs, Math.floor(queue.last_taken * 0.75)),
     },
     lockedAt,
@@ -173,19 +199,6 @@ function prefetchOf(queue: ClaimState): QueueReport["prefetch"] {
 
 const rewindDelayOf = ({ rewindCostsMs }: Cursor): number =>
   Math.floor(Math.min(Math.max(0, Math.min(...rewindCostsMs)) * REWIND_SHARE, MAX_REWIND_DELAY_MS));
-
-/** The cursor of turns never skips a row, so a rewind keeps it. */
-const rewound = (
-  kept: Pick<Position, "levels" | "turns_from" | "old_xids" | "passed_groups" | "last_taken">,
-): Position => ({
-  ...kept,
-  is_rewind: true,
-  due_at: START,
-  seq: 0,
-  scanned_rank: START,
-  since: START,
-  leases_from: START,
-});
 
 /** False after the clock was set back. */
 const isWithin = (now: Instant, from: Instant, ms: number): boolean =>

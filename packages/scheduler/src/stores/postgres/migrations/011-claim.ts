@@ -86,6 +86,8 @@ const types = (schema: string): readonly string[] => [
     leases_from bigint,
     passed_groups int,
     last_taken int,
+    flood_end bigint,
+    back_step int,
     -- What the inspection found.
     limits text,
     may_prefetch boolean,
@@ -111,6 +113,7 @@ const types = (schema: string): readonly string[] => [
   `create type ${schema}.claim_turn as (
     group_key text collate "C",
     turns tid[],
+    xid bigint,
     first_rank bigint,
     first_due_at bigint,
     first_seq bigint,
@@ -252,9 +255,12 @@ const inspect = (schema: string): string => `select row(
       q.ended, q.full_under, q.is_rewind,
       case when sorted.found then q.due_at else least(fifo.due_at, r.now) end,
       case when sorted.found then q.seq when fifo.due_at <= r.now then fifo.seq else 0 end,
-      q.levels, case when sorted.found then q.scanned_rank else ${LAST_RANK} end,
+      -- The pick of a rewind need not pass the same dead rows again, unless a delayed Job is due.
+      case when q.is_rewind and sorted.first[1] <> 0 and coalesce(timer_at > r.now, true)
+        then q.levels || jsonb_build_object(sorted.first[1], sorted.first[2:3]) else q.levels end,
+      case when sorted.found then q.scanned_rank else ${LAST_RANK} end,
       q.since, least(turn.xid, r.recent_xid), r.old_xids, q.leases_from,
-      q.passed_groups, q.last_taken,
+      q.passed_groups, q.last_taken, q.flood_end, q.back_step,
       limits, allowed.may_prefetch, allowed.allows_successors,
       has_debounce, sorted.found, due.has_ungrouped, turn.xid is not null, timer_at,
       coalesce(fifo.due_at, r.now), coalesce(fifo.seq, 0),
@@ -266,7 +272,7 @@ const inspect = (schema: string): string => `select row(
     from (
       select name, running_here, may_reserve, may_lease, successors, ended, full_under, is_rewind,
         due_at, seq, levels, scanned_rank, since, turns_from, old_xids, leases_from,
-        passed_groups, last_taken
+        passed_groups, last_taken, flood_end, back_step
       from jsonb_populate_recordset(null::${schema}.claim_state, request -> 'queues')) q
     cross join lateral (select
       (select limits from ${schema}.handlers where work = q.name) as limits,
@@ -278,12 +284,14 @@ const inspect = (schema: string): string => `select row(
         order by debounce_key limit 1) is not null as has_debounce,
       ${nextTimer(schema)} as timer_at
       offset 0) facts
-    cross join lateral (select
-      not q.is_rewind and (q.scanned_rank < ${LAST_RANK} or q.levels <> '{}')
-      or (select true from ${schema}.jobs
-        where work = q.name and group_key = '' and lane = 'sorted' and ${WAITING}
+    cross join lateral (select is_known or first is not null as found, first
+      from (select not q.is_rewind and (q.scanned_rank < ${LAST_RANK} or q.levels <> '{}')
+        as is_known) known
+      left join lateral (
+        select array[${RANK}, due_at, seq] as first from ${schema}.jobs
+        where not is_known and work = q.name and group_key = '' and lane = 'sorted' and ${WAITING}
           and due_at >= q.since
-        ${BY_RANK} limit 1) is not null as found
+        ${BY_RANK} limit 1) head on true
       offset 0) sorted
     left join lateral (
       select due_at, seq from ${schema}.jobs
@@ -320,26 +328,26 @@ const nextTimer = (schema: string): string => `least(
           order by ready_at limit 1))`;
 
 /** For each drained queue: whether Jobs wait for their group or key, and when the next is due. */
-const outlook = (schema: string): string => `select json_object_agg(q.name, json_build_array(
+const outlook = (schema: string): string => {
+  /** A reserved first Job is free when that ends, and the first unreserved one may be earlier. */
+  const firstFreeAt = (jobs: string, order: string): string =>
+    `(select greatest(due_at, reserved_until) from ${jobs} ${order} limit 1),
+        (select due_at from ${jobs} and ${UNRESERVED} ${order} limit 1)`;
+  const fifo = `${schema}.jobs where work = q.name and lane = 'fifo' and ${WAITING}
+    and (due_at, seq) >= (q.first_due_at, q.first_seq)`;
+  const sorted = `${schema}.jobs j where q.has_sorted and q.is_rewind
+    and work = q.name and group_key = '' and lane = 'sorted' and ${WAITING}
+    and ${isFirstOfKey(schema)}`;
+  return `select json_object_agg(q.name, json_build_array(
       q.has_debounce or (select true from ${schema}.turns where work = q.name and is_bookmark
         order by group_key desc, seq desc limit 1) is not null,
       least(
         ${nextTimer(schema)},
-        (select greatest(due_at, reserved_until) from ${schema}.jobs
-          where work = q.name and lane = 'fifo' and ${WAITING}
-            and (due_at, seq) >= (q.first_due_at, q.first_seq)
-          order by due_at, seq limit 1),
-        (select due_at from ${schema}.jobs
-          where work = q.name and lane = 'fifo' and ${WAITING}
-            and (due_at, seq) >= (q.first_due_at, q.first_seq) and ${UNRESERVED}
-          order by due_at, seq limit 1),
-        (select greatest(due_at, reserved_until) from ${schema}.jobs j
-          where q.has_sorted and q.is_rewind
-            and work = q.name and group_key = '' and lane = 'sorted' and ${WAITING}
-            and ${isFirstOfKey(schema)}
-          ${BY_RANK} limit 1))))
+        ${firstFreeAt(fifo, "order by due_at, seq")},
+        ${firstFreeAt(sorted, BY_RANK)})))
     from unnest(queues) q
     where q.state = 'drained'`;
+};
 
 /** Waits briefly for a claim of another process. One of an earlier release can take much longer. */
 const awaitQueue = (schema: string): string => `create function ${schema}.await_queue(key bigint)
@@ -611,8 +619,8 @@ const pickGroups = (schema: string): string => {
   const inGroup = `work = q.name and group_key = t.group_key and ${WAITING}`;
   const fromPosition = `${inGroup} and lane = 'sorted'
     and (${RANK}, due_at, seq) >= (t.first_rank, t.first_due_at, t.first_seq)`;
-  const ready = `select group_key from ${schema}.turns
-    where work = q.name and ready_at = 0 and xid >= q.turns_from`;
+  const readyFrom = (xid: string): string => `select group_key, xid from ${schema}.turns
+    where work = q.name and ready_at = 0 and xid >= ${xid}`;
   const inOrder = `${inGroup} and group_key <> '' and seq >= t.first_seq`;
   const firstDelayed = (columns: string): string => `select ${columns} from ${schema}.jobs
     where ${inGroup} and group_key <> '' and lane = 'delayed' order by seq + 0 limit 1`;
@@ -666,13 +674,14 @@ const pickGroups = (schema: string): string => {
     window_ms float8 := (limits #> '{rateLimit,perSeconds}')::float8 * 1000;
     rate_limit int := case when (limits #> '{rateLimit,perGroup}')::boolean
       then (limits #> '{rateLimit,starts}')::int end;
-    -- Many new groups that are all blocked take a while to pass. Meanwhile a claim reads one page
-    -- of them, and one from the back, where the groups that are running Jobs line up.
+    -- A flood of new, blocked groups takes a while to pass. Meanwhile a claim reads one page from
+    -- its front, and one from the back. That has the flood's last groups, and then those that have
+    -- lined up since, among which are the groups that are running Jobs.
     is_passing boolean := q.passed_groups >= 200;
     is_from_back boolean := is_passing and q.has_read_front;
     page_size int := case when is_from_back or not is_passing then quota + q.spare_turns
-      -- The pass gets as many pages as the running Jobs, or all the time if there are none.
-      when q.last_taken > 0 then least(q.last_taken * 3 / 2, 1000) else 1000 end;
+      -- The pass gets a small share beside running Jobs, or all the time if there are none.
+      when q.last_taken > 0 then least(q.last_taken / 4 + 1, 1000) else 1000 end;
     page ${schema}.claim_turn[];
     turn ${schema}.claim_turn;
     page_turns int := 0;
@@ -693,7 +702,7 @@ const pickGroups = (schema: string): string => {
     end if;
 
     page := array(select row(
-        g.group_key, merged.turns,
+        g.group_key, merged.turns, g.xid,
         case when merged.is_partial then ${START} else merged.first_rank end,
         case when merged.is_partial then ${START} else merged.first_due_at end,
         case when merged.is_partial then 0 else merged.first_seq end,
@@ -703,11 +712,16 @@ const pickGroups = (schema: string): string => {
           else least(quota, per_group - leases.count, rate_limit - rate.starts) end,
         coalesce(pause.paused_until, case when rate.starts >= rate_limit then rate.until end)
       )::${schema}.claim_turn
-      from (select group_key, min(n) as n
-        from (select group_key, row_number() over () as n
-          from ((${ready} and not is_from_back order by xid, seq limit page_size)
+      from (select group_key, min(n) as n, min(xid) as xid
+        from (select group_key, xid, row_number() over () as n
+          from ((${readyFrom("q.turns_from")} and not is_from_back
+              order by xid, seq limit page_size)
             union all
-            (${ready} and is_from_back order by xid desc, seq desc limit page_size)
+            (${readyFrom("q.turns_from")} and xid < q.flood_end and is_from_back
+              order by xid desc, seq desc limit least(q.back_step, quota))
+            union all
+            (${readyFrom("greatest(q.turns_from, q.flood_end)")} and is_from_back
+              order by xid, seq limit page_size)
           ) next_turns) numbered
         group by group_key
         order by 2) g
@@ -789,15 +803,18 @@ const pickGroups = (schema: string): string => {
         ${BY_RANK} limit least(share, t.room)`)};
       ${endTurns(
         `select ${RANK} as first_rank, due_at as first_due_at, seq as first_seq,
-            greatest(due_at, reserved_until) as free_at
-          from ${schema}.jobs where ${fromPosition} and ${remains}
+            least(greatest(due_at, reserved_until), (select due_at from ${schema}.jobs
+              where t.taken = 0 and first.reserved_until > r.now
+                and ${fromPosition} and ${UNRESERVED}
+              ${BY_RANK} limit 1)) as free_at
+          from ${schema}.jobs first where ${fromPosition} and ${remains}
           ${BY_RANK} limit 1`,
       )};
     end if;
     q.picked := q.picked || found_jobs;
 
     q.has_turns := has_rotated or last_visited < cardinality(page) or (
-      page_turns >= page_size and (select true from ${schema}.turns
+      (page_turns >= page_size or is_from_back) and (select true from ${schema}.turns
         where work = q.name and ready_at = 0 and xid >= q.turns_from
         order by xid, seq limit 1) is not null);
     if cardinality(found_jobs) < quota and not has_rotated then
@@ -805,9 +822,20 @@ const pickGroups = (schema: string): string => {
     end if;
     q.has_read_front := not is_from_back;
     q.may_lease := q.may_lease and not is_from_back;
-    if not is_from_back then
+    if is_from_back then
+      q.back_step := case when (page[served[1]]).xid < q.flood_end
+        then least(4 * q.back_step, 1000) else 2 end;
+      -- Another flood has followed.
+      if found_jobs = '{}' and page_turns >= page_size then
+        q.flood_end := r.recent_xid;
+      end if;
+    else
       q.passed_groups := case when q.picked = '{}' and q.has_turns
         then least(q.passed_groups + cardinality(page), 200) else 0 end;
+      if not is_passing then
+        q.flood_end := r.recent_xid;
+        q.back_step := 1000;
+      end if;
     end if;
   end $$`;
 };
