@@ -18,8 +18,9 @@ export const JOB_COLUMNS = `
 export const IS_HELD = "(j.lease_expires_at is not null or j.remote_state is not null)";
 
 export const IS_FINISHED = "status in ('succeeded', 'failed', 'cancelled')";
-/** Spelled as in the index `jobs_deadlines`: SQLite compares the text. */
-export const IS_UNFINISHED = "status not in ('succeeded', 'failed', 'cancelled')";
+/** Spelled as in the index `jobs_deadlines`: SQLite compares the text, and `not in` is slower. */
+export const IS_UNFINISHED =
+  "status <> 'succeeded' and status <> 'failed' and status <> 'cancelled'";
 
 /** The record of a row of the jobs table. */
 export function jobOf(row: Row): JobRecord {

@@ -19,6 +19,11 @@ export const ONE_ROW = "(select 1)";
 /** What a write of rows returns are members of those that it found. */
 const RETURNING = /\breturning [\w., ]+$/;
 const UPDATE_FROM = /^(update .*) from \(select 1\) i\s+where /s;
+/**
+ * For a table with triggers, SQLite copies each page that a statement changes, in case it has to
+ * undo it. `or fail` saves that, and the write of a single Job fails before it has changed a page.
+ */
+const JOB_WRITE = /^(update|insert)(?= (into )?mesh_jobs\b)/;
 /** An insert that can neither fail for one row alone nor has to say which ones it took. */
 const PLAIN_INSERT = /^(insert into .*)\s+select (.*) from \(select 1\) i where true$/s;
 /** How many rows of such an insert go in one call: most of what a call costs is the call itself. */
@@ -33,7 +38,9 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
   const ofRows = isRows(given[0]);
   /** For each parameter the member of a row, or the place among the values. */
   const sources: (string | number)[] = [];
-  const own = ofRows ? text.replace(RETURNING, "").replace(UPDATE_FROM, "$1 where ") : text;
+  const own = ofRows
+    ? text.replace(RETURNING, "").replace(UPDATE_FROM, "$1 where ").replace(JOB_WRITE, "$1 or fail")
+    : text;
   const statement = plainStatement(
     database,
     own.replace(/\bi\."(\w+)"|\$(\d+)/g, (_, member: string | undefined, place: string) => {

@@ -8,6 +8,7 @@ export const deadlines = (schema: string): PostgresMigration => ({
   statements: [
     // With the second column, a query can ask for an order that `jobs_wake` does not have.
     `create index jobs_deadlines on ${schema}.jobs (wake_at, created_at)
-      where wake_at is not null and status not in ('succeeded', 'failed', 'cancelled')`,
+      where wake_at is not null
+        and status <> 'succeeded' and status <> 'failed' and status <> 'cancelled'`,
   ],
 });

@@ -4,6 +4,7 @@ import type { Migration } from "../../sql/migrate.ts";
 export const deadlines: Migration = {
   statements: [
     `create index mesh_jobs_deadlines on mesh_jobs (wake_at, created_at)
-      where wake_at is not null and status not in ('succeeded', 'failed', 'cancelled')`,
+      where wake_at is not null
+        and status <> 'succeeded' and status <> 'failed' and status <> 'cancelled'`,
   ],
 };
