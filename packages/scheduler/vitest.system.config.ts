@@ -31,7 +31,7 @@ const parallel = mergeConfig(shared, {
   test: {
     name: "parallel",
     exclude: SERIAL,
-    setupFiles: ["system/own-database.ts"],
+    setupFiles: ["../../scripts/own-database.ts"],
     fileParallelism: true,
     maxWorkers: 2,
     sequence: { groupOrder: 2 },
