@@ -48,8 +48,17 @@ const PAGE = 200;
 const DELETE_PAGE = 5_000;
 /** The least wait after a retention pass that was not full, so that expiries are batched. */
 const RETENTION_PAUSE_MS = 1_000;
+const RETENTION_REST: Rest = { minMs: RETENTION_PAUSE_MS, factor: 10, maxMs: 30_000 };
+
+interface Rest {
+  readonly minMs: number;
+  readonly factor: number;
+  readonly maxMs: number;
+}
+
 /** A slow pass, as over the dead rows that an old snapshot keeps, is followed by a longer wait. */
-const RETENTION_REST = { factor: 10, maxMs: 30_000 };
+const restMs = (tookMs: number, { minMs, factor, maxMs }: Rest): number =>
+  Math.min(Math.max(tookMs * factor, minMs), maxMs);
 
 /** Applies deadlines and deletes expired Jobs. Returns when to run again. */
 export async function passTime(runtime: Runtime): Promise<number | undefined> {
@@ -80,10 +89,8 @@ export async function applyRetention(runtime: Runtime): Promise<Instant | undefi
   // The next wake may be a deadline, but finding the next expiry could read every deadline.
   const next = retention === "busy" ? store.now() : await store.nextWakeAt();
   const now = store.now();
-  const restMs = Math.min((now - beganAt) * RETENTION_REST.factor, RETENTION_REST.maxMs);
-  return next === undefined
-    ? undefined
-    : Math.max(next, now + Math.max(RETENTION_PAUSE_MS, restMs));
+  if (next === undefined) return undefined;
+  return Math.max(next, now + restMs(now - beganAt, RETENTION_REST));
 }
 
 /** Returns true if more may be due. */
@@ -123,6 +130,7 @@ export async function wakeJobs(runtime: Runtime, due: readonly JobRecord[]): Pro
 
 /** How long a Job may wait before it is asked whether any process knows its work. */
 const UNCLAIMED_MS = 60_000;
+const UNCLAIMED_REST: Rest = { minMs: UNCLAIMED_MS, factor: 1_000, maxMs: 3_600_000 };
 
 /** A pass that reports once for each handler that its Jobs wait while no worker has it. */
 export function unknownWork(
@@ -143,6 +151,6 @@ export function unknownWork(
       const message = `${head}: no worker claims them`;
       emit({ type: "work.unknown", at, work, message });
     }
-    return at + UNCLAIMED_MS;
+    return at + restMs(store.now() - at, UNCLAIMED_REST);
   };
 }
