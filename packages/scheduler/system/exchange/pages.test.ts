@@ -180,14 +180,21 @@ describe("during the pass over new blocked groups", () => {
     await run(100, 20);
     const before = await unread();
     await run(400, 20);
-    expect(before - (await unread())).toBeGreaterThan(50);
+    expect(before - (await unread())).toBeGreaterThan(30);
     expect(before - (await unread())).toBeLessThan(200);
+  });
+
+  it("an idle queue soon finds the groups between two floods", async () => {
+    const queue = await flooded(5_000);
+    await queue.enqueue(30, inTurn);
+    await queue.enqueue(400, (i) => ({ work: "a", group: `blocked-${i}` }));
+    expect(await queue.run(1, 10)).toBeLessThanOrEqual(2);
   });
 
   it("the other groups take equal turns, and one in their midst is reached", async () => {
     const queue = await flooded(1_500);
     await queue.enqueue(1, () => ({ work: "a", group: "midst" }));
-    await queue.enqueue(100, (i) => ({ work: "a", group: `blocked-${i}` }));
+    await queue.enqueue(50, (i) => ({ work: "a", group: `blocked-${i}` }));
     await queue.enqueue(3_000, inTurn);
     const starts = new Map<string | undefined, number>();
     for (let left = 100; left > 0 && !starts.has("midst"); left -= 1) {

@@ -679,9 +679,10 @@ const pickGroups = (schema: string): string => {
     -- lined up since, among which are the groups that are running Jobs.
     is_passing boolean := q.passed_groups >= 200;
     is_from_back boolean := is_passing and q.has_read_front;
+    -- The pass gets a small share beside running Jobs, or all the time if there are none.
+    pass_size int := case when q.last_taken > 0 then q.last_taken / 12 + 1 else 500 end;
     page_size int := case when is_from_back or not is_passing then quota + q.spare_turns
-      -- The pass gets a small share beside running Jobs, or all the time if there are none.
-      when q.last_taken > 0 then least(q.last_taken / 4 + 1, 1000) else 1000 end;
+      else pass_size end;
     page ${schema}.claim_turn[];
     turn ${schema}.claim_turn;
     page_turns int := 0;
@@ -718,7 +719,7 @@ const pickGroups = (schema: string): string => {
               order by xid, seq limit page_size)
             union all
             (${readyFrom("q.turns_from")} and xid < q.flood_end and is_from_back
-              order by xid desc, seq desc limit least(q.back_step, quota))
+              order by xid desc, seq desc limit greatest(least(q.back_step, quota), pass_size))
             union all
             (${readyFrom("greatest(q.turns_from, q.flood_end)")} and is_from_back
               order by xid, seq limit page_size)
@@ -823,17 +824,18 @@ const pickGroups = (schema: string): string => {
     q.has_read_front := not is_from_back;
     q.may_lease := q.may_lease and not is_from_back;
     if is_from_back then
+      -- Where the flood's end yields Jobs, more of it is read.
       q.back_step := case when (page[served[1]]).xid < q.flood_end
-        then least(4 * q.back_step, 1000) else 2 end;
+        then least(4 * q.back_step + 4, 1000) else 0 end;
       -- Another flood has followed.
       if found_jobs = '{}' and page_turns >= page_size then
-        q.flood_end := r.recent_xid;
+        q.flood_end := pg_current_xact_id()::text::bigint;
       end if;
     else
       q.passed_groups := case when q.picked = '{}' and q.has_turns
         then least(q.passed_groups + cardinality(page), 200) else 0 end;
       if not is_passing then
-        q.flood_end := r.recent_xid;
+        q.flood_end := pg_current_xact_id()::text::bigint;
         q.back_step := 1000;
       end if;
     end if;
