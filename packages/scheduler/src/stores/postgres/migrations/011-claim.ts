@@ -19,6 +19,9 @@ export const CLAIM_FUNCTIONS = [
   "pick_ungrouped",
 ];
 
+/** A setting that tells triggers when an update is the `lease` or `reserve` step of a claim. */
+export const CLAIM_STEP = "mesh.claim_step";
+
 export const claimFunctions = (schema: string): readonly string[] => [
   ...types(schema),
   pickUngrouped(schema),
@@ -147,12 +150,11 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
     limited text[];
     leased tid[];
     reserved tid[];
+    step text;
     inspect_ms float8;
     states text[];
     outlooks json;
   begin
-    -- For the trigger notice_other_claim.
-    perform set_config('mesh.is_claiming', 'on', true);
     -- One transaction that stays open for long must not hold back the cursor of turns.
     select coalesce(array_agg(xid) filter (where xid < next_xid - 200), '{}'),
       least(min(xid) filter (where xid >= next_xid - 200), min(next_xid),
@@ -207,6 +209,7 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
       end loop;
 
       if leased <> '{}' then
+        step := set_config('${CLAIM_STEP}', 'lease', true);
         return query update ${schema}.jobs j
           set version = version + 1,
             status = 'running',
@@ -225,6 +228,7 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
       -- Under a limit per group, a reservation counts like a lease. Otherwise this changes no
       -- indexed column, so PostgreSQL updates each row within its page.
       if reserved <> '{}' then
+        step := set_config('${CLAIM_STEP}', 'reserve', true);
         return query update ${schema}.jobs j
           set version = version + 1,
             reserved_until = r.held_until,
@@ -235,6 +239,9 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
           returning namespace, id, version, work, spec, run, history, schedule_uid, created_at,
             wake_at, due_at, nullif(was_abandoned, false), nullif(group_key, '') collate "default",
             null::text;
+      end if;
+      if step <> '' then
+        step := set_config('${CLAIM_STEP}', '', true);
       end if;
       exit when is_last;
     end loop;

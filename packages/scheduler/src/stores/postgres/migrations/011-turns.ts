@@ -1,5 +1,5 @@
 import type { PostgresMigration } from "../migration-sql.ts";
-import { CLAIM_FUNCTIONS, claimFunctions } from "./011-claim.ts";
+import { CLAIM_FUNCTIONS, CLAIM_STEP, claimFunctions } from "./011-claim.ts";
 
 // A claim reads only the groups that may start a Job. They are the ready rows of `turns`, in the
 // order of their turns. Triggers append a row whenever a group may have become able to start one,
@@ -11,6 +11,7 @@ import { CLAIM_FUNCTIONS, claimFunctions } from "./011-claim.ts";
 // A bookmark has the same for the group's leases, in `first_leased`.
 
 const WAITING = "due_at is not null and worker is null";
+const STEP = `coalesce(current_setting('${CLAIM_STEP}', true), '')`;
 
 /** Adds the turns of groups, and the function that claims for all queues at once. */
 export const turns = (schema: string): PostgresMigration => ({
@@ -49,6 +50,7 @@ export const turns = (schema: string): PostgresMigration => ({
       where lease_expires_at is not null and group_key <> ''`,
     addTurns(schema, `${schema}.jobs`),
     ...triggers(schema),
+    ...skipCountOfReservations(schema),
     ...olderWorkers(schema),
     ...claimFunctions(schema),
     grantToWriters(schema),
@@ -97,7 +99,8 @@ const triggers = (schema: string): readonly string[] => [
     end $$`,
   `create trigger wake_on_update after update on ${schema}.jobs
     referencing old table as old_jobs new table as new_jobs
-    for each statement execute function ${schema}.wake_changed_groups()`,
+    for each statement when (${STEP} = '')
+    execute function ${schema}.wake_changed_groups()`,
 
   `create function ${schema}.wake_group() returns trigger language plpgsql as $$
     begin
@@ -126,6 +129,15 @@ const triggers = (schema: string): readonly string[] => [
     execute function ${schema}.wake_all_groups()`,
 ];
 
+/** A reserved Job stays pending, so the counts of migration 6 do not change. */
+const skipCountOfReservations = (schema: string): readonly string[] => [
+  `drop trigger count_update on ${schema}.jobs`,
+  `create trigger count_update after update on ${schema}.jobs
+    referencing old table as old_jobs new table as new_jobs
+    for each statement when (${STEP} <> 'reserve')
+    execute function ${schema}.count_jobs()`,
+];
+
 /**
  * Release 9348852 would claim a reserved Job that has a priority or a group, so none is reserved
  * while one of its workers is listed. For one that has only just started, the trigger fails the
@@ -149,8 +161,7 @@ const olderWorkers = (schema: string): readonly string[] => [
       return null;
     end $$`,
   `create trigger notice_other_claim after update of unique_key on ${schema}.jobs for each row
-    when (new.group_key <> '' and new.lease_expires_at is not null
-      and current_setting('mesh.is_claiming', true) is distinct from 'on')
+    when (new.group_key <> '' and new.lease_expires_at is not null and ${STEP} = '')
     execute function ${schema}.recount_group()`,
 ];
 
