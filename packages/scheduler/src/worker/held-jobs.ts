@@ -7,6 +7,13 @@ import type { StartingJob, WorkerState } from "./state.ts";
 
 // What can become of a Job that a worker holds and has not started.
 
+/** This bounds the finished Jobs that a crash repeats. */
+const MAX_UNSTORED = 1_000;
+
+/** Whether so many results wait to be stored that no more Jobs start. */
+export const awaitsStore = ({ running, busy }: WorkerState): boolean =>
+  running.size - busy >= MAX_UNSTORED;
+
 /** The one check before a handler is called, whichever way its Job arrived. */
 export function checkStart(
   { record, spec }: StartingJob,

@@ -1,4 +1,5 @@
 import { ownExchange } from "../stores/claims.ts";
+import { awaitsStore } from "./held-jobs.ts";
 import { isShort } from "./pace.ts";
 import type { Prefetch } from "./prefetch.ts";
 import { dueQueues, type Queue } from "./queues.ts";
@@ -17,8 +18,6 @@ import { missingSuccessors, releaseSuccessors } from "./successors.ts";
 /** Exchanges under way at once, on a database that can run several. */
 const MAX_IN_FLIGHT = 3;
 const MAX_WRITES = 1_000;
-/** Claims pause while this many results wait to be stored. */
-const MAX_UNSTORED = 1_000;
 /** After this many full claims, a queue that needs leases ends prefetch, to get its turns. */
 const BACKLOG_CLAIMS = 3;
 /** While an exchange is under way, results go out alone once they have waited this long. */
@@ -27,6 +26,14 @@ export const LONE_RESULTS_MS = 10;
 const MANY_RESULTS = 400;
 /** One exchange serves at most this many backlogs beyond its free slots; the others are next. */
 const MAX_BACKLOGS = 8;
+/**
+ * How much of the prefetch target must be missing before more is reserved, and from how many
+ * queues. Jobs that are short enough for a large target cost less in fewer, larger claims.
+ */
+const REFILL = {
+  usual: { minShare: 0.25, maxQueues: MAX_BACKLOGS },
+  bulk: { minShare: 0.5, maxQueues: 3 },
+};
 /** How often a queue below its limit is asked whether it still is, while no slot is free. */
 const PROBE_MS = 50;
 
@@ -85,7 +92,6 @@ function mayClaim(worker: WorkerState, situation: Situation): boolean {
     situation.mayClaim &&
     worker.isListed &&
     !worker.isStopped &&
-    worker.running.size - worker.busy < MAX_UNSTORED &&
     !(isSerial && situation.inFlight.some(({ asks }) => asks.length > 0))
   );
 }
@@ -108,7 +114,10 @@ function planClaim(
   const isPrefetched = (queue: Queue): boolean =>
     target > 0 && queue.fullClaims + queue.reserved > 0 && !needsLeases(worker, queue);
   const open = due.filter((queue) => !reserving.has(queue));
-  const leasing = open.filter((queue) => !isPrefetched(queue) && queue.reserved === 0);
+  // A reserved Job can wait until results are stored, but a leased one starts at once.
+  const leasing = awaitsStore(worker)
+    ? []
+    : open.filter((queue) => !isPrefetched(queue) && queue.reserved === 0);
   // Other processes soon fill what a limit leaves, so only lasting room is worth a slot.
   const contenders = leasing.filter((one) => !isProbed(one) || one.fullClaims >= BACKLOG_CLAIMS);
   worker.contenders = contenders.filter(({ fullClaims }) => free === 0 || fullClaims > 0);
@@ -135,9 +144,10 @@ function planClaim(
   );
 
   const missing = target + free - slots - prefetch.size();
+  const { minShare, maxQueues } = target >= MANY_RESULTS ? REFILL.bulk : REFILL.usual;
   const prefetched =
-    reserving.size === 0 && missing >= target / 4
-      ? open.filter((queue) => isPrefetched(queue) && queue.asked === 0).slice(0, MAX_BACKLOGS)
+    reserving.size === 0 && missing >= target * minShare
+      ? open.filter((queue) => isPrefetched(queue) && queue.asked === 0).slice(0, maxQueues)
       : [];
   for (const queue of prefetched)
     asks.push({ queue, mayLease: true, mayReserve: true, successors: 0 });

@@ -167,8 +167,8 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       await sleep(500);
       const unstored = count - stored;
       open();
-      // 1,000 waiting results, 1,000 prefetched Jobs, and the slots.
-      expect(unstored).toBeLessThan(2_100);
+      // 1,000 waiting results, and the slots.
+      expect(unstored).toBeLessThan(1_100);
       await settled(() => count === 5_000);
     });
 

@@ -42,7 +42,7 @@ export function postgresExchange(database: Database, options: ExchangeOptions): 
     const successes: JobRecord[] = [];
     const others: JobWrite[] = [];
     for (const write of writes) {
-      if (isUsualSuccess(write.next as JobRecord, worker)) successes.push(write.next as JobRecord);
+      if (isUsualSuccess(nextOf(write), worker)) successes.push(nextOf(write));
       else others.push(write);
     }
     const claim = request.queues.length > 0 ? newClaim(request, now, options) : undefined;
@@ -61,13 +61,7 @@ export function postgresExchange(database: Database, options: ExchangeOptions): 
     const [completed = [], updated = [], renewed = [], claimed = []] = statements.map(
       (statement) => statement && results.shift(),
     );
-    const done = new Set(completedOf(successes, completed));
-    const isUpdated = storedFlags(others, updated).values();
-    const stored = writes.map(({ next }) =>
-      isUsualSuccess(next as JobRecord, worker)
-        ? done.has(next as JobRecord)
-        : isUpdated.next().value === true,
-    );
+    const stored = storedOf(writes, completedOf(successes, completed), others, updated);
     const leased = storedFlags(
       started.map((before) => ({ before })),
       renewed,
@@ -85,6 +79,21 @@ export function postgresExchange(database: Database, options: ExchangeOptions): 
       }),
     );
 }
+
+/** For each write, whether it was stored: as one of the `completed`, or of the `others`. */
+function storedOf(
+  writes: readonly JobWrite[],
+  completed: readonly JobRecord[],
+  others: readonly JobWrite[],
+  updated: readonly Row[],
+): readonly boolean[] {
+  if (completed.length + updated.length === writes.length) return writes.map(() => true);
+  const isUpdated = storedFlags(others, updated);
+  const stored = new Set([...completed, ...others.filter((_, i) => isUpdated[i]).map(nextOf)]);
+  return writes.map((write) => stored.has(nextOf(write)));
+}
+
+const nextOf = ({ next }: JobWrite): JobRecord => next as JobRecord;
 
 /** The argument of the function `claim`, and the way to read its rows. */
 function newClaim(request: ExchangeRequest, now: Instant, options: ExchangeOptions) {
