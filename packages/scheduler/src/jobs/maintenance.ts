@@ -48,17 +48,11 @@ const PAGE = 200;
 const DELETE_PAGE = 5_000;
 /** The least wait after a retention pass that was not full, so that expiries are batched. */
 const RETENTION_PAUSE_MS = 1_000;
-const RETENTION_REST: Rest = { minMs: RETENTION_PAUSE_MS, factor: 10, maxMs: 30_000 };
-
-interface Rest {
-  readonly minMs: number;
-  readonly factor: number;
-  readonly maxMs: number;
-}
+const MAX_RETENTION_PAUSE_MS = 30_000;
 
 /** A slow pass, as over the dead rows that an old snapshot keeps, is followed by a longer wait. */
-const restMs = (tookMs: number, { minMs, factor, maxMs }: Rest): number =>
-  Math.min(Math.max(tookMs * factor, minMs), maxMs);
+const retentionPauseMs = (tookMs: number): number =>
+  Math.min(Math.max(10 * tookMs, RETENTION_PAUSE_MS), MAX_RETENTION_PAUSE_MS);
 
 /** Applies deadlines and deletes expired Jobs. Returns when to run again. */
 export async function passTime(runtime: Runtime): Promise<number | undefined> {
@@ -90,7 +84,7 @@ export async function applyRetention(runtime: Runtime): Promise<Instant | undefi
   const next = retention === "busy" ? store.now() : await store.nextWakeAt();
   const now = store.now();
   if (next === undefined) return undefined;
-  return Math.max(next, now + restMs(now - beganAt, RETENTION_REST));
+  return Math.max(next, now + retentionPauseMs(now - beganAt));
 }
 
 /** Returns true if more may be due. */
@@ -130,7 +124,6 @@ export async function wakeJobs(runtime: Runtime, due: readonly JobRecord[]): Pro
 
 /** How long a Job may wait before it is asked whether any process knows its work. */
 const UNCLAIMED_MS = 60_000;
-const UNCLAIMED_REST: Rest = { minMs: UNCLAIMED_MS, factor: 1_000, maxMs: 3_600_000 };
 
 /** A pass that reports once for each handler that its Jobs wait while no worker has it. */
 export function unknownWork(
@@ -140,9 +133,11 @@ export function unknownWork(
   const said = new Set<string>();
   return async () => {
     const at = store.now();
-    const served = new Set((await store.flow?.workers())?.flatMap(({ works }) => works));
-    for (const { work, since } of await store.waitingWorks()) {
-      const isLate = !handlers.has(work) && !served.has(work) && since <= at - UNCLAIMED_MS;
+    const workers = (await store.flow?.workers()) ?? [];
+    const served = new Set([...handlers.keys(), ...workers.flatMap(({ works }) => works)]);
+    for (const work of served) said.delete(work);
+    for (const { work, since } of await store.waitingWorks([...served])) {
+      const isLate = !served.has(work) && since <= at - UNCLAIMED_MS;
       if (!isLate) said.delete(work);
       if (!isLate || said.has(work)) continue;
       said.add(work);
@@ -151,6 +146,6 @@ export function unknownWork(
       const message = `${head}: no worker claims them`;
       emit({ type: "work.unknown", at, work, message });
     }
-    return at + restMs(store.now() - at, UNCLAIMED_REST);
+    return at + UNCLAIMED_MS;
   };
 }

@@ -118,8 +118,8 @@ export interface Store {
   }): Promise<readonly JobRecord[]>;
   /** Deletes a page of expired ledger rows and evidence. Returns true if more may be left. */
   pruneHistory?(keep: KeptRecords, limit: number): Promise<boolean>;
-  /** Lists the handler names that have waiting Jobs. */
-  waitingWorks(): Promise<readonly WaitingWork[]>;
+  /** Lists the handler names that have waiting Jobs. A store may leave out those in `except`. */
+  waitingWorks(except?: readonly string[]): Promise<readonly WaitingWork[]>;
   /** Locks due Jobs of these kinds of work, and assigns them to remote workers. */
   placeJobs(
     request: { readonly works: readonly string[]; readonly limit: number },

@@ -77,6 +77,11 @@ async function setUp(limits: FlowLimits, rewindCostMs = 0) {
       onTestFinished(() => client.release(true));
       await client.query("begin isolation level repeatable read; select from pg_class limit 1");
     },
+    async pagesOf(work: () => Promise<unknown>): Promise<number> {
+      const before = await pagesSoFar();
+      await work();
+      return (await pagesSoFar()) - before;
+    },
     /** Of all tables and indexes, once a rewind has placed the cursors. */
     async pagesPerJob(): Promise<number> {
       await driver.exchange(0);
@@ -225,6 +230,21 @@ describe("under an old snapshot, the pages per Job do not grow with dead rows", 
       pages.push(await queue.pagesPerJob());
     }
     expectFlat(pages);
+  });
+
+  it("of a served handler, in the search for unknown ones", async () => {
+    const queue = await setUp({}, SLOW_REWIND_MS);
+    await queue.enqueue(10_200, () => ({ work: "a" }));
+    await queue.enqueue(2, (i) => ({ work: i === 0 ? "0" : "b" }));
+    await queue.holdSnapshot();
+    const search = () => queue.store.waitingWorks(["a", "c"]);
+    const pages: number[] = [];
+    for (const { from, to } of stepsOf(1_000)) {
+      await queue.run(to - from, 1_000);
+      pages.push(await queue.pagesOf(search));
+    }
+    expectFlat(pages);
+    expect((await search()).map(({ work }) => work).sort()).toEqual(["0", "b"]);
   });
 
   it.each([0, 1])("of an exhausted priority above %i", async (priority) => {

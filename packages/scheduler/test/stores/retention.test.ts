@@ -27,6 +27,20 @@ it("a stream of short TTLs is deleted once a second, not Job by Job", async () =
   expect(await ids()).toEqual(["second"]);
 });
 
+it.each([
+  [500, 5_000],
+  [9_000, 30_000],
+])("a retention pass of %i ms is followed by a pause of %i ms", async (tookMs, pauseMs) => {
+  const { store, clock, runtime, succeeded } = await retentionWorld(sqlite);
+  await store.insertJobs([succeeded("job", 1, { ttlSecondsAfterFinished: 1 })]);
+  const deleteExpired = async () => {
+    clock.now += tookMs;
+    return { hasMore: false, undecided: [] };
+  };
+  const next = await applyRetention({ ...runtime, store: { ...store, deleteExpired } });
+  expect(next).toBe(clock.now + pauseMs);
+});
+
 it("of four replicas that start with a shorter retention, one goes on rewriting", async () => {
   const { store, clock, runtime, succeeded } = await retentionWorld(sqlite);
   const job = succeeded("job", 30 * 86_400);

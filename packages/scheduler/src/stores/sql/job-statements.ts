@@ -10,6 +10,8 @@ const hasControls = (table: Dialect["table"]): string => `(
   (select h.limits from ${table("handlers")} h where h.work = i."work") is not null
   or (select 1 from ${table("work_pauses")} p where p.work = i."work" limit 1) is not null)`;
 
+const NEXT_SKIPPED = "(select min(s.work) from skipped s where s.work > w.work)";
+
 /**
  * The statements that write and read Jobs by key; `i` is the batch of rows in $1. Versions restart
  * when an id is reused, so a guarded write also compares the creation time. Its `+ 0` keeps the
@@ -22,6 +24,8 @@ export function jobStatements(dialect: Dialect) {
   // SQLite does not accept an alias in `returning`.
   const job = nameWithin(jobs);
   const handlers = isPostgres ? "json_array_elements_text($1::json)" : "json_each($1)";
+  const nextHandler = (condition: string): string => `(select min(j.work) from ${jobs} j
+    where j.work > w.work ${condition} and j.due_at is not null and j.worker is null)`;
   // PostgreSQL numbers the Jobs in the caller's order, and inserts them in the order of their keys,
   // so that overlapping batches cannot deadlock.
   const [seq, batch, lockOrder] = isPostgres
@@ -123,19 +127,23 @@ export function jobStatements(dialect: Dialect) {
         where work = handler.value and lease_expires_at is not null)) as at
       from ${handlers} handler`,
 
-    /** Seeks from one handler to the next, so that it never reads a backlog. */
-    waitingHandlers: `with recursive w(work) as (
-        select min(work) from ${jobs} where due_at is not null and worker is null
+    /**
+     * Seeks from one handler to the next, so that it never reads a backlog. No seek enters the
+     * handlers in the JSON array $1, because a busy one can begin with many dead rows.
+     */
+    waitingHandlers: `with recursive skipped(work) as (select value from ${handlers}),
+      w(work) as (
+        select ''
         union all
-        select (select min(j.work) from ${jobs} j
-          where j.work > w.work and j.due_at is not null and j.worker is null)
+        select coalesce(
+          ${nextHandler(`and j.work < ${NEXT_SKIPPED}`)}, ${NEXT_SKIPPED}, ${nextHandler("")})
         from w where w.work is not null)
       select w.work as "work",
         min((select min(j.due_at) from ${jobs} j
           where j.work = w.work and j.lane = l.lane
             and j.due_at is not null and j.worker is null)) as "since"
       from w, (select 'fifo' as lane union all select 'sorted' union all select 'delayed') l
-      where w.work is not null
+      where w.work <> '' and w.work not in (select work from skipped)
       group by w.work`,
 
     recordFinalResults: `update ${table("ledger")} as l

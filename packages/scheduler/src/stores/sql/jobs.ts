@@ -76,8 +76,8 @@ export function jobMethods(database: Database, driver: JobDriver) {
     announce(request.writes);
     return result;
   };
-  const waitingWorks = async (): Promise<readonly WaitingWork[]> =>
-    (await run(sql.waitingHandlers, [])) as unknown as readonly WaitingWork[];
+  const waitingWorks: Store["waitingWorks"] = async (except = []) =>
+    (await run(sql.waitingHandlers, [JSON.stringify(except)])) as unknown as readonly WaitingWork[];
   const claims = claimMethods(exchange, { now, waitingWorks, pollMs: BLOCKED_POLL_MS });
   const replaced = {
     claimJobs: claims.claimJobs,
