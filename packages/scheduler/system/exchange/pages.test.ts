@@ -39,6 +39,8 @@ async function setUp(limits: FlowLimits, rewindCostMs = 0) {
   const driver = await driverOf(store, { a: limits }, (own) => ({
     ...(own as Cursor),
     rewindCostsMs,
+    // Other tests on the server have long transactions.
+    mayHaveLateJobs: false,
   }));
   const tables = await pool.query("select tablename from pg_tables where schemaname = $1", [
     schema,
@@ -71,6 +73,7 @@ async function setUp(limits: FlowLimits, rewindCostMs = 0) {
 
   return {
     ...driver,
+    clock,
     analyze: () => pool.query(`analyze ${schema}.jobs, ${schema}.turns`),
     async holdSnapshot(): Promise<void> {
       const client = await admin.connect();
@@ -228,6 +231,24 @@ describe("under an old snapshot, the pages per Job do not grow with dead rows", 
       await queue.run(to - from, 1_000);
       await declare(queue.store, { a: limits });
       pages.push(await queue.pagesPerJob());
+    }
+    expectFlat(pages);
+  });
+
+  it.each(KINDS.slice(0, 3))("%s, when a rewind takes seconds", async (_, limits, fields) => {
+    const queue = await setUp(limits, 5_000);
+    await queue.enqueue(10_200, (i) => ({ work: "a", ...fields(i) }));
+    await queue.holdSnapshot();
+    const pages: number[] = [];
+    for (const { from, to } of stepsOf(1_000)) {
+      await declare(queue.store, { a: {} });
+      await queue.run(to - from, 1_000);
+      await declare(queue.store, { a: limits });
+      // Long enough for a rewind, which places the cursors.
+      queue.clock.now += HOUR_MS;
+      await queue.run(SLOTS, SLOTS);
+      queue.clock.now += 11_000;
+      pages.push((await queue.pagesOf(() => queue.run(3 * SLOTS, SLOTS))) / (3 * SLOTS));
     }
     expectFlat(pages);
   });

@@ -5,7 +5,8 @@ import type { QueueReport, QueueState } from "../exchange.ts";
 // A claim reads each index from a cursor, so dead rows cost it nothing. A Job can appear behind a
 // cursor, as when its transaction commits late, so a claim sometimes rewinds and reads from the
 // start. That is cheap until an old snapshot keeps dead rows from being removed. Rewinds then
-// become rare enough to take a fixed share of the time.
+// become rare enough to take a fixed share of the time, and between them a *review* reads the last
+// seconds again, which costs the same however old the snapshot is.
 
 /** Where the next claim reads a queue. The names are those of the type `claim_state`. */
 export interface Position {
@@ -37,6 +38,10 @@ export interface Cursor {
   /** The last claim left due Jobs behind, so newer Jobs are far ahead of the position. */
   readonly hasBacklog: boolean;
   readonly rewoundAt: Instant;
+  /** The last rewind or review. */
+  readonly reviewedAt: Instant;
+  /** A long transaction has ended since the last rewind. A review may not reach its Jobs. */
+  readonly mayHaveLateJobs: boolean;
   /** What the last two rewinds cost. One can be slow by chance, as on a new connection. */
   readonly rewindCostsMs: readonly [number, number];
   /** When a Job with a group or priority was last found locked. Not every claim looks at it. */
@@ -78,7 +83,9 @@ const LOOKBACK_MS = 250;
 const TIMER_LOOKBACK_MS = 1_000;
 /** Rewinds get one part in this many of the time. */
 const REWIND_SHARE = 50;
-const MAX_REWIND_DELAY_MS = 10_000;
+const MAX_REWIND_DELAY_MS = 600_000;
+/** A review reads twice as far back, and so finds the Jobs of all transactions of this length. */
+const REVIEW_MS = 10_000;
 /** What a claim takes when it meets no dead row. */
 const BASE_MS = { claim: 1, queue: 0.03, job: 0.005 };
 
@@ -122,15 +129,21 @@ export function positionAt(cursor: Cursor | undefined, now: Instant, knowsRoom: 
     const levels = isSlow ? mapLevels(position, () => [START, 0]) : {};
     return { ...position, ...REWOUND, levels, full_under };
   }
+  const isReview = isReviewDue(cursor, now);
+  const from = now - (isReview ? 2 * REVIEW_MS : LOOKBACK_MS);
   const lookBack = (at: readonly [Instant, number]): readonly [Instant, number] =>
-    at[0] < now - LOOKBACK_MS ? at : [now - LOOKBACK_MS, 0];
+    at[0] < from ? at : [from, 0];
   const fifo = [position.due_at, position.seq] as const;
   const isPlain = Object.keys(position.levels).length === 0;
-  const [due_at, seq] = hasBacklog && isPlain ? fifo : lookBack(fifo);
+  const [due_at, seq] = hasBacklog && isPlain && !isReview ? fifo : lookBack(fifo);
   const levels = mapLevels(position, lookBack);
   const leases_from = isSlow ? position.leases_from : START;
-  return { ...position, is_rewind: false, due_at, seq, levels, leases_from, full_under };
+  const since = isReview ? Math.min(position.since, from) : position.since;
+  return { ...position, is_rewind: false, due_at, seq, levels, since, leases_from, full_under };
 }
+
+const isReviewDue = (cursor: Cursor | undefined, now: Instant): boolean =>
+  cursor !== undefined && !isWithin(now, cursor.reviewedAt, REVIEW_MS);
 
 /** One claim of a queue: what was sent, and the Jobs that it gave. */
 interface Claim {
@@ -141,54 +154,64 @@ interface Claim {
 
 /** The report of one queue for the worker, with the cursor for its next claim. */
 export function readReport(report: Report, queue: ClaimState, claim: Claim): QueueReport {
-  const { name, limits, is_rewind, due_at, seq, levels, scanned_rank, turns_from } = queue;
+  const { name, limits, is_rewind } = queue;
   const { cursor: before, now } = claim;
   const [isWaiting, at] = (queue.state === "drained" && report.outlooks?.[name]) || [
     false,
     queue.next_at,
   ];
   const state = queue.state === "still locked" ? "locked" : isWaiting ? "waiting" : queue.state;
-  const since = is_rewind ? Math.min(queue.timer_at ?? now, now - TIMER_LOOKBACK_MS) : queue.since;
-  const leases_from = is_rewind ? queue.leases_from : (before?.position.leases_from ?? START);
   const baseMs = BASE_MS.claim + BASE_MS.queue * report.queues.length + BASE_MS.job * claim.jobs;
   const costs = before?.rewindCostsMs ?? [0, 0];
   const counted = limits === null ? undefined : { limits, countedAt: now };
   const isLocked = queue.has_locked || (queue.has_sorted && (at ?? Infinity) <= now);
   const lockedAt = claim.jobs > 0 ? START : isLocked ? now : (before?.lockedAt ?? START);
+  const hasOldEnded = (before?.position.old_xids ?? []).some((id) => !queue.old_xids.includes(id));
   const cursor: Cursor = {
-    position: {
-      is_rewind,
-      due_at,
-      seq,
-      levels,
-      scanned_rank,
-      since,
-      turns_from,
-      leases_from,
-      old_xids: queue.old_xids,
-      passed_groups: queue.passed_groups,
-      flood_end: queue.flood_end,
-      back_step: queue.back_step,
-      last_taken: Math.max(claim.jobs, Math.floor(queue.last_taken * 0.75)),
-    },
+    position: positionAfter(queue, claim),
     lockedAt,
     hasBacklog: queue.state !== "drained",
     rewoundAt: is_rewind ? now : (before?.rewoundAt ?? now),
+    reviewedAt: is_rewind || isReviewDue(before, now) ? now : (before?.reviewedAt ?? now),
+    mayHaveLateJobs: !is_rewind && (before?.mayHaveLateJobs === true || hasOldEnded),
     rewindCostsMs: is_rewind ? [costs[1], report.inspectMs + queue.scan_ms - baseMs] : costs,
     full: queue.global_room !== 0 ? undefined : queue.was_counted ? counted : before?.full,
   };
   const mayHaveMissed = !is_rewind && !cursor.hasBacklog;
-  const rewindAt = Math.max(now + 1, cursor.rewoundAt + rewindDelayOf(cursor));
+  const rewindAt = cursor.rewoundAt + rewindDelayOf(cursor);
+  const recheckAt = Math.max(now + 1, Math.min(rewindAt, cursor.reviewedAt + REVIEW_MS));
   const dueAt = at === null || at === FOREVER ? Infinity : at;
   const nextAt = !cursor.hasBacklog && isWithin(now, lockedAt, 2 * RECHECK_MS) ? now : dueAt;
   return {
     name,
     state,
-    nextAt: mayHaveMissed ? Math.min(nextAt, rewindAt) : nextAt,
+    nextAt: mayHaveMissed ? Math.min(nextAt, recheckAt) : nextAt,
     isLimited: limits !== null || queue.has_debounce,
     prefetch: prefetchOf(queue),
     hasProcessLimit: limits?.includes('"perProcess"') ?? false,
     cursor,
+  };
+}
+
+function positionAfter(queue: ClaimState, { cursor: before, now, jobs }: Claim): Position {
+  const isReview = !queue.is_rewind && isReviewDue(before, now);
+  const recently = Math.min(queue.timer_at ?? now, now - TIMER_LOOKBACK_MS);
+  return {
+    is_rewind: queue.is_rewind,
+    due_at: queue.due_at,
+    seq: queue.seq,
+    levels: queue.levels,
+    // A review may not have reached the unknown priorities, which `since` must not pass unread.
+    scanned_rank: isReview && queue.has_sorted ? START : queue.scanned_rank,
+    since: queue.is_rewind || isReview ? recently : queue.since,
+    turns_from: queue.turns_from,
+    leases_from:
+      queue.leases_from === START ? (before?.position.leases_from ?? START) : queue.leases_from,
+    old_xids: queue.old_xids,
+    passed_groups: queue.passed_groups,
+    flood_end: queue.flood_end,
+    back_step: queue.back_step,
+    last_taken: Math.max(jobs, Math.floor(queue.last_taken * 0.75)),
   };
 }
 
@@ -197,8 +220,10 @@ function prefetchOf(queue: ClaimState): QueueReport["prefetch"] {
   return queue.allows_successors && (queue.global_room ?? 0) >= 0 ? "successors" : "none";
 }
 
-const rewindDelayOf = ({ rewindCostsMs }: Cursor): number =>
-  Math.floor(Math.min(Math.max(0, Math.min(...rewindCostsMs)) * REWIND_SHARE, MAX_REWIND_DELAY_MS));
+function rewindDelayOf({ rewindCostsMs, mayHaveLateJobs }: Cursor): number {
+  const delayMs = Math.max(0, Math.min(...rewindCostsMs)) * REWIND_SHARE;
+  return Math.floor(Math.min(delayMs, mayHaveLateJobs ? REVIEW_MS : MAX_REWIND_DELAY_MS));
+}
 
 /** False after the clock was set back. */
 const isWithin = (now: Instant, from: Instant, ms: number): boolean =>
