@@ -156,7 +156,7 @@ async function storeEnding(
 function forget(worker: WorkerState, attempt: Running): void {
   worker.running.delete(attempt);
   if (worker.running.size === 0) for (const listener of worker.idleListeners.splice(0)) listener();
-  // Claims pause while too many results wait.
+  // Starts pause while too many results wait.
   worker.onStored();
 }
 

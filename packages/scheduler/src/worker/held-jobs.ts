@@ -11,7 +11,7 @@ import type { StartingJob, WorkerState } from "./state.ts";
 const MAX_UNSTORED = 1_000;
 
 /** Whether so many results wait to be stored that no more Jobs start. */
-export const awaitsStore = ({ running, busy }: WorkerState): boolean =>
+export const hasTooManyUnstored = ({ running, busy }: WorkerState): boolean =>
   running.size - busy >= MAX_UNSTORED;
 
 /** The one check before a handler is called, whichever way its Job arrived. */

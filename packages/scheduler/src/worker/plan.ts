@@ -1,5 +1,5 @@
 import { ownExchange } from "../stores/claims.ts";
-import { awaitsStore } from "./held-jobs.ts";
+import { hasTooManyUnstored } from "./held-jobs.ts";
 import { isShort } from "./pace.ts";
 import type { Prefetch } from "./prefetch.ts";
 import { dueQueues, type Queue } from "./queues.ts";
@@ -115,7 +115,7 @@ function planClaim(
     target > 0 && queue.fullClaims + queue.reserved > 0 && !needsLeases(worker, queue);
   const open = due.filter((queue) => !reserving.has(queue));
   // A reserved Job can wait until results are stored, but a leased one starts at once.
-  const leasing = awaitsStore(worker)
+  const leasing = hasTooManyUnstored(worker)
     ? []
     : open.filter((queue) => !isPrefetched(queue) && queue.reserved === 0);
   // Other processes soon fill what a limit leaves, so only lasting room is worth a slot.

@@ -4,7 +4,13 @@ import { sumOf } from "../runtime/lists.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import type { JobRecord } from "../stores/records.ts";
 import { startAttempt } from "./active-jobs.ts";
-import { awaitsStore, checkStart, claimedRecord, releaseOf, unrecordedStart } from "./held-jobs.ts";
+import {
+  checkStart,
+  claimedRecord,
+  hasTooManyUnstored,
+  releaseOf,
+  unrecordedStart,
+} from "./held-jobs.ts";
 import { prefetchCount, waitLimitMs } from "./pace.ts";
 import type { Queue } from "./queues.ts";
 import { startLeased } from "./start.ts";
@@ -99,7 +105,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   const fillSlots = (): void => {
     const toRecord: JobRecord[] = [];
     while (size > 0 && worker.busy + worker.withheld + toRecord.length < worker.concurrency) {
-      if (awaitsStore(worker)) break;
+      if (hasTooManyUnstored(worker)) break;
       const batch = batches[0] as Batch;
       const now = clock.elapsed();
       sliceEndsAt ??= startSlice(now);

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { AttemptEnding } from "../handlers/tools.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
-import { checkStart, releaseOf, unrecordedStart } from "./held-jobs.ts";
+import { checkStart, hasTooManyUnstored, releaseOf, unrecordedStart } from "./held-jobs.ts";
 import { isShort, prefetchCount, waitLimitMs } from "./pace.ts";
 import { type Queue, rewind } from "./queues.ts";
 import type { Running, StartingJob, WorkerState } from "./state.ts";
@@ -63,6 +63,7 @@ export function takeSuccessor(worker: WorkerState, queue: Queue): StartingJob | 
     !worker.isStopped &&
     worker.prefetches &&
     worker.busy < worker.concurrency &&
+    !hasTooManyUnstored(worker) &&
     !isSlotWanted(worker, queue) &&
     checkStart(job, worker.leaseMs, job.record.claimedAt as Instant) === "start";
   if (!mayStart) return void releaseSuccessors(worker, queue);

@@ -39,8 +39,8 @@ async function setUp(limits: FlowLimits, rewindCostMs = 0) {
   const driver = await driverOf(store, { a: limits }, (own) => ({
     ...(own as Cursor),
     rewindCostsMs,
-    // Other tests on the server have long transactions.
-    mayHaveLateJobs: false,
+    // This depends on the transactions of other tests on the server.
+    needsRewind: false,
   }));
   const tables = await pool.query("select tablename from pg_tables where schemaname = $1", [
     schema,
@@ -244,9 +244,11 @@ describe("under an old snapshot, the pages per Job do not grow with dead rows", 
       await declare(queue.store, { a: {} });
       await queue.run(to - from, 1_000);
       await declare(queue.store, { a: limits });
-      // Long enough for a rewind, which places the cursors.
-      queue.clock.now += HOUR_MS;
-      await queue.run(SLOTS, SLOTS);
+      // A rewind and two rescans move the cursor and its marks past the dead rows.
+      for (const ms of [HOUR_MS, 11_000, 11_000]) {
+        queue.clock.now += ms;
+        await queue.run(SLOTS, SLOTS);
+      }
       queue.clock.now += 11_000;
       pages.push((await queue.pagesOf(() => queue.run(3 * SLOTS, SLOTS))) / (3 * SLOTS));
     }

@@ -5,15 +5,18 @@ import type { QueueReport, QueueState } from "../exchange.ts";
 // A claim reads each index from a cursor, so dead rows cost it nothing. A Job can appear behind a
 // cursor, as when its transaction commits late, so a claim sometimes rewinds and reads from the
 // start. That is cheap until an old snapshot keeps dead rows from being removed. Rewinds then
-// become rare enough to take a fixed share of the time, and between them a *review* reads the last
-// seconds again, which costs the same however old the snapshot is.
+// become rare enough to take a fixed share of the time. Between them, a rescan reads again what the
+// cursor passed in the last 20 seconds, which costs the same however old the snapshot is.
+
+/** A place in the start order of one priority. */
+type Place = readonly [dueAt: Instant, seq: number];
 
 /** Where the next claim reads a queue. The names are those of the type `claim_state`. */
 export interface Position {
   readonly is_rewind: boolean;
   readonly due_at: Instant;
   readonly seq: number;
-  readonly levels: Readonly<Record<string, readonly [dueAt: Instant, seq: number]>>;
+  readonly levels: Readonly<Record<string, Place>>;
   readonly scanned_rank: number;
   /** No delayed Job or timed turn is due before this, and no unknown priority has an older Job. */
   readonly since: Instant;
@@ -38,10 +41,12 @@ export interface Cursor {
   /** The last claim left due Jobs behind, so newer Jobs are far ahead of the position. */
   readonly hasBacklog: boolean;
   readonly rewoundAt: Instant;
-  /** The last rewind or review. */
-  readonly reviewedAt: Instant;
-  /** A long transaction has ended since the last rewind. A review may not reach its Jobs. */
-  readonly mayHaveLateJobs: boolean;
+  /** The last rewind or rescan. */
+  readonly rescannedAt: Instant;
+  /** The positions just before the last two of them. The next rescan starts at the first. */
+  readonly marks: readonly [Position, Position];
+  /** A Job may be further behind than a rescan reads, so a rewind takes its place. */
+  readonly needsRewind: boolean;
   /** What the last two rewinds cost. One can be slow by chance, as on a new connection. */
   readonly rewindCostsMs: readonly [number, number];
   /** When a Job with a group or priority was last found locked. Not every claim looks at it. */
@@ -84,8 +89,9 @@ const TIMER_LOOKBACK_MS = 1_000;
 /** Rewinds get one part in this many of the time. */
 const REWIND_SHARE = 50;
 const MAX_REWIND_DELAY_MS = 600_000;
-/** A review reads twice as far back, and so finds the Jobs of all transactions of this length. */
-const REVIEW_MS = 10_000;
+const RESCAN_MS = 10_000;
+/** The function `claim` lists an open transaction as old once this many others have begun. */
+const OLD_XID_AGE = 200;
 /** What a claim takes when it meets no dead row. */
 const BASE_MS = { claim: 1, queue: 0.03, job: 0.005 };
 
@@ -116,34 +122,61 @@ const FIRST_POSITION: Position = {
  */
 export function positionAt(cursor: Cursor | undefined, now: Instant, knowsRoom: boolean): Position {
   if (cursor === undefined) return FIRST_POSITION;
-  const { position, hasBacklog, rewoundAt, full } = cursor;
+  const { hasBacklog, rewoundAt, full } = cursor;
+  const isRescan = isRescanDue(cursor, now);
+  const position = isRescan ? movedBack(cursor.position, cursor.marks[0]) : cursor.position;
   const rewindDelayMs = rewindDelayOf(cursor);
   const isSlow = rewindDelayMs > RECHECK_MS;
   // Among many backlogs, each is visited too rarely to afford a rewind each time.
   const isBulk = hasBacklog && position.last_taken >= BULK.jobs;
   const waitMs = Math.max(rewindDelayMs, isBulk ? BULK.recheckMs : hasBacklog ? RECHECK_MS : 0);
-  const isFull = knowsRoom && full !== undefined && isWithin(now, full.countedAt, waitMs);
+  const recountMs = Math.min(waitMs, RESCAN_MS);
+  const isFull = knowsRoom && full !== undefined && isWithin(now, full.countedAt, recountMs);
   const full_under = isFull ? full.limits : undefined;
   if (!isWithin(now, rewoundAt, waitMs)) {
     // A priority that is known and empty is cheaper to skip than one that is unknown.
     const levels = isSlow ? mapLevels(position, () => [START, 0]) : {};
     return { ...position, ...REWOUND, levels, full_under };
   }
-  const isReview = isReviewDue(cursor, now);
-  const from = now - (isReview ? 2 * REVIEW_MS : LOOKBACK_MS);
-  const lookBack = (at: readonly [Instant, number]): readonly [Instant, number] =>
-    at[0] < from ? at : [from, 0];
+  const lookBack = (at: Place): Place => earlierOf(at, [now - LOOKBACK_MS, 0]);
   const fifo = [position.due_at, position.seq] as const;
   const isPlain = Object.keys(position.levels).length === 0;
-  const [due_at, seq] = hasBacklog && isPlain && !isReview ? fifo : lookBack(fifo);
+  const [due_at, seq] = hasBacklog && isPlain ? fifo : lookBack(fifo);
   const levels = mapLevels(position, lookBack);
   const leases_from = isSlow ? position.leases_from : START;
-  const since = isReview ? Math.min(position.since, from) : position.since;
-  return { ...position, is_rewind: false, due_at, seq, levels, since, leases_from, full_under };
+  return { ...position, is_rewind: false, due_at, seq, levels, leases_from, full_under };
 }
 
-const isReviewDue = (cursor: Cursor | undefined, now: Instant): boolean =>
-  cursor !== undefined && !isWithin(now, cursor.reviewedAt, REVIEW_MS);
+const isRescanDue = (cursor: Cursor | undefined, now: Instant): boolean =>
+  cursor !== undefined && !isWithin(now, cursor.rescannedAt, RESCAN_MS);
+
+function movedBack(position: Position, mark: Position): Position {
+  const [due_at, seq] = earlierOf([position.due_at, position.seq], [mark.due_at, mark.seq]);
+  const levels = mapLevels(position, (at, rank) => earlierOf(at, mark.levels[rank] ?? [START, 0]));
+  return { ...position, due_at, seq, levels, since: Math.min(position.since, mark.since) };
+}
+
+/** The fields of the next cursor that decide its rescans. */
+function rescansAfter(
+  queue: ClaimState,
+  { cursor: before, now }: Claim,
+): Pick<Cursor, "rescannedAt" | "marks" | "needsRewind"> {
+  // A debounced Job can wait behind the cursor for as long as its predecessor runs.
+  const hasKeys = queue.has_debounce;
+  if (before === undefined) {
+    return { rescannedAt: now, marks: [FIRST_POSITION, FIRST_POSITION], needsRewind: hasKeys };
+  }
+  const hasRescanned = queue.is_rewind || isRescanDue(before, now);
+  const marks = hasRescanned ? ([before.marks[1], before.position] as const) : before.marks;
+  // A transaction that was open at both marks is old by now, unless the server is this quiet.
+  const isQuiet = marks[1].turns_from - marks[0].turns_from <= OLD_XID_AGE;
+  const hasOldEnded = marks[1].old_xids.some((xid) => !queue.old_xids.includes(xid));
+  return {
+    rescannedAt: hasRescanned ? now : before.rescannedAt,
+    marks,
+    needsRewind: hasKeys || isQuiet || hasOldEnded || (before.needsRewind && !queue.is_rewind),
+  };
+}
 
 /** One claim of a queue: what was sent, and the Jobs that it gave. */
 interface Claim {
@@ -166,20 +199,18 @@ export function readReport(report: Report, queue: ClaimState, claim: Claim): Que
   const counted = limits === null ? undefined : { limits, countedAt: now };
   const isLocked = queue.has_locked || (queue.has_sorted && (at ?? Infinity) <= now);
   const lockedAt = claim.jobs > 0 ? START : isLocked ? now : (before?.lockedAt ?? START);
-  const hasOldEnded = (before?.position.old_xids ?? []).some((id) => !queue.old_xids.includes(id));
   const cursor: Cursor = {
     position: positionAfter(queue, claim),
     lockedAt,
     hasBacklog: queue.state !== "drained",
     rewoundAt: is_rewind ? now : (before?.rewoundAt ?? now),
-    reviewedAt: is_rewind || isReviewDue(before, now) ? now : (before?.reviewedAt ?? now),
-    mayHaveLateJobs: !is_rewind && (before?.mayHaveLateJobs === true || hasOldEnded),
+    ...rescansAfter(queue, claim),
     rewindCostsMs: is_rewind ? [costs[1], report.inspectMs + queue.scan_ms - baseMs] : costs,
     full: queue.global_room !== 0 ? undefined : queue.was_counted ? counted : before?.full,
   };
   const mayHaveMissed = !is_rewind && !cursor.hasBacklog;
   const rewindAt = cursor.rewoundAt + rewindDelayOf(cursor);
-  const recheckAt = Math.max(now + 1, Math.min(rewindAt, cursor.reviewedAt + REVIEW_MS));
+  const recheckAt = Math.max(now + 1, Math.min(rewindAt, cursor.rescannedAt + RESCAN_MS));
   const dueAt = at === null || at === FOREVER ? Infinity : at;
   const nextAt = !cursor.hasBacklog && isWithin(now, lockedAt, 2 * RECHECK_MS) ? now : dueAt;
   return {
@@ -194,16 +225,16 @@ export function readReport(report: Report, queue: ClaimState, claim: Claim): Que
 }
 
 function positionAfter(queue: ClaimState, { cursor: before, now, jobs }: Claim): Position {
-  const isReview = !queue.is_rewind && isReviewDue(before, now);
+  const isRescan = !queue.is_rewind && isRescanDue(before, now);
   const recently = Math.min(queue.timer_at ?? now, now - TIMER_LOOKBACK_MS);
   return {
     is_rewind: queue.is_rewind,
     due_at: queue.due_at,
     seq: queue.seq,
     levels: queue.levels,
-    // A review may not have reached the unknown priorities, which `since` must not pass unread.
-    scanned_rank: isReview && queue.has_sorted ? START : queue.scanned_rank,
-    since: queue.is_rewind || isReview ? recently : queue.since,
+    // A rescan may not have reached the unknown priorities, which `since` must not pass unread.
+    scanned_rank: isRescan && queue.has_sorted ? START : queue.scanned_rank,
+    since: queue.is_rewind || isRescan ? recently : queue.since,
     turns_from: queue.turns_from,
     leases_from:
       queue.leases_from === START ? (before?.position.leases_from ?? START) : queue.leases_from,
@@ -220,18 +251,20 @@ function prefetchOf(queue: ClaimState): QueueReport["prefetch"] {
   return queue.allows_successors && (queue.global_room ?? 0) >= 0 ? "successors" : "none";
 }
 
-function rewindDelayOf({ rewindCostsMs, mayHaveLateJobs }: Cursor): number {
+function rewindDelayOf({ rewindCostsMs, needsRewind }: Cursor): number {
   const delayMs = Math.max(0, Math.min(...rewindCostsMs)) * REWIND_SHARE;
-  return Math.floor(Math.min(delayMs, mayHaveLateJobs ? REVIEW_MS : MAX_REWIND_DELAY_MS));
+  return Math.floor(Math.min(delayMs, needsRewind ? RESCAN_MS : MAX_REWIND_DELAY_MS));
 }
 
 /** False after the clock was set back. */
 const isWithin = (now: Instant, from: Instant, ms: number): boolean =>
   now >= from && now < from + ms;
 
+const earlierOf = (a: Place, b: Place): Place => ((a[0] - b[0] || a[1] - b[1]) <= 0 ? a : b);
+
 function mapLevels(
   { levels }: Position,
-  move: (at: readonly [Instant, number]) => readonly [Instant, number],
+  move: (at: Place, rank: string) => Place,
 ): Position["levels"] {
-  return Object.fromEntries(Object.entries(levels).map(([rank, at]) => [rank, move(at)]));
+  return Object.fromEntries(Object.entries(levels).map(([rank, at]) => [rank, move(at, rank)]));
 }

@@ -409,6 +409,7 @@ const claimQueue = (schema: string): string => `create function ${schema}.claim_
     end if;
 
     began := clock_timestamp();
+    -- Between rare rewinds, the cursor of leases moves when 15 s old. A negative one is unset.
     if global is not null and (q.is_rewind or q.leases_from between 0 and r.now - 15000) then
       q.leases_from := coalesce((select lease_expires_at from ${schema}.jobs
         where work = q.name and lease_expires_at >= q.leases_from and lease_expires_at < r.now
