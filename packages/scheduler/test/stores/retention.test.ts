@@ -35,7 +35,7 @@ it.each([
   await store.insertJobs([succeeded("job", 1, { ttlSecondsAfterFinished: 1 })]);
   const deleteExpired = async () => {
     clock.now += tookMs;
-    return { hasMore: false, undecided: [] };
+    return { isBusy: false, hasMore: false, undecided: [] };
   };
   const next = await applyRetention({ ...runtime, store: { ...store, deleteExpired } });
   expect(next).toBe(clock.now + pauseMs);
