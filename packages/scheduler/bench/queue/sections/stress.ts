@@ -228,6 +228,8 @@ async function underSnapshot(bench: Bench, fixtures: Fixtures): Promise<string[]
   const header = ["workload", "before", ...times, "last / before", "required"];
   return part("Under an old snapshot", table(header, figures), [
     "A row is one run, during which a `REPEATABLE READ` transaction opens and stays open.",
+    "With priorities, the pages step up when the last priority is reached, whatever the snapshot's age.",
+    "The Jobs before it have then filled its pages, so each reservation writes index entries too.",
   ]);
 }
 
