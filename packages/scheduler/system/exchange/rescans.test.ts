@@ -4,7 +4,7 @@ import { postgresStore } from "../../src/postgres.ts";
 import type { QueueStore } from "../../src/stores/exchange.ts";
 import type { Cursor } from "../../src/stores/postgres/cursors.ts";
 import { releaseOf } from "../../src/worker/held-jobs.ts";
-import { driverOf, type NewJob, START } from "../../test/support/exchange.ts";
+import { driverOf, HOUR_MS, type NewJob, START } from "../../test/support/exchange.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 /** As with millions of dead rows under an old snapshot: no rewind is due for minutes. */
@@ -22,7 +22,9 @@ interface Options {
 async function setUp({ other, mayRewind = false, traffic = 0 }: Options) {
   const { admin, newPool, schema } = postgresFixture();
   const clock = { now: START };
-  const store = postgresStore(newPool(), { schema, now: () => clock.now });
+  const pool = newPool();
+  const store = postgresStore(pool, { schema, now: () => clock.now });
+  const { queues, flow } = store;
   const driver = await driverOf(store, { a: {} }, (own) => {
     const cursor = own as Cursor;
     return { ...cursor, rewindCostsMs, needsRewind: mayRewind && cursor.needsRewind };
@@ -37,6 +39,7 @@ async function setUp({ other, mayRewind = false, traffic = 0 }: Options) {
       await admin.query(`do $$ begin for i in 1..${traffic} loop
         set local synchronous_commit = off; perform pg_current_xact_id(); commit; end loop; end $$`);
       if (enqueues) await driver.enqueue(1, () => ({ work: "a", ...other }));
+      await flow?.prune();
       ids.push(
         ...(await driver.exchange(1 + Number(enqueues))).jobs.map(({ record }) => record.id),
       );
@@ -48,10 +51,10 @@ async function setUp({ other, mayRewind = false, traffic = 0 }: Options) {
     await driver.producer.enqueue({ work: "a", id: "late", ...fields }, { transaction });
   }
   /** Takes one Job for another worker. */
-  async function takeElsewhere(mayReserve: boolean) {
-    const { jobs } = await (store.queues as QueueStore).exchange({
+  async function takeElsewhere(mayReserve: boolean, leaseMs = HOUR_MS) {
+    const { jobs } = await (queues as QueueStore).exchange({
       worker: "other",
-      leaseMs: 3_600_000,
+      leaseMs,
       writes: [],
       queues: [{ name: "a", running: 0, mayReserve }],
       slots: Number(!mayReserve),
@@ -59,8 +62,29 @@ async function setUp({ other, mayRewind = false, traffic = 0 }: Options) {
     });
     return jobs;
   }
+  /** The last heartbeat of the other worker. */
+  const listElsewhere = (leaseMs: number) =>
+    flow?.saveWorker({
+      ...{ id: "other", host: "host", pid: 1, works: ["a"], concurrency: 1, startedAt: START },
+      ...{ seenAt: clock.now, expiresAt: clock.now + leaseMs },
+    });
+  function loseNextReply(): void {
+    pool.once("acquire", (client) => {
+      const { stream } = Reflect.get(client, "connection");
+      stream.removeAllListeners("data").once("data", () => stream.destroy());
+    });
+  }
   const commit = () => transaction.query("commit");
-  return { ...driver, clock, pass, beginEnqueue, commit, takeElsewhere };
+  return {
+    ...driver,
+    clock,
+    pass,
+    beginEnqueue,
+    commit,
+    takeElsewhere,
+    listElsewhere,
+    loseNextReply,
+  };
 }
 
 describe("while rewinds are slow, a Job behind the cursor starts within 10 seconds", () => {
@@ -106,6 +130,27 @@ describe("while rewinds are slow, a Job behind the cursor starts within 10 secon
     await pass(2, false);
     await store.saveJobs(reserved.map(releaseOf));
     expect(await pass(10, false)).toContain(reserved[0]?.record.id);
+  });
+
+  it.each([0, 2])("of the end of a crashed worker's reservation, priority %i", async (priority) => {
+    const queue = await setUp({ mayRewind: true, traffic: 100 });
+    await queue.enqueue(200, () => ({ work: "a", priority }));
+    await queue.pass(34, false);
+    await queue.listElsewhere(45_000);
+    await queue.pass(14, false);
+    const [reserved] = await queue.takeElsewhere(true, 45_000);
+    expect(await queue.pass(44, false)).not.toContain(reserved?.record.id);
+    expect(await queue.pass(11, false)).toContain(reserved?.record.id);
+  });
+
+  it("of the end of a reservation whose reply was lost", async () => {
+    const queue = await setUp({ mayRewind: true, traffic: 100 });
+    await queue.enqueue(200, (i) => ({ work: "a", id: `job-${i}` }));
+    await queue.pass(34, false);
+    queue.loseNextReply();
+    await expect(queue.takeElsewhere(true, 45_000)).rejects.toThrow();
+    expect(await queue.pass(44, false)).not.toContain("job-34");
+    expect(await queue.pass(11, false)).toContain("job-34");
   });
 
   it("of the end of a long attempt with its debounce key", async () => {

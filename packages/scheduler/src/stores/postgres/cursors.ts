@@ -77,6 +77,8 @@ export interface Report {
   readonly queues: readonly ClaimState[];
   readonly outlooks: Readonly<Record<string, [isWaiting: boolean, nextAt: Instant | null]>> | null;
   readonly inspectMs: number;
+  /** For a rescan: when the last reservation of a worker that has vanished ends, at the latest. */
+  readonly abandonedUntil: Instant | null;
 }
 
 export const START = Number.MIN_SAFE_INTEGER;
@@ -147,7 +149,7 @@ export function positionAt(cursor: Cursor | undefined, now: Instant, knowsRoom: 
   return { ...position, is_rewind: false, due_at, seq, levels, leases_from, full_under };
 }
 
-const isRescanDue = (cursor: Cursor | undefined, now: Instant): boolean =>
+export const isRescanDue = (cursor: Cursor | undefined, now: Instant): boolean =>
   cursor !== undefined && !isWithin(now, cursor.rescannedAt, RESCAN_MS);
 
 function movedBack(position: Position, mark: Position): Position {
@@ -159,7 +161,7 @@ function movedBack(position: Position, mark: Position): Position {
 /** The fields of the next cursor that decide its rescans. */
 function rescansAfter(
   queue: ClaimState,
-  { cursor: before, now }: Claim,
+  { cursor: before, now, abandonedUntil }: Claim,
 ): Pick<Cursor, "rescannedAt" | "marks" | "needsRewind"> {
   // A debounced Job can wait behind the cursor for as long as its predecessor runs.
   const hasKeys = queue.has_debounce;
@@ -171,10 +173,12 @@ function rescansAfter(
   // A transaction that was open at both marks is old by now, unless the server is this quiet.
   const isQuiet = marks[1].turns_from - marks[0].turns_from <= OLD_XID_AGE;
   const hasOldEnded = marks[1].old_xids.some((xid) => !queue.old_xids.includes(xid));
+  const hasAbandoned = (queue.is_rewind ? now : before.rewoundAt) < abandonedUntil;
+  const stillNeeds = before.needsRewind && !queue.is_rewind;
   return {
     rescannedAt: hasRescanned ? now : before.rescannedAt,
     marks,
-    needsRewind: hasKeys || isQuiet || hasOldEnded || (before.needsRewind && !queue.is_rewind),
+    needsRewind: hasKeys || isQuiet || hasOldEnded || hasAbandoned || stillNeeds,
   };
 }
 
@@ -183,6 +187,8 @@ interface Claim {
   readonly cursor: Cursor | undefined;
   readonly now: Instant;
   readonly jobs: number;
+  /** Until then, reservations that nobody will start or release may end behind the cursor. */
+  readonly abandonedUntil: Instant;
 }
 
 /** The report of one queue for the worker, with the cursor for its next claim. */

@@ -16,7 +16,7 @@ import { jobStatements } from "../sql/job-statements.ts";
 import { byKey, updateRows, writeRows } from "../sql/jobs.ts";
 import { completedOf, completeStatement, isUsualSuccess } from "./batch-writes.ts";
 import type { Calls } from "./calls.ts";
-import { type Cursor, positionAt, type Report, readReport, START } from "./cursors.ts";
+import { type Cursor, isRescanDue, positionAt, type Report, readReport, START } from "./cursors.ts";
 import { LOCK_TIMEOUT, sqlStateOf } from "./errors.ts";
 import { INDEX_ORDER, type Session } from "./session.ts";
 
@@ -31,10 +31,16 @@ interface ExchangeOptions {
   readonly isClockReal: boolean;
 }
 
+/** When the reservations of vanished workers, and those whose reply was lost, have all ended. */
+interface Abandoned {
+  until: Instant;
+}
+
 /** Sends the results and the call of the function `claim` together, as one transaction. */
 export function postgresExchange(database: Database, options: ExchangeOptions): Exchange {
   const { update, leaseStarted } = jobStatements(database);
   const claimText = `select * from ${database.table("claim")}($1) ${INDEX_ORDER}`;
+  const abandoned: Abandoned = { until: START };
 
   async function send(session: Session, request: ExchangeRequest): Promise<ExchangeResult> {
     const { writes, worker, started = [] } = request;
@@ -45,7 +51,8 @@ export function postgresExchange(database: Database, options: ExchangeOptions): 
       if (isUsualSuccess(nextOf(write), worker)) successes.push(nextOf(write));
       else others.push(write);
     }
-    const claim = request.queues.length > 0 ? newClaim(request, now, options) : undefined;
+    const claim =
+      request.queues.length > 0 ? newClaim(request, now, options, abandoned) : undefined;
     const statements: readonly (Statement | undefined)[] = [
       successes.length > 0 ? completeStatement(database, successes.sort(byKey)) : undefined,
       others.length > 0 ? [update, [writeRows(others)]] : undefined,
@@ -72,13 +79,20 @@ export function postgresExchange(database: Database, options: ExchangeOptions): 
   return (request) =>
     options.calls.withSession((session) =>
       send(session, request).catch(async (error: unknown) => {
-        if (sqlStateOf(error) !== LOCK_TIMEOUT || request.writes.length === 0) throw error;
+        const isLockTimeout = sqlStateOf(error) === LOCK_TIMEOUT;
+        if (!isLockTimeout && asksToReserve(request)) {
+          abandoned.until = Math.max(abandoned.until, database.now() + request.leaseMs);
+        }
+        if (!isLockTimeout || request.writes.length === 0) throw error;
         const stored = request.writes.map(() => false);
         if (request.queues.length === 0) return { stored, jobs: [], queues: [] };
         return { ...(await send(session, { ...request, writes: [], started: [] })), stored };
       }),
     );
 }
+
+const asksToReserve = ({ ahead, queues }: ExchangeRequest): boolean =>
+  ahead > 0 || queues.some(({ successors = 0 }) => successors > 0);
 
 /** For each write, whether it was stored: as one of the `completed`, or of the `others`. */
 function storedOf(
@@ -96,7 +110,12 @@ function storedOf(
 const nextOf = ({ next }: JobWrite): JobRecord => next as JobRecord;
 
 /** The argument of the function `claim`, and the way to read its rows. */
-function newClaim(request: ExchangeRequest, now: Instant, options: ExchangeOptions) {
+function newClaim(
+  request: ExchangeRequest,
+  now: Instant,
+  options: ExchangeOptions,
+  abandoned: Abandoned,
+) {
   const { worker, queues } = request;
   const heldUntil = now + request.leaseMs;
   const handovers = new Set(request.handovers);
@@ -120,6 +139,7 @@ function newClaim(request: ExchangeRequest, now: Instant, options: ExchangeOptio
     lock_prefix: options.lockPrefix,
     starts_at_once: request.startsAtOnce === true,
     is_clock_real: options.isClockReal,
+    is_rescan: cursors.some((cursor) => isRescanDue(cursor, now)),
     queues: queues.map(({ name, running, mayReserve, mayLease = true, successors = 0 }, i) => ({
       name,
       running_here: running,
@@ -145,11 +165,13 @@ function newClaim(request: ExchangeRequest, now: Instant, options: ExchangeOptio
       takenJob(row, row.due_at === null ? lease : reservation),
     );
     const report = JSON.parse(rows.at(-1)?.report as string) as Report;
+    abandoned.until = Math.max(abandoned.until, report.abandonedUntil ?? START);
     const reports = report.queues.map((queue, i) =>
       readReport(report, queue, {
         cursor: cursors[i],
         now,
         jobs: byQueue.get(queue.name)?.length ?? 0,
+        abandonedUntil: abandoned.until,
       }),
     );
     return { jobs, queues: reports };

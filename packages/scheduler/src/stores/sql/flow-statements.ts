@@ -4,6 +4,8 @@ import { JOB_COLUMNS, JOB_INSERT, JOB_KEY } from "./job-rows.ts";
 
 /** A claim that read the clock before a start expired must still find that start. */
 const KEEP_STARTS_MS = 60_000;
+/** An expired listing tells claims that its worker may have left reservations behind. */
+const KEEP_LISTINGS_MS = 600_000;
 
 export const GROUP: Columns = [
   ["groupKey", "group_key", "text"],
@@ -232,7 +234,7 @@ export function flowStatements(dialect: Dialect) {
         expires_at = excluded.expires_at`,
 
     prune: [
-      `delete from ${table("workers")} where expires_at <= $1`,
+      `delete from ${table("workers")} where expires_at <= cast($1 as bigint) - ${KEEP_LISTINGS_MS}`,
       `delete from ${table("work_pauses")} where until_at <= $1`,
       `delete from ${table("rate_starts")}
         where expires_at <= cast($1 as bigint) - ${KEEP_STARTS_MS}`,

@@ -64,6 +64,7 @@ const types = (schema: string): readonly string[] => [
     lock_prefix text,
     starts_at_once boolean,
     is_clock_real boolean,
+    is_rescan boolean,
     -- A turn that is not committed yet has one of these old transaction ids, or a recent one.
     old_xids bigint[],
     recent_xid bigint)`,
@@ -252,7 +253,10 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
     if 'drained' = any(states) then
       outlooks := (${outlook(schema)});
     end if;
-    report := json_build_object('queues', queues, 'outlooks', outlooks, 'inspectMs', inspect_ms);
+    report := json_build_object('queues', queues, 'outlooks', outlooks, 'inspectMs', inspect_ms,
+      -- A listing lasts as long as a reservation, and a worker that stops shortens its own.
+      'abandonedUntil', (select max(expires_at + (expires_at - seen_at)) from ${schema}.workers
+        where r.is_rescan and expires_at between seen_at and r.now));
     return next;
   end $$`;
 
