@@ -192,6 +192,27 @@ describe("during the pass over new blocked groups", () => {
     expect(before - (await unread())).toBeLessThan(200);
   });
 
+  it.each(Object.entries(BLOCKERS))(
+    "a group in their midst starts sooner than if all of them could: %s",
+    async (_, { limits, block }) => {
+      const queue = await setUp(limits);
+      const groups = Array.from({ length: 2_400 }, (_, i) => `blocked-${i}`);
+      await block(queue, groups);
+      await queue.enqueue(1, () => ({ work: "a", group: "first" }));
+      await queue.run(1, 1);
+      const lineUp = [...groups.slice(0, 1_800), "midst", ...groups.slice(1_800)];
+      await queue.enqueue(lineUp.length, (i) => ({ work: "a", id: lineUp[i], group: lineUp[i] }));
+      const ids: string[] = [];
+      // New groups keep every slot busy.
+      for (let claim = 0; claim < 40 && !ids.includes("midst"); claim += 1) {
+        await queue.enqueue(20, (i) => ({ work: "a", group: `open-${claim}-${i}` }));
+        ids.push(...(await queue.exchange(20)).jobs.map(({ record }) => record.id));
+      }
+      expect(ids).toContain("midst");
+      expect(ids.filter((id) => id.startsWith("blocked"))).toEqual([]);
+    },
+  );
+
   it("an idle queue soon finds the groups between two floods", async () => {
     const queue = await flooded(5_000);
     await queue.enqueue(30, inTurn);

@@ -30,8 +30,8 @@ export interface Position {
   readonly last_taken: number;
   /** While blocked groups are passed: the transaction from which turns are read in order again. */
   readonly flood_end: number;
-  /** How many of the turns before it the next claim reads, from the back. */
-  readonly back_step: number;
+  /** The turn before it from which the search for startable groups continues, backwards. */
+  readonly searched_to: readonly [xid: number, seq: number] | null;
   /** Set if the ended attempts may pass on their slots without a count. */
   readonly full_under?: string | undefined;
 }
@@ -115,7 +115,7 @@ const FIRST_POSITION: Position = {
   passed_groups: 0,
   last_taken: 0,
   flood_end: 0,
-  back_step: 0,
+  searched_to: null,
 };
 
 /**
@@ -247,7 +247,7 @@ function positionAfter(queue: ClaimState, { cursor: before, now, jobs }: Claim):
     old_xids: queue.old_xids,
     passed_groups: queue.passed_groups,
     flood_end: queue.flood_end,
-    back_step: queue.back_step,
+    searched_to: queue.searched_to,
     last_taken: Math.max(jobs, Math.floor(queue.last_taken * 0.75)),
   };
 }

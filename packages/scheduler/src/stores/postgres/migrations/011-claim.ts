@@ -91,7 +91,7 @@ const types = (schema: string): readonly string[] => [
     passed_groups int,
     last_taken int,
     flood_end bigint,
-    back_step int,
+    searched_to bigint[],
     -- What the inspection found.
     limits text,
     may_prefetch boolean,
@@ -117,7 +117,6 @@ const types = (schema: string): readonly string[] => [
   `create type ${schema}.claim_turn as (
     group_key text collate "C",
     turns tid[],
-    xid bigint,
     first_rank bigint,
     first_due_at bigint,
     first_seq bigint,
@@ -271,7 +270,7 @@ const inspect = (schema: string): string => `select row(
         then q.levels || jsonb_build_object(sorted.first[1], sorted.first[2:3]) else q.levels end,
       case when sorted.found then q.scanned_rank else ${LAST_RANK} end,
       q.since, least(turn.xid, r.recent_xid), r.old_xids, q.leases_from,
-      q.passed_groups, q.last_taken, q.flood_end, q.back_step,
+      q.passed_groups, q.last_taken, q.flood_end, q.searched_to,
       limits, allowed.may_prefetch, allowed.allows_successors,
       has_debounce, sorted.found, due.has_ungrouped, turn.xid is not null, timer_at,
       coalesce(fifo.due_at, r.now), coalesce(fifo.seq, 0),
@@ -283,7 +282,7 @@ const inspect = (schema: string): string => `select row(
     from (
       select name, running_here, may_reserve, may_lease, successors, ended, full_under, is_rewind,
         due_at, seq, levels, scanned_rank, since, turns_from, old_xids, leases_from,
-        passed_groups, last_taken, flood_end, back_step
+        passed_groups, last_taken, flood_end, searched_to
       from jsonb_populate_recordset(null::${schema}.claim_state, request -> 'queues')) q
     cross join lateral (select
       (select limits from ${schema}.handlers where work = q.name) as limits,
@@ -623,6 +622,39 @@ const pickUngrouped = (schema: string): string => {
   end $$`;
 };
 
+const BEGIN_FLOOD = "q.flood_end := pg_current_xact_id()::text::bigint; q.searched_to := null;";
+
+/**
+ * Part of `pick_groups`: searches the next turns of a flood, from its end, for groups that can start
+ * a Job. It writes nothing, so it costs a small part of a visit. At the front it begins again.
+ */
+const searchFlood = (schema: string): string => {
+  const inGroup = "work = q.name and group_key = t.group_key";
+  return `with searched as materialized (
+        select group_key, array[xid, seq] as place from ${schema}.turns
+        where work = q.name and ready_at = 0 and xid >= q.turns_from
+          and (xid, seq) < (coalesce(q.searched_to[1], q.flood_end), coalesce(q.searched_to[2], 0))
+        order by xid desc, seq desc limit search_size)
+      select array_agg(group_key), case when count(*) = quota then min(place)
+          else (select min(place) from searched having count(*) = search_size) end
+      into found_groups, q.searched_to
+      from (select * from searched t where case
+          when group_key = '' then true
+          when (select true from ${schema}.work_pauses where ${inGroup} and until_at > r.now
+            limit 1) then false
+          when rate_limit is not null and rate_limit <= (select sum(count)
+            from (select count from ${schema}.rate_starts where ${inGroup} and ${IN_WINDOW}
+              order by expires_at) counted) then false
+          when is_ordered and (select due_at > r.now from ${schema}.jobs
+            where ${inGroup} and group_key <> '' and ${WAITING} order by seq limit 1) then false
+          when per_group is not null and (select true from ${schema}.jobs
+            where ${inGroup} and group_key <> '' and lease_expires_at is not null
+            order by seq + 0 offset per_group - 1 limit 1) then false
+          else (select true from ${schema}.jobs where ${inGroup} and lane = 'sorted' and ${WAITING}
+            ${BY_RANK} limit 1) end
+        limit quota) startable`;
+};
+
 /** More rows of one group than this are merged over several turns. */
 const MAX_MERGED = 10_000;
 
@@ -631,7 +663,7 @@ const pickGroups = (schema: string): string => {
   const inGroup = `work = q.name and group_key = t.group_key and ${WAITING}`;
   const fromPosition = `${inGroup} and lane = 'sorted'
     and (${RANK}, due_at, seq) >= (t.first_rank, t.first_due_at, t.first_seq)`;
-  const readyFrom = (xid: string): string => `select group_key, xid from ${schema}.turns
+  const readyFrom = (xid: string): string => `select group_key from ${schema}.turns
     where work = q.name and ready_at = 0 and xid >= ${xid}`;
   const inOrder = `${inGroup} and group_key <> '' and seq >= t.first_seq`;
   const firstDelayed = (columns: string): string => `select ${columns} from ${schema}.jobs
@@ -687,12 +719,14 @@ const pickGroups = (schema: string): string => {
     rate_limit int := case when (limits #> '{rateLimit,perGroup}')::boolean
       then (limits #> '{rateLimit,starts}')::int end;
     -- A flood of new, blocked groups takes a while to pass. Meanwhile a claim reads one page from
-    -- its front, and one from the back. That has the flood's last groups, and then those that have
-    -- lined up since, among which are the groups that are running Jobs.
+    -- its front, and one from the back. That has the groups that a search of the flood found, and
+    -- then those that have lined up since, among which are the groups that are running Jobs.
     is_passing boolean := q.passed_groups >= 200;
     is_from_back boolean := is_passing and q.has_read_front;
     -- The pass gets a small share beside running Jobs, or all the time if there are none.
     pass_size int := case when q.last_taken > 0 then q.last_taken / 12 + 1 else 500 end;
+    search_size int := case when q.last_taken > 0 then 2 * q.last_taken else 5000 end;
+    found_groups text[];
     page_size int := case when is_from_back or not is_passing then quota + q.spare_turns
       else pass_size end;
     page ${schema}.claim_turn[];
@@ -714,8 +748,12 @@ const pickGroups = (schema: string): string => {
         order by xid limit 1) is null;
     end if;
 
+    if is_from_back then
+      ${searchFlood(schema)};
+    end if;
+
     page := array(select row(
-        g.group_key, merged.turns, g.xid,
+        g.group_key, merged.turns,
         case when merged.is_partial then ${START} else merged.first_rank end,
         case when merged.is_partial then ${START} else merged.first_due_at end,
         case when merged.is_partial then 0 else merged.first_seq end,
@@ -725,15 +763,11 @@ const pickGroups = (schema: string): string => {
           else least(quota, per_group - leases.count, rate_limit - rate.starts) end,
         coalesce(pause.paused_until, case when rate.starts >= rate_limit then rate.until end)
       )::${schema}.claim_turn
-      from (select group_key, min(n) as n, min(xid) as xid
-        from (select group_key, xid, row_number() over () as n
-          from ((${readyFrom("q.turns_from")} and not is_from_back
-              order by xid, seq limit page_size)
+      from (select group_key, min(n) as n
+        from (select group_key, row_number() over () as n
+          from ((select unnest(found_groups) as group_key)
             union all
-            (${readyFrom("q.turns_from")} and xid < q.flood_end and is_from_back
-              order by xid desc, seq desc limit greatest(least(q.back_step, quota), pass_size))
-            union all
-            (${readyFrom("greatest(q.turns_from, q.flood_end)")} and is_from_back
+            (${readyFrom("greatest(q.turns_from, case when is_from_back then q.flood_end end)")}
               order by xid, seq limit page_size)
           ) next_turns) numbered
         group by group_key
@@ -836,19 +870,15 @@ const pickGroups = (schema: string): string => {
     q.has_read_front := not is_from_back;
     q.may_lease := q.may_lease and not is_from_back;
     if is_from_back then
-      -- Where the flood's end yields Jobs, more of it is read.
-      q.back_step := case when (page[served[1]]).xid < q.flood_end
-        then least(4 * q.back_step + 4, 1000) else 0 end;
       -- Another flood has followed.
       if found_jobs = '{}' and page_turns >= page_size then
-        q.flood_end := pg_current_xact_id()::text::bigint;
+        ${BEGIN_FLOOD}
       end if;
     else
       q.passed_groups := case when q.picked = '{}' and q.has_turns
         then least(q.passed_groups + cardinality(page), 200) else 0 end;
       if not is_passing then
-        q.flood_end := pg_current_xact_id()::text::bigint;
-        q.back_step := 1000;
+        ${BEGIN_FLOOD}
       end if;
     end if;
   end $$`;
