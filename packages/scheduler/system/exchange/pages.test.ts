@@ -188,7 +188,7 @@ describe("during the pass over new blocked groups", () => {
     await run(100, 20);
     const before = await unread();
     await run(400, 20);
-    expect(before - (await unread())).toBeGreaterThan(30);
+    expect(before - (await unread())).toBeGreaterThan(10);
     expect(before - (await unread())).toBeLessThan(200);
   });
 

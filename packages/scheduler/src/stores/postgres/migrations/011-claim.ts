@@ -724,8 +724,8 @@ const pickGroups = (schema: string): string => {
     is_passing boolean := q.passed_groups >= 200;
     is_from_back boolean := is_passing and q.has_read_front;
     -- The pass gets a small share beside running Jobs, or all the time if there are none.
-    pass_size int := case when q.last_taken > 0 then q.last_taken / 12 + 1 else 500 end;
-    search_size int := case when q.last_taken > 0 then 2 * q.last_taken else 5000 end;
+    pass_size int := case when q.last_taken > 0 then q.last_taken / 24 + 1 else 500 end;
+    search_size int := case when q.last_taken > 0 then q.last_taken else 5000 end;
     found_groups text[];
     page_size int := case when is_from_back or not is_passing then quota + q.spare_turns
       else pass_size end;
