@@ -5,6 +5,12 @@ import { systemTestOptions } from "../../vitest.shared.ts";
 /** Files that wait for two minutes or more. Started last, they would leave the machine idle. */
 const LONG_WAITS = ["recurring-module", "database-outage", "offline-host", "supersede"];
 
+/**
+ * Files that use Chromium. It drops its requests whenever a container adds a network interface, so
+ * they run after the scenarios.
+ */
+const PAGES = ["system/page-*.test.ts"];
+
 class LongWaitsFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number =>
@@ -13,9 +19,29 @@ class LongWaitsFirst extends BaseSequencer {
   }
 }
 
+const shared = mergeConfig(systemTestOptions("lab"), { test: { fileParallelism: true } });
+
 /** Scenarios wait for minutes to begin; they do so side by side, each with a server of its own. */
-const sideBySide = {
-  test: { fileParallelism: true, maxWorkers: 6, sequence: { sequencer: LongWaitsFirst } },
+const scenarios = mergeConfig(shared, {
+  test: { name: "scenarios", exclude: PAGES, maxWorkers: 8, sequence: { groupOrder: 1 } },
+});
+
+const pages = {
+  ...shared,
+  test: {
+    ...shared.test,
+    name: "pages",
+    include: PAGES,
+    maxWorkers: 3,
+    sequence: { groupOrder: 2 },
+  },
 };
 
-export default defineConfig(mergeConfig(systemTestOptions("lab"), sideBySide));
+export default defineConfig({
+  test: {
+    reporters: ["default", "json"],
+    outputFile: { json: ".results/system.json" },
+    sequence: { sequencer: LongWaitsFirst },
+    projects: [scenarios, pages],
+  },
+});

@@ -46,8 +46,6 @@ export async function openPage(browser: Browser, url: string, look: Look = {}): 
   const { origin } = new URL(url);
   page.on("pageerror", (error) => faults.push(String(error)));
   page.on("console", (message) => {
-    // Containers of other tests add network interfaces, and Chromium then drops its connections.
-    if (message.text().includes("ERR_NETWORK_CHANGED")) return;
     if (/^(error|warning)$/.test(message.type())) faults.push(message.text());
   });
   page.on("request", (request) => {

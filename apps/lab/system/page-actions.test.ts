@@ -147,8 +147,12 @@ inChromium("what can be done from the page", () => {
 
   it("what cannot be done is said, with the reason", async () => {
     await open("#/schedules/default/rates");
-    await page.getByRole("button", { name: "Run now" }).waitFor();
-    await service.scheduler.remove("rates");
+    // Any earlier, a live update could remove the button.
+    await page.route(
+      /trigger/,
+      (route) => service.scheduler.remove("rates").then(() => route.continue()),
+      { times: 1 },
+    );
     const { did } = await doAction(page, "Run now");
     expect(did).toMatch(/^Action failed: there is no schedule rates/);
   });
