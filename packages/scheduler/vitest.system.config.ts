@@ -1,3 +1,4 @@
+import { readdirSync } from "node:fs";
 import { defineConfig, mergeConfig } from "vitest/config";
 import { systemTestOptions } from "../../vitest.shared.ts";
 
@@ -7,7 +8,9 @@ const SERIAL = [
   "chaos",
   // A lease, timeout or debounce interval of a few seconds or less must not expire.
   "connections",
-  "flow/{debounce,limits,scenarios}",
+  "flow/debounce",
+  "flow/limits",
+  "flow/scenarios",
   "harmful-jobs",
   "migration-operations",
   "pools",
@@ -20,23 +23,47 @@ const SERIAL = [
   "exchange/retention",
 ].map((name) => `system/${name}.test.ts`);
 
+/** Files whose result depends on the version of PostgreSQL or Node.js. */
+const VERSION_DEPENDENT = [
+  // Store contracts
+  /^system\/(postgres|clocked|dashboard|keys-and-sync)\.|contract\./,
+  // Query plans, triggers, session settings and request counts
+  /^system\/(plans|queue|job-counts|connections)\.|^system\/exchange\//,
+  // Migrations
+  /migration|^system\/released-store\./,
+];
+
+/** `MESH_SUITE` is `matrix` for only those files, and `rest` for all others. */
+function isSelected(path: string): boolean {
+  const suite = VERSION_DEPENDENT.some((part) => part.test(path)) ? "matrix" : "rest";
+  return (process.env.MESH_SUITE || suite) === suite;
+}
+
+const files = readdirSync(new URL("system", import.meta.url), { recursive: true })
+  .map((path) => `system/${path}`)
+  .filter((path) => path.endsWith(".test.ts") && isSelected(path));
+
 const shared = systemTestOptions("scheduler");
 
-const serial = {
-  ...shared,
-  test: { ...shared.test, name: "serial", include: SERIAL, sequence: { groupOrder: 1 } },
-};
+const project = (name: string, include: string[], options: object) =>
+  mergeConfig({ ...shared, test: { ...shared.test, name, include } }, { test: options });
 
-const parallel = mergeConfig(shared, {
-  test: {
-    name: "parallel",
-    exclude: SERIAL,
+const serial = project(
+  "serial",
+  files.filter((path) => SERIAL.includes(path)),
+  { sequence: { groupOrder: 1 } },
+);
+
+const parallel = project(
+  "parallel",
+  files.filter((path) => !SERIAL.includes(path)),
+  {
     setupFiles: ["../../scripts/own-database.ts"],
     fileParallelism: true,
     maxWorkers: 2,
     sequence: { groupOrder: 2 },
   },
-});
+);
 
 export default defineConfig({
   test: {
