@@ -1,7 +1,7 @@
 import type { FlowLimits, FlowUsage } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
-import { groupBy } from "../runtime/lists.ts";
+import { groupBy, sumOf } from "../runtime/lists.ts";
 import type { FlowTransaction, HandlerState } from "../stores/flow.ts";
 import { NO_GROUP } from "./keys.ts";
 
@@ -14,7 +14,10 @@ interface Usage {
   groups(keys: readonly string[]): Promise<readonly (FlowUsage | undefined)[]>;
 }
 
-/** The facts for `decideStarts` at the instant `at`, which a claim and `whyJob` share. */
+/**
+ * The facts for `decideStarts` at the instant `at`, which a claim and `whyJob` share.
+ * Leases are counted only where a limit needs them.
+ */
 export async function readUsage(
   tx: Pick<FlowTransaction, "countLeases" | "pauses" | "starts">,
   work: string,
@@ -25,12 +28,14 @@ export async function readUsage(
   const { rateLimit } = limits;
   // Starts that expire later were counted under a longer window, or by a clock that was ahead.
   const through = Math.ceil(at + 2 * (rateLimit?.perSeconds ?? 0) * 1000 + CLOCK_SKEW_MS);
-  const leases =
-    state.limits === undefined ? new Map<string, number>() : await tx.countLeases(work);
+  const all = limits.concurrency?.global === undefined ? undefined : await tx.countLeases(work);
+  const isLimitedPerGroup = limits.ordered === true || limits.concurrency?.perGroup !== undefined;
   const read = async (
     keys: readonly string[],
     isMetered: boolean,
   ): Promise<readonly FlowUsage[]> => {
+    const groups = isLimitedPerGroup ? keys.filter((key) => key !== NO_GROUP) : [];
+    const leases = all ?? (groups.length > 0 ? await tx.countLeases(work, groups) : undefined);
     const pauses = state.hasPauses ? await tx.pauses(work, keys) : undefined;
     const starts = groupBy(
       isMetered ? await tx.starts(work, keys, { after: at, through }) : [],
@@ -39,13 +44,13 @@ export async function readUsage(
     return keys.map((key) => {
       const until = pauses?.get(key)?.until;
       const pausedUntil = until === FOREVER ? Infinity : until;
-      return { running: leases.get(key) ?? 0, starts: starts.get(key), pausedUntil };
+      return { running: leases?.get(key) ?? 0, starts: starts.get(key), pausedUntil };
     });
   };
   const [whole] = await read([NO_GROUP], rateLimit !== undefined && !rateLimit.perGroup);
   return {
     limits,
-    handler: { ...whole, running: [...leases.values()].reduce((sum, count) => sum + count, 0) },
+    handler: { ...whole, running: sumOf([...(all ?? [])], ([, count]) => count) },
     async groups(keys) {
       const usages = await read(keys, rateLimit?.perGroup === true);
       return usages.map((usage, i) => (keys[i] === NO_GROUP ? undefined : usage));

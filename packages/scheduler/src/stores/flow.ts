@@ -75,8 +75,8 @@ export interface FlowTransaction {
    * @deprecated Claim with `Store.claimJobs`.
    */
   groups(work: string, after: string, limit: number): Promise<readonly string[]>;
-  /** The number of leases by group key. */
-  countLeases(work: string): Promise<ReadonlyMap<string, number>>;
+  /** The number of leases by group key. A store may count only those of `groupKeys`. */
+  countLeases(work: string, groupKeys?: readonly string[]): Promise<ReadonlyMap<string, number>>;
   pauses(work: string, groupKeys: readonly string[]): Promise<ReadonlyMap<string, WorkPause>>;
   /** Starts may be summed under their earliest expiry, so the result holds only at `at`. */
   starts(
@@ -147,6 +147,6 @@ export interface FlowStore {
   workers(): Promise<readonly WorkerRecord[]>;
   /** A worker leaves with an entry that has expired, which notifies "changes". */
   saveWorker(worker: WorkerRecord): Promise<void>;
-  /** Deletes expired workers, pauses and starts. */
+  /** Deletes expired workers, pauses and starts. A store may keep them a few minutes longer. */
   prune(): Promise<void>;
 }

@@ -33,12 +33,15 @@ export async function driverOf(
   onTestFinished(() => producer.stop());
   await declare(store, queues);
   const cursors = new Map<string, unknown>();
+  /** Tests can change these fields of the requests. */
+  const request = { keepsReservations: false };
   let running: readonly JobRecord[] = [];
 
   /** Stores successes, by default of the previous call's Jobs, and leases up to `slots` more. */
   async function exchange(slots: number, ended = running): Promise<ExchangeResult> {
     const success = { at: store.now(), keepSeconds: 86_400, result: undefined };
     const result = await (store.queues as QueueStore).exchange({
+      ...request,
       worker: "driver",
       leaseMs: 30_000,
       writes: ended.map((record) => firstSuccess(record, success)),
@@ -59,6 +62,7 @@ export async function driverOf(
   return {
     store,
     producer,
+    request,
     exchange,
     async enqueue(count: number, jobAt: (index: number) => NewJob): Promise<void> {
       const jobs = Array.from({ length: count }, (_, index) => jobAt(index));
@@ -96,6 +100,15 @@ export const BLOCKERS: Readonly<Record<string, Blocker>> = {
     limits: {},
     async block({ producer }, groups) {
       for (const group of groups) await producer.pauseWork("a", { group });
+    },
+  },
+  "groups at their limit": {
+    limits: { concurrency: { perGroup: 1 } },
+    async block({ enqueue, exchange }, groups) {
+      await enqueue(groups.length, (i) => ({ work: "a", group: groups[i] }));
+      for (let left = groups.length; left > 0; ) left -= (await exchange(left, [])).jobs.length;
+      // Forgets the running Jobs, so that no later exchange ends them.
+      await exchange(0, []);
     },
   },
   "rate-limited groups": {

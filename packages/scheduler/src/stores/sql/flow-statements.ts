@@ -111,6 +111,14 @@ export function flowStatements(dialect: Dialect) {
       where work = $1 and lease_expires_at is not null
       group by group_key`,
 
+    /** $2 is the handler. */
+    countLeasesOfGroups: `select j.group_key, count(*) as count
+      from ${rows(GROUP)} i
+      join ${jobs} j ${isPostgres ? "" : "indexed by mesh_jobs_leases_in_group"}
+        on j.work = $2 and j.group_key = i."groupKey"
+      where j.lease_expires_at is not null and j.group_key <> ''
+      group by j.group_key`,
+
     /** $2 is the handler, $3 now. */
     pauses: `select p.group_key, p.until_at, p.reason
       from ${rows(GROUP)} i
@@ -234,7 +242,8 @@ export function flowStatements(dialect: Dialect) {
         expires_at = excluded.expires_at`,
 
     prune: [
-      `delete from ${table("workers")} where expires_at <= cast($1 as bigint) - ${KEEP_LISTINGS_MS}`,
+      `delete from ${table("workers")}
+        where expires_at <= cast($1 as bigint) - ${KEEP_LISTINGS_MS}`,
       `delete from ${table("work_pauses")} where until_at <= $1`,
       `delete from ${table("rate_starts")}
         where expires_at <= cast($1 as bigint) - ${KEEP_STARTS_MS}`,

@@ -141,8 +141,10 @@ export function claimOperations(send: Run, sql: FlowStatements, now: () => Insta
     promote: async (work, limit) => void (await send(sql.promote, [work, now(), limit])),
     groups: async (work, after, limit) =>
       (await send(sql.groups, [work, after, limit])).map(({ found }) => found as string),
-    async countLeases(work) {
-      const rows = await send(sql.countLeases, [work]);
+    async countLeases(work, keys) {
+      const rows = await (keys === undefined
+        ? send(sql.countLeases, [work])
+        : send(sql.countLeasesOfGroups, [groupRows([...new Set(keys)]), work]));
       return new Map(rows.map((row) => [row.group_key as string, row.count as number]));
     },
     async pauses(work, keys) {

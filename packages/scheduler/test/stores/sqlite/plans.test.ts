@@ -42,6 +42,7 @@ it.each([
   ["handler", "debounced queue sorted"],
   ["promote", "queue"],
   ["countLeases", "leases"],
+  ["countLeasesOfGroups", "leases_in_group"],
   ["leases", "leases"],
   ["expiredLeases", "leases"],
   ["waitingHandlers", "queue"],
