@@ -13,8 +13,8 @@ const RECONCILE_MS = 250;
 
 /** Keeps a worker in the list of `workers()`. */
 export interface Presence {
-  /** Stores a heartbeat, and returns when the next one is due. */
-  beat(): Promise<Instant>;
+  /** Stores a heartbeat that lasts as long as a lease, and returns when the next one is due. */
+  beat(leaseMs?: number): Promise<Instant>;
   /** Never rejects: after an error the entry expires by itself. */
   leave(): Promise<void>;
 }
@@ -28,7 +28,7 @@ export function presenceOf(store: Store, worker: Listed): Presence {
     await flow?.prune();
   };
   return {
-    beat: () => save(worker.leaseMs).then(() => now() + worker.leaseMs / 3),
+    beat: (leaseMs = worker.leaseMs) => save(leaseMs).then(() => now() + worker.leaseMs / 3),
     leave: () => save(-worker.leaseMs).catch(() => undefined),
   };
 }

@@ -8,7 +8,7 @@ import { startLoop } from "../runtime/loop.ts";
 import type { Scope } from "../stores/flow.ts";
 import { abortAll, allStored } from "./active-jobs.ts";
 import { createExchanger } from "./exchange.ts";
-import { abortExpired, reclaimer, renewLeases } from "./leases.ts";
+import { abortExpired, currentLeaseMs, reclaimer, renewLeases } from "./leases.ts";
 import { newPace } from "./pace.ts";
 import { createPrefetch } from "./prefetch.ts";
 import { presenceOf } from "./presence.ts";
@@ -92,7 +92,8 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       worker.isListed = true;
       exchanger.wake();
     });
-  const beats = startLoop(runtime, () => listed.then(presence.beat), clock);
+  const beat = (): Promise<Instant> => presence.beat(currentLeaseMs(worker));
+  const beats = startLoop(runtime, () => listed.then(beat), clock);
   const rollups = startFlushing(runtime);
   const watchers = [reclaimer, stallWatcher, groupWaker].map((pass) =>
     startLoop(runtime, pass(worker), clock),

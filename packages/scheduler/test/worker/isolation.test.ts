@@ -114,6 +114,8 @@ describe("an expired lease", () => {
     expect((await eventOf("worker.blocked")).message).toContain("while running block");
     const leaseLeft = async () => Number(await store.nextDueAt(["block"], "claimed")) - Date.now();
     await settled(async () => (await leaseLeft()) > 1_000);
+    const listings = async () => (await store.flow?.workers()) ?? [];
+    await settled(async () => (await listings()).some((one) => one.expiresAt - one.seenAt > 1_000));
     end.open();
     await reaches("a", "succeeded");
     expect(aborted).toEqual([false]);
