@@ -2,7 +2,6 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import type { FlowLimits } from "../../src/index.ts";
 import { postgresStore } from "../../src/postgres.ts";
 import type { Cursor } from "../../src/stores/postgres/cursors.ts";
-import type { Database } from "../../src/stores/sql/database.ts";
 import {
   addBlockedGroups,
   BLOCKERS,
@@ -75,6 +74,7 @@ async function setUp(limits: FlowLimits, rewindCostMs = 0) {
     ...driver,
     clock,
     analyze: () => pool.query(`analyze ${schema}.jobs, ${schema}.turns`),
+    readyTurns: () => numberOf(`select count(*) as value from ${schema}.turns where ready_at = 0`),
     async holdSnapshot(): Promise<void> {
       const client = await admin.connect();
       onTestFinished(() => client.release(true));
@@ -180,10 +180,7 @@ describe("during the pass over new blocked groups", () => {
   }
 
   it("fewer of them are read than Jobs start", async () => {
-    const { enqueue, run, store } = await flooded(5_000);
-    const { run: query, table } = store.database as Database;
-    const unread = async () =>
-      (await query(`select 1 from ${table("turns")} where ready_at = 0`, [])).length;
+    const { enqueue, run, readyTurns: unread } = await flooded(5_000);
     await enqueue(600, inTurn);
     await run(100, 20);
     const before = await unread();
@@ -198,20 +195,30 @@ describe("during the pass over new blocked groups", () => {
       const queue = await setUp(limits);
       const groups = Array.from({ length: 2_400 }, (_, i) => `blocked-${i}`);
       await block(queue, groups);
-      await queue.enqueue(1, () => ({ work: "a", group: "first" }));
-      await queue.run(1, 1);
+      // Small claims make the queue forget the large ones of the setup.
+      await queue.enqueue(20, (i) => ({ work: "a", group: `earlier-${i}` }));
+      await queue.run(20, 1);
       const lineUp = [...groups.slice(0, 1_800), "midst", ...groups.slice(1_800)];
       await queue.enqueue(lineUp.length, (i) => ({ work: "a", id: lineUp[i], group: lineUp[i] }));
       const ids: string[] = [];
       // New groups keep every slot busy.
-      for (let claim = 0; claim < 40 && !ids.includes("midst"); claim += 1) {
+      for (let claim = 0; claim < 45 && !ids.includes("midst"); claim += 1) {
         await queue.enqueue(20, (i) => ({ work: "a", group: `open-${claim}-${i}` }));
         ids.push(...(await queue.exchange(20)).jobs.map(({ record }) => record.id));
       }
       expect(ids).toContain("midst");
       expect(ids.filter((id) => id.startsWith("blocked"))).toEqual([]);
+      // Only the pass from the front has visited blocked groups.
+      expect(await queue.readyTurns()).toBeGreaterThan(1_600);
     },
   );
+
+  it("the groups at its end fill all slots, also after a small claim", async () => {
+    const queue = await flooded(3_000);
+    await queue.enqueue(2_000, (i) => ({ work: "a", group: `open-${i}` }));
+    await queue.run(20, 1);
+    expect(await queue.run(1_000, 50)).toBeLessThan(25);
+  });
 
   it("an idle queue soon finds the groups between two floods", async () => {
     const queue = await flooded(5_000);

@@ -65,8 +65,14 @@ async function setUp({ other, mayRewind = false, traffic = 0 }: Options) {
   /** The last heartbeat of the other worker. */
   const listElsewhere = (leaseMs: number) =>
     flow?.saveWorker({
-      ...{ id: "other", host: "host", pid: 1, works: ["a"], concurrency: 1, startedAt: START },
-      ...{ seenAt: clock.now, expiresAt: clock.now + leaseMs },
+      id: "other",
+      host: "host",
+      pid: 1,
+      works: ["a"],
+      concurrency: 1,
+      startedAt: START,
+      seenAt: clock.now,
+      expiresAt: clock.now + leaseMs,
     });
   function loseNextReply(): void {
     pool.once("acquire", (client) => {
@@ -151,6 +157,18 @@ describe("while rewinds are slow, a Job behind the cursor starts within 10 secon
     await expect(queue.takeElsewhere(true, 45_000)).rejects.toThrow();
     expect(await queue.pass(44, false)).not.toContain("job-34");
     expect(await queue.pass(11, false)).toContain("job-34");
+  });
+
+  it("of the time after an outage in which expired reservations are kept", async () => {
+    const queue = await setUp({ mayRewind: true, traffic: 100 });
+    await queue.enqueue(200, () => ({ work: "a" }));
+    await queue.pass(34, false);
+    await queue.listElsewhere(5_000);
+    const [reserved] = await queue.takeElsewhere(true, 5_000);
+    queue.request.keepsReservations = true;
+    expect(await queue.pass(45, false)).not.toContain(reserved?.record.id);
+    queue.request.keepsReservations = false;
+    expect(await queue.pass(10, false)).toContain(reserved?.record.id);
   });
 
   it("of the end of a long attempt with its debounce key", async () => {

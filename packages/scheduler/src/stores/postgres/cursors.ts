@@ -30,8 +30,10 @@ export interface Position {
   readonly last_taken: number;
   /** While blocked groups are passed: the transaction from which turns are read in order again. */
   readonly flood_end: number;
-  /** The turn before it from which the search for startable groups continues, backwards. */
+  /** The search for startable groups goes back from `flood_end`, and has reached this turn. */
   readonly searched_to: readonly [xid: number, seq: number] | null;
+  /** The least number of turns that it reads next. */
+  readonly search_step: number;
   /** Set if the ended attempts may pass on their slots without a count. */
   readonly full_under?: string | undefined;
 }
@@ -116,6 +118,7 @@ const FIRST_POSITION: Position = {
   last_taken: 0,
   flood_end: 0,
   searched_to: null,
+  search_step: 0,
 };
 
 /**
@@ -248,6 +251,7 @@ function positionAfter(queue: ClaimState, { cursor: before, now, jobs }: Claim):
     passed_groups: queue.passed_groups,
     flood_end: queue.flood_end,
     searched_to: queue.searched_to,
+    search_step: queue.search_step,
     last_taken: Math.max(jobs, Math.floor(queue.last_taken * 0.75)),
   };
 }

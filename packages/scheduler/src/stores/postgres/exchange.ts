@@ -22,6 +22,8 @@ import { INDEX_ORDER, type Session } from "./session.ts";
 
 /** A result whose row is locked, as by its handler's open transaction, delays claims this long. */
 const RESULT_LOCK_MS = 100;
+/** The SQL states of a rejected statement, a conflict, a lock timeout and a statement timeout. */
+const ROLLED_BACK = /^(2|4|55|57014)/;
 
 interface ExchangeOptions {
   readonly calls: Calls;
@@ -61,10 +63,15 @@ export function postgresExchange(database: Database, options: ExchangeOptions): 
         : undefined,
       claim && [claimText, [claim.argument]],
     ];
-    const results = await session.runAll(
-      statements.filter((statement) => statement !== undefined),
-      writes.length > 0 ? RESULT_LOCK_MS : undefined,
-    );
+    const results = await session
+      .runAll(
+        statements.filter((statement) => statement !== undefined),
+        writes.length > 0 ? RESULT_LOCK_MS : undefined,
+      )
+      .catch((error: unknown) => {
+        claim?.fail(error);
+        throw error;
+      });
     const [completed = [], updated = [], renewed = [], claimed = []] = statements.map(
       (statement) => statement && results.shift(),
     );
@@ -79,20 +86,13 @@ export function postgresExchange(database: Database, options: ExchangeOptions): 
   return (request) =>
     options.calls.withSession((session) =>
       send(session, request).catch(async (error: unknown) => {
-        const isLockTimeout = sqlStateOf(error) === LOCK_TIMEOUT;
-        if (!isLockTimeout && asksToReserve(request)) {
-          abandoned.until = Math.max(abandoned.until, database.now() + request.leaseMs);
-        }
-        if (!isLockTimeout || request.writes.length === 0) throw error;
+        if (sqlStateOf(error) !== LOCK_TIMEOUT || request.writes.length === 0) throw error;
         const stored = request.writes.map(() => false);
         if (request.queues.length === 0) return { stored, jobs: [], queues: [] };
         return { ...(await send(session, { ...request, writes: [], started: [] })), stored };
       }),
     );
 }
-
-const asksToReserve = ({ ahead, queues }: ExchangeRequest): boolean =>
-  ahead > 0 || queues.some(({ successors = 0 }) => successors > 0);
 
 /** For each write, whether it was stored: as one of the `completed`, or of the `others`. */
 function storedOf(
@@ -109,7 +109,7 @@ function storedOf(
 
 const nextOf = ({ next }: JobWrite): JobRecord => next as JobRecord;
 
-/** The argument of the function `claim`, and the way to read its rows. */
+/** The argument of the function `claim`, and what to do with its rows or its error. */
 function newClaim(
   request: ExchangeRequest,
   now: Instant,
@@ -156,6 +156,9 @@ function newClaim(
     at: now,
     until: heldUntil,
   })) as [Hold, Hold];
+  const abandonUntil = (at: Instant): void => {
+    abandoned.until = Math.max(abandoned.until, at);
+  };
   const read = (rows: readonly Row[]): Omit<ExchangeResult, "stored"> => {
     const byQueue = groupBy(rows.slice(0, -1), (row) => row.work as string);
     const inTurns = Array.from(byQueue.values(), (own) =>
@@ -165,7 +168,9 @@ function newClaim(
       takenJob(row, row.due_at === null ? lease : reservation),
     );
     const report = JSON.parse(rows.at(-1)?.report as string) as Report;
-    abandoned.until = Math.max(abandoned.until, report.abandonedUntil ?? START);
+    abandonUntil(report.abandonedUntil ?? START);
+    // This claim has skipped expired reservations too.
+    if (request.keepsReservations) abandonUntil(now + 1);
     const reports = report.queues.map((queue, i) =>
       readReport(report, queue, {
         cursor: cursors[i],
@@ -176,7 +181,11 @@ function newClaim(
     );
     return { jobs, queues: reports };
   };
-  return { argument, read };
+  const fail = (error: unknown): void => {
+    const reserves = request.ahead > 0 || queues.some(({ successors = 0 }) => successors > 0);
+    if (reserves && !ROLLED_BACK.test(sqlStateOf(error))) abandonUntil(heldUntil);
+  };
+  return { argument, read, fail };
 }
 
 type Hold = Parameters<typeof takenJob>[1];

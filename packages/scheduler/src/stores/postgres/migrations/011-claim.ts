@@ -92,6 +92,7 @@ const types = (schema: string): readonly string[] => [
     last_taken int,
     flood_end bigint,
     searched_to bigint[],
+    search_step int,
     -- What the inspection found.
     limits text,
     may_prefetch boolean,
@@ -270,7 +271,7 @@ const inspect = (schema: string): string => `select row(
         then q.levels || jsonb_build_object(sorted.first[1], sorted.first[2:3]) else q.levels end,
       case when sorted.found then q.scanned_rank else ${LAST_RANK} end,
       q.since, least(turn.xid, r.recent_xid), r.old_xids, q.leases_from,
-      q.passed_groups, q.last_taken, q.flood_end, q.searched_to,
+      q.passed_groups, q.last_taken, q.flood_end, q.searched_to, q.search_step,
       limits, allowed.may_prefetch, allowed.allows_successors,
       has_debounce, sorted.found, due.has_ungrouped, turn.xid is not null, timer_at,
       coalesce(fifo.due_at, r.now), coalesce(fifo.seq, 0),
@@ -282,7 +283,7 @@ const inspect = (schema: string): string => `select row(
     from (
       select name, running_here, may_reserve, may_lease, successors, ended, full_under, is_rewind,
         due_at, seq, levels, scanned_rank, since, turns_from, old_xids, leases_from,
-        passed_groups, last_taken, flood_end, searched_to
+        passed_groups, last_taken, flood_end, searched_to, search_step
       from jsonb_populate_recordset(null::${schema}.claim_state, request -> 'queues')) q
     cross join lateral (select
       (select limits from ${schema}.handlers where work = q.name) as limits,
@@ -622,11 +623,12 @@ const pickUngrouped = (schema: string): string => {
   end $$`;
 };
 
+const MAX_SEARCHED = 5_000;
 const BEGIN_FLOOD = "q.flood_end := pg_current_xact_id()::text::bigint; q.searched_to := null;";
 
 /**
- * Part of `pick_groups`: searches the next turns of a flood, from its end, for groups that can start
- * a Job. It writes nothing, so it costs a small part of a visit. At the front it begins again.
+ * Part of `pick_groups`: searches the next turns of a flood, from its end, for groups that can
+ * start a Job. It writes nothing, so it costs a fraction of a visit. At the front it begins again.
  */
 const searchFlood = (schema: string): string => {
   const inGroup = "work = q.name and group_key = t.group_key";
@@ -725,7 +727,8 @@ const pickGroups = (schema: string): string => {
     is_from_back boolean := is_passing and q.has_read_front;
     -- The pass gets a small share beside running Jobs, or all the time if there are none.
     pass_size int := case when q.last_taken > 0 then q.last_taken / 24 + 1 else 500 end;
-    search_size int := case when q.last_taken > 0 then q.last_taken else 5000 end;
+    search_size int := case when q.last_taken > 0 then greatest(q.last_taken, q.search_step)
+      else ${MAX_SEARCHED} end;
     found_groups text[];
     page_size int := case when is_from_back or not is_passing then quota + q.spare_turns
       else pass_size end;
@@ -870,6 +873,10 @@ const pickGroups = (schema: string): string => {
     q.has_read_front := not is_from_back;
     q.may_lease := q.may_lease and not is_from_back;
     if is_from_back then
+      -- Where the search finds groups but leaves slots free, it reads more.
+      q.search_step := case when found_groups is null then 0
+        when cardinality(found_jobs) < quota then least(4 * search_size, ${MAX_SEARCHED})
+        else q.search_step end;
       -- Another flood has followed.
       if found_jobs = '{}' and page_turns >= page_size then
         ${BEGIN_FLOOD}
