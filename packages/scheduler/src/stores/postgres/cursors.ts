@@ -32,8 +32,10 @@ export interface Position {
   readonly flood_end: number;
   /** The search for startable groups goes back from `flood_end`, and has reached this turn. */
   readonly searched_to: readonly [xid: number, seq: number] | null;
-  /** The least number of turns that it reads next. */
+  /** The least number of turns that it reads next. 0 if it waits for the pass to be due. */
   readonly search_step: number;
+  /** The Jobs that were claimed since the pass last had its share. */
+  readonly pass_credit: number;
   /** Set if the ended attempts may pass on their slots without a count. */
   readonly full_under?: string | undefined;
 }
@@ -94,6 +96,7 @@ const TIMER_LOOKBACK_MS = 1_000;
 const REWIND_SHARE = 50;
 const MAX_REWIND_DELAY_MS = 600_000;
 const RESCAN_MS = 10_000;
+const MAX_PASS_CREDIT = 1_000;
 /** The function `claim` lists an open transaction as old once this many others have begun. */
 const OLD_XID_AGE = 200;
 /** What a claim takes when it meets no dead row. */
@@ -119,6 +122,7 @@ const FIRST_POSITION: Position = {
   flood_end: 0,
   searched_to: null,
   search_step: 0,
+  pass_credit: 0,
 };
 
 /**
@@ -252,6 +256,7 @@ function positionAfter(queue: ClaimState, { cursor: before, now, jobs }: Claim):
     flood_end: queue.flood_end,
     searched_to: queue.searched_to,
     search_step: queue.search_step,
+    pass_credit: Math.min(queue.pass_credit + jobs, MAX_PASS_CREDIT),
     last_taken: Math.max(jobs, Math.floor(queue.last_taken * 0.75)),
   };
 }

@@ -93,6 +93,7 @@ const types = (schema: string): readonly string[] => [
     flood_end bigint,
     searched_to bigint[],
     search_step int,
+    pass_credit int,
     -- What the inspection found.
     limits text,
     may_prefetch boolean,
@@ -271,7 +272,7 @@ const inspect = (schema: string): string => `select row(
         then q.levels || jsonb_build_object(sorted.first[1], sorted.first[2:3]) else q.levels end,
       case when sorted.found then q.scanned_rank else ${LAST_RANK} end,
       q.since, least(turn.xid, r.recent_xid), r.old_xids, q.leases_from,
-      q.passed_groups, q.last_taken, q.flood_end, q.searched_to, q.search_step,
+      q.passed_groups, q.last_taken, q.flood_end, q.searched_to, q.search_step, q.pass_credit,
       limits, allowed.may_prefetch, allowed.allows_successors,
       has_debounce, sorted.found, due.has_ungrouped, turn.xid is not null, timer_at,
       coalesce(fifo.due_at, r.now), coalesce(fifo.seq, 0),
@@ -283,7 +284,7 @@ const inspect = (schema: string): string => `select row(
     from (
       select name, running_here, may_reserve, may_lease, successors, ended, full_under, is_rewind,
         due_at, seq, levels, scanned_rank, since, turns_from, old_xids, leases_from,
-        passed_groups, last_taken, flood_end, searched_to, search_step
+        passed_groups, last_taken, flood_end, searched_to, search_step, pass_credit
       from jsonb_populate_recordset(null::${schema}.claim_state, request -> 'queues')) q
     cross join lateral (select
       (select limits from ${schema}.handlers where work = q.name) as limits,
@@ -624,7 +625,10 @@ const pickUngrouped = (schema: string): string => {
 };
 
 const MAX_SEARCHED = 5_000;
-const BEGIN_FLOOD = "q.flood_end := pg_current_xact_id()::text::bigint; q.searched_to := null;";
+const BEGIN_FLOOD = `q.flood_end := pg_current_xact_id()::text::bigint;
+        q.searched_to := null;
+        q.search_step := 1;
+        q.pass_credit := 0;`;
 
 /**
  * Part of `pick_groups`: searches the next turns of a flood, from its end, for groups that can
@@ -724,14 +728,16 @@ const pickGroups = (schema: string): string => {
     -- its front, and one from the back. That has the groups that a search of the flood found, and
     -- then those that have lined up since, among which are the groups that are running Jobs.
     is_passing boolean := q.passed_groups >= 200;
-    is_from_back boolean := is_passing and q.has_read_front;
-    -- The pass gets a small share beside running Jobs, or all the time if there are none.
-    pass_size int := case when q.last_taken > 0 then q.last_taken / 24 + 1 else 500 end;
-    search_size int := case when q.last_taken > 0 then greatest(q.last_taken, q.search_step)
-      else ${MAX_SEARCHED} end;
+    -- Beside running Jobs the pass gets a small share, which it saves up for one claim in several.
+    is_pass_due boolean := q.last_taken = 0 or q.pass_credit >= 100;
+    is_from_back boolean := is_passing and (q.has_read_front or not is_pass_due);
+    pass_size int := case when q.last_taken > 0 then q.pass_credit / 24 else 500 end;
+    search_size int := case when q.last_taken = 0 then ${MAX_SEARCHED}
+      else greatest(q.last_taken, q.search_step, q.pass_credit * is_pass_due::int) end;
     found_groups text[];
-    page_size int := case when is_from_back or not is_passing then quota + q.spare_turns
-      else pass_size end;
+    -- At the back, each ended attempt may have left a turn without a Job.
+    page_size int := case when is_from_back then 2 * quota when is_passing then pass_size
+      else quota + q.spare_turns end;
     page ${schema}.claim_turn[];
     turn ${schema}.claim_turn;
     page_turns int := 0;
@@ -751,8 +757,9 @@ const pickGroups = (schema: string): string => {
         order by xid limit 1) is null;
     end if;
 
-    if is_from_back then
+    if is_from_back and (is_pass_due or q.search_step > 0) then
       ${searchFlood(schema)};
+      q.pass_credit := q.pass_credit * (not is_pass_due)::int;
     end if;
 
     page := array(select row(
@@ -867,8 +874,8 @@ const pickGroups = (schema: string): string => {
       (page_turns >= page_size or is_from_back) and (select true from ${schema}.turns
         where work = q.name and ready_at = 0 and xid >= q.turns_from
         order by xid, seq limit 1) is not null);
-    if cardinality(found_jobs) < quota and not has_rotated then
-      q.spare_turns := case when is_passing then quota else least(4 * q.spare_turns + 4, 1000) end;
+    if cardinality(found_jobs) < quota and not has_rotated and not is_passing then
+      q.spare_turns := least(4 * q.spare_turns + 4, 1000);
     end if;
     q.has_read_front := not is_from_back;
     q.may_lease := q.may_lease and not is_from_back;
@@ -876,7 +883,7 @@ const pickGroups = (schema: string): string => {
       -- Where the search finds groups but leaves slots free, it reads more.
       q.search_step := case when found_groups is null then 0
         when cardinality(found_jobs) < quota then least(4 * search_size, ${MAX_SEARCHED})
-        else q.search_step end;
+        else greatest(q.search_step, 1) end;
       -- Another flood has followed.
       if found_jobs = '{}' and page_turns >= page_size then
         ${BEGIN_FLOOD}
