@@ -1,0 +1,119 @@
+import type { JobContext, JobHandlers, Middleware } from "../src/index.ts";
+import type { Attempt, Journal } from "./journal.ts";
+import type { Process } from "./process.ts";
+import type { Behaviour, Input, Release } from "./scenario.ts";
+
+// The handlers of a simulated service. They do what their input says, and record it.
+
+const STEP_MS = 50;
+const SNOOZE_SECONDS = 1;
+
+export interface Host {
+  readonly process: Process;
+  readonly id: number;
+  readonly journal: Journal;
+  readonly now: () => number;
+}
+
+export function handlersOf({ work }: Release, host: Host): JobHandlers {
+  const handler = (context: JobContext<Input>): Promise<unknown> => attempt(context, host);
+  const entries = Object.entries(work).map(([name, { wrapsErrors, ...definition }]) => [
+    name,
+    { ...definition, handler, middleware: wrapsErrors && [wrapErrors] },
+  ]);
+  return Object.fromEntries(entries);
+}
+
+const wrapErrors: Middleware = (_, next) =>
+  next().catch((cause: unknown) => {
+    throw new Error("the handler failed", { cause });
+  });
+
+async function attempt(context: JobContext<Input>, host: Host): Promise<unknown> {
+  const { journal, now } = host;
+  const { work, runId, idempotencyKey: job, input, signal } = context;
+  const behaviour = input.calls[journal.attempts.filter((one) => one.job === job).length] ?? {};
+  const entry: Attempt = {
+    from: now(),
+    to: Infinity,
+    process: host.id,
+    work,
+    runId,
+    job,
+    tag: input.tag ?? "",
+    scheduledAt: context.scheduledAt?.getTime(),
+    abortedAt: Infinity,
+  };
+  journal.attempts.push(entry);
+  const onAbort = (): void => {
+    if (entry.outcome !== undefined) return;
+    entry.abortedAt = now();
+    entry.abortCode = signal.reason.code;
+  };
+  if (signal.aborted) onAbort();
+  signal.addEventListener("abort", onAbort);
+  try {
+    const result = await behave(behaviour, context, host, entry);
+    entry.outcome = behaviour.end === "snooze" ? "snoozed" : "returned";
+    return result;
+  } catch (error) {
+    entry.outcome = behaviour.end === "snoozeInStep" ? "snoozed" : "threw";
+    throw error;
+  } finally {
+    entry.to = now();
+  }
+}
+
+async function behave(
+  behaviour: Behaviour,
+  context: JobContext<Input>,
+  { process, now }: Host,
+  entry: Attempt,
+): Promise<unknown> {
+  const sleep = (ms: number): Promise<void> => new Promise((resolve) => process.after(ms, resolve));
+  const charge = (): Promise<unknown> =>
+    context.step("charge", async () => {
+      entry.step = { from: now(), to: Infinity };
+      await sleep(STEP_MS);
+      entry.step.to = now();
+    });
+  async function finish(): Promise<unknown> {
+    if (behaviour.reports) context.progress({ done: 1 });
+    if (behaviour.reports) context.log("working");
+    if (behaviour.ms !== undefined) await workFor(behaviour.ms, context.signal, process);
+    if (context.signal.aborted) {
+      await sleep(behaviour.cleanUpMs ?? 0);
+      throw context.signal.reason;
+    }
+    return endAs(behaviour, context, process);
+  }
+  if (behaviour.step === "before") await charge();
+  if (behaviour.step !== "beside") return finish();
+  return (await Promise.all([charge(), finish()]))[1];
+}
+
+/** Resolves after `ms`, or when the signal is aborted. */
+function workFor(ms: number, signal: AbortSignal, process: Process): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) return resolve();
+    const cancel = process.after(ms, resolve);
+    signal.addEventListener("abort", () => resolve(cancel()));
+  });
+}
+
+function endAs({ end }: Behaviour, { snooze, step }: JobContext<Input>, { library }: Process) {
+  switch (end) {
+    case "throw":
+      throw new Error("the service is down");
+    case "exitCode":
+      throw Object.assign(new Error("no such address"), { exitCode: 64 });
+    case "permanent":
+      throw new library.PermanentError("no such user");
+    case "snooze":
+      return snooze({ seconds: SNOOZE_SECONDS });
+    case "snoozeInStep":
+      return step("wait", () => snooze({ seconds: SNOOZE_SECONDS }));
+    default:
+      return "done";
+  }
+}

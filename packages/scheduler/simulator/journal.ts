@@ -1,0 +1,82 @@
+import type { EnqueuedJob, JobCounts, JobDetails, JobWait, SchedulerEvent } from "../src/index.ts";
+import type { Action, Method, Release } from "./scenario.ts";
+
+// What handlers, callers and operators have observed. The laws read nothing else.
+// Times are milliseconds on the timeline, and `Infinity` for what has not happened.
+
+export interface Span {
+  readonly from: number;
+  to: number;
+}
+
+/** One call of a handler. It lasts until the handler ends or its process crashes. */
+export interface Attempt extends Span {
+  readonly process: number;
+  readonly work: string;
+  readonly runId: string;
+  /** The Job's `idempotencyKey`. */
+  readonly job: string;
+  readonly tag: string;
+  readonly scheduledAt: number | undefined;
+  outcome?: "returned" | "threw" | "snoozed" | "crashed";
+  abortedAt: number;
+  abortCode?: string;
+  /** When the function of its step began and returned, if it ran. */
+  step?: Span;
+}
+
+export interface Call extends Span {
+  readonly method: Method;
+  readonly args: readonly unknown[];
+  result?: unknown;
+  error?: unknown;
+  hasCrashed?: boolean;
+}
+
+/** One Job of an `enqueue` or `enqueueMany` call. */
+export interface Request {
+  readonly call: Call;
+  readonly namespace: string;
+  readonly job: EnqueuedJob;
+  /** Set if the call has succeeded. */
+  stored?: { readonly id: string; readonly isNew: boolean };
+}
+
+export interface Fault extends Span {
+  readonly kind: Exclude<Action["kind"], "call">;
+  readonly ms?: number;
+}
+
+export interface Journal {
+  readonly attempts: Attempt[];
+  readonly calls: Call[];
+  /** By the tag in their input. */
+  readonly requests: Map<string, Request>;
+  readonly events: SchedulerEvent[];
+  readonly faults: Fault[];
+  /** The code of every process that has started. */
+  readonly releases: Release[];
+  /** Unhandled errors, and what stopped schedulers left behind. */
+  readonly problems: string[];
+  /** What an operator sees once the faults have stopped and the service is at rest. */
+  end?: {
+    readonly jobs: readonly (JobDetails & { readonly wait: JobWait | undefined })[];
+    readonly counts: JobCounts;
+    /** The handlers of the running processes. */
+    readonly handlers: readonly string[];
+  };
+}
+
+export const newJournal = (): Journal => ({
+  attempts: [],
+  calls: [],
+  requests: new Map(),
+  events: [],
+  faults: [],
+  releases: [],
+  problems: [],
+});
+
+/** A Job's `runId`. */
+export const runIdOf = (namespace: string, id: string): string =>
+  namespace === "default" ? id : `${namespace}/${id}`;

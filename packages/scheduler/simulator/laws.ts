@@ -1,0 +1,358 @@
+import { isDeepStrictEqual } from "node:util";
+import { type EnqueuedJob, isCallError, isStoreError, type PauseOptions } from "../src/index.ts";
+import { groupBy } from "../src/runtime/lists.ts";
+import { type Attempt, type Call, type Fault, type Journal, runIdOf } from "./journal.ts";
+import { type Definition, type Method, START } from "./scenario.ts";
+
+// The manual's guarantees, as checks of a journal. Each law yields its violations.
+
+type Law = (journal: Journal) => Iterable<string>;
+
+/** The longest lease in a scenario. */
+const LEASE_MS = 30_000;
+/** How long a claimed Job can take to start, beyond the delay of its link. */
+const START_MS = 700;
+
+export const LAWS: Readonly<Record<string, Law>> = {
+  errors,
+  "lost-jobs": lostJobs,
+  repeats,
+  retries,
+  steps,
+  snoozes,
+  concurrency,
+  rates,
+  order,
+  keys,
+  times,
+  dependencies,
+  pauses,
+  occurrences,
+  waits,
+  counts,
+};
+
+/** Every call ends, and fails only for a documented reason. A stopped scheduler leaves nothing. */
+function* errors(journal: Journal): Iterable<string> {
+  yield* journal.problems;
+  for (const { method, from, to, error, result, hasCrashed } of journal.calls) {
+    const isOffline = hasFault(journal, from, to, ["loseReplies"]);
+    if (to === Infinity && !hasCrashed) yield `${method} never ended`;
+    if (method === "handler" && Number(result) >= 500 && !isOffline) yield `HTTP status ${result}`;
+    const isRefusal = isCallError(error) || (error as Error)?.name === "ScheduleSpecError";
+    if (error === undefined || isRefusal || (isStoreError(error) && isOffline)) continue;
+    yield `${method} failed with ${error}`;
+  }
+}
+
+/** A stored Job stays until its retention ends, and succeeds only if its handler has returned. */
+function* lostJobs(journal: Journal): Iterable<string> {
+  const { end, attempts, events, faults, requests } = journal;
+  if (end === undefined) return;
+  const kept = new Set(end.jobs.map(({ namespace, id }) => runIdOf(namespace, id)));
+  for (const { namespace, job, stored } of requests.values()) {
+    if (stored === undefined || kept.has(runIdOf(namespace, stored.id))) continue;
+    const mayExpire = [...requests.values()].some(
+      (one) =>
+        (one.stored?.id ?? stored.id) === stored.id &&
+        valuesOf(journal, one.job, "ttlSecondsAfterFinished").some((ttl) => ttl !== undefined),
+    );
+    const hasEnded = events.some(({ type, jobId }) => jobId === stored.id && ENDS.test(type));
+    if (!mayExpire || (!hasEnded && faults.length === 0)) yield `${job.work} ${stored.id} is gone`;
+  }
+  for (const { namespace, id, status } of end.jobs) {
+    const runId = runIdOf(namespace, id);
+    const hasReturned = attempts.some((one) => one.runId === runId && one.outcome === "returned");
+    if (status === "succeeded" && !hasReturned) yield `${runId} succeeded without a handler`;
+  }
+}
+
+const ENDS = /^job\.(succeeded|failed|cancelled)$/;
+
+/** Only a fault or an abort lets a Job start again after a success, or beside itself. */
+function* repeats(journal: Journal): Iterable<string> {
+  for (const [first, next] of pairs(journal.attempts, ({ job }) => job)) {
+    if (first.outcome !== "returned" && next.from >= first.to) continue;
+    if (!isExcused(journal, first, next)) yield `${next.runId} ran again without a cause`;
+  }
+}
+
+/** A Job fails at most `backoffLimit` + 1 times. */
+function* retries(journal: Journal): Iterable<string> {
+  if (wasCalled(journal, "retry", "retryMany")) return;
+  for (const own of groupBy(journal.attempts, ({ job }) => job).values()) {
+    const [{ runId, tag }] = own as [Attempt];
+    const job = journal.requests.get(tag)?.job;
+    if (job === undefined || valuesOf(journal, job, "failurePolicy").some(Boolean)) continue;
+    const limit = Math.max(...valuesOf(journal, job, "backoffLimit").map((value) => value ?? 0));
+    const failures = own.filter(
+      (one, i) => one.outcome === "threw" && !isExcused(journal, one, own[i + 1] ?? one),
+    );
+    if (failures.length > limit + 1) yield `${runId} failed ${failures.length} times`;
+  }
+}
+
+/** A step that has finished does not run again. */
+function* steps(journal: Journal): Iterable<string> {
+  const withStep = journal.attempts.filter(({ step }) => step !== undefined);
+  for (const [first, next] of pairs(withStep, ({ job }) => job)) {
+    if (!isExcused(journal, first, next)) yield `a finished step of ${next.runId} ran again`;
+  }
+}
+
+/** A snooze is no failure. */
+function* snoozes(journal: Journal): Iterable<string> {
+  for (const { type, jobId, namespace = "", attempt, error } of journal.events) {
+    if (!/^job\.(failed|retried)$/.test(type) || error === undefined) continue;
+    const own = journal.attempts.filter(({ runId }) => runId === runIdOf(namespace, jobId ?? ""));
+    const isSnoozed = (one: Attempt): boolean =>
+      one.outcome === "snoozed" && !isExcused(journal, one, one);
+    if (own.some(isSnoozed) && own.every((one) => isSnoozed(one) || one.outcome === "returned")) {
+      yield `the snooze of ${jobId} failed attempt ${attempt}`;
+    }
+  }
+}
+
+function* concurrency(journal: Journal): Iterable<string> {
+  for (const attempt of journal.attempts) {
+    const { work, process, runId } = attempt;
+    const limitOf = (read: (definition: Definition) => number | undefined): number =>
+      Math.max(...definitionsOf(journal, work).map((one) => read(one) ?? Infinity));
+    const running = runningAt(journal, attempt);
+    const ofHandler = running.filter((one) => one.work === work);
+    const here = running.filter((one) => one.process === process);
+    const group = groupOf(journal, attempt);
+    const inGroup = ofHandler.filter((one) => group && groupOf(journal, one) === group);
+    const usage = {
+      slots: [here, journal.releases[process]?.concurrency ?? 10],
+      global: [ofHandler, limitOf((one) => one.concurrency?.global)],
+      perProcess: [
+        here.filter((one) => one.work === work),
+        limitOf((one) => one.concurrency?.perProcess),
+      ],
+      perGroup: [inGroup, limitOf((one) => (one.ordered ? 1 : one.concurrency?.perGroup))],
+    } as const;
+    for (const [name, [{ length }, limit]] of Object.entries(usage)) {
+      // `runDue` is a second worker in the process.
+      if (/slots|perProcess/.test(name) && wasCalled(journal, "runDue")) continue;
+      if (length > limit) yield `${runId} started as number ${length}, but ${name} is ${limit}`;
+    }
+  }
+}
+
+function* rates(journal: Journal): Iterable<string> {
+  for (const attempt of journal.attempts) {
+    const { work, from, runId } = attempt;
+    const [rate, ...others] = definitionsOf(journal, work).map(({ rateLimit }) => rateLimit);
+    if (rate === undefined || others.some((other) => !isDeepStrictEqual(other, rate))) continue;
+    const scopeOf = (one: Attempt) => (rate.perGroup ? groupOf(journal, one) : "all");
+    if (scopeOf(attempt) === undefined || hasFault(journal, 0, from, ["stepClock"])) continue;
+    const since = from - rate.perSeconds * 1_000 + delayOf(journal);
+    const { length } = journal.attempts.filter(
+      (one) =>
+        one.work === work &&
+        one.from > since &&
+        one.from <= from &&
+        scopeOf(one) === scopeOf(attempt),
+    );
+    if (length > rate.starts) yield `${runId} was start number ${length} in its rate window`;
+  }
+}
+
+/** In an ordered group, no attempt of a Job follows one of a later Job. */
+function* order(journal: Journal): Iterable<string> {
+  if (wasCalled(journal, "retry", "retryMany", "rerun")) return;
+  const isInLine = (attempt: Attempt): boolean => {
+    const { job } = journal.requests.get(attempt.tag) ?? {};
+    const isOrdered = definitionsOf(journal, attempt.work).every(({ ordered }) => ordered);
+    return isOrdered && job?.group !== undefined && !job.after && !job.debounce;
+  };
+  const lineOf = (attempt: Attempt): string => `${attempt.work} ${groupOf(journal, attempt)}`;
+  for (const [first, next] of pairs(journal.attempts.filter(isInLine), lineOf)) {
+    const [one, other] = [first, next].map(({ tag }) => journal.requests.get(tag));
+    if (one === undefined || other?.stored === undefined) continue;
+    const tags = [...journal.requests.keys()];
+    const isEarlier =
+      one.call === other.call
+        ? tags.indexOf(next.tag) < tags.indexOf(first.tag)
+        : other.call.to < one.call.from;
+    if (isEarlier) yield `${first.runId} overtook ${next.runId}`;
+  }
+}
+
+/** The handlers of one unique or debounce key do not overlap. */
+function* keys(journal: Journal): Iterable<string> {
+  const keyOf = ({ tag }: Attempt): string | undefined => {
+    const { namespace, job } = journal.requests.get(tag) ?? {};
+    if (job?.unique !== undefined) return `unique key ${namespace}/${job.work}/${job.unique}`;
+    return job?.debounce && `debounce key ${namespace}/${job.work}/${job.debounce.key}`;
+  };
+  for (const attempt of journal.attempts) {
+    const key = keyOf(attempt);
+    const { length } = runningAt(journal, attempt).filter((one) => keyOf(one) === key);
+    if (key !== undefined && length > 1) yield `${attempt.runId} started beside its ${key}`;
+  }
+}
+
+/** No attempt starts before `startAt`, or after the Job's deadline. */
+function* times(journal: Journal): Iterable<string> {
+  if (wasCalled(journal, "rerun")) return;
+  for (const { tag, from, runId } of journal.attempts) {
+    const { job, call } = journal.requests.get(tag) ?? {};
+    if (!job || !call || hasFault(journal, 0, from, ["stepClock"])) continue;
+    const startAt = Number(job.startAt ?? START) - START;
+    if (from < startAt) yield `${runId} started ${Math.ceil(startAt - from)} ms early`;
+    if (job.after || job.debounce || wasCalled(journal, "retry", "retryMany")) continue;
+    // The wait for `startAt` is rounded up to a second.
+    const countedFrom = startAt > call.from ? Math.max(call.to, startAt) + 1_000 : call.to;
+    const deadline = countedFrom + (job.activeDeadlineSeconds ?? Infinity) * 1_000;
+    if (from > deadline) yield `${runId} started ${Math.ceil(from - deadline)} ms late`;
+  }
+}
+
+function* dependencies({ attempts, requests }: Journal): Iterable<string> {
+  for (const { tag, from, runId } of attempts) {
+    const { job, namespace = "" } = requests.get(tag) ?? {};
+    for (const other of job?.after?.map((id) => runIdOf(namespace, id)) ?? []) {
+      const ended = attempts.filter((one) => one.runId === other && one.to <= from);
+      if (!ended.some(({ outcome }) => outcome === "returned")) yield `${runId} overtook ${other}`;
+    }
+  }
+}
+
+/** Nothing starts during a pause, which lasts until its own end or `resumeWork`. */
+function* pauses(journal: Journal): Iterable<string> {
+  const { calls, attempts } = journal;
+  for (const pause of calls.filter(({ method }) => method === "pauseWork")) {
+    if (pause.error !== undefined || pause.hasCrashed) continue;
+    const { work, group, until } = scopeOfPause(pause);
+    const resumes = calls.filter((call) => {
+      if (call.method !== "resumeWork" || call.to + delayOf(journal) < pause.from) return false;
+      return scopeOfPause(call).work === work && scopeOfPause(call).group === group;
+    });
+    const end = Math.min(until, ...resumes.map(({ from }) => from));
+    for (const attempt of attempts) {
+      const { from, runId } = attempt;
+      const isCovered = attempt.work === work && (!group || groupOf(journal, attempt) === group);
+      const isDuring = from > pause.to + START_MS + 3 * delayOf(journal) && from < end;
+      if (!isCovered || !isDuring || hasFault(journal, 0, from, ["stepClock"])) continue;
+      yield `${runId} started during a pause`;
+    }
+  }
+}
+
+function scopeOfPause({ args }: Call) {
+  const [work, { namespace = "default", group, until }] = args as [string, PauseOptions];
+  return {
+    work,
+    group: group && `${namespace}/${group}`,
+    until: Number(until ?? Infinity) - START,
+  };
+}
+
+/** An occurrence creates at most one run. */
+function* occurrences(journal: Journal): Iterable<string> {
+  // A schedule that was removed and created again is another one, with the same ids.
+  if (wasCalled(journal, "remove") && hasFault(journal, 0, Infinity, ["stepClock"])) return;
+  const runs = journal.attempts.filter(({ scheduledAt }) => scheduledAt !== undefined);
+  for (const [first, next] of pairs(runs, ({ runId }) => runId)) {
+    if (first.job !== next.job) yield `${next.runId} was created twice`;
+  }
+}
+
+/** At rest, every Job has ended, or waits for a reason that is true. */
+function* waits({ end, calls }: Journal): Iterable<string> {
+  for (const { namespace, id, work, status, wait } of end?.jobs ?? []) {
+    if (status !== "pending" && status !== "running") continue;
+    const blockers = end?.jobs.filter(
+      (job) => job.namespace === namespace && wait?.blockedBy?.includes(job.id),
+    );
+    const isBlocked = blockers?.some((job) => job.status === "pending");
+    const isTrue: Partial<Record<string, boolean | undefined>> = {
+      paused: calls.some(({ method, args }) => method === "pauseWork" && args[0] === work),
+      noWorker: !end?.handlers.includes(work),
+      dependency: isBlocked || blockers?.some((job) => job.status === "failed"),
+      debounced: isBlocked,
+      // A run that waits for another of its schedule names no blocker.
+      ordered: isBlocked || (wait?.blockedBy === undefined && end?.jobs.some(isWaitingRun(id))),
+    };
+    if (!isTrue[wait?.reason ?? ""]) yield `${id} is still ${status}: ${wait?.message}`;
+  }
+}
+
+const isWaitingRun =
+  (id: string) =>
+  (job: NonNullable<Journal["end"]>["jobs"][number]): boolean =>
+    job.id !== id && job.status === "pending" && job.wait?.reason !== "ordered";
+
+/** `counts()` agrees with `jobs()`. */
+function* counts({ end }: Journal): Iterable<string> {
+  if (end === undefined) return;
+  const listed = groupBy(end.jobs, ({ work, status }) => `${work} ${status}`);
+  for (const [work, byStatus] of Object.entries(end.counts)) {
+    for (const [status, count] of Object.entries(byStatus)) {
+      const length = listed.get(`${work} ${status}`)?.length ?? 0;
+      if (length !== count) yield `${work} has ${count} ${status} Jobs, but lists ${length}`;
+    }
+  }
+  for (const { work } of end.jobs) if (!(work in end.counts)) yield `${work} is not counted`;
+}
+
+/** Each attempt with the next one that has the same key. */
+function pairs(attempts: readonly Attempt[], keyOf: (attempt: Attempt) => string) {
+  return [...groupBy(attempts, keyOf).values()].flatMap((own) =>
+    own.slice(1).map((next, i) => [own[i] as Attempt, next] as const),
+  );
+}
+
+function hasFault(
+  { faults }: Journal,
+  from: number,
+  to: number,
+  kinds: readonly Fault["kind"][] = ["crash", "deploy", "outage", "loseReplies", "stepClock"],
+): boolean {
+  return faults.some((fault) => kinds.includes(fault.kind) && fault.from <= to && fault.to >= from);
+}
+
+/** Whether an abort or a fault may have kept the end of `first` from counting. */
+const isExcused = (journal: Journal, first: Attempt, next: Attempt): boolean =>
+  first.abortCode !== undefined ||
+  hasFault(journal, first.from - LEASE_MS, Math.max(next.from, first.to)) ||
+  delayOf(journal) > 0;
+
+/** The attempts that hold a slot when this one starts, including itself. */
+function runningAt(journal: Journal, { from: now }: Attempt): readonly Attempt[] {
+  return journal.attempts.filter(({ from, to, abortedAt, abortCode, process }) => {
+    const graceMs = (journal.releases[process]?.graceSeconds ?? 20) * 1_000;
+    const abandonedAt = abortedAt + (abortCode === "leaseLost" ? 0 : graceMs);
+    const isHeld = from === now || (from < now && now < Math.min(to, abandonedAt));
+    // A step forward ends leases early, and an outage ends that of a handler that was aborted.
+    const kinds: Fault["kind"][] = abortedAt < now ? ["stepClock", "outage"] : ["stepClock"];
+    return isHeld && !hasFault(journal, from - LEASE_MS, now, kinds);
+  });
+}
+
+const wasCalled = ({ calls }: Journal, ...methods: Method[]): boolean =>
+  calls.some(({ method }) => methods.includes(method));
+
+/** The longest delay of a request or reply. */
+const delayOf = ({ faults }: Journal): number => Math.max(0, ...faults.map(({ ms = 0 }) => ms));
+
+/** Any of them may have been in force. */
+const definitionsOf = ({ releases }: Journal, work: string): readonly Definition[] =>
+  releases.flatMap((release) => release.work[work as "a"] ?? []);
+
+/** The values that a field of the Job may have, from the request or from defaults. */
+function valuesOf<K extends keyof NonNullable<Definition["defaults"]>>(
+  journal: Journal,
+  job: EnqueuedJob,
+  field: K,
+): readonly EnqueuedJob[K][] {
+  const defaults = definitionsOf(journal, job.work).map((one) => one.defaults?.[field]);
+  return job[field] === undefined ? (defaults as EnqueuedJob[K][]) : [job[field]];
+}
+
+function groupOf({ requests }: Journal, { tag }: Attempt): string | undefined {
+  const { namespace, job } = requests.get(tag) ?? {};
+  return job?.group && `${namespace}/${job.group}`;
+}

@@ -1,0 +1,86 @@
+import type { Store } from "../src/index.ts";
+import type { Process } from "./process.ts";
+import type { Timeline } from "./timeline.ts";
+
+/** The least time of a request, and of a reply. */
+const LATENCY_MS = 0.3;
+
+/** What is wrong with the network of one machine. Times are on the timeline. */
+export interface Conditions {
+  /** Each request and each reply takes up to this much longer. */
+  delayMs: number;
+  offlineUntil: number;
+  /** This many of the next requests have their effect, and then fail. */
+  lostReplies: number;
+}
+
+export interface Link {
+  readonly store: Store;
+  /** Open stores and subscriptions. */
+  countConnections(): number;
+}
+
+interface LinkOptions {
+  readonly timeline: Timeline;
+  readonly conditions: Conditions;
+  readonly onFailure: () => void;
+}
+
+/** The database as one process reaches it. Requests can overtake each other, as in a pool. */
+export function connect(server: Store, process: Process, options: LinkOptions): Link {
+  const { timeline, conditions, onFailure } = options;
+  let connections = 0;
+  const latencyMs = (): number => LATENCY_MS + timeline.random() * conditions.delayMs;
+  const isOffline = (): boolean => timeline.now() < conditions.offlineUntil;
+  const arrive = (): Promise<void> => new Promise((resolve) => process.after(latencyMs(), resolve));
+
+  async function send(request: () => Promise<unknown>): Promise<unknown> {
+    // The request arrives even if its process has crashed meanwhile.
+    await timeline.sleep(latencyMs());
+    const reply = isOffline() ? undefined : request();
+    await reply?.catch(() => undefined);
+    await arrive();
+    if (reply !== undefined && !isOffline() && conditions.lostReplies === 0) return reply;
+    conditions.lostReplies = Math.max(0, conditions.lostReplies - 1);
+    onFailure();
+    throw new process.library.StoreError("unreachable", "the network is down", "try again");
+  }
+
+  function remote<T extends object>(local: T): T {
+    const entries = Object.entries(local).map(([name, value]) => {
+      if (typeof value === "object") return [name, remote(value)];
+      if (typeof value !== "function") return [name, value];
+      return [name, (...values: unknown[]) => send(() => value(...values))];
+    });
+    return Object.fromEntries(entries);
+  }
+
+  const { database: _, onWarning: __, ...served } = server;
+  const calls = remote(served);
+  const { claimJobs, reserveJobs, saveJobs, queues } = calls;
+  const store: Store = {
+    ...calls,
+    queues: queues && { ...queues, replaces: { claimJobs, reserveJobs, saveJobs } },
+    now: server.now,
+    async open() {
+      await send(async () => undefined);
+      connections += 1;
+    },
+    async close() {
+      connections -= 1;
+    },
+    onNews(listener) {
+      let isListening = true;
+      connections += 1;
+      const end = server.onNews((...news) => {
+        if (!isOffline()) void arrive().then(() => isListening && listener(...news));
+      });
+      return () => {
+        connections -= Number(isListening);
+        isListening = false;
+        end();
+      };
+    },
+  };
+  return { store, countConnections: () => connections };
+}

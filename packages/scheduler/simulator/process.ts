@@ -1,0 +1,136 @@
+import { createRequire } from "node:module";
+import { compileFunction } from "node:vm";
+import { build } from "esbuild";
+import type { Task, Timeline } from "./timeline.ts";
+
+// Each simulated process evaluates its own copy of the library, in which timers, clocks and
+// randomness lead to the timeline. So processes share no state, and one can crash at any point.
+
+export type Library = typeof import("../src/index.ts") & typeof import("../src/sqlite.ts");
+
+/** The compiled library, which each process evaluates. */
+export type Program = ReturnType<typeof compileFunction>;
+
+export interface Process {
+  readonly library: Library;
+  /** Like `setTimeout`. Returns the function that cancels the timer. */
+  after(delayMs: number, run: () => void): () => void;
+  countTimers(): number;
+  /** None of its timers fires any more. */
+  kill(): void;
+}
+
+const GLOBALS = [
+  "setTimeout",
+  "clearTimeout",
+  "setInterval",
+  "clearInterval",
+  "setImmediate",
+  "performance",
+];
+
+export async function compileLibrary(): Promise<Program> {
+  const { outputFiles } = await build({
+    stdin: {
+      contents: 'export * from "../src/index.ts"; export * from "../src/sqlite.ts";',
+      resolveDir: import.meta.dirname,
+    },
+    bundle: true,
+    write: false,
+    platform: "node",
+    format: "cjs",
+    logLevel: "error",
+    external: ["@opentelemetry/api", "@mesh/page"],
+    supported: { "dynamic-import": false },
+    define: {
+      ...Object.fromEntries(GLOBALS.map((name) => [name, `simulated.${name}`])),
+      "Date.now": "simulated.now",
+      "Math.random": "simulated.random",
+      "crypto.getRandomValues": "simulated.getRandomValues",
+    },
+  });
+  return compileFunction(outputFiles[0]?.text ?? "", ["module", "require", "simulated"]);
+}
+
+/** `now` is the wall clock. */
+export function startProcess(program: Program, timeline: Timeline, now: () => number): Process {
+  const tasks = new Set<Task>();
+  let isAlive = true;
+  const after: Process["after"] = (delayMs, run) => {
+    if (!isAlive) return () => undefined;
+    const task = timeline.add(delayMs, () => {
+      tasks.delete(task);
+      run();
+    });
+    tasks.add(task);
+    return () => void (tasks.delete(task) && timeline.remove(task));
+  };
+  const { timers, promises } = timersOf(after);
+  const performance = { now: timeline.now };
+  const modules: Readonly<Record<string, unknown>> = {
+    "node:timers": timers,
+    "node:timers/promises": promises,
+    "node:perf_hooks": { performance },
+  };
+  const module = { exports: {} };
+  program(module, (name: string) => modules[name] ?? requireShared(name), {
+    ...timers,
+    performance,
+    now,
+    random: timeline.random,
+    getRandomValues: (bytes: Uint8Array) => bytes.map(() => timeline.random() * 256),
+  });
+  return {
+    library: module.exports as Library,
+    after,
+    countTimers: () => tasks.size,
+    kill() {
+      isAlive = false;
+      for (const task of tasks) timeline.remove(task);
+      tasks.clear();
+    },
+  };
+}
+
+/** Any other package would keep its state from one scenario to the next. */
+function requireShared(name: string): unknown {
+  if (/^node:|^@mesh\/page$/.test(name)) return createRequire(import.meta.url)(name);
+  throw new Error(`${name} is not installed in a simulated process`);
+}
+
+type Callback = (...values: unknown[]) => void;
+
+interface Timer {
+  cancel(): void;
+  unref(): Timer;
+}
+
+/** The parts of `node:timers` and `node:timers/promises` that the library uses. */
+function timersOf(after: Process["after"]) {
+  const start = (run: () => void, delayMs: number, repeats: boolean): Timer => {
+    const fire = (): void => {
+      if (repeats) timer.cancel = after(delayMs, fire);
+      run();
+    };
+    const timer: Timer = { cancel: after(delayMs, fire), unref: () => timer };
+    return timer;
+  };
+  const timed =
+    (repeats: boolean) =>
+    (run: Callback, delayMs = 0, ...values: unknown[]): Timer =>
+      // As in Node.js, a delay that is out of range is 1 ms.
+      start(() => run(...values), delayMs >= 1 && delayMs < 2 ** 31 ? delayMs : 1, repeats);
+  const clear = (timer?: Timer): void => timer?.cancel();
+  const timers = {
+    setTimeout: timed(false),
+    setInterval: timed(true),
+    setImmediate: (run: Callback, ...values: unknown[]) => start(() => run(...values), 0, false),
+    clearTimeout: clear,
+    clearInterval: clear,
+  };
+  const promises = {
+    setImmediate: () => new Promise((resolve) => timers.setImmediate(resolve)),
+    setTimeout: (delayMs: number) => new Promise((resolve) => timers.setTimeout(resolve, delayMs)),
+  };
+  return { timers, promises };
+}

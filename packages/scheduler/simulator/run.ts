@@ -1,0 +1,103 @@
+// `npm run simulate`: runs generated scenarios, and shrinks the first that breaks a law.
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import fc from "fast-check";
+import type { Journal } from "./journal.ts";
+import { LAWS } from "./laws.ts";
+import { compileLibrary } from "./process.ts";
+import { type Scenario, scenarios } from "./scenario.ts";
+import { simulate } from "./simulate.ts";
+
+const USAGE = `Usage: npm run simulate -w @mesh/scheduler -- [flags]
+
+  --seed N         the first seed (random by default)
+  --runs N         how many seeds to run (100)
+  --laws A,B       check only these: ${Object.keys(LAWS).join(", ")}
+  --replay FILE    run the scenario in this file, and print what happened`;
+
+/** A failure is shrunk for at most this long. */
+const SHRINK_MS = 60_000;
+const FOLDER = join(import.meta.dirname, "../.results");
+
+const options = readOptions();
+const program = await compileLibrary();
+const hasPassed = await (options.replay === undefined ? search() : replay(options.replay));
+process.exitCode = hasPassed ? 0 : 1;
+
+function readOptions() {
+  try {
+    const text = { type: "string" } as const;
+    const { values } = parseArgs({ options: { seed: text, runs: text, laws: text, replay: text } });
+    const seed = Number(values.seed ?? Math.floor(Math.random() * 1e9));
+    const runs = Number(values.runs ?? 100);
+    const laws = values.laws?.split(",") ?? Object.keys(LAWS);
+    const unknown = laws.find((name) => !Object.hasOwn(LAWS, name));
+    if (unknown !== undefined) throw new Error(`there is no law "${unknown}"`);
+    if (!Number.isSafeInteger(seed)) throw new Error("--seed must be a whole number");
+    if (!Number.isSafeInteger(runs) || runs < 1) throw new Error("--runs must be at least 1");
+    return { seed, runs, laws, replay: values.replay };
+  } catch (error) {
+    console.error(`${(error as Error).message}\n\n${USAGE}`);
+    process.exit(2);
+  }
+}
+
+function violationsOf(journal: Journal, laws: readonly string[]) {
+  return laws.flatMap((law) => Array.from(LAWS[law]?.(journal) ?? [], (text) => ({ law, text })));
+}
+
+async function search(): Promise<boolean> {
+  let attempts = 0;
+  for (let seed = options.seed; seed < options.seed + options.runs; seed += 1) {
+    let { laws } = options;
+    const holds = fc.asyncProperty(scenarios, async (scenario) => {
+      const journal = await simulate(program, scenario);
+      attempts += journal.attempts.length;
+      const [violation] = violationsOf(journal, laws);
+      if (violation === undefined) return;
+      // Shrinking keeps to the law that was broken first.
+      laws = [violation.law];
+      throw new Error(violation.text);
+    });
+    const limits = { numRuns: 1, unbiased: true, skipAllAfterTimeLimit: SHRINK_MS };
+    const { counterexample, errorInstance } = await fc.check(holds, { seed, ...limits });
+    if (counterexample === null) continue;
+    const file = join(FOLDER, `scenario-${seed}.json`);
+    mkdirSync(FOLDER, { recursive: true });
+    writeFileSync(file, format(counterexample[0]));
+    console.log(`Seed ${seed} breaks the law "${laws}": ${(errorInstance as Error).message}`);
+    console.log(`\n${format(counterexample[0])}\nRepeat it with --replay ${file}`);
+    return false;
+  }
+  console.log(`${options.runs} seeds from ${options.seed} kept the laws in ${attempts} attempts.`);
+  return true;
+}
+
+/** JSON with one step on each line. */
+function format({ steps, ...rest }: Scenario): string {
+  const lines = steps.map((step) => `  ${JSON.stringify(step)}`).join(",\n");
+  return `${JSON.stringify(rest).slice(0, -1)},"steps":[\n${lines}\n]}\n`;
+}
+
+async function replay(file: string): Promise<boolean> {
+  const journal = await simulate(program, JSON.parse(readFileSync(file, "utf8")));
+  const { calls, attempts, faults } = journal;
+  const entries = [
+    ...calls.map((call) => ({
+      ...call,
+      text: `${call.method}: ${call.error ?? JSON.stringify(call.result) ?? ""}`,
+    })),
+    ...attempts.map((one) => ({
+      ...one,
+      text: `${one.runId} in process ${one.process} ${one.outcome} ${one.abortCode ?? ""}`,
+    })),
+    ...faults.map((fault) => ({ ...fault, text: fault.kind })),
+  ];
+  for (const { from, to, text } of entries.sort((a, b) => a.from - b.from)) {
+    console.log(`${from.toFixed(1).padStart(9)} to ${to.toFixed(1).padStart(9)} ms  ${text}`);
+  }
+  const violations = violationsOf(journal, options.laws);
+  for (const { law, text } of violations) console.log(`Breaks the law "${law}": ${text}`);
+  return violations.length === 0;
+}

@@ -1,0 +1,312 @@
+import fc from "fast-check";
+import type {
+  BulkFilter,
+  CronJobInput,
+  EnqueuedJob,
+  FlowLimits,
+  JobDefaults,
+  JobsFilter,
+  Scheduler,
+} from "../src/index.ts";
+
+// A scenario is JSON, so that it can be shrunk, printed and replayed. Its names come from small
+// sets, so that features meet. The type check fails if a method of the scheduler, or a field of a
+// Job, schedule or filter, has no generator.
+
+/** The instant at which every scenario begins. */
+export const START = Date.UTC(2027, 0, 29, 23, 59);
+export const MACHINES = 3;
+
+/** What a handler does in one call. */
+export interface Behaviour {
+  readonly ms?: number;
+  readonly end?: "throw" | "exitCode" | "permanent" | "snooze" | "snoozeInStep";
+  /** The handler first runs a step, or runs it beside the rest of its work. */
+  readonly step?: "before" | "beside";
+  /** How long it keeps running after its signal was aborted. */
+  readonly cleanUpMs?: number;
+  readonly reports?: true;
+}
+
+/** A Job's input. After the last behaviour, its handler succeeds at once. */
+export interface Input {
+  readonly calls: readonly Behaviour[];
+  /** Identifies the request that made the Job. It is added when the request is sent. */
+  readonly tag?: string;
+}
+
+export interface Definition extends FlowLimits {
+  readonly defaults?: JobDefaults | undefined;
+  /** Its middleware wraps each error in another. */
+  readonly wrapsErrors?: true;
+}
+
+/** The code that a machine runs. */
+export interface Release {
+  readonly work: Readonly<Partial<Record<"a" | "b", Definition>>>;
+  readonly concurrency?: number;
+  readonly prefetch?: false;
+  readonly leaseSeconds?: number;
+  readonly graceSeconds?: number;
+}
+
+/** A deploy calls `start` and `stop`. */
+export type Method = Exclude<keyof Scheduler, "start" | "stop">;
+
+export type Action =
+  /** An argument such as `#2` stands for the id of the third Job that was created. */
+  | { readonly kind: "call"; readonly method: Method; readonly args: readonly unknown[] }
+  | { readonly kind: "deploy"; readonly release?: Release; readonly drainSeconds?: number }
+  | { readonly kind: "crash" | "outage" | "delay" | "stepClock"; readonly ms: number }
+  | { readonly kind: "loseReplies"; readonly count: number };
+
+export interface Step {
+  /** The time since the previous step, which may still be under way. */
+  readonly afterMs: number;
+  readonly machine: number;
+  readonly action: Action;
+}
+
+export interface Scenario {
+  /** For latencies, jitter and ids. */
+  readonly seed: number;
+  readonly release: Release;
+  /** How many machines run from the beginning. */
+  readonly machines: number;
+  readonly steps: readonly Step[];
+}
+
+const one = fc.constantFrom;
+const yes = fc.constant(true as const);
+
+type Generators<T> = { readonly [K in keyof T]-?: fc.Arbitrary<T[K]> };
+
+/** An object that has each field with the given probability, and always those in `required`. */
+function some<T>(fields: Generators<T>, share = 0.25, required: (keyof T)[] = []): fc.Arbitrary<T> {
+  const entries = Object.entries<fc.Arbitrary<unknown>>(fields).map(([name, arbitrary]) => {
+    const absent = { arbitrary: fc.constant(undefined), weight: Math.round(100 * (1 - share)) };
+    const present = { arbitrary, weight: Math.round(100 * share) };
+    const optional = fc.oneof({ withCrossShrink: true }, absent, present);
+    return [name, required.includes(name as keyof T) ? arbitrary : optional];
+  });
+  return fc.record(Object.fromEntries(entries)).map((value) => JSON.parse(JSON.stringify(value)));
+}
+
+const work = one("a", "a", "a", "b");
+const group = one("g", "h");
+const key = one("k", "l");
+const namespace = one("default", "other");
+const count = one(1, 2, 3);
+const instant = one(0, 1, 5, 20, 60, 120).map((seconds) => START + 1_000 * seconds);
+const job = fc.nat(9).map((index) => `#${index}`);
+const name = one("s", "t");
+
+const behaviour = some<Behaviour>(
+  {
+    ms: one(20, 300, 2_000, 8_000),
+    end: one("throw", "throw", "exitCode", "permanent", "snooze", "snoozeInStep"),
+    step: one("before", "beside"),
+    cleanUpMs: one(100, 1_500, 30_000),
+    reports: yes,
+  },
+  0.5,
+);
+
+const policy: Generators<JobDefaults> = {
+  backoffLimit: count,
+  backoff: one(
+    { kind: "Constant", delaySeconds: 2 },
+    { kind: "Exponential", delaySeconds: 1, factor: 3, maxSeconds: 8, jitter: 0.5 },
+  ),
+  failurePolicy: one(
+    { rules: [{ action: "Fail", onExitCodes: { in: [64] } }] },
+    { rules: [{ action: "Ignore", onExitCodes: { in: [64] } }], maxIgnored: 2 },
+  ),
+  attemptDeadlineSeconds: one(1, 5),
+  activeDeadlineSeconds: one(1, 5, 30),
+  ttlSecondsAfterFinished: one(0, 10),
+  countsLost: yes,
+  priority: one(1, -1),
+};
+
+const input = fc.array(behaviour, { maxLength: 3 }).map((calls): Input => ({ calls }));
+const template = { ...policy, work, input, group };
+
+const jobFields: Generators<EnqueuedJob> = {
+  ...template,
+  id: one("x", "y"),
+  startAt: instant,
+  unique: key,
+  debounce: some({ key, seconds: one(0, 1, 3), maxSeconds: one(3, 6) }, 0.5, ["key", "seconds"]),
+  after: fc.array(job, { minLength: 1, maxLength: 2 }),
+};
+
+const newJob = some(jobFields, 0.08, ["work", "input"]);
+
+const schedule = some<CronJobInput>(
+  {
+    kind: one("CronJob"),
+    name,
+    key,
+    schedule: one("* * * * *", "*/2 * * * *", "0 0 * * *"),
+    everySeconds: one(7, 20),
+    timezone: one("Europe/Belgrade"),
+    dst: one("Once"),
+    monthlyPosition: one(-2),
+    excludedDates: one(["2027-01-30"]),
+    startAt: instant,
+    endAt: instant,
+    spreadSeconds: one(5, 40),
+    concurrencyPolicy: one("Allow", "Forbid", "Replace", "Queue", "Skip", "Supersede"),
+    missed: one("All", "Latest", "None"),
+    missedScheduleLimit: count,
+    startingDeadlineSeconds: one(2, 30),
+    suspended: fc.boolean(),
+    successfulJobsHistoryLimit: one(0, 1),
+    failedJobsHistoryLimit: one(0, 1),
+    jobTemplate: some(template, 0.15, ["work", "input"]),
+  },
+  0.2,
+  ["name", "schedule", "jobTemplate"],
+).map(({ schedule, monthlyPosition, dst, ...rest }) =>
+  rest.everySeconds === undefined ? { ...rest, schedule, monthlyPosition, dst } : rest,
+);
+
+const filter: Generators<JobsFilter> = {
+  namespace,
+  work,
+  group,
+  status: one("pending", "running", "succeeded", "failed", "cancelled"),
+  since: instant,
+  until: instant,
+  search: one("throw", "x"),
+};
+
+const definition = some<Definition>(
+  {
+    concurrency: some({ global: one(2, 3), perProcess: one(1, 2), perGroup: one(1) }, 0.5),
+    rateLimit: some({ starts: count, perSeconds: one(1, 3), perGroup: yes }, 0.5, [
+      "starts",
+      "perSeconds",
+    ]),
+    ordered: yes,
+    defaults: some(policy, 0.15),
+    wrapsErrors: yes,
+  },
+  0.3,
+);
+
+const release = some<Release>(
+  {
+    work: some({ a: definition, b: definition }, 0.8, ["a"]),
+    concurrency: one(1, 3),
+    prefetch: one(false as const),
+    leaseSeconds: one(3, 9),
+    graceSeconds: one(0, 2),
+  },
+  0.5,
+  ["work"],
+);
+
+const inNamespace = some({ namespace }, 0.2);
+const bulk = some<BulkFilter>({ ...filter, dryRun: yes }, 0.15);
+const ofSchedule = { namespace, key };
+const range = some({ ...ofSchedule, from: instant, to: instant, only: one("missed") }, 0.2, [
+  "from",
+  "to",
+]);
+
+/** How often each method is called, and the generators of its arguments. */
+const CALLS: Readonly<Record<Method, readonly [weight: number, ...fc.Arbitrary<unknown>[]]>> = {
+  enqueue: [20, newJob, inNamespace],
+  enqueueMany: [4, fc.array(newJob, { maxLength: 6 }), inNamespace],
+  job: [1, job],
+  whyJob: [2, job],
+  waitFor: [1, job, some({ timeoutSeconds: one(1, 5) }, 1)],
+  cancel: [6, job],
+  retry: [4, job],
+  rerun: [2, job],
+  jobs: [1, some({ ...filter, limit: count })],
+  counts: [1, inNamespace],
+  retryMany: [2, bulk],
+  cancelMany: [1, bulk],
+  pauseWork: [6, work, some({ group, until: instant, reason: one("busy") }, 0.5)],
+  resumeWork: [3, work, some({ group }, 0.5)],
+  workers: [1],
+  runDue: [1, some({ maxSeconds: one(1, 10), concurrency: count }, 0.5, ["maxSeconds"])],
+  apply: [5, schedule, inNamespace],
+  sync: [2, fc.array(schedule, { maxLength: 2 }), some({ owner: key, namespace }, 0.2, ["owner"])],
+  schedules: [1, some({ ...ofSchedule, name, after: name, limit: count })],
+  runs: [1, some({ ...ofSchedule, schedule: name, since: instant, until: instant, limit: count })],
+  why: [1, name, some({ ...ofSchedule, at: instant })],
+  trigger: [2, name, some(ofSchedule)],
+  suspend: [1, name, some(ofSchedule)],
+  resume: [1, name, some({ ...ofSchedule, catchUp: yes })],
+  suspendAll: [1, some({ until: instant, reason: one("busy") }, 0.5)],
+  resumeAll: [1],
+  backfill: [1, name, range],
+  withoutRun: [1, name, range],
+  remove: [1, name, some(ofSchedule)],
+  handler: [1, one("about", "overview", "queue/jobs", "queue/workers", "schedules")],
+};
+
+const calls = Object.entries(CALLS).map(([method, [weight, ...args]]) => ({
+  weight,
+  arbitrary: fc.tuple(...args).map((args) => ({ kind: "call", method, args }) as Action),
+}));
+
+const lasting = (kind: string, ...durations: number[]): fc.Arbitrary<Action> =>
+  one(...durations).map((ms) => ({ kind, ms }) as Action);
+
+const deploy = some({ kind: one("deploy" as const), release, drainSeconds: one(1, 10) }, 0.5, [
+  "kind",
+]);
+
+const fault = fc.oneof(
+  deploy,
+  lasting("crash", 0, 5_000, 40_000),
+  lasting("outage", 500, 5_000, 40_000),
+  lasting("delay", 0, 20, 400),
+  lasting("stepClock", 2_000, -2_000, 60_000, -60_000),
+  count.map((count): Action => ({ kind: "loseReplies", count })),
+);
+
+const step = fc.record({
+  afterMs: one(0, 0, 5, 200, 200, 1_500, 1_500, 10_000),
+  machine: fc.nat(MACHINES - 1),
+  action: fc.oneof(...calls, { weight: 12, arbitrary: fault }),
+});
+
+const nameOf = (action: Action): string => (action.kind === "call" ? action.method : action.kind);
+const FAULTS = ["deploy", "crash", "outage", "delay", "stepClock", "loseReplies"];
+
+/**
+ * A scenario has only some kinds of steps, and its Jobs share some fields. That makes a few
+ * features meet often, where an even mix would make all of them meet rarely.
+ */
+export const scenarios: fc.Arbitrary<Scenario> = fc
+  .record({
+    steps: fc.array(step, { maxLength: 120, size: "max" }),
+    methods: fc.subarray(Object.keys(CALLS)),
+    // A fault excuses what the laws otherwise forbid, so half of the scenarios have none.
+    faults: fc.oneof(fc.constant([]), fc.subarray(FAULTS)),
+    shared: some(jobFields, 0.2),
+    release,
+    machines: fc.integer({ min: 1, max: MACHINES }),
+    seed: fc.noShrink(fc.nat()),
+  })
+  .map(({ steps, methods, faults, shared, ...rest }) => {
+    const kinds = new Set(["enqueue", ...methods, ...faults]);
+    const kept = steps.filter(({ action }) => kinds.has(nameOf(action)));
+    return { ...rest, steps: kept.map((one) => ({ ...one, action: share(one.action, shared) })) };
+  });
+
+function share(action: Action, shared: Partial<EnqueuedJob>): Action {
+  if (action.kind !== "call" || !action.method.startsWith("enqueue")) return action;
+  const complete = (own: EnqueuedJob): EnqueuedJob => {
+    const { id, unique, startAt, after, ...rest } = { ...shared, ...own };
+    return rest.debounce === undefined ? { ...rest, id, unique, startAt, after } : rest;
+  };
+  const [jobs, options] = action.args as [EnqueuedJob | EnqueuedJob[], unknown];
+  return { ...action, args: [Array.isArray(jobs) ? jobs.map(complete) : complete(jobs), options] };
+}

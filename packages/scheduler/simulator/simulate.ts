@@ -1,0 +1,229 @@
+import { DatabaseSync } from "@photostructure/sqlite";
+import type { Scheduler, Store } from "../src/index.ts";
+import { makeCall } from "./calls.ts";
+import { handlersOf } from "./handlers.ts";
+import { type Call, type Fault, type Journal, newJournal } from "./journal.ts";
+import { type Conditions, connect, type Link } from "./link.ts";
+import { type Process, type Program, startProcess } from "./process.ts";
+import { type Action, type Release, type Scenario, START } from "./scenario.ts";
+import { newTimeline, type Timeline } from "./timeline.ts";
+
+// Runs a scenario: real schedulers on virtual time, each with its own link to one SQLite store.
+
+/** Longer than a lease and a poll. */
+const REST_MS = 45_000;
+/** No generated instant is later. */
+const LAST_INSTANT_MS = 120_000;
+const MAX_RESTS = 30;
+const RESTART_MS = 1_000;
+/** By then, a handler that its scheduler has abandoned has ended too. */
+const CLEAN_UP_MS = 31_000;
+
+interface World {
+  readonly program: Program;
+  readonly timeline: Timeline;
+  readonly journal: Journal;
+  readonly server: Store;
+  readonly clock: { stepMs: number };
+  /** The checks of stopped processes. */
+  readonly checks: Promise<void>[];
+}
+
+/** It runs one process after another. */
+interface Machine {
+  readonly conditions: Conditions;
+  release: Release;
+  service?: Service | undefined;
+  /** The end of the last crash or deploy, before which the next does not begin. */
+  restarted: Promise<void>;
+}
+
+interface Service {
+  readonly id: number;
+  readonly process: Process;
+  readonly link: Link;
+  readonly scheduler: Scheduler;
+  readonly calls: Call[];
+}
+
+/** The same scenario always gives the same journal. One can run at a time. */
+export async function simulate(program: Program, scenario: Scenario): Promise<Journal> {
+  const timeline = newTimeline(scenario.seed);
+  const journal = newJournal();
+  const clock = { stepMs: 0 };
+  const now = (): number => START + clock.stepMs + Math.floor(timeline.now());
+  const { library } = startProcess(program, timeline, now);
+  const server = library.sqliteStore(":memory:", { now, driver: DatabaseSync });
+  const world: World = { program, timeline, journal, server, clock, checks: [] };
+  const onError = (error: unknown): void => void journal.problems.push(String(error));
+  process.on("unhandledRejection", onError);
+  await timeline.complete(play(world, scenario)).catch(onError);
+  process.off("unhandledRejection", onError);
+  return journal;
+}
+
+async function play(world: World, scenario: Scenario): Promise<void> {
+  const { timeline, server } = world;
+  await server.open();
+  const machines = Array.from({ length: scenario.machines }, () => newMachine(scenario.release));
+  await Promise.all(machines.map((machine) => boot(world, machine)));
+  for (const { afterMs, machine, action } of scenario.steps) {
+    await timeline.sleep(afterMs);
+    act(world, machines[machine % machines.length] as Machine, action);
+  }
+  await Promise.all(machines.map(({ restarted }) => restarted));
+  await timeline.sleep(Math.max(0, LAST_INSTANT_MS - timeline.now()));
+  for (const { conditions } of machines) Object.assign(conditions, NO_FAULTS);
+  await awaitCalls(timeline, world.journal.calls);
+  await observeEnd(world, machines);
+  await Promise.all(machines.map((machine) => stop(world, machine, 0)));
+  await Promise.all(world.checks);
+  await server.close();
+}
+
+const NO_FAULTS: Conditions = { delayMs: 0, offlineUntil: 0, lostReplies: 0 };
+
+const newMachine = (release: Release): Machine => ({
+  conditions: { ...NO_FAULTS },
+  release,
+  restarted: Promise.resolve(),
+});
+
+function act(world: World, machine: Machine, action: Action): void {
+  const { timeline, journal } = world;
+  const { conditions, service } = machine;
+  const restart = (end: () => Promise<unknown>): void => {
+    machine.restarted = machine.restarted.then(end).then(() => boot(world, machine));
+  };
+  switch (action.kind) {
+    case "call":
+      service?.calls.push(makeCall(service.scheduler, action, journal, timeline.now));
+      break;
+    case "deploy":
+      restart(async () => {
+        const fault = record(world, "deploy");
+        await stop(world, machine, action.drainSeconds ?? 0);
+        fault.to = timeline.now();
+        machine.release = action.release ?? machine.release;
+      });
+      break;
+    case "crash":
+      restart(() => {
+        crash(world, machine);
+        return timeline.sleep(action.ms);
+      });
+      break;
+    case "outage":
+      conditions.offlineUntil = timeline.now() + action.ms;
+      record(world, "outage").to = conditions.offlineUntil;
+      break;
+    case "delay":
+      conditions.delayMs = action.ms;
+      journal.faults.push({ kind: "delay", from: timeline.now(), to: Infinity, ms: action.ms });
+      break;
+    case "loseReplies":
+      conditions.lostReplies = action.count;
+      break;
+    case "stepClock":
+      world.clock.stepMs += action.ms;
+      record(world, "stepClock");
+  }
+}
+
+function record({ journal, timeline }: World, kind: Fault["kind"]): Fault {
+  const fault = { kind, from: timeline.now(), to: timeline.now() };
+  journal.faults.push(fault);
+  return fault;
+}
+
+function newService(world: World, { release, conditions }: Machine): Service {
+  const { program, timeline, journal, server } = world;
+  const process = startProcess(program, timeline, server.now);
+  const onFailure = (): void => void record(world, "loseReplies");
+  const link = connect(server, process, { timeline, conditions, onFailure });
+  const id = journal.releases.push(release) - 1;
+  const scheduler = process.library.createScheduler({
+    store: link.store,
+    work: handlersOf(release, { process, id, journal, now: timeline.now }),
+    leaseSeconds: release.leaseSeconds,
+    graceSeconds: release.graceSeconds,
+    authorize: () => true,
+    onEvent: (event) => void journal.events.push(event),
+  });
+  return { id, process, link, scheduler, calls: [] };
+}
+
+/** Starts a process, and tries again while its database is unreachable. */
+async function boot(world: World, machine: Machine): Promise<void> {
+  const service = newService(world, machine);
+  const { concurrency, prefetch } = machine.release;
+  for (;;) {
+    try {
+      await service.scheduler.start({ concurrency, prefetch });
+      machine.service = service;
+      return;
+    } catch (error) {
+      if (!service.process.library.isStoreError(error)) throw error;
+      await world.timeline.sleep(RESTART_MS);
+    }
+  }
+}
+
+function crash(world: World, machine: Machine): void {
+  const { id, process, calls } = machine.service as Service;
+  machine.service = undefined;
+  process.kill();
+  const { from: now } = record(world, "crash");
+  for (const call of calls) if (call.to > now) Object.assign(call, { to: now, hasCrashed: true });
+  for (const attempt of world.journal.attempts) {
+    if (attempt.process === id && attempt.to > now) {
+      Object.assign(attempt, { to: now, outcome: "crashed" });
+    }
+  }
+}
+
+/** Gives up on a call that never ends, which breaks a law. */
+async function awaitCalls(timeline: Timeline, calls: readonly Call[]): Promise<void> {
+  const giveUpAt = timeline.now() + LAST_INSTANT_MS;
+  while (calls.some(({ to }) => to === Infinity) && timeline.now() < giveUpAt) {
+    await timeline.sleep(100);
+  }
+}
+
+/** Stops a process once its calls have ended, as a server stops after its requests. */
+async function stop(world: World, machine: Machine, drainSeconds: number): Promise<void> {
+  const { timeline, journal, checks } = world;
+  const { process, link, scheduler, calls } = machine.service as Service;
+  machine.service = undefined;
+  await awaitCalls(timeline, calls);
+  await scheduler.stop({ drainSeconds });
+  const check = (): void => {
+    const left = { timers: process.countTimers(), connections: link.countConnections() };
+    if (left.timers === 0 && left.connections === 0) return;
+    journal.problems.push(`a stopped scheduler has left ${JSON.stringify(left)}`);
+    process.kill();
+  };
+  checks.push(timeline.sleep(CLEAN_UP_MS).then(check));
+}
+
+/** Removes the schedules, waits until no handler runs any more, and records what is left. */
+async function observeEnd(world: World, machines: readonly Machine[]): Promise<void> {
+  const { timeline, journal } = world;
+  const { scheduler } = (machines[0] as Machine).service as Service;
+  for (const { name, namespace, key } of await scheduler.schedules()) {
+    await scheduler.remove(name, { namespace, key });
+  }
+  for (let rests = 0; ; rests += 1) {
+    if (rests === MAX_RESTS) throw new Error("handlers keep running after the last step");
+    const lastEnd = Math.max(0, ...journal.attempts.map(({ to }) => Math.min(to, timeline.now())));
+    const restMs = REST_MS + Math.abs(world.clock.stepMs);
+    if (rests > 0 && timeline.now() - lastEnd >= restMs) break;
+    await timeline.sleep(rests === 0 ? restMs : lastEnd + restMs - timeline.now() + 1);
+  }
+  const { items } = await scheduler.jobs({ limit: 1_000 });
+  const jobs = await Promise.all(
+    items.map(async (job) => ({ ...job, wait: await scheduler.whyJob(job.id, job) })),
+  );
+  const handlers = machines.flatMap(({ release }) => Object.keys(release.work));
+  journal.end = { jobs, counts: await scheduler.counts(), handlers };
+}

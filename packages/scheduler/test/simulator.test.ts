@@ -1,0 +1,125 @@
+import fc from "fast-check";
+import { beforeAll, describe, expect, it } from "vitest";
+import type { Attempt, Journal } from "../simulator/journal.ts";
+import { LAWS } from "../simulator/laws.ts";
+import { compileLibrary } from "../simulator/process.ts";
+import {
+  type Action,
+  type Behaviour,
+  type Method,
+  type Scenario,
+  type Step,
+  scenarios,
+} from "../simulator/scenario.ts";
+import { simulate } from "../simulator/simulate.ts";
+import { createScheduler } from "../src/index.ts";
+import { memoryStore } from "../src/testing.ts";
+
+const program = await compileLibrary();
+
+const step = (afterMs: number, action: Action): Step => ({ afterMs, machine: 0, action });
+const call = (afterMs: number, method: Method, ...args: unknown[]) =>
+  step(afterMs, { kind: "call", method, args });
+const enqueue = (fields: object, ...calls: Behaviour[]) =>
+  call(10, "enqueue", { work: "a", input: { calls }, ...fields });
+const brokenLaws = (journal: Journal) =>
+  Object.entries(LAWS).flatMap(([name, law]) => ([...law(journal)].length > 0 ? name : []));
+
+describe("the simulator", () => {
+  it("generates every method of a scheduler", () => {
+    const actions = fc.sample(scenarios, 60).flatMap(({ steps }) => steps.map((one) => one.action));
+    const generated = actions.flatMap((one) =>
+      one.kind === "call" ? one.method : one.kind === "deploy" ? ["start", "stop"] : [],
+    );
+    const methods = Object.keys(createScheduler({ store: memoryStore(Date.now) }));
+    expect(generated).toEqual(expect.arrayContaining(methods));
+  });
+
+  it("gives the same journal for the same scenario", async () => {
+    const scenario: Scenario = {
+      seed: 7,
+      machines: 2,
+      release: { work: { a: { concurrency: { global: 2 } } }, concurrency: 1, leaseSeconds: 3 },
+      steps: [
+        step(0, { kind: "delay", ms: 20 }),
+        ...Array.from({ length: 6 }, () => enqueue({}, { ms: 2_000 })),
+        step(500, { kind: "crash", ms: 0 }),
+        step(3_000, { kind: "loseReplies", count: 2 }),
+      ],
+    };
+    const journal = await simulate(program, scenario);
+    expect(journal.attempts.map(({ outcome }) => outcome)).toContain("crashed");
+    expect(journal.end?.counts.a).toMatchObject({ succeeded: 6 });
+    expect(brokenLaws(journal)).toEqual([]);
+    expect(await simulate(program, scenario)).toEqual(journal);
+    expect((await simulate(program, { ...scenario, seed: 8 })).attempts).not.toEqual(
+      journal.attempts,
+    );
+  });
+});
+
+describe("a law notices a journal that was altered", () => {
+  let journal: Journal;
+  beforeAll(async () => {
+    const a = { ordered: true, rateLimit: { starts: 1, perSeconds: 1 } };
+    const steps = [
+      enqueue({ id: "x", group: "g", activeDeadlineSeconds: 5 }, { ms: 300, step: "before" }),
+      enqueue({ id: "y", group: "g", unique: "k" }),
+      call(3_000, "enqueue", { work: "a", after: ["#0"], input: { calls: [] } }),
+      call(10_000, "pauseWork", "a", {}),
+    ];
+    journal = await simulate(program, { seed: 1, machines: 1, release: { work: { a } }, steps });
+  });
+  const again = (attempt: Attempt, fields = {}) => ({
+    ...attempt,
+    from: 5_000,
+    to: 5_001,
+    ...fields,
+  });
+
+  it.each<[string, (journal: Journal, x: Attempt, y: Attempt) => unknown]>([
+    ["errors", (j) => Object.assign(j.calls[0] ?? {}, { error: new Error("broken") })],
+    ["lost-jobs", (j) => Object.assign(j.end ?? {}, { jobs: j.end?.jobs.slice(1) })],
+    ["repeats", (j, x) => j.attempts.push(again(x))],
+    ["retries", (j, x) => j.attempts.push(again(Object.assign(x, { outcome: "threw" })))],
+    ["steps", (j, x) => j.attempts.push(again(x))],
+    [
+      "snoozes",
+      (j, x) => {
+        x.outcome = "snoozed";
+        j.events.push({
+          type: "job.failed",
+          at: 0,
+          message: "",
+          namespace: "default",
+          jobId: "x",
+          error: "snoozed",
+        });
+      },
+    ],
+    ["concurrency", (_, x) => Object.assign(x, { to: 5_000 })],
+    ["rates", (_, x, y) => Object.assign(y, { from: x.from + 500 })],
+    ["order", (j, x) => j.attempts.push(again(x))],
+    [
+      "keys",
+      (j, _, y) => j.attempts.push(again(Object.assign(y, { to: 6_000 }), { job: "other" })),
+    ],
+    ["times", (_, x) => Object.assign(x, { from: 6_000 })],
+    ["dependencies", (_, x) => Object.assign(x, { outcome: "threw" })],
+    ["pauses", (j, x) => j.attempts.push(again(x, { from: 20_000 }))],
+    [
+      "occurrences",
+      (j, x) => j.attempts.push(again(Object.assign(x, { scheduledAt: 0 }), { job: "other" })),
+    ],
+    [
+      "waits",
+      (j) => Object.assign(j.end?.jobs[0] ?? {}, { status: "pending", wait: { reason: "ready" } }),
+    ],
+    ["counts", (j) => Object.assign(j.end ?? {}, { jobs: j.end?.jobs.slice(1) })],
+  ])("%s", (law, alter) => {
+    expect(brokenLaws(journal)).toEqual([]);
+    const copy = structuredClone(journal);
+    alter(copy, ...(copy.attempts as [Attempt, Attempt]));
+    expect(brokenLaws(copy)).toContain(law);
+  });
+});
