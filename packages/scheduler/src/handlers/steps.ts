@@ -14,12 +14,56 @@ import { decodeOutcome, encodeOutcome } from "./values.ts";
 const MAX_STEPS = 1_000;
 const MAX_STEP_BYTES = 64 * 1024;
 const RETRY_MS = 500;
+/** A step that hangs must not keep a handler that has given up on it from being retried. */
+const MAX_WAIT_MS = 600_000;
 
-/** The `step` of one attempt. `isCompleting` tells whether it has called `complete`. */
-export function stepRunner(
-  handle: AttemptHandle,
-  isCompleting: () => boolean,
-): (name: string, run: () => unknown) => Promise<unknown> {
+type Step = (name: string, run: () => unknown) => Promise<unknown>;
+
+/** The steps of one attempt. */
+export interface Steps {
+  readonly step: Step;
+  /** Whether one of them has returned a snooze. */
+  hasSnoozed(): boolean;
+  /** Waits until those that are running have been stored, and lets no more begin then. */
+  close(): Promise<void>;
+}
+
+/** `isCompleting` tells whether the attempt has called `complete`. */
+export function stepsOf(handle: AttemptHandle, isCompleting: () => boolean): Steps {
+  const runStep = stepRunner(handle, isCompleting);
+  let running = 0;
+  let hasSnoozed = false;
+  let onIdle: (() => void) | undefined;
+  return {
+    async step(name, run) {
+      if (onIdle !== undefined && running === 0) {
+        throw new Error(`the step ${quote(name)} did not start: its attempt has ended`);
+      }
+      running += 1;
+      try {
+        return await runStep(name, run);
+      } catch (error) {
+        hasSnoozed ||= error === SNOOZE;
+        throw error;
+      } finally {
+        running -= 1;
+        if (running === 0) onIdle?.();
+      }
+    },
+    hasSnoozed: () => hasSnoozed,
+    async close() {
+      const idle = new Promise<void>((resolve) => {
+        onIdle = resolve;
+      });
+      if (running === 0) return;
+      const timer = setTimeout(() => onIdle?.(), MAX_WAIT_MS).unref();
+      await idle;
+      clearTimeout(timer);
+    },
+  };
+}
+
+function stepRunner(handle: AttemptHandle, isCompleting: () => boolean): Step {
   const data = requireJobData(handle.runtime.store);
   const used = new Set<string>();
   let loading: Promise<Map<string, string | undefined>> | undefined;

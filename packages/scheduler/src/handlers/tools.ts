@@ -8,7 +8,7 @@ import type { AttemptHandle } from "./attempt.ts";
 import { SNOOZE } from "./attempt.ts";
 import { completeWithin } from "./complete.ts";
 import { reporterOf } from "./progress.ts";
-import { stepRunner } from "./steps.ts";
+import { stepsOf } from "./steps.ts";
 
 /** How a handler ended. */
 export type AttemptEnding = TaskEnding & {
@@ -24,7 +24,7 @@ export type AttemptEnding = TaskEnding & {
 /** The functions of a handler's context, which are built when it first calls one. */
 export interface Tools
   extends Pick<JobContext, "step" | "progress" | "log" | "snooze" | "complete"> {
-  /** Stores the last reports, and returns the ending as these functions have changed it. */
+  /** Stores the last steps and reports, and returns the ending as these functions have changed it. */
   finish(ending: AttemptEnding): Promise<AttemptEnding>;
 }
 
@@ -36,8 +36,9 @@ export function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
   const reporter = reporterOf(handle, attemptNumber);
   let snoozeUntil: Instant | undefined;
   let completing: Promise<JobWrite | undefined> | undefined;
+  const steps = stepsOf(handle, () => completing !== undefined);
   return {
-    step: stepRunner(handle, () => completing !== undefined) as Tools["step"],
+    step: steps.step as Tools["step"],
     progress: reporter.progress,
     log: reporter.log,
     snooze(options) {
@@ -52,9 +53,14 @@ export function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
       return options.result as never;
     },
     async finish(ending) {
+      // A middleware or the handler may have wrapped the error that a snoozed step threw.
+      const hasFailed =
+        ending.status !== "stopped" && ending.error !== SNOOZE && !steps.hasSnoozed();
+      // Another attempt may follow, and must not repeat a step that is still running.
+      if (hasFailed || snoozeUntil !== undefined) await steps.close();
       await reporter.close();
       const completion = await completing;
-      if (ending.status !== "stopped" && ending.error !== SNOOZE) return { ...ending, completion };
+      if (hasFailed) return { ...ending, completion };
       // As a failure, it can never count as a late success.
       if (snoozeUntil !== undefined) return { status: "failed", snoozeUntil, completion };
       // Returning must not complete a Job whose writes were rolled back.

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
 import { describe, expect, expectTypeOf, it, onTestFinished } from "vitest";
 import { z } from "zod";
@@ -317,6 +318,36 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
         step("push", () => (++calls < 3 ? snooze({ seconds: 0 }) : "pushed"));
       const { run } = await setUp({ a: { handler } });
       expect(await run()).toMatchObject({ result: "pushed", attempts: 1 });
+    });
+
+    it("snoozes from a step although a middleware wraps the error", async () => {
+      let calls = 0;
+      const handler = ({ step, snooze }: JobContext) =>
+        step("push", () => (++calls < 3 ? snooze({ seconds: 0 }) : "pushed"));
+      const { run } = await setUp({ a: { handler } }, [(_, next) => next().catch(fail)]);
+      expect(await run()).toMatchObject({ result: "pushed", attempts: 1 });
+    });
+
+    it.each(["throws", "snoozes"])("keeps a running step whose sibling %s", async (end) => {
+      const calls: string[] = [];
+      const handler = async ({ step, snooze }: JobContext) => {
+        const isFirst = calls.length === 0;
+        const ended = gate();
+        const charge = async () => {
+          await step("charge", async () => {
+            calls.push("charge");
+            await ended.opened;
+            // Long enough for the store to record an end that did not wait.
+            await sleep(200);
+          });
+          await step("mail", () => calls.push(isFirst ? "mail after the end" : "mail"));
+        };
+        const reserve = () => isFirst && (end === "throws" ? fail() : snooze({ seconds: 0 }));
+        await Promise.all([charge(), step("reserve", reserve).finally(ended.open)]);
+      };
+      const { run } = await setUp({ a: handler });
+      expect(await run({ backoffLimit: 1 })).toMatchObject({ status: "succeeded" });
+      expect(calls).toEqual(["charge", "mail"]);
     });
 
     it("follows a unique key in after, and keeps keys and dependencies in a rerun", async () => {
