@@ -137,6 +137,7 @@ export interface FlowStore {
    * so that the owner of a record notices if it was overwritten.
    */
   saveHandlers(handlers: readonly HandlerRecord[]): Promise<void>;
+  /** Ends the pause, or stores one unless the current one lasts longer. */
   setPause(scope: Scope, pause: WorkPause | undefined): Promise<void>;
   /** The pauses that have not ended. */
   pauses(): Promise<readonly (Scope & WorkPause)[]>;

@@ -229,7 +229,8 @@ async function model(store: Store, queues: ReadonlyMap<string, FlowLimits>) {
     async pause(step: Step) {
       const until = step.n === 0 ? undefined : store.now() + step.n * 300;
       await scheduler.pauseWork(workOf(step), { group: step.group, until });
-      pauses.set(`${workOf(step)} ${step.group}`, until ?? Infinity);
+      const scope = `${workOf(step)} ${step.group}`;
+      pauses.set(scope, Math.max(pauses.get(scope) ?? 0, until ?? Infinity));
     },
     async resume(step: Step) {
       await scheduler.resumeWork(workOf(step), { group: step.group });

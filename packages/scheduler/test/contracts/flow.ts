@@ -170,6 +170,20 @@ export function flowContract(name: string, storeAt?: StoreAt): void {
       expect(await runAt(5)).toBe("grouped");
     });
 
+    it("lets a pause lengthen another, but never shorten it", async () => {
+      const { scheduler, add, runAt } = setUp();
+      for (const seconds of [2, 9, 4]) {
+        await scheduler.pauseWork("a", { until: START + seconds * 1_000, reason: `${seconds} s` });
+      }
+      await scheduler.pauseWork("a", { group: "g", reason: "incident" });
+      await scheduler.pauseWork("a", { group: "g", until: START + 1_000, reason: "HTTP 429" });
+      await add("plain", { id: "x" });
+      await add("grouped", { id: "y", group: "g" });
+      expect((await scheduler.whyJob("x"))?.message).toContain("(9 s)");
+      expect([await runAt(8), await runAt(9), await runAt(60)]).toEqual(["", "plain", ""]);
+      expect((await scheduler.whyJob("y"))?.message).toContain("(incident)");
+    });
+
     it("gives a schedule's runs the group and priority of its template, and the defaults", async () => {
       const { scheduler, add, runAt } = setUp({ defaults: { backoffLimit: 1 } });
       const jobTemplate = { work: "a", input: "!run", group: "g", priority: 1 };

@@ -73,7 +73,9 @@ export function memoryFlow(
       async setPause(scope, pause) {
         const key = `${scope.work}\n${scope.groupKey}`;
         if (pause === undefined) pauses.delete(key);
-        else pauses.set(key, { ...scope, ...pause });
+        else if (pause.until >= (pauses.get(key)?.until ?? -Infinity)) {
+          pauses.set(key, { ...scope, ...pause });
+        }
         notify("jobs");
       },
       pauses: async () => [...pauses.values()].filter(({ until }) => until > now()),

@@ -202,10 +202,11 @@ export function flowStatements(dialect: Dialect) {
       select i."work", i."limits", i."defaults" from ${rows(HANDLER)} i where true
       on conflict (work) do update set limits = excluded.limits, defaults = excluded.defaults`,
 
-    pause: `insert into ${table("work_pauses")} (work, group_key, until_at, reason)
+    pause: `insert into ${table("work_pauses")} as p (work, group_key, until_at, reason)
       values ($1, $2, $3, $4)
       on conflict (work, group_key)
-      do update set until_at = excluded.until_at, reason = excluded.reason`,
+      do update set until_at = excluded.until_at, reason = excluded.reason
+      where p.until_at <= excluded.until_at`,
 
     resume: `delete from ${table("work_pauses")} where work = $1 and group_key = $2`,
 
