@@ -24,7 +24,7 @@ export type AttemptEnding = TaskEnding & {
 /** The functions of a handler's context, which are built when it first calls one. */
 export interface Tools
   extends Pick<JobContext, "step" | "progress" | "log" | "snooze" | "complete"> {
-  /** Stores the last steps and reports, and returns the ending as these functions have changed it. */
+  /** Stores the last steps and reports, and returns the ending as these functions changed it. */
   finish(ending: AttemptEnding): Promise<AttemptEnding>;
 }
 
