@@ -67,9 +67,10 @@ export function releasedQueueContract(released: ReleasedStore) {
     .map((key): JobDetails => recorded[key]);
   releasedStoreContract(released, readStore);
 
-  async function setUp(time: string) {
+  async function setUp(time: string, { isClockRunning = false } = {}) {
     const database = await released.create("released");
     let now = at(time);
+    const startedAt = Date.now();
     const attempts: string[] = [];
     const running = new Set<string>();
     /** By attempt, those that were running when it started. */
@@ -92,7 +93,7 @@ export function releasedQueueContract(released: ReleasedStore) {
     }
     const connect = (work: JobHandlers = { ...workOf(handler), ping: { handler } }) => {
       const scheduler = createScheduler({
-        store: database.store(() => now),
+        store: database.store(() => now + (isClockRunning ? Date.now() - startedAt : 0)),
         work,
         authorize: () => "read",
         onEvent: ({ type, message }) => /problem|failed/.test(type) && problems.push(message),
@@ -131,7 +132,9 @@ export function releasedQueueContract(released: ReleasedStore) {
   });
 
   it("two workers finish every Job once, within its limits and order, from its steps", async () => {
-    const { connect, attempts, overlaps, steps, problems } = await setUp("11:50");
+    // A claim that was slow looks behind its cursor again only after some time has passed.
+    const running = await setUp("11:50", { isClockRunning: true });
+    const { connect, attempts, overlaps, steps, problems } = running;
     const scheduler = connect();
     await scheduler.start();
     await connect().start();
