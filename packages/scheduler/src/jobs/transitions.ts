@@ -7,12 +7,13 @@ import { errorOf } from "../handlers/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { groupBy } from "../runtime/lists.ts";
 import { releaseDuringPause } from "../schedules/held-runs.ts";
+import { keepHistories } from "../schedules/history-limits.ts";
 import type { JobKey, JobRecord, JobWrite } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
-import { factsOf, historyOf, readJob, type WorkState } from "./record.ts";
+import { factsOf, readJob, type WorkState } from "./record.ts";
 import { TO_STOP } from "./remote-assignment.ts";
-import { type Advance, advanceByAll, type Retention, removal, withResult } from "./writes.ts";
+import { type Advance, advanceByAll, type Retention, withResult } from "./writes.ts";
 
 /** A Job with the event that is to be sent to it. */
 export interface Sending {
@@ -131,33 +132,6 @@ function publish(
   const { namespace, id: jobId, work } = first.record;
   const message = `${jobId} succeeded, but its result was not stored: ${lost}`;
   emit({ type: "job.problem", at, namespace, jobId, work, message });
-}
-
-/** How many runs beyond the limits one pass removes. */
-const MORE = 200;
-
-/** Removes the oldest ended runs of schedules that limit how many are kept. */
-async function keepHistories({ store }: Runtime, writes: readonly JobWrite[]): Promise<void> {
-  for (const { endsRun, before } of writes) {
-    if (!endsRun || !before.run?.includes('"history"')) continue;
-    // The limits may have been edited since this run was created.
-    const [schedule] = await store.listSchedules({ uid: before.scheduleUid, limit: 1 });
-    const history = schedule ? historyOf(JSON.parse(schedule.state)) : factsOf(before).history;
-    if (history === undefined) continue;
-    const { succeeded = Infinity, failed = Infinity } = history;
-    const kept = [succeeded, failed].filter(Number.isFinite).reduce((a, b) => a + b, 0);
-    const runs = await store.listRuns({
-      scheduleUid: before.scheduleUid,
-      outcome: "create",
-      limit: kept + MORE,
-    });
-    const ended = runs.flatMap(({ job }) => (job !== undefined && !job.dueAt ? [job] : []));
-    const isGood = ({ status }: JobRecord): boolean => status === "succeeded";
-    const good = ended.filter(isGood);
-    const bad = ended.filter((job) => !isGood(job) && /^(failed|cancelled)$/.test(job.status));
-    const removed = [...good.slice(succeeded), ...bad.slice(failed)];
-    if (removed.length > 0) await store.saveJobs(removed.map(removal));
-  }
 }
 
 /** Whether a record is that of the same Job, and not of a later one that has its id. */
