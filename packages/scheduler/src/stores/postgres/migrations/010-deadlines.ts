@@ -10,5 +10,9 @@ export const deadlines = (schema: string): PostgresMigration => ({
     `create index jobs_deadlines on ${schema}.jobs (wake_at, created_at)
       where wake_at is not null
         and status <> 'succeeded' and status <> 'failed' and status <> 'cancelled'`,
+    // The finished runs of each schedule, for its history limits.
+    `create index jobs_history on ${schema}.jobs
+      (schedule_uid, (status = 'succeeded'), created_at, id)
+      where schedule_uid is not null and status in ('succeeded', 'failed', 'cancelled')`,
   ],
 });

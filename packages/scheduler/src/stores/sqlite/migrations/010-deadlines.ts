@@ -6,5 +6,9 @@ export const deadlines: Migration = {
     `create index mesh_jobs_deadlines on mesh_jobs (wake_at, created_at)
       where wake_at is not null
         and status <> 'succeeded' and status <> 'failed' and status <> 'cancelled'`,
+    // The finished runs of each schedule, for its history limits.
+    `create index mesh_jobs_history on mesh_jobs
+      (schedule_uid, (status = 'succeeded'), created_at, id)
+      where schedule_uid is not null and status in ('succeeded', 'failed', 'cancelled')`,
   ],
 };
