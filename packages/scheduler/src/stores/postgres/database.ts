@@ -83,7 +83,7 @@ export function postgresDatabase(
     },
     grew: planner.grew,
     async notify(what, own, works) {
-      if (own === undefined) news.notify(what, works);
+      if (own === undefined) await news.notify(what, works);
       else await own(...news.statement(what, works));
     },
   };

@@ -3,7 +3,7 @@ import type { News, NewsListener, StoreWarning } from "../notifications.ts";
 import type { Run, Statement } from "../sql/database.ts";
 import { listenerOf } from "./listener.ts";
 import { ignore, type PostgresPool, sizeOf } from "./pool.ts";
-import { setTimer } from "./waiting.ts";
+import { nextTick, setTimer } from "./waiting.ts";
 
 /** Under load a notification for each commit would cost more than it helps. */
 const NOTIFY_MS = 5;
@@ -76,11 +76,13 @@ export function notifications({ pool, listen, schema, run, warn }: NotificationO
       };
     },
     /** What is committed already is news at once here, and soon in other processes. */
-    notify(news: News, works: Works) {
+    async notify(news: News, works: Works): Promise<void> {
       callListeners(news, works);
       const later = justSent.get(news);
-      if (later === undefined) notifyOthers(news, works);
-      else later.push(works);
+      if (later !== undefined) return void later.push(works);
+      notifyOthers(news, works);
+      // The pool hands out an idle client on the next tick, unless a script has ended it by then.
+      await nextTick();
     },
     /** Within a transaction, the database sends it when that is committed. */
     statement: (news: News, works?: Works) => statement(channel, payloadOf(news, "-", works)),

@@ -1,5 +1,6 @@
 import { performance } from "node:perf_hooks";
 import { typeError } from "../../errors.ts";
+import { StoreError } from "../errors.ts";
 import { connectionError, noResponse, poolExhausted } from "./errors.ts";
 import { UNLIMITED_MS, withTimeout } from "./waiting.ts";
 
@@ -33,6 +34,14 @@ interface PoolOptions {
   query_timeout?: number | false | undefined;
   statement_timeout?: number | false | undefined;
   connectionTimeoutMillis?: number | undefined;
+}
+
+/** What a pool of `pg` reports about itself. */
+interface PoolState {
+  readonly totalCount?: number;
+  readonly idleCount?: number;
+  readonly waitingCount?: number;
+  readonly ending?: boolean;
 }
 
 /** The server's limits are shorter than the client's, so no abandoned statement keeps running. */
@@ -89,7 +98,7 @@ export function connect(pool: PostgresPool): Promise<PostgresClient> {
   const options: PoolOptions = pool.options ?? {};
   const configuredMs = options.connectionTimeoutMillis;
   const waitMs = configuredMs || timeoutsOf(pool).responseMs;
-  const { totalCount = 0, idleCount = 0 } = pool as { totalCount?: number; idleCount?: number };
+  const { totalCount = 0, idleCount = 0, waitingCount = 0 } = pool as PoolState;
   const isQueued = idleCount > 0 || totalCount >= sizeOf(pool);
   const startedAt = performance.now();
   let isAbandoned = false;
@@ -99,13 +108,17 @@ export function connect(pool: PostgresPool): Promise<PostgresClient> {
     // Callers know the expiry of the pool's own timeout by the code `unreachable`.
     return poolExhausted(waitMs, configuredMs ? "unreachable" : "poolExhausted");
   };
+  const queued = queuedOn(pool);
   const connected = new Promise<PostgresClient>((resolve, reject) => {
     // Only the pool can close a socket that never answers, or drop a queued request. It reads
-    // this option synchronously, so the service's own requests are unaffected.
-    options.connectionTimeoutMillis = waitMs;
+    // this option synchronously, so the service's own requests are unaffected. An idle client
+    // needs no such timer, which in pg 8.11 keeps the process alive after the pool has ended.
+    if (idleCount <= waitingCount) options.connectionTimeoutMillis = waitMs;
+    if (isQueued) queued.add(reject);
     try {
       // With the pool's promise, a client could break before it has an error listener.
       pool.connect((error, client) => {
+        queued.delete(reject);
         if (client === undefined) {
           const isLate = performance.now() - startedAt >= waitMs * 0.9;
           reject(isLate ? timedOut(error) : connectionError(error));
@@ -120,4 +133,25 @@ export function connect(pool: PostgresPool): Promise<PostgresClient> {
     }
   });
   return withTimeout(connected, waitMs, timedOut);
+}
+
+/**
+ * Rejects the queued requests of a pool that ends, which `pg` never answers. It has no event for
+ * its end, but requests queue only while it has clients, and it removes each of them.
+ */
+function queuedOn(pool: PostgresPool): Set<(error: unknown) => void> {
+  return sharedOn(pool, "queued.1", () => {
+    const queued = new Set<(error: unknown) => void>();
+    pool.on("remove" as "error", () => {
+      if (!(pool as PoolState).ending) return;
+      for (const reject of queued) reject(poolEnded());
+      queued.clear();
+    });
+    return queued;
+  });
+}
+
+function poolEnded(): StoreError {
+  const help = "await the scheduler's calls, and its stop(), before you end the pool";
+  return new StoreError("failed", "cannot connect to PostgreSQL: the pool was ended", help);
 }

@@ -2,6 +2,9 @@ import timers from "node:timers";
 
 // Captured at load: the database runs on real time, also while a test fakes the timers.
 export const { setTimeout: setTimer, clearTimeout: clearTimer } = timers;
+const { nextTick: onNextTick } = process;
+
+export const nextTick = (): Promise<void> => new Promise((resolve) => onNextTick(resolve));
 
 export const sleep = (ms: number): Promise<void> =>
   new Promise((resolve) => setTimer(() => resolve(), ms));
