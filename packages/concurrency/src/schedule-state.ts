@@ -8,6 +8,7 @@ import {
   type ScheduleSpec,
   sameTiming,
 } from "./schedule-spec.ts";
+import { spreadOffsetMs } from "./spread.ts";
 import { type Interval, intervalOf, openWindow } from "./window.ts";
 
 /** Everything that you store for a schedule, as plain JSON. Each edit and decision replaces it. */
@@ -89,7 +90,8 @@ export function updateSchedule(
   if (sameSpec(state.spec, next)) return { schedule: state };
   const resumes = suspended && next.suspended !== true;
   const edited = { ...state, spec: next, generation: state.generation + 1 };
-  if (!resumes && sameTiming(state.spec, next) && sameBacklog(state, next, now, options.zones)) {
+  const backlog = { after: baseOf(state), through: now, zones: options.zones };
+  if (!resumes && sameTiming(state.spec, next) && sameOccurrences(state.spec, next, backlog)) {
     return { schedule: edited };
   }
   return passOver(state, edited, now, options.zones);
@@ -102,8 +104,9 @@ export function suspendSchedule(state: ScheduleState, options: { now: Instant })
 }
 
 /**
- * The schedule, resumed. Occurrences up to `now` are not started, and `passedOver` lists them; with
- * `catchUp` they become due instead. A schedule that is not suspended is returned unchanged.
+ * The schedule, resumed. What came due up to `now` is not started, and `passedOver` lists it; with
+ * `catchUp` it stays due instead. With `spreadSeconds`, an occurrence comes due at its delayed
+ * start. A schedule that is not suspended is returned unchanged.
  */
 export function resumeSchedule(
   state: ScheduleState,
@@ -131,8 +134,8 @@ export function resetCheckpoint(state: ScheduleState, options: { at: Instant }):
 }
 
 /**
- * The schedule after its state was restored from a backup. Occurrences up to `now` are not started,
- * because nobody knows which of them ran since the backup, and `passedOver` lists them.
+ * The schedule after its state was restored from a backup. What came due up to `now` is not
+ * started, because nobody knows how much of it ran since the backup, and `passedOver` lists it.
  */
 export function restoreSchedule(
   state: ScheduleState,
@@ -142,19 +145,20 @@ export function restoreSchedule(
   return edit.passedOver === undefined ? edit : { ...edit, reason: "restored" };
 }
 
-/** Whether new bounds and excluded dates leave the undecided occurrences as they are. */
-function sameBacklog(
-  state: ScheduleState,
-  next: ScheduleSpec,
-  now: Instant,
-  zones: ZoneSource | undefined,
+/** Whether both specs have the same occurrences in a range, as far as a bounded search shows. */
+function sameOccurrences(
+  a: ScheduleSpec,
+  b: ScheduleSpec,
+  { after, through, zones }: { after: Instant; through: Instant; zones: ZoneSource | undefined },
 ): boolean {
   const fields = ["startAt", "endAt", "excludedDates"] as const;
-  if (fields.every((field) => String(state.spec[field]) === String(next[field]))) return true;
-  const backlog = (spec: ScheduleSpec) =>
-    openWindow(spec, zones).times.between(baseOf(state), now, MAX_LIMIT);
-  const before = backlog(state.spec);
-  return before.length < MAX_LIMIT && before.join() === backlog(next).join();
+  if (sameTiming(a, b) && fields.every((field) => String(a[field]) === String(b[field]))) {
+    return true;
+  }
+  const list = (spec: ScheduleSpec) =>
+    openWindow(spec, zones).times.between(after, through, MAX_LIMIT);
+  const before = list(a);
+  return before.length < MAX_LIMIT && before.join() === list(b).join();
 }
 
 function withSuspended(state: ScheduleState, suspended: boolean): ScheduleState {
@@ -168,9 +172,14 @@ function passOver(
   zones: ZoneSource | undefined,
 ): ScheduleEdit {
   const { heldAt: _, passedOver: __, ...rest } = edited;
-  const effectiveFrom = Math.max(before.effectiveFrom ?? now, now);
+  // An occurrence that still waits for its delayed start is not due. It stays unless it changes.
+  const after = Math.max(now - spreadOffsetMs(before), baseOf(before));
+  const isKept =
+    after < now && sameOccurrences(before.spec, edited.spec, { after, through: now, zones });
+  const through = isKept ? after : now;
+  const effectiveFrom = Math.max(before.effectiveFrom ?? through, through);
   const schedule = { ...rest, effectiveFrom };
-  const passedOver = intervalOf(openWindow(before.spec, zones), baseOf(before), now);
+  const passedOver = intervalOf(openWindow(before.spec, zones), baseOf(before), through);
   if (passedOver === undefined) return { schedule };
   return { schedule, passedOver, reason: before.spec.suspended ? "suspended" : "edited" };
 }
