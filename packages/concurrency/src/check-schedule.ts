@@ -25,7 +25,7 @@ const YEAR = 366 * 1440 * MINUTE;
  * There is a warning if the expression restricts both day fields. With `now` there is also one for
  * each clock change of the next 366 days that affects the schedule. It says when the schedule runs
  * that day with each setting of `dst`. A schedule without an occurrence after `now` gets a warning
- * too: it can be updated, but not created.
+ * too: it can be updated, but created only with `allowEnded`.
  *
  * @example
  * checkSchedule({ name: "report", schedule: "0 0 1 * 1" }, { now }).map(({ code }) => code);

@@ -44,20 +44,28 @@ export interface ScheduleEdit {
  * spec with its defaults filled in. `uid` is an id that no other schedule has or had. `zones` is
  * where time zones are looked up; the data of the JavaScript engine if absent.
  * Throws a `ScheduleSpecError` that lists every problem of the spec with its JSON pointer.
- * A schedule without an occurrence after `now` is refused.
+ * A schedule without an occurrence after `now` is refused, unless `allowEnded` is set and it had
+ * one before.
  *
  * @example
  * createSchedule({ name: "report", schedule: "0 9 * * 1-5" }, { uid: "s1", now: 1791882000000 });
  */
 export function createSchedule(
   spec: ScheduleInput,
-  options: { uid: string; now: Instant; zones?: ZoneSource | undefined },
+  options: {
+    uid: string;
+    now: Instant;
+    zones?: ZoneSource | undefined;
+    allowEnded?: boolean | undefined;
+  },
 ): ScheduleState {
   const createdAt = checkInstant(options.now, "now");
   const uid = checkText(options.uid, "uid");
   const admitted = admitSpec(spec, { zones: options.zones, suspended: false });
-  const problems = checkTiming(admitted, { after: createdAt, zones: options.zones });
-  if (problems.length > 0) throw new ScheduleSpecError(problems);
+  if (!options.allowEnded) {
+    const problems = checkTiming(admitted, { after: createdAt, zones: options.zones });
+    if (problems.length > 0) throw new ScheduleSpecError(problems);
+  }
   return { v: 1, uid, spec: admitted, generation: 1, createdAt };
 }
 

@@ -142,11 +142,12 @@ export function planEdit(
   { store, zones, newId }: Runtime,
   { identity, spec, template }: PreparedSchedule,
   facts: ScheduleFacts | undefined,
+  options?: { readonly allowEnded: boolean },
 ): PlannedEdit {
   const now = store.now();
   if (facts === undefined) {
     // Only a new schedule must have an occurrence left.
-    const state = createSchedule(spec, { uid: newId(), now, zones });
+    const state = createSchedule(spec, { uid: newId(), now, zones, ...options });
     const own = { ...identity, uid: state.uid, state: JSON.stringify(state), template };
     const record = { ...own, baseAt: baseOf(state), wakeAt: now, waitsForRun: false, runs: "[]" };
     return { outcome: "created", after: state.spec, change: { record } };

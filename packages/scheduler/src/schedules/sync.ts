@@ -152,7 +152,8 @@ function planStep(
   }
   // `remove` clears the owner, so only a removal by `sync` is undone.
   const facts = isRemoved && previousOwner === undefined ? undefined : latest;
-  const { change, passedOver } = planEdit(runtime, schedule, facts);
+  // A list that was valid once must stay valid, also on an empty database.
+  const { change, passedOver } = planEdit(runtime, schedule, facts, { allowEnded: true });
   const edited = change?.record ?? (isRemoved || !previousOwner ? facts?.record : undefined);
   if (edited === undefined) return { schedule, outcome: "unchanged" };
   const record = { ...edited, owner, deletedAt: undefined, wakeAt: runtime.store.now() };
