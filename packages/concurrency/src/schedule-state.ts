@@ -1,5 +1,6 @@
 import { checkTiming, type ZoneSource } from "@mesh/cron";
-import { checkInstant, checkText, type Instant, problem } from "@mesh/input";
+import { checkInstant, checkText, type Diagnostic, type Instant, problem } from "@mesh/input";
+import { calendarWarnings } from "./calendar-edit.ts";
 import { ScheduleSpecError } from "./errors.ts";
 import {
   admitSpec,
@@ -37,6 +38,8 @@ export interface ScheduleEdit {
   readonly passedOver?: Interval;
   /** Why they are not started. Present only together with `passedOver`. */
   readonly reason?: "suspended" | "edited" | "restored";
+  /** Present if the edit makes a month lose its run or get a second one. */
+  readonly warnings?: readonly Diagnostic[];
 }
 
 /**
@@ -80,7 +83,8 @@ export function baseOf(state: ScheduleState): Instant {
  * resumed, the new spec applies only after `now`: what was due until then is not started, and
  * `passedOver` lists it. After any other change it stays due.
  * `everySeconds` and `monthlyPosition` count as the expression. Bounds and excluded dates do so
- * only if they change what is due.
+ * only if they change what is due. With `monthlyPosition`, `warnings` names each month that loses
+ * its run (`timing.run-lost`) or gets a second one (`timing.run-repeated`).
  * If the new spec has no `suspended`, a suspended schedule stays suspended; `false` resumes it. An
  * equal spec changes nothing.
  * Throws a `ScheduleSpecError` that lists every problem. The name cannot change, because the names
@@ -92,17 +96,28 @@ export function updateSchedule(
   options: { now: Instant; zones?: ZoneSource | undefined },
 ): ScheduleEdit {
   const now = checkInstant(options.now, "now");
+  const { zones } = options;
   const suspended = state.spec.suspended === true;
-  const next = admitSpec(spec, { zones: options.zones, suspended });
+  const next = admitSpec(spec, { zones, suspended });
   if (next.name !== state.spec.name) throw renamed(state.spec.name, next.name);
   if (sameSpec(state.spec, next)) return { schedule: state };
   const resumes = suspended && next.suspended !== true;
   const edited = { ...state, spec: next, generation: state.generation + 1 };
-  const backlog = { after: baseOf(state), through: now, zones: options.zones };
-  if (!resumes && sameTiming(state.spec, next) && sameOccurrences(state.spec, next, backlog)) {
-    return { schedule: edited };
-  }
-  return passOver(state, edited, now, options.zones);
+  const backlog = { after: baseOf(state), through: now, zones };
+  const keepsBacklog =
+    !resumes && sameTiming(state.spec, next) && sameOccurrences(state.spec, next, backlog);
+  const edit = keepsBacklog ? { schedule: edited } : passOver(state, edited, now, zones);
+  const warnings = calendarWarnings({
+    before: state.spec,
+    after: next,
+    createdAt: state.createdAt,
+    lastScheduleAt: state.lastScheduleAt,
+    oldBaseAt: baseOf(state),
+    newBaseAt: baseOf(edit.schedule),
+    now,
+    zones,
+  });
+  return warnings.length === 0 ? edit : { ...edit, warnings };
 }
 
 /** The schedule, suspended: nothing is due until it is resumed. Idempotent. */

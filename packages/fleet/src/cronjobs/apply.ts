@@ -43,7 +43,9 @@ export async function applyCronJob(
   const { before: known, after, passedOver } = edited;
   const { secrets } = manifest.jobTemplate;
   const missing = await missingSecrets(fleet, namespace, secrets, "/jobTemplate");
-  const warnings = [...found, ...missing, ...zoneWarnings(fleet, after)];
+  // The manifest's own warnings are in `found`; only the stored schedule shows these.
+  const ofEdit = edited.warnings.filter(({ code }) => code.startsWith("timing.run-"));
+  const warnings = [...found, ...ofEdit, ...missing, ...zoneWarnings(fleet, after)];
   const now = fleet.scheduler.now();
   const { zones } = fleet.scheduler;
   const next = { after: nextOf(after, now, zones) };

@@ -48,7 +48,7 @@ export interface CronJobInput extends ScheduleInput, Omit<CronJob, keyof Schedul
 /** The result of `apply`. */
 export interface Applied {
   readonly outcome: "created" | "updated" | "unchanged";
-  /** Warnings, such as a local time that a daylight saving change skips. */
+  /** Warnings, such as a local time that a clock change skips, or a monthly run that is lost. */
   readonly warnings: readonly Diagnostic[];
   /** Occurrences that were due and will not run because of the edit. */
   readonly passedOver?: Interval | undefined;
@@ -95,8 +95,8 @@ export async function applySchedule(
     identity,
     (facts) => {
       if (mustBeNew && facts !== undefined) return { answer: undefined };
-      const { change, ...edit } = planEdit(runtime, schedule, facts);
-      const answer = { ...edit, warnings: warningsOf(runtime, spec) };
+      const { change, warnings = [], ...edit } = planEdit(runtime, schedule, facts);
+      const answer = { ...edit, warnings: [...warnings, ...warningsOf(runtime, spec)] };
       return dryRun ? { answer } : { answer, change };
     },
     transaction,
@@ -135,6 +135,8 @@ export function prepareSchedule(
 
 export interface PlannedEdit extends Omit<Edited, "warnings"> {
   readonly change?: ScheduleChange | undefined;
+  /** About the edit itself, not about the new spec. */
+  readonly warnings?: readonly Diagnostic[] | undefined;
 }
 
 /** The change that creates the schedule, or makes the stored one equal to it. */
@@ -166,7 +168,8 @@ export function planEdit(
     return { outcome: "unchanged", before, after };
   }
   const change = editChange({ ...facts, record: { ...record, ...identity, template } }, edit, now);
-  return { outcome: "updated", before, after, passedOver: edit.passedOver, change };
+  const { passedOver, warnings } = edit;
+  return { outcome: "updated", before, after, passedOver, warnings, change };
 }
 
 export function warningsOf({ store, zones }: Runtime, spec: ScheduleInput): readonly Diagnostic[] {

@@ -104,7 +104,7 @@ function withPosition(error: unknown, index: number, name: unknown): unknown {
 }
 
 /** What happens to one schedule of the list. */
-interface Step extends Pick<PlannedEdit, "passedOver" | "change"> {
+interface Step extends Pick<PlannedEdit, "passedOver" | "warnings" | "change"> {
   readonly schedule: PreparedSchedule;
   readonly outcome: PlannedEdit["outcome"] | "restored";
 }
@@ -153,24 +153,24 @@ function planStep(
   // `remove` clears the owner, so only a removal by `sync` is undone.
   const facts = isRemoved && previousOwner === undefined ? undefined : latest;
   // A list that was valid once must stay valid, also on an empty database.
-  const { change, passedOver } = planEdit(runtime, schedule, facts, { allowEnded: true });
+  const { change, passedOver, warnings } = planEdit(runtime, schedule, facts, { allowEnded: true });
   const edited = change?.record ?? (isRemoved || !previousOwner ? facts?.record : undefined);
   if (edited === undefined) return { schedule, outcome: "unchanged" };
   const record = { ...edited, owner, deletedAt: undefined, wakeAt: runtime.store.now() };
   const outcome = facts === undefined ? "created" : isRemoved ? "restored" : "updated";
-  return { schedule, outcome, passedOver, change: { ...change, record } };
+  return { schedule, outcome, passedOver, warnings, change: { ...change, record } };
 }
 
 function warningsOfChanged(runtime: Runtime, steps: readonly Step[]): readonly Diagnostic[] {
   const handlers = runtime.definitions?.names() ?? [];
   // Searching for clock changes is slow, and many schedules differ only in name or key.
   const bySpec = new Map<string, readonly Diagnostic[]>();
-  return steps.flatMap(({ outcome, schedule: { spec, work } }, index) => {
+  return steps.flatMap(({ outcome, schedule: { spec, work }, warnings: ofEdit = [] }, index) => {
     if (outcome === "unchanged") return [];
     const text = JSON.stringify({ ...spec, name: undefined });
     const warnings = bySpec.get(text) ?? warningsOf(runtime, spec);
     bySpec.set(text, warnings);
-    return [...warnings, ...unknownHandler(work, handlers)].map((warning) => ({
+    return [...ofEdit, ...warnings, ...unknownHandler(work, handlers)].map((warning) => ({
       ...warning,
       pointer: `/${index}${warning.pointer ?? ""}`,
     }));
