@@ -20,6 +20,11 @@ export function timingContract(name: string, storeAt: StoreAt): void {
       scheduler,
       apply: (fields: Partial<CronJobInput>) =>
         scheduler.apply({ name: "s", ...fields, jobTemplate: { work: "a" } }),
+      sync: (...list: Partial<CronJobInput>[]) =>
+        scheduler.sync(
+          list.map((fields) => ({ name: "s", ...fields, jobTemplate: { work: "a" } })),
+          { owner: "app" },
+        ),
       /** Returns the occurrences that ran since the last call, in seconds from the start. */
       async runAt(seconds: number) {
         now = START + seconds * 1000;
@@ -134,6 +139,108 @@ export function timingContract(name: string, storeAt: StoreAt): void {
         [2 * DAY],
       ]);
       expect(await scheduler.why("s", { at: at(DAY) })).not.toContain("late");
+    });
+  });
+
+  describe(`suspending a spread schedule on ${name}`, () => {
+    const daily = { schedule: "0 0 * * *", spreadSeconds: DAY };
+    type Service = ReturnType<typeof setUp>;
+    const ways: Record<string, (service: Service, suspended: boolean) => Promise<unknown>> = {
+      resume: ({ scheduler }, suspended) => scheduler[suspended ? "suspend" : "resume"]("s"),
+      apply: ({ apply }, suspended) => apply({ ...daily, suspended }),
+      sync: ({ sync }, suspended) => sync({ ...daily, suspended }),
+      "an edit that adds a holiday": ({ apply }, suspended) =>
+        apply({ ...daily, suspended, excludedDates: suspended ? [] : ["2027-01-01"] }),
+      resumeAll: ({ scheduler }, suspended) => scheduler[suspended ? "suspendAll" : "resumeAll"](),
+    };
+
+    describe.each(Object.entries(ways))("with %s", (way, setSuspended) => {
+      // The times of the suspension count from the delayed start.
+      it.each([
+        ["before the delayed start keeps the run", -2, -1, true],
+        ["across the delayed start records the skipped run", -1, 1, way === "resumeAll"],
+        ["after the delayed start does not repeat the run", 1, 2, true],
+      ])("%s", async (_, from, to, hasRun) => {
+        const service = setUp();
+        const { scheduler, apply, runAt } = service;
+        let start = DAY;
+        // The offset is random, and may be too short to hold a suspension.
+        while (start < DAY + 3 || start > 2 * DAY - 3) {
+          await apply(daily).then(() => scheduler.remove("s"));
+          await apply(daily);
+          await runAt(0);
+          start = (Number((await scheduler.schedules())[0]?.nextAt) - START) / 1000;
+        }
+        const ran = await runAt(start + from);
+        await setSuspended(service, true);
+        ran.push(...(await runAt(start + to)));
+        await setSuspended(service, false);
+        ran.push(...(await runAt(start + 3)));
+        expect(ran).toEqual(hasRun ? [DAY] : []);
+        expect(await scheduler.runs()).toMatchObject([
+          { reason: hasRun ? "due" : "suspended", firstAt: at(DAY), count: 1 },
+        ]);
+      });
+    });
+  });
+
+  describe(`an ended schedule on ${name}`, () => {
+    const daily = { schedule: "0 9 * * *" };
+
+    it.each<[string, Partial<CronJobInput>]>([
+      ["its end has passed", { ...daily, endAt: at(-DAY) }],
+      ["it ends before its next occurrence", { ...daily, endAt: at(60) }],
+      ["its last days are excluded", { ...daily, endAt: at(DAY), excludedDates: ["2026-10-23"] }],
+      ["its last position has passed", { ...daily, monthlyPosition: 1, endAt: at(5 * DAY) }],
+      ["its last interval has passed", { everySeconds: DAY, startAt: at(-9), endAt: at(60) }],
+    ])("is stored by sync with a warning if %s", async (_, ended) => {
+      const { scheduler, sync, runAt } = setUp();
+      const list = [{ name: "nightly", schedule: "0 2 * * *" }, ended];
+      const warnings = [{ code: "timing.never", pointer: "/1/endAt" }];
+      expect(await sync(...list)).toMatchObject({ created: 2, warnings });
+      expect(await sync(...list)).toMatchObject({ unchanged: 2 });
+      await scheduler.remove("s");
+      expect(await sync(...list)).toMatchObject({ created: 1, warnings });
+      expect(await runAt(DAY)).toEqual([7200]);
+    });
+
+    it("is still refused by sync if it never had an occurrence", async () => {
+      const never = { ...daily, startAt: at(DAY), endAt: at(0) };
+      await expect(setUp().sync(never)).rejects.toThrow("can never run");
+    });
+  });
+
+  describe(`a calendar edit on ${name}`, () => {
+    const last = { schedule: "0 9 * * 1-5", monthlyPosition: -1 };
+    const holiday = { ...last, excludedDates: ["2026-10-30"] };
+    const earlier = { ...last, monthlyPosition: -2 };
+
+    // Each edit is made on the afternoon of Thursday, 29 October, or a day before.
+    describe.each(["apply", "sync"] as const)("through %s", (way) => {
+      it.each([
+        ["adds a holiday too late", last, holiday, 6.6, 0, ["timing.run-lost"]],
+        ["adds a holiday in time", last, holiday, 5.6, 1, []],
+        ["removes a holiday too late", holiday, last, 6.6, 2, ["timing.run-repeated"]],
+        ["removes a holiday in time", holiday, last, 5.6, 1, []],
+        ["moves the position into the past", last, earlier, 6.6, 0, ["timing.run-lost"]],
+        ["moves the position past its run", earlier, last, 6.6, 2, ["timing.run-repeated"]],
+      ])("%s", async (_, before, after, day, runs, codes) => {
+        const service = setUp();
+        await service[way](before);
+        const ran = await service.runAt(day * DAY);
+        const { warnings } = await service[way](after);
+        ran.push(...(await service.runAt(9 * DAY)));
+        expect([ran.length, warnings.map(({ code }) => code)]).toEqual([runs, codes]);
+      });
+    });
+
+    it("names a lost run that a backfill can start", async () => {
+      const { scheduler, apply, runAt } = setUp();
+      await apply(last);
+      await runAt(6.6 * DAY);
+      expect((await apply(holiday)).warnings[0]?.message).toContain("2026-10-29T09:00");
+      await scheduler.backfill("s", { from: at(0), to: at(6.6 * DAY) });
+      expect(await runAt(9 * DAY)).toEqual([6 * DAY + 9 * 3600]);
     });
   });
 }
