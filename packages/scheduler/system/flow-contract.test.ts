@@ -1,4 +1,5 @@
 import { postgresStore } from "../src/postgres.ts";
+import { combinationContract } from "../test/contracts/combinations.ts";
 import { flowContract, type StoreAt } from "../test/contracts/flow.ts";
 import { flowLaws } from "../test/contracts/flow-laws.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
@@ -9,4 +10,5 @@ const postgres: StoreAt = (now) => {
 };
 
 flowContract("PostgreSQL", postgres);
+combinationContract("PostgreSQL", postgres);
 flowLaws("PostgreSQL", postgres, 25);

@@ -8,19 +8,13 @@ import { type JobDetails, jobDetails } from "../queries/why.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobRecord } from "../stores/records.ts";
-import type { Store } from "../stores/store.ts";
 import type { InNamespace } from "../validation/call-options.ts";
 import { checkCallOptions, jobKey } from "../validation/call-options.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { Handler, JobHandlers, Snoozed } from "../worker/handler.ts";
 import type { Worker } from "../worker/worker.ts";
-import {
-  type EnqueuedJob,
-  insertRecords,
-  type JobView,
-  recordOfJob,
-  recordsOfJobs,
-} from "./enqueue.ts";
+import { type EnqueuedJob, type JobView, recordOfJob, recordsOfJobs } from "./enqueue.ts";
+import { type Enqueued, insertJobs, lockOf } from "./insert.ts";
 import { readJob } from "./record.ts";
 import { checkNoOwner, possibleOwner } from "./reserved-ids.ts";
 import { loadUnreserved, sendEvents } from "./transitions.ts";
@@ -96,7 +90,7 @@ export function jobCalls<W extends JobHandlers>(
   ready: (transaction?: unknown) => Promise<Runtime>,
   worker: () => Worker | undefined,
 ): JobCalls<W> & BatchCalls<W> {
-  let insertShared: ((record: JobRecord) => Promise<JobView>) | undefined;
+  let insertShared: ((record: JobRecord) => Promise<Enqueued>) | undefined;
   return {
     async enqueue(job, options) {
       checkCallOptions("enqueue", options);
@@ -107,16 +101,14 @@ export function jobCalls<W extends JobHandlers>(
       const record = newJob(runtime, job, namespaceOf(options));
       await runtime.definitions?.checkInput(job);
       if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
-      if (transaction !== undefined)
-        return (await insertAll(store, [record], transaction))[0] as JobView;
-      insertShared ??= batched((records) =>
-        insertRecords(records, {
-          insert: (jobs, how) => store.insertJobs(jobs, undefined, how),
-          load: (keys) => store.loadJobs(keys),
-          transact: (work) => requireFlow(store).transact(work),
-        }),
+      if (transaction !== undefined) {
+        return viewOf((await insertJobs(runtime, [record], { transaction }))[0] as Enqueued);
+      }
+      insertShared ??= batched(
+        (records, isMixed) => insertJobs(runtime, records, { batch: isMixed ? "mixed" : "shared" }),
+        lockOf,
       );
-      return insertShared(record);
+      return viewOf(await insertShared(record));
     },
     async enqueueMany(jobs, options) {
       checkCallOptions("enqueueMany", options);
@@ -131,7 +123,7 @@ export function jobCalls<W extends JobHandlers>(
         if (checking) await checking;
         if (possibleOwner(record.id)) await checkNoOwner(runtime.store, record, transaction);
       }
-      return insertAll(runtime.store, records, transaction);
+      return (await insertJobs(runtime, records, { transaction })).map(viewOf);
     },
     async job(id, options) {
       const key = jobKey("job", id, options);
@@ -165,14 +157,6 @@ function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecor
   return record;
 }
 
-function insertAll(
-  store: Store,
-  records: readonly JobRecord[],
-  transaction: unknown,
-): Promise<readonly JobView[]> {
-  return insertRecords(records, {
-    insert: (jobs, how) => store.insertJobs(jobs, transaction, { ...how, isOneCall: true }),
-    load: (keys) => store.loadJobs(keys, transaction),
-    transact: (work) => requireFlow(store).transact(work, transaction),
-  });
+function viewOf({ record: { id, namespace, work, status }, isNew }: Enqueued): JobView {
+  return { id, namespace, work, status: status as JobView["status"], isNew };
 }

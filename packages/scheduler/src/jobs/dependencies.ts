@@ -1,7 +1,6 @@
 import type { Dependency, DependencyDecision } from "@mesh/jobs";
 import { decideDependencies } from "@mesh/jobs";
 import { rangeError } from "../errors.ts";
-import type { Enqueued } from "../flow/keyed-enqueue.ts";
 import { requireJobData } from "../handlers/attempt.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { groupBy } from "../runtime/lists.ts";
@@ -22,27 +21,34 @@ import { sendEvents } from "./transitions.ts";
 
 const PAGE = 500;
 
-/** Throws unless each dependency exists or is earlier in the list, which also rules out cycles. */
-export async function checkDependencies(
+/**
+ * The requests with a dependency that neither exists nor is earlier in the list, each with the id
+ * of the first such one. Refusing them also rules out cycles.
+ */
+export async function findUnknownDependencies(
   tx: FlowTransaction,
   requests: readonly JobRecord[],
-): Promise<void> {
-  const wanted = requests.flatMap(dependencyKeys);
-  if (wanted.length === 0) return;
-  const distinct = new Map(wanted.map((key) => [keyText(key), key]));
-  const known = new Set((await tx.load([...distinct.values()])).map(keyText));
-  for (const [index, request] of requests.entries()) {
+): Promise<ReadonlyMap<JobRecord, string>> {
+  const unknown = new Map<JobRecord, string>();
+  const wanted = new Map(requests.flatMap(dependencyKeys).map((key) => [keyText(key), key]));
+  if (wanted.size === 0) return unknown;
+  const known = new Set((await tx.load([...wanted.values()])).map(keyText));
+  for (const request of requests) {
     const missing = dependencyKeys(request).find((key) => !known.has(keyText(key)));
-    if (missing !== undefined) {
-      const field = requests.length > 1 ? `jobs[${index}].after` : "after";
-      const fix = "enqueue it first, or leave it out if it is no longer retained";
-      throw rangeError(
-        "notFound",
-        `${field}: there is no Job ${missing.id} in ${missing.namespace}: ${fix}`,
-      );
-    }
+    if (missing !== undefined) unknown.set(request, missing.id);
     known.add(keyText(request));
   }
+  return unknown;
+}
+
+export function unknownDependency(
+  requests: readonly JobRecord[],
+  request: JobRecord,
+  id: string,
+): Error {
+  const field = requests.length > 1 ? `jobs[${requests.indexOf(request)}].after` : "after";
+  const fix = "enqueue it first, or leave it out if it is no longer retained";
+  return rangeError("notFound", `${field}: there is no Job ${id} in ${request.namespace}: ${fix}`);
 }
 
 /**
@@ -50,7 +56,7 @@ export async function checkDependencies(
  */
 export function edgesOf(
   requests: readonly JobRecord[],
-  results: readonly Enqueued[],
+  results: readonly { readonly record: JobRecord; readonly isNew: boolean }[],
 ): readonly Edge[] {
   const resolved = new Map(requests.map((request, i) => [keyText(request), results[i]?.record.id]));
   return results.flatMap(({ record, isNew }) => {

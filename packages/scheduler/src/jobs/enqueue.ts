@@ -3,15 +3,10 @@ import { debouncedDueAt } from "@mesh/concurrency";
 import { type Instant, quote } from "@mesh/input";
 import { createJob, type JobPolicy } from "@mesh/jobs";
 import { rangeError, typeError } from "../errors.ts";
-import { enqueueKeyed } from "../flow/keyed-enqueue.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { FlowStore } from "../stores/flow.ts";
-import type { JobKey, JobRecord } from "../stores/records.ts";
-import { keyText } from "../stores/records.ts";
-import type { InsertOptions } from "../stores/store.ts";
+import type { JobRecord } from "../stores/records.ts";
 import { checkJob, checkSize } from "../validation/input.ts";
 import { optionalInstantOf, type When } from "../validation/instants.ts";
-import { checkDependencies, edgesOf } from "./dependencies.ts";
 import { newRecord, type WorkSpec, type WorkState } from "./record.ts";
 import { checkIdIsFree } from "./reserved-ids.ts";
 
@@ -140,48 +135,4 @@ function prefixMessage(error: Error, prefix: string): void {
   const { message, stack } = error;
   error.message = prefix + message;
   if (stack !== undefined) error.stack = stack.replace(message, () => error.message);
-}
-
-/** Inserts records and returns a view of each, in order. Of equal ids, only the first is stored. */
-export async function insertRecords(
-  records: readonly JobRecord[],
-  store: {
-    insert(records: readonly JobRecord[], options: InsertOptions): Promise<readonly JobKey[]>;
-    load(keys: readonly JobKey[]): Promise<readonly JobRecord[]>;
-    transact: FlowStore["transact"];
-  },
-): Promise<readonly JobView[]> {
-  if (records.length === 0) return [];
-  if (records.some(({ flow, dueAt }) => flow?.uniqueKey !== undefined || dueAt === undefined)) {
-    const results = await store.transact(async (tx) => {
-      await checkDependencies(tx, records);
-      const enqueued = await enqueueKeyed(tx, records);
-      const edges = edgesOf(records, enqueued);
-      if (edges.length > 0) await tx.addEdges(edges);
-      return enqueued;
-    });
-    return results.map(({ record, isNew }) => viewOf(record, isNew));
-  }
-  // Only a Job with an id of the caller's has a uid.
-  if (!records.some(({ run }) => run?.includes('"uid"'))) {
-    await store.insert(records, { hasNewIds: true });
-    return records.map((record) => viewOf(record, true));
-  }
-  const first = new Map<string, JobRecord>();
-  for (const record of records) {
-    const key = keyText(record);
-    if (!first.has(key)) first.set(key, record);
-  }
-  const keys = await store.insert([...first.values()], {});
-  if (keys.length === records.length) return records.map((record) => viewOf(record, true));
-  const added = new Set(keys.map(keyText));
-  const existing = [...first.values()].filter((record) => !added.has(keyText(record)));
-  for (const record of existing.length === 0 ? [] : await store.load(existing)) {
-    first.set(keyText(record), record);
-  }
-  return records.map(keyText).map((key) => viewOf(first.get(key) as JobRecord, added.delete(key)));
-}
-
-function viewOf({ id, namespace, work, status }: JobRecord, isNew: boolean): JobView {
-  return { id, namespace, work, status: status as JobView["status"], isNew };
 }

@@ -1,35 +1,68 @@
 import { isStoreError } from "../stores/errors.ts";
 import { waitAtMost } from "./clock.ts";
+import { groupBy } from "./lists.ts";
 import { inNeutralContext } from "./neutral-context.ts";
 
 const MAX_BATCH = 1000;
 /** A batch that takes longer, for example on a lock, no longer delays the next. */
 const SLOW_MS = 100;
 
-/** Lets concurrent calls share a statement. `send` returns one result per item, in order. */
+/**
+ * Lets concurrent calls share a statement. `send` returns one result per item, in order.
+ *
+ * `lockOf` names the lock that an item can wait for. Such an item delays no other: a batch with
+ * different locks `isMixed`, must give up on a lock early, and is then split. An item whose lock is
+ * in a batch under way joins a later one.
+ */
 export function batched<Item, Result>(
-  send: (items: readonly Item[]) => Promise<readonly Result[]>,
+  send: (items: readonly Item[], isMixed: boolean) => Promise<readonly Result[]>,
+  lockOf?: (item: Item) => string | undefined,
 ): (item: Item) => Promise<Result> {
   interface Call {
     readonly item: Item;
+    readonly lock: string | undefined;
     readonly resolve: (result: Result) => void;
     readonly reject: (error: unknown) => void;
   }
-  const sendAll = async (calls: readonly Call[]): Promise<void> => {
+  /** The locks of the batches under way, each with the calls that wait for its end. */
+  const busy = new Map<string | undefined, Call[]>();
+
+  const sendOrSplit = async (calls: readonly Call[], onEnd = release): Promise<void> => {
+    const isMixed = calls.some(({ lock }) => lock !== calls[0]?.lock);
     try {
-      const results = await send(calls.map(({ item }) => item));
+      const items = calls.map(({ item }) => item);
+      const results = await send(items, isMixed);
       for (const [i, { resolve }] of calls.entries()) resolve(results[i] as Result);
     } catch (error) {
       // One item that the database refuses must not fail the others.
-      const isRetried = calls.length > 1 && !isStoreError(error);
-      for (const call of calls) {
-        if (isRetried) void sendAll([call]);
-        else call.reject(error);
-      }
+      if (calls.length === 1 || isStoreError(error)) for (const call of calls) call.reject(error);
+      else if (isMixed) return void halves(calls).map((half) => sendOrSplit(half));
+      else await Promise.all(calls.map((call) => sendOrSplit([call], () => undefined)));
+    }
+    onEnd(calls);
+  };
+  const release = (calls: readonly Call[]): void => {
+    for (const { lock } of calls) {
+      const waiting = busy.get(lock);
+      if (busy.delete(lock)) waiting?.forEach(add);
     }
   };
-  const add = inBatches(sendAll);
-  return (item) => new Promise((resolve, reject) => add({ item, resolve, reject }));
+  const add = inBatches(async (calls: readonly Call[]) => {
+    const free = calls.filter((call) => busy.get(call.lock)?.push(call) === undefined);
+    for (const { lock } of free) if (lock !== undefined) busy.set(lock, []);
+    if (free.length > 0) await sendOrSplit(free);
+  });
+  return (item) =>
+    new Promise((resolve, reject) => add({ item, lock: lockOf?.(item), resolve, reject }));
+}
+
+/** The calls of one lock stay together. */
+function halves<Call extends { readonly lock: string | undefined }>(
+  calls: readonly Call[],
+): readonly (readonly Call[])[] {
+  const groups = [...groupBy(calls, ({ lock }) => lock ?? "").values()];
+  const middle = groups.length >> 1;
+  return [groups.slice(0, middle).flat(), groups.slice(middle).flat()];
 }
 
 /**

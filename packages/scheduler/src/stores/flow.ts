@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { Edge } from "./job-data.ts";
-import type { JobKey, JobRecord } from "./records.ts";
+import type { JobKey, JobRecord, JobWrite } from "./records.ts";
 
 // The part of a store that flow control needs. It only reads and writes: `flow/` decides.
 
@@ -101,6 +101,13 @@ export interface FlowTransaction {
     job: JobKey,
   ): Promise<{ readonly inGroup?: string | undefined; readonly sameKey?: string | undefined }>;
 
+  /**
+   * Waits for other transactions that have locked one of these names, and holds them until commit.
+   * Absent where only one transaction runs at a time.
+   */
+  lockKeys?(names: readonly string[]): Promise<void>;
+  /** Like `Store.saveJobs`, for finished Jobs of no schedule. */
+  save?(writes: readonly JobWrite[]): Promise<readonly JobKey[]>;
   /** Returns the Jobs that were stored: those whose id and unique key were both free. */
   insert(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
   addEdges(edges: readonly Edge[]): Promise<void>;
@@ -129,8 +136,15 @@ export interface GroupClaim {
 }
 
 export interface FlowStore {
-  /** Runs `work` in the caller's transaction if there is one, or else in a new one. */
-  transact<T>(work: (tx: FlowTransaction) => Promise<T>, transaction?: unknown): Promise<T>;
+  /**
+   * Runs `work` in the caller's transaction if there is one, or else in a new one. `insert` marks an
+   * enqueue, which waits for locks as `Store.insertJobs` does with that option.
+   */
+  transact<T>(
+    work: (tx: FlowTransaction) => Promise<T>,
+    transaction?: unknown,
+    insert?: { readonly isOneCall: boolean },
+  ): Promise<T>;
   handlers(transaction?: unknown): Promise<readonly HandlerRecord[]>;
   /**
    * Converts the counted starts to a changed rate limit atomically. Notifies "changes",

@@ -1,5 +1,6 @@
 import { sqliteStore } from "../../src/sqlite.ts";
 import { memoryStore } from "../../src/testing.ts";
+import { combinationContract } from "../contracts/combinations.ts";
 import { flowContract, type StoreAt } from "../contracts/flow.ts";
 import { flowLaws } from "../contracts/flow-laws.ts";
 
@@ -8,5 +9,7 @@ const sqlite: StoreAt = (now) => sqliteStore(":memory:", { now });
 flowContract("the test scheduler");
 flowContract("memory", memoryStore);
 flowContract("SQLite", sqlite);
+combinationContract("memory", memoryStore);
+combinationContract("SQLite", sqlite);
 flowLaws("memory", memoryStore, 60);
 flowLaws("SQLite", sqlite, 60);

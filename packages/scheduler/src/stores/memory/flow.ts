@@ -39,6 +39,7 @@ export function memoryFlow(
   { jobs, edges }: Tables,
   now: () => Instant,
   notify: (news: News) => void,
+  save: Store["saveJobs"],
 ): MemoryFlow {
   const tables: FlowTables = { jobs, handlers: new Map(), pauses: new Map(), starts: new Set() };
   const { handlers, pauses, starts } = tables;
@@ -47,6 +48,7 @@ export function memoryFlow(
     async addEdges(added) {
       for (const edge of added) edges.set(edgeKey(edge), { ...edge });
     },
+    save,
     ...claimOperations(tables, now),
     ...enqueueOperations(tables, now, notify),
   };

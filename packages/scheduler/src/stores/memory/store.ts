@@ -75,7 +75,6 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (ne
       ({ status }) =>
         only === undefined || isTerminalJob(status as JobStatus) === (only === "expiries"),
     );
-  const { flow, insertJobs, claim } = memoryFlow({ jobs, ...tables }, now, notify);
   const saveJobs: Store["saveJobs"] = async (writes) => {
     const written = writes.filter((write) => writeJob({ jobs, ...tables }, write));
     const ended = new Set(
@@ -91,6 +90,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (ne
     for (const news of notificationsOf(written)) notify(news);
     return written.map(({ before }) => keyOf(before));
   };
+  const { flow, insertJobs, claim } = memoryFlow({ jobs, ...tables }, now, notify, saveJobs);
   const waitingWorks: Store["waitingWorks"] = async () => {
     const waiting = [...jobs.values()].filter(({ worker }) => worker === undefined);
     return [...new Set(waiting.map(({ work }) => work))].flatMap((work) => {

@@ -19,7 +19,7 @@ import {
   timeoutsOf,
 } from "./pool.ts";
 import { type Session, sessionOn } from "./session.ts";
-import { type Limiter, limiter } from "./waiting.ts";
+import { type Limiter, limiter, sleep } from "./waiting.ts";
 
 /** Calls through the pool. Each is retried only after an error that proves it had no effect. */
 export interface Calls {
@@ -31,6 +31,12 @@ interface CallOptions {
   readonly timeouts?: Timeouts;
   /** False to reject at the first lock timeout. */
   readonly retriesLocks?: boolean;
+  /**
+   * For an enqueue, whose lock can be held for as long as a caller's transaction. With `waitAside`,
+   * it waits on a connection only while few others do, and polls otherwise. With `split`, it soon
+   * rejects with the driver's error, because a `StoreError` would fail every item of its batch.
+   */
+  readonly onLock?: "waitAside" | "split";
   /** True for a heartbeat, which must not queue behind other calls. */
   readonly isUrgent?: boolean;
 }
@@ -48,9 +54,9 @@ interface Usage {
   readOnlyUntil: number;
 }
 
-/** Marks a batch that gives up on a lock early, so that its items can be sent one by one. */
-export const IMPATIENT = ", (select set_config('lock_timeout', '500', true)) soon";
-
+/** The wait for a lock that keeps no other call waiting for long. */
+const SHORT_LOCK_MS = 50;
+const LOCK_POLL_MS = 1_000;
 const RACE_ATTEMPTS = 10;
 const READ_ONLY_MS = 10_000;
 
@@ -69,6 +75,8 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
     readOnlyUntil: 0,
   }));
   const defaults = timeoutsOf(pool);
+  const short = { ...defaults, lockMs: Math.min(defaults.lockMs, SHORT_LOCK_MS) };
+  const lockWaits = sharedOn(pool, "lockWaits.1", () => ({ free: Math.floor(sizeOf(pool) / 4) }));
   const attempt = async <T>(work: (session: Session) => Promise<T>, timeouts: Timeouts) => {
     const client = await connect(pool);
     const session = sessionOn(client, timeouts, usage.canPrepare);
@@ -84,33 +92,37 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
     }
   };
   const withSession: Calls["withSession"] = async (work, options = {}) => {
-    const { timeouts = defaults, retriesLocks = true } = options;
+    const { onLock, retriesLocks = true } = options;
+    const { timeouts = onLock === undefined ? defaults : short } = options;
     const limit = options.isUrgent ? usage.urgentLimit : usage.limit;
     const mayRetry = retryPolicy(pool, usage, retriesLocks);
     const earlierFailure = usage.lastFailure;
     const queueError = (): unknown =>
       usage.lastFailure === earlierFailure ? poolExhausted(defaults.responseMs) : usage.lastFailure;
+    let isWaitingAside = false;
     for (;;) {
+      const waitsLong = isWaitingAside && lockWaits.free > 0;
+      if (isWaitingAside && !waitsLong) await sleep(LOCK_POLL_MS * Math.random());
+      lockWaits.free -= Number(waitsLong);
       try {
-        return await limit(() => attempt(work, timeouts), defaults.responseMs, queueError);
+        const send = () => attempt(work, waitsLong ? defaults : timeouts);
+        return await limit(send, defaults.responseMs, queueError);
       } catch (thrown) {
         const error = translate(thrown);
+        const isLocked = sqlStateOf(error) === LOCK_TIMEOUT;
+        if (isLocked && onLock === "split") throw (error as Error).cause;
         if (isStoreError(error)) usage.lastFailure = error;
         if (sqlStateOf(error) === READ_ONLY) onReadOnly();
         if (!mayRetry(error)) throw error;
+        isWaitingAside = isLocked && onLock === "waitAside";
+      } finally {
+        lockWaits.free += Number(waitsLong);
       }
     }
   };
   return {
     withSession,
-    run(text, values) {
-      const work = (session: Session) => session.run(text, values);
-      if (!text.includes(IMPATIENT)) return withSession(work);
-      return withSession(work, { retriesLocks: false }).catch((error: Error) => {
-        // A StoreError would fail every item of the batch.
-        throw sqlStateOf(error) === LOCK_TIMEOUT ? error.cause : error;
-      });
-    },
+    run: (text, values) => withSession((session) => session.run(text, values)),
   };
 }
 

@@ -2,7 +2,7 @@ import { performance } from "node:perf_hooks";
 import type { StoreWarning } from "../notifications.ts";
 import { fewRows } from "../sql/builder.ts";
 import type { Database, Run, Statement } from "../sql/database.ts";
-import { type Calls, IMPATIENT, lockRetryMs, pooledCalls } from "./calls.ts";
+import { type Calls, lockRetryMs, pooledCalls } from "./calls.ts";
 import { databaseClock } from "./clock.ts";
 import { LOCK_TIMEOUT, lockError, noResponse, sqlStateOf } from "./errors.ts";
 import { type Listener, listenerOf } from "./listener.ts";
@@ -44,7 +44,6 @@ export function postgresDatabase(
     },
     skipLocked: " for update skip locked",
     locked: " for update",
-    impatient: IMPATIENT,
     async open() {
       const before = cancellations;
       const isCancelled = () => cancellations > before && warningListeners.size === 0;
@@ -68,6 +67,13 @@ export function postgresDatabase(
     run,
     urgent: heartbeats(pool, schema, listenerOf(listen), calls),
     transact: transactions(calls, warn),
+    forEnqueue(isOneCall) {
+      const options = { onLock: isOneCall ? "waitAside" : "split" } as const;
+      return {
+        run: (text, values) => calls.withSession((session) => session.run(text, values), options),
+        transact: (work) => calls.withSession((session) => session.transact(work), options),
+      };
+    },
     async sendAll(run, statements, what) {
       const [text, values] = together([...statements, ...what.map((one) => news.statement(one))]);
       await run(text, values);

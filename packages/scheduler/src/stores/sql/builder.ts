@@ -100,8 +100,6 @@ export interface Dialect {
   /** What locks the rows of a query: passing over those of others, or waiting for them. */
   readonly skipLocked: string;
   readonly locked: string;
-  /** Joined to the rows of a statement, it makes that give up soon where it meets a lock. */
-  readonly impatient: string;
 }
 
 /**

@@ -26,6 +26,11 @@ export interface Database extends Dialect {
     work: (run: Run) => Promise<T>,
     options?: { readonly isMigration: boolean },
   ): Promise<T>;
+  /**
+   * `run` and `transact` for an enqueue, which can meet an id or key of a caller's open transaction.
+   * Its wait keeps no connection from others. Unless it is one call, it fails instead of waiting.
+   */
+  forEnqueue?(isOneCall: boolean): Pick<Database, "run" | "transact">;
   /** Sends independent statements and then notifications, in a transaction. */
   sendAll(run: Run, statements: readonly Statement[], news: readonly News[]): Promise<void>;
   /** Sends in a transaction of the caller's. */

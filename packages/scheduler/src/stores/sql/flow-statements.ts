@@ -16,6 +16,7 @@ export const UNIQUE_KEY: Columns = [
   ["work", "work", "text"],
   ["uniqueKey", "unique_key", "text"],
 ];
+export const KEY_LOCK: Columns = [["name", "name", "text"]];
 export const HANDLER: Columns = [
   ["work", "work", "text"],
   ["limits", "limits", "text"],
@@ -166,6 +167,18 @@ export function flowStatements(dialect: Dialect) {
     predecessors: `select (${sameKeyAhead}) as same_key,
         nullif((${firstOfGroup("id", "c.work", "c.group_key")}), c.id) as in_group
       from ${jobs} c where c.namespace = $1 and c.id = $2`,
+
+    /**
+     * Only for PostgreSQL. An uncommitted row makes other inserts of its key wait, even once it is
+     * deleted. Advisory locks would overflow the server's lock table in a large import.
+     */
+    lockKeys: [
+      `insert into ${table("key_locks")} (hash)
+        select distinct hashtextextended(i."name", 0) from ${rows(KEY_LOCK)} i order by 1
+        on conflict do nothing`,
+      `delete from ${table("key_locks")}
+        where hash = any(array(select hashtextextended(i."name", 0) from ${rows(KEY_LOCK)} i))`,
+    ],
 
     findByKey,
 

@@ -16,11 +16,11 @@ import type {
 import type { JobKey, JobRecord } from "../records.ts";
 import { type Row, type Rows, recordOf } from "./builder.ts";
 import type { Database, Run } from "./database.ts";
-import { flowStatements, GROUP, HANDLER, UNIQUE_KEY } from "./flow-statements.ts";
+import { flowStatements, GROUP, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements.ts";
 import { EDGE } from "./job-data-statements.ts";
 import { JOB_KEY, jobOf, takenJob } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
-import { insertRows, type JobDriver, loadJobs } from "./jobs.ts";
+import { insertRows, type JobDriver, loadJobs, writeJobs } from "./jobs.ts";
 import { handlerSaver } from "./save-handlers.ts";
 
 type FlowStatements = ReturnType<typeof flowStatements>;
@@ -31,7 +31,7 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
   const sql = flowStatements(database);
   const ofJobs = jobStatements(database);
   return {
-    async transact(work, transaction) {
+    async transact(work, transaction, insert) {
       const works = new Set<string>();
       const write = async (
         send: Run,
@@ -52,7 +52,15 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
           addEdges: async (items) =>
             void (await send(ofJobs.data.addEdges, [{ columns: EDGE, items }])),
           load: (keys) => loadJobs(send, ofJobs, keys),
+          save(writes) {
+            for (const { next } of writes) if (next !== undefined) works.add(next.work);
+            return writeJobs(send, ofJobs, writes);
+          },
           ...(database.isPostgres && {
+            async lockKeys(names) {
+              const rows = { columns: KEY_LOCK, items: names.map((name) => ({ name })) };
+              for (const text of sql.lockKeys) await send(text, [rows]);
+            },
             async releaseKeys(jobs) {
               const items = jobs.map(({ namespace, id }) => ({ namespace, id }));
               const keys = await send(sql.releaseKeys, [{ columns: JOB_KEY, items }, now()]);
@@ -65,7 +73,8 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
           },
         });
       const isOwn = transaction === undefined;
-      const result = await (isOwn ? database.transact(on) : on(database.within(transaction)));
+      const own = (insert && database.forEnqueue?.(insert.isOneCall)) ?? database;
+      const result = await (isOwn ? own.transact(on) : on(database.within(transaction)));
       if (works.size === 0) return result;
       if (isOwn) await database.notify("jobs", undefined, [...works]);
       else await driver.notifyAfter(transaction, [...works]);

@@ -19,23 +19,23 @@ const NEXT_SKIPPED = "(select min(s.work) from skipped s where s.work > w.work)"
  * lost a claim, two workers can have the same version, so the write also compares the worker.
  */
 export function jobStatements(dialect: Dialect) {
-  const { table, rows, isPostgres, impatient, skipLocked } = dialect;
+  const { table, rows, isPostgres, skipLocked } = dialect;
   const jobs = table("jobs");
   // SQLite does not accept an alias in `returning`.
   const job = nameWithin(jobs);
   const handlers = isPostgres ? "json_array_elements_text($1::json)" : "json_each($1)";
   const nextHandler = (condition: string): string => `(select min(j.work) from ${jobs} j
     where j.work > w.work ${condition} and j.due_at is not null and j.worker is null)`;
-  // PostgreSQL numbers the Jobs in the caller's order, and inserts them in the order of their keys,
+  // PostgreSQL numbers the Jobs in the caller's order, and inserts them in the order of their ids,
   // so that overlapping batches cannot deadlock.
   const [seq, batch, lockOrder] = isPostgres
     ? [
         ", seq",
         `(select *, nextval('${jobs}_seq_seq') as seq from ${rows(JOB_INSERT)} r)`,
-        `order by coalesce(i."uniqueKey", i."id") collate "C", seq`,
+        `order by i."id" collate "C", i."namespace", seq`,
       ]
     : ["", rows(JOB_INSERT), ""];
-  const insert = (lockTimeout: string): string => `insert into ${jobs} (
+  const insert = `insert into ${jobs} (
       namespace, id, version, work, status, spec, run, history, schedule_uid,
       created_at, due_at, wake_at, worker, claimed_at, ended_at, lease_expires_at, remote_state,
       lane, group_key, priority, unique_key, debounce_key${seq})
@@ -45,7 +45,7 @@ export function jobStatements(dialect: Dialect) {
       i."endedAt", i."leaseExpiresAt", i."remoteState",
       coalesce(i."lane", 'fifo'), coalesce(i."groupKey", ''), coalesce(i."priority", 0),
       i."uniqueKey", i."debounceKey"${seq}
-    from ${batch} i${lockTimeout}
+    from ${batch} i
     where i."leaseExpiresAt" is null or not ${hasControls(table)}
     ${lockOrder}
     on conflict do nothing
@@ -72,10 +72,7 @@ export function jobStatements(dialect: Dialect) {
   return {
     data: jobDataStatements(dialect),
 
-    insert: insert(""),
-
-    /** For Jobs of several callers: gives up early if an open transaction has one of the ids. */
-    insertShared: insert(impatient),
+    insert,
 
     load: `select ${JOB_COLUMNS}
       from ${rows(JOB_KEY)} i

@@ -104,10 +104,10 @@ export function jobMethods(database: Database, driver: JobDriver) {
         ])) as unknown as readonly Scope[],
     },
     async insertJobs(jobs, transaction, options) {
-      const isShared = jobs.length > 1 && !options?.isOneCall;
+      const isOneCall = jobs.length === 1 || options?.isOneCall === true;
       const added = await (transaction === undefined
         ? (options?.hasNewIds && driver.insertNew?.(jobs)?.then(() => jobs)) ||
-          run(isShared ? sql.insertShared : sql.insert, [insertRows(jobs)])
+          (database.forEnqueue?.(isOneCall) ?? database).run(sql.insert, [insertRows(jobs)])
         : driver.insertWithin(transaction, jobs));
       database.grew(added.length);
       if (transaction === undefined && added.length > 0 && jobs.some(isFree)) {

@@ -18,7 +18,7 @@ export const turns = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "turns_ready",
   locks: ["jobs", "handlers", "work_pauses", "workers"],
-  tables: ["turns"],
+  tables: ["turns", "key_locks"],
   functions: CLAIM_FUNCTIONS,
   statements: [
     // Rows are ordered by transaction, because a snapshot tells which ids can still commit one.
@@ -48,6 +48,8 @@ export const turns = (schema: string): PostgresMigration => ({
       where ${WAITING} and lane = 'delayed' and group_key <> ''`,
     `create index jobs_leases_in_group on ${schema}.jobs (work, group_key, (seq + 0))
       where lease_expires_at is not null and group_key <> ''`,
+    // Always empty outside a transaction: see the statement `lockKeys`.
+    `create table ${schema}.key_locks (hash bigint primary key)`,
     addTurns(schema, `${schema}.jobs`),
     ...triggers(schema),
     ...skipCountOfReservations(schema),
@@ -174,7 +176,8 @@ const grantToWriters = (schema: string): string => `declare
         from pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)))
         where oid = '${schema}.jobs'::regclass and privilege_type in ('INSERT', 'UPDATE', 'DELETE')
       loop
-        execute 'grant select, insert, update, delete on ${schema}.turns to ' || writer;
+        execute 'grant select, insert, update, delete
+          on ${schema}.turns, ${schema}.key_locks to ' || writer;
         execute 'grant execute on function
           ${CLAIM_FUNCTIONS.map((name) => `${schema}.${name}`).join(", ")} to ' || writer;
       end loop;

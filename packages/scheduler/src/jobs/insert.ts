@@ -1,0 +1,265 @@
+import type { Debounce } from "@mesh/concurrency";
+import { debouncedDueAt } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { requireFlow } from "../flow/definitions.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { StoreError } from "../stores/errors.ts";
+import type { FlowTransaction } from "../stores/flow.ts";
+import type { JobRecord } from "../stores/records.ts";
+import { keyText } from "../stores/records.ts";
+import { edgesOf, findUnknownDependencies, unknownDependency } from "./dependencies.ts";
+import { factsOf, flowOf, readJob } from "./record.ts";
+import { expiryOf, removal } from "./writes.ts";
+
+// Stores new Jobs. A request whose id or key is taken gets the Job that has it.
+
+/** A round repeats only if the Job with an id or key started, ended or expired meanwhile. */
+const MAX_ROUNDS = 20;
+
+/** What became of a request: its own Job, or the one that had its id or key. */
+export interface Enqueued {
+  readonly record: JobRecord;
+  readonly isNew: boolean;
+}
+
+interface InsertContext {
+  readonly transaction?: unknown;
+  /** `shared` if the requests are those of several calls, and `mixed` if their locks differ too. */
+  readonly batch?: "shared" | "mixed";
+}
+
+/** Requests, each with the existing Job that stands for it. */
+type Matches = readonly (readonly [request: JobRecord, existing: JobRecord])[];
+type Finder = (requests: readonly JobRecord[], own: ReadonlySet<string>) => Promise<Matches>;
+type Writer = Pick<FlowTransaction, "insert" | "load" | "save">;
+
+/** Returns a result for each request, in order. Of equal ids or keys, only the first is stored. */
+export async function insertJobs(
+  runtime: Runtime,
+  requests: readonly JobRecord[],
+  { transaction, batch }: InsertContext,
+): Promise<readonly Enqueued[]> {
+  const { store } = runtime;
+  const options = { isOneCall: batch !== "mixed" };
+  if (requests.length === 0) return [];
+  if (requests.some(({ flow, dueAt }) => flow?.uniqueKey !== undefined || dueAt === undefined)) {
+    const locks = batch === undefined ? locksOf(requests) : [];
+    const insert = async (tx: FlowTransaction): Promise<readonly Enqueued[]> => {
+      if (locks.length > 0) await tx.lockKeys?.(locks);
+      return insertWithKeys(runtime, tx, requests);
+    };
+    return requireFlow(store).transact(insert, transaction, options);
+  }
+  if (!requests.some(hasOwnId)) {
+    await store.insertJobs(requests, transaction, { ...options, hasNewIds: true });
+    return requests.map((record) => ({ record, isNew: true }));
+  }
+  const { flow } = store;
+  const oneCall = { isOneCall: true };
+  let rounds = 0;
+  const writer: Writer = {
+    // Once some of its Jobs are stored, a batch can no longer be split.
+    insert: (jobs) => store.insertJobs(jobs, transaction, rounds++ === 0 ? options : oneCall),
+    load: (keys) => store.loadJobs(keys, transaction),
+    save: async (writes) =>
+      (await flow?.transact(async (tx) => tx.save?.(writes), transaction, oneCall)) ?? [],
+  };
+  // A list is stored by one statement, so its expired ids must be free before that.
+  if (batch === undefined && requests.length > 1) await byId(runtime, writer, requests);
+  return insertInRounds(writer, requests, [(left) => byId(runtime, writer, left)]);
+}
+
+/** The key or id for which the insert of this Job can wait, if another transaction has it. */
+export function lockOf(job: JobRecord): string | undefined {
+  if (job.flow?.uniqueKey !== undefined) return fullKey(job);
+  return hasOwnId(job) ? keyText(job) : undefined;
+}
+
+/**
+ * A list takes its rows in several statements, so it first locks its keys in one order. A single
+ * key cannot cause a deadlock, and a mixed batch gives up on a lock before one is detected.
+ */
+function locksOf(requests: readonly JobRecord[]): readonly string[] {
+  if (new Set(requests.flatMap((job) => lockOf(job) ?? [])).size < 2) return [];
+  return [...new Set(requests.filter(({ flow }) => flow?.uniqueKey).map(fullKey))];
+}
+
+/** Only a Job with an id of the caller's has a uid. */
+const hasOwnId = ({ run }: JobRecord): boolean => run?.includes('"uid"') ?? false;
+
+async function insertWithKeys(
+  runtime: Runtime,
+  tx: FlowTransaction,
+  requests: readonly JobRecord[],
+): Promise<readonly Enqueued[]> {
+  const finders: readonly Finder[] = [
+    (left) => byId(runtime, tx, left),
+    (left) => byUniqueKey(tx, left),
+    (left, own) => byDebounceKey(tx, left, own),
+  ];
+  // The dependencies of a repeated request may have expired since its Job was created.
+  const repeated = new Map<JobRecord, Enqueued>();
+  const unknown = await findUnknownDependencies(tx, requests);
+  await findExisting([...unknown.keys()], finders, new Set(), repeated);
+  for (const [request, id] of unknown) {
+    if (!repeated.has(request)) throw unknownDependency(requests, request, id);
+  }
+  const results = await insertInRounds(tx, requests, finders, repeated);
+  const edges = edgesOf(requests, results);
+  if (edges.length > 0) await tx.addEdges(edges);
+  return results;
+}
+
+async function insertInRounds(
+  writer: Writer,
+  requests: readonly JobRecord[],
+  finders: readonly Finder[],
+  results = new Map<JobRecord, Enqueued>(),
+): Promise<readonly Enqueued[]> {
+  const unresolved = (): readonly JobRecord[] => requests.filter((job) => !results.has(job));
+  /** The keys of the Jobs that this call has created. */
+  const own = new Set<string>();
+  for (let round = 0; results.size < requests.length; round += 1) {
+    if (round === MAX_ROUNDS) {
+      throw new StoreError(
+        "failed",
+        "the Job that holds an id, unique key or debounce key keeps changing",
+        "repeat the call, and check that no worker of an older release is running",
+      );
+    }
+    const offered = withoutRepeats(unresolved());
+    const added = new Set((await writer.insert(offered)).map(keyText));
+    for (const key of added) own.add(key);
+    for (const record of offered) {
+      if (added.has(keyText(record))) results.set(record, { record, isNew: true });
+    }
+    await findExisting(unresolved(), finders, own, results);
+  }
+  return requests.map((job) => results.get(job) as Enqueued);
+}
+
+/** The first request of each id and key. A store need not insert Jobs in the order of a list. */
+function withoutRepeats(requests: readonly JobRecord[]): readonly JobRecord[] {
+  const seen = new Set<string>();
+  return requests.filter((job) => {
+    const names = job.flow?.uniqueKey === undefined ? [keyText(job)] : [keyText(job), fullKey(job)];
+    if (names.some((name) => seen.has(name))) return false;
+    for (const name of names) seen.add(name);
+    return true;
+  });
+}
+
+async function findExisting(
+  requests: readonly JobRecord[],
+  finders: readonly Finder[],
+  own: ReadonlySet<string>,
+  results: Map<JobRecord, Enqueued>,
+): Promise<void> {
+  for (const find of finders) {
+    const left = requests.filter((job) => !results.has(job));
+    for (const [request, record] of await find(left, own)) {
+      results.set(request, { record, isNew: false });
+    }
+  }
+}
+
+/** An expired Job that retention has not reached yet is deleted here, which frees its id. */
+async function byId(
+  runtime: Runtime,
+  writer: Writer,
+  requests: readonly JobRecord[],
+): Promise<Matches> {
+  const named = requests.filter(hasOwnId);
+  if (named.length === 0) return [];
+  const found = await writer.load([...new Map(named.map((job) => [keyText(job), job])).values()]);
+  const expired = found.filter((job) => hasExpired(runtime, job));
+  if (expired.length === 0) return match(named, found, keyText);
+  await writer.save?.(expired.map(removal));
+  return match(named, await writer.load(found), keyText);
+}
+
+/** Under the retention that was stored with the Job, and also under that of this process. */
+function hasExpired({ store, retention }: Runtime, job: JobRecord): boolean {
+  const { status, dueAt, wakeAt = Infinity } = job;
+  const now = store.now();
+  if (!isTerminalJob(status as JobStatus) || dueAt !== undefined || wakeAt > now) return false;
+  try {
+    return expiryOf(readJob(job), retention) <= now;
+  } catch {
+    // A newer release wrote it.
+    return false;
+  }
+}
+
+async function byUniqueKey(tx: FlowTransaction, requests: readonly JobRecord[]): Promise<Matches> {
+  const unique = requests.filter((job) => factsOf(job).unique !== undefined);
+  return unique.length === 0 ? [] : match(unique, await tx.findByKey(keysOf(unique)), fullKey);
+}
+
+async function byDebounceKey(
+  tx: FlowTransaction,
+  requests: readonly JobRecord[],
+  own: ReadonlySet<string>,
+): Promise<Matches> {
+  const debounced = requests.filter((job) => factsOf(job).debounce !== undefined);
+  if (debounced.length === 0) return [];
+  const matches = match(debounced, await tx.findByKey(keysOf(debounced), { locks: true }), fullKey);
+  const newest = new Map(matches.map(([request, waiting]) => [waiting, request]));
+  // Claims skip a locked Job, and overlapping merges can keep it locked forever. So an overdue Job
+  // gives up its key, as it would when claimed, and the next round creates its successor.
+  const overdue = [...newest].flatMap(([waiting, request]) =>
+    !own.has(keyText(waiting)) && isOverdue(waiting, request) ? waiting : [],
+  );
+  const released = new Set(
+    overdue.length > 0 ? (await tx.releaseKeys?.(overdue))?.map(keyText) : [],
+  );
+  const merged = [...newest]
+    .filter(([waiting]) => !released.has(keyText(waiting)))
+    .map(([waiting, request]) => merge(waiting, request));
+  if (merged.length === 0) return [];
+  const written = new Set((await tx.replace(merged)).map(keyText));
+  return matches.filter(([, waiting]) => written.has(keyText(waiting)));
+}
+
+/** Whether the request came after the last moment to which it could postpone the waiting Job. */
+function isOverdue(waiting: JobRecord, request: JobRecord): boolean {
+  const times = { firstAt: waiting.createdAt, lastAt: request.createdAt };
+  return debouncedDueAt(factsOf(request).debounce as Debounce, times) < request.createdAt;
+}
+
+/**
+ * The waiting Job with the spec of a newer request, and a deadline that counts from its due time.
+ */
+function merge(waiting: JobRecord, request: JobRecord): JobRecord {
+  const times = { firstAt: waiting.createdAt, lastAt: request.createdAt };
+  const dueAt = debouncedDueAt(factsOf(request).debounce as Debounce, times);
+  const next = { ...waiting, version: waiting.version + 1, flow: request.flow, dueAt };
+  if (request.wakeAt === undefined) return { ...next, spec: request.spec, wakeAt: undefined };
+  const deadline = Math.max(dueAt, times.lastAt) + request.wakeAt - (request.dueAt as Instant);
+  const activeDeadlineSeconds = Math.max(1, Math.ceil((deadline - times.firstAt) / 1000));
+  const spec = JSON.stringify({ ...JSON.parse(request.spec), activeDeadlineSeconds });
+  return { ...next, spec, wakeAt: times.firstAt + activeDeadlineSeconds * 1000 };
+}
+
+function match(
+  requests: readonly JobRecord[],
+  found: readonly JobRecord[],
+  keyOf: (job: JobRecord) => string,
+): Matches {
+  const byKey = new Map(found.map((job) => [keyOf(job), job]));
+  return requests.flatMap((request) => {
+    const existing = byKey.get(keyOf(request));
+    return existing === undefined ? [] : [[request, existing] as const];
+  });
+}
+
+const fullKey = (job: JobRecord): string => `${job.work}\n${flowOf(job).uniqueKey}`;
+
+/** Without repeats, and sorted so that concurrent calls lock in the same order. */
+function keysOf(jobs: readonly JobRecord[]): Parameters<FlowTransaction["findByKey"]>[0] {
+  return [...new Set(jobs.map(fullKey))].sort().map((key) => {
+    const [work = "", uniqueKey = ""] = key.split("\n");
+    return { work, uniqueKey };
+  });
+}
