@@ -115,8 +115,11 @@ const PAUSE_MS = { more: 10, waiting: 25, none: 250 };
 /** A Job can end in a process that runs no such pass. */
 const POLL_MS = 1_000;
 
-/** Runs `resolveDependencies` when woken, and after each event in this process. */
-export function startResolver(runtime: Runtime): Loop {
+/**
+ * Runs `resolveDependencies` when woken, and after each event in this process. `onProgress` is for
+ * a worker that gets no notifications.
+ */
+export function startResolver(runtime: Runtime, onProgress?: () => void): Loop {
   const { now } = runtime.store;
   let notBefore = 0;
   let isWanted = false;
@@ -124,6 +127,7 @@ export function startResolver(runtime: Runtime): Loop {
     if (performance.now() < notBefore) return now() + Math.ceil(notBefore - performance.now());
     isWanted = false;
     const state = await resolveDependencies(runtime);
+    if (state === "more") onProgress?.();
     notBefore = performance.now() + PAUSE_MS[state];
     return state === "none" ? undefined : now() + (state === "more" ? 0 : POLL_MS);
   });

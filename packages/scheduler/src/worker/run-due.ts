@@ -1,4 +1,4 @@
-import { resolveDependencies } from "../jobs/dependencies.ts";
+import { resolveDependencies, startResolver } from "../jobs/dependencies.ts";
 import { passTime } from "../jobs/maintenance.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -21,6 +21,8 @@ export interface RunDueResult {
   readonly timedOut: boolean;
 }
 
+const PASS_MS = 1_000;
+
 /** Decides due schedules and runs Jobs until none may start. The caller stops the worker. */
 export async function runUntilIdle(
   runtime: Runtime,
@@ -29,22 +31,41 @@ export async function runUntilIdle(
 ): Promise<RunDueResult> {
   const { now } = runtime.store;
   let isOver = false;
+  /** Returns whether more is due at once. */
+  const pass = async (): Promise<boolean> => {
+    const wakes = [await decideDue(runtime), await passTime(runtime)];
+    const hasMore = (await resolveDependencies(runtime)) === "more";
+    return hasMore || wakes.some((at) => at !== undefined && at <= now());
+  };
   const work = async (): Promise<void> => {
     while (!isOver) {
       const before = worker.countStarted();
-      const wakes = [await decideDue(runtime), await passTime(runtime)];
-      const hasMore =
-        (await resolveDependencies(runtime)) === "more" ||
-        wakes.some((at) => at !== undefined && at <= now());
-      await worker.idle();
+      const hasMore = await pass();
+      await idle();
       // The end of a run can make its schedule due again.
       isOver ||= worker.isStopped() || (!hasMore && worker.countStarted() === before);
     }
+    await resolver.stop();
   };
+  /** What becomes due while a long Job runs does not wait for its end. */
+  const idle = async (): Promise<void> => {
+    let isIdle = false;
+    const done = worker.idle().finally(() => {
+      isIdle = true;
+    });
+    for (;;) {
+      await waitAtMost(done, PASS_MS);
+      if (isIdle || isOver) return;
+      await pass();
+      worker.wake();
+    }
+  };
+  const resolver = startResolver(runtime, () => worker.wake());
   try {
     await waitAtMost(work(), maxSeconds * 1000);
     return { count: worker.countStarted(), timedOut: !isOver };
   } finally {
     isOver = true;
+    void resolver.stop();
   }
 }
