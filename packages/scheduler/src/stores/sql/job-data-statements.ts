@@ -87,6 +87,15 @@ export function jobDataStatements({ table, rows, isPostgres, skipLocked }: Diale
         limit $3)
       returning 1 as "changed"`,
 
+    /** Deletes at most $1 successes that decide nothing, because their Job waits for more. */
+    forgetPartial: `delete from ${edges} where (namespace, id, after_id) in (
+      select namespace, id, after_id from ${edges} e
+      where state <> 'watched' and state = 'succeeded'
+        and (select true from ${edges} o
+          where o.namespace = e.namespace and o.id = e.id and o.state || '' in ('new', 'watched')
+          order by o.after_id limit 1)
+      limit $1)`,
+
     settled: `select namespace, id, after_id as "afterId" from ${edges}
       where state <> 'watched' and state in ('succeeded', 'cancelled', 'expired')
       limit $1`,

@@ -72,6 +72,8 @@ export function sqlJobData(database: Database, driver: JobDriver): JobDataStore 
           const changed = await on(sql.advance, jobs, "watched", EDGES, status);
           if (changed.length >= EDGES) await on(sql.markAwaited, jobs);
         }
+        // Otherwise each success would make the caller read all edges of its Job.
+        await send(sql.forgetPartial, [EDGES]);
         const settled = (await send(sql.settled, [limit])) as unknown as readonly Edge[];
         return { settled, hasMore: marked.length > 0 || ended.length === limit };
       });
