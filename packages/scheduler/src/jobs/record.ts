@@ -128,6 +128,20 @@ export function waitMsOf(record: JobRecord): number {
   return Math.max(0, (record.claimedAt ?? dueAt) - dueAt);
 }
 
+/** The whole seconds that `enqueue` has added to the Job's deadline for its delay. */
+export function delaySecondsOf(record: JobRecord): number {
+  const { startAt = record.createdAt } = factsOf(record);
+  return Math.max(0, Math.ceil((startAt - record.createdAt) / 1000));
+}
+
+/** The deadline that was requested, for a start without the delay. Undefined if it is the spec's. */
+export function deadlineWithoutDelay(record: JobRecord): number | undefined {
+  const { activeDeadlineSeconds = 0 } = readJob(record).job.spec;
+  const delaySeconds = delaySecondsOf(record);
+  const seconds = Math.ceil(activeDeadlineSeconds) - delaySeconds;
+  return delaySeconds > 0 && seconds > 0 ? seconds : undefined;
+}
+
 /** The state of a record, computed once. */
 export const readJob = once(replayJob);
 

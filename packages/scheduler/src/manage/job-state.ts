@@ -7,8 +7,10 @@ import type { JobRecord } from "../stores/records.ts";
 export function queuedStateOf(job: JobRecord, now: Instant): QueuedCount["state"] {
   if (job.dueAt === undefined) return job.scheduleUid === undefined ? "dependency" : "ordered";
   if (job.dueAt <= now) return "due";
-  if (job.history === undefined) return factsOf(job).debounce ? "debounced" : "delayed";
-  return storedState(job).tasks?.at(-1)?.snoozedAt === undefined ? "backoff" : "snoozed";
+  const { snoozedAt, restartCount = 0 } = storedState(job).tasks?.at(-1) ?? {};
+  if (snoozedAt !== undefined) return "snoozed";
+  if (restartCount > 0) return "backoff";
+  return factsOf(job).debounce ? "debounced" : "delayed";
 }
 
 /** Whether the Job had its present status at an earlier time, too. */

@@ -8,7 +8,7 @@ import {
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { transitionJob } from "@mesh/jobs";
-import { factsOf, readJob } from "../jobs/record.ts";
+import { delaySecondsOf, factsOf, readJob } from "../jobs/record.ts";
 import { historyText } from "../jobs/writes.ts";
 import type { JobRecord, JobWrite, ScheduleFacts } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
@@ -89,9 +89,12 @@ export function releaseRuns(
 
 /** The state is recreated, so that the time spent held does not count towards a deadline. */
 export function releaseHeld(before: JobRecord, now: Instant): JobWrite {
+  // The stored deadline includes the wait for `startAt`, which passed while the Job was held.
+  const createdAt = Math.max(before.createdAt, now - delaySecondsOf(before) * 1000);
   const held = readJob({ ...before, createdAt: now });
-  const budget = held.job.budget && { ...held.job.budget, startedAt: now };
-  const state = budget === undefined ? held : { ...held, job: { ...held.job, budget } };
+  const { budget } = held.job;
+  const start = budget === undefined ? { createdAt } : { budget: { ...budget, startedAt: now } };
+  const state = { ...held, job: { ...held.job, ...start } };
   const { wake } = transitionJob(state, { type: "timeReached", at: now });
   const version = before.version + 1;
   const history = historyText(state);

@@ -82,16 +82,19 @@ function queuedColumns(dialect: Dialect): string {
   const isSnoozed = dialect.isPostgres
     ? `strpos(c.history, '"snoozedAt"') > 0 and c.history ~ '"snoozedAt"[^{]*$'`
     : `instr(c.history, '"snoozedAt"') and json_extract(c.history, '$.tasks[#-1].snoozedAt')`;
+  const isRetry = dialect.isPostgres
+    ? `c.history ~ '"restartCount":[1-9]'`
+    : `c.history glob '*"restartCount":[1-9]*'`;
   return `c.work, c.group_key as "groupKey", case
       when c.due_at is null and c.schedule_uid is null then 'dependency'
       when c.due_at is null then 'ordered'
       when c.due_at <= $2 and c.debounce_key is null then 'due'
       when c.due_at <= $2 and (${sameKeyAheadOf(dialect)}) is null then 'due'
       when c.due_at <= $2 then 'debounced'
-      when c.history is null and c.debounce_key is null then 'delayed'
-      when c.history is null then 'debounced'
       when ${isSnoozed} then 'snoozed'
-      else 'backoff'
+      when ${isRetry} then 'backoff'
+      when c.debounce_key like 'debounce:%' then 'debounced'
+      else 'delayed'
     end as state`;
 }
 
