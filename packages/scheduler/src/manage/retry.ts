@@ -1,11 +1,12 @@
 import { isStateError, type RetryEvent } from "@mesh/jobs";
-import { factsOf, flowOf, readJob } from "../jobs/record.ts";
+import { deadlineWithoutDelay, factsOf, flowOf } from "../jobs/record.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
 import { retryWrite } from "../jobs/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { stateOf } from "../schedules/decide.ts";
 import { holdRuns } from "../schedules/held-runs.ts";
 import { isStoreError } from "../stores/errors.ts";
+import type { FlowTransaction } from "../stores/flow.ts";
 import {
   type JobKey,
   type JobRecord,
@@ -63,6 +64,10 @@ export async function planRetries(
   const { store } = runtime;
   const failed = records.filter(({ status }) => status === "failed");
   for (const job of await keyHolders(store, failed)) holders.set(keyOf(job) as string, job.id);
+  const debounced = failed.filter(isDebounced);
+  const superseded =
+    debounced.length > 0 && (await store.flow?.transact(async (tx) => tx.superseded?.(debounced)));
+  const laterIds = new Map((superseded || []).map((job) => [keyText(job), job.laterId]));
   const schedules = new Map<string | undefined, ScheduleRecord | undefined>();
   for (const uid of new Set(failed.flatMap(({ scheduleUid }) => scheduleUid ?? []))) {
     schedules.set(uid, (await store.listSchedules({ uid, limit: 1 }))[0]);
@@ -78,6 +83,9 @@ export async function planRetries(
       refusals.push(write);
     } else if (holder !== undefined && holder !== record.id) {
       refusals.push(`its key is in use by the Job ${holder}; wait for that Job or cancel it`);
+    } else if (laterIds.has(keyText(record))) {
+      const later = `the Job ${laterIds.get(keyText(record))} has a newer input for its debounce key`;
+      refusals.push(`${later}; retry that Job, or enqueue a new one`);
     } else if (record.scheduleUid !== undefined && schedule === undefined) {
       refusals.push("its schedule was removed; enqueue a new Job");
     } else {
@@ -101,22 +109,13 @@ export async function reloadJobs(
 
 function writeOrRefusal({ store, retention }: Runtime, record: JobRecord): JobWrite | string {
   try {
-    const deadlineSeconds = requestedDeadline(record);
+    const deadlineSeconds = deadlineWithoutDelay(record);
     const event: RetryEvent = { type: "retryRequested", at: store.now(), deadlineSeconds };
     return retryWrite(record, event, retention) ?? "its attempt is still stopping; try again later";
   } catch (error) {
     if (isStateError(error)) return error.message;
     throw error;
   }
-}
-
-/** `enqueue` adds a Job's delay to its stored deadline, but a retry has no delay. */
-function requestedDeadline(record: JobRecord): number | undefined {
-  const { activeDeadlineSeconds } = readJob(record).job.spec;
-  const delayMs = (factsOf(record).startAt ?? record.createdAt) - record.createdAt;
-  if (activeDeadlineSeconds === undefined || delayMs <= 0) return undefined;
-  const seconds = Math.ceil(activeDeadlineSeconds) - Math.ceil(delayMs / 1000);
-  return seconds > 0 ? seconds : undefined;
 }
 
 function keyOf(record: JobRecord): string | undefined {
@@ -147,13 +146,28 @@ async function saveRetries(store: Store, retries: readonly Retry[]): Promise<rea
 /** An enqueue may take a key after the plan was made. The unique index then rejects the batch. */
 async function saveJobs(store: Store, writes: readonly JobWrite[]): Promise<readonly JobKey[]> {
   try {
-    return await store.saveJobs(writes);
+    const { flow } = store;
+    const hasKeys = flow && writes.some(({ before }) => keyOf(before));
+    const saved = hasKeys && (await flow.transact((tx) => saveWithKeys(tx, writes)));
+    return saved || (await store.saveJobs(writes));
   } catch (error) {
     const { code, message } = error as { code?: string; message: string };
     if (!isStoreError(error) && (code === "23505" || /UNIQUE constraint/.test(message))) return [];
     throw error;
   }
 }
+
+/** A newer request for a debounce key may also have come, and started. */
+async function saveWithKeys(
+  tx: FlowTransaction,
+  writes: readonly JobWrite[],
+): Promise<readonly JobKey[] | undefined> {
+  const debounced = writes.map(({ before }) => before).filter(isDebounced);
+  const superseded = debounced.length > 0 && (await tx.superseded?.(debounced, { locks: true }));
+  return superseded && superseded.length > 0 ? [] : tx.save?.(writes);
+}
+
+const isDebounced = (record: JobRecord): boolean => factsOf(record).debounce !== undefined;
 
 /** Makes runs active in their schedule again, held as far as its overlap policy requires. */
 function saveRuns(

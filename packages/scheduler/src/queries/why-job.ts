@@ -169,7 +169,7 @@ function describeWait(
     case "dependency":
       return "waits for another Job";
     case "debounced":
-      return isDue ? "waits for the previous Job with its debounce key" : "is debounced";
+      return isDue ? "waits for the previous Job with its key" : "is debounced";
     case "paused": {
       const note = (pauses.get(NO_GROUP) ?? [...pauses.values()][0])?.reason;
       const scope = pauses.has(NO_GROUP) ? work : inGroup;

@@ -12,7 +12,15 @@ import { createJob } from "@mesh/jobs";
 import { rangeError } from "../errors.ts";
 import { begunOf } from "../events.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
-import { factsOf, flowOf, historyOf, newRecord, readJob, type WorkSpec } from "../jobs/record.ts";
+import {
+  deadlineWithoutDelay,
+  factsOf,
+  flowOf,
+  historyOf,
+  newRecord,
+  readJob,
+  type WorkSpec,
+} from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
 import type { RunFilter } from "../stores/filters.ts";
@@ -199,14 +207,17 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
       `${id} never started, so its dependencies may not have succeeded: enqueue a new Job`,
     );
   }
+  const activeDeadlineSeconds = deadlineWithoutDelay(record) ?? job.activeDeadlineSeconds;
   for (const again of repeatNames(id, MOST)) {
-    let next = recordOfJob(runtime, { ...job, id: again, unique }, namespace);
+    const fields = { id: again, unique, activeDeadlineSeconds };
+    let next = recordOfJob(runtime, { ...job, ...fields }, namespace);
     // It takes its turn among the Jobs of the key, but replaces no newer request.
     if (debounce !== undefined) {
       const run = JSON.stringify({ ...factsOf(next), debounce });
       next = { ...next, run, flow: { ...flowOf(record), uniqueKey: undefined } };
     }
-    if ((await store.insertJobs([next])).length > 0) return again;
+    const added = unique && (await store.flow?.transact((tx) => tx.insert([next])));
+    if ((added || (await store.insertJobs([next]))).length > 0) return again;
     if (unique !== undefined && (await store.loadJobs([next])).length === 0) {
       throw rangeError(
         "conflict",

@@ -117,6 +117,14 @@ export interface FlowTransaction {
     keys: readonly { readonly work: string; readonly uniqueKey: string }[],
     options?: { readonly locks: boolean },
   ): Promise<readonly JobRecord[]>;
+  /**
+   * Those of the debounced Jobs whose key a later request has had, unless that was cancelled before
+   * it started. With `locks`, no Job of their handlers is claimed until commit.
+   */
+  superseded?(
+    jobs: readonly JobRecord[],
+    options?: { readonly locks: boolean },
+  ): Promise<readonly (JobKey & { readonly laterId: string })[]>;
   /** Gives waiting Jobs another spec and due time. Returns those without a version conflict. */
   replace(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
   /**

@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobContext, type SchedulerOptions } from "../../src/index.ts";
+import { gate } from "../support/started.ts";
 import type { StoreAt } from "./flow.ts";
 
 const START = Date.UTC(2026, 9, 13, 12);
@@ -90,6 +91,169 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       await expect(scheduler.enqueueMany([job, { work: "a", after: ["scan"] }])).rejects.toThrow(
         "jobs[1].after: there is no Job scan",
       );
+    });
+  });
+
+  describe(`${name}: a deadline beside a delay`, () => {
+    const delayed = { work: "other", id: "x", startAt: START + 100_000, activeDeadlineSeconds: 60 };
+
+    it.each([
+      [50, 160],
+      [100, 160],
+      [300, 360],
+    ])("of a Job released at %i s is at %i s", async (releasedAt, deadline) => {
+      const { scheduler, runAt, statusOf } = setUp();
+      await scheduler.enqueue({ work: "a", id: "first", startAt: START + releasedAt * 1000 });
+      await scheduler.enqueue({ ...delayed, after: ["first"] });
+      for (const seconds of [releasedAt, deadline - 0.001]) await runAt(seconds);
+      expect(await statusOf("x")).toBe("pending");
+      await runAt(deadline);
+      expect(await statusOf("x")).toBe("failed");
+    });
+
+    it("of a rerun does not include the delay of the original", async () => {
+      const { scheduler, runAt, statusOf } = setUp();
+      await scheduler.enqueue(delayed);
+      await runAt(200);
+      const id = await scheduler.rerun("x");
+      await runAt(260);
+      expect(await statusOf(id)).toBe("failed");
+    });
+
+    it("a released Job that waits for its startAt is not in backoff", async () => {
+      const { scheduler, runAt } = setUp();
+      await scheduler.enqueueMany([
+        { work: "a", id: "first" },
+        { ...delayed, after: ["first"] },
+      ]);
+      await runAt(0);
+      const listed = async (waiting: string) => {
+        const url = `http://localhost/api/queue/jobs?status=pending&waiting=${waiting}`;
+        return (await (await scheduler.handler(new Request(url))).text()).includes('"id":"x"');
+      };
+      expect([await listed("delayed"), await listed("backoff")]).toEqual([true, false]);
+    });
+  });
+
+  describe(`${name}: runDue beside a long Job`, () => {
+    function longJob() {
+      const { open, opened } = gate();
+      const ran: string[] = [];
+      const short = ({ runId }: JobContext) => void (ran.push(runId) === 3 && open());
+      return { ran, ...setUp({ work: { long: () => opened, short } }) };
+    }
+
+    it("runs a chain of dependencies", async () => {
+      const { scheduler, ran } = longJob();
+      const chain = [[], ["0"], ["1"]].map((after, i) => ({ work: "short", id: `${i}`, after }));
+      await scheduler.enqueueMany([{ work: "long" }, ...chain]);
+      expect(await scheduler.runDue({ maxSeconds: 30 })).toEqual({ count: 4, timedOut: false });
+      expect(ran).toEqual(["0", "1", "2"]);
+    });
+
+    it("runs the queued runs of a schedule", async () => {
+      const { scheduler } = longJob();
+      const jobTemplate = { work: "short" };
+      const hourly = { name: "hourly", schedule: "30 * * * *", jobTemplate };
+      await scheduler.apply({ ...hourly, concurrencyPolicy: "Queue" });
+      await scheduler.backfill("hourly", { from: START - 3 * 3_600_000, to: START });
+      await scheduler.enqueue({ work: "long" });
+      expect(await scheduler.runDue({ maxSeconds: 30 })).toEqual({ count: 4, timedOut: false });
+    });
+  });
+
+  describe(`${name}: a unique Job whose handler is still stopping`, () => {
+    const unique = { work: "a", unique: "k" };
+
+    it.each(["enqueue", "rerun", "retry"] as const)("holds back the next %s", async (call) => {
+      const [begun, cleanedUp] = [gate(), gate()];
+      const log: unknown[] = [];
+      async function a({ input, attempt }: JobContext) {
+        if (input === "failing" && attempt === 1) throw new Error("failed");
+        log.push(input);
+        if (log.length > 1) return;
+        begun.open();
+        await cleanedUp.opened;
+      }
+      const { scheduler, connect, statusOf } = setUp({ work: { a } });
+      await scheduler.enqueue({ ...unique, id: "failed", input: "failing" });
+      await scheduler.runDue();
+      await scheduler.enqueue({ ...unique, id: "stopping", input: "stopping" });
+      const first = scheduler.runDue();
+      await begun.opened;
+      await scheduler.cancel("stopping");
+      const id = await {
+        enqueue: async () => (await scheduler.enqueue(unique)).id,
+        rerun: () => scheduler.rerun("stopping"),
+        retry: () => scheduler.retry("failed").then(() => "failed"),
+      }[call]();
+      await scheduler.enqueue({ work: "a", unique: "other", input: "other" });
+      await connect({ work: { a } }).runDue();
+      await expect.poll(() => log).toEqual(["stopping", "other"]);
+      expect(await scheduler.whyJob(id)).toMatchObject({ blockedBy: ["stopping"] });
+      expect(await scheduler.enqueue(unique)).toMatchObject({ id, isNew: false });
+      cleanedUp.open();
+      await first;
+      expect(await statusOf(id)).toBe("succeeded");
+    });
+
+    it("and the Job that waited keeps its key while it runs", async () => {
+      const { scheduler, store } = setUp();
+      const claim = () => store.claimJobs({ works: ["a"], worker: "w", limit: 1, leaseMs: 1e6 });
+      await scheduler.enqueue({ ...unique, id: "stopping" });
+      await claim();
+      await scheduler.cancel("stopping");
+      await scheduler.enqueue({ ...unique, id: "next" });
+      expect(await claim()).toEqual([]);
+      const stopping = await store.loadJobs([{ namespace: "default", id: "stopping" }]);
+      await store.saveJobs(stopping.map((before) => ({ before })));
+      expect(await claim()).toMatchObject([{ id: "next" }]);
+      expect(await scheduler.enqueue(unique)).toMatchObject({ id: "next", isNew: false });
+    });
+  });
+
+  describe(`${name}: a retry of a debounced Job`, () => {
+    const request = (input: number, key = "k") => ({
+      work: "a",
+      input,
+      debounce: { key, seconds: 0 },
+    });
+    /** The inputs 1, 2 and 3 have failed. */
+    async function afterOutage() {
+      const world = setUp();
+      world.service.isDown = true;
+      const ids: string[] = [];
+      for (const input of [1, 2, 3]) {
+        ids.push((await world.scheduler.enqueue(request(input))).id);
+        await world.runAt(input);
+      }
+      world.service.isDown = false;
+      return { ...world, ids: ids as [string, string, string] };
+    }
+
+    it("in retryMany reopens only the newest of each key", async () => {
+      const { scheduler, service, runAt } = await afterOutage();
+      await scheduler.enqueue({ ...request(9, "other"), activeDeadlineSeconds: 1 });
+      await runAt(10);
+      expect(await scheduler.retryMany({ dryRun: true })).toEqual({ count: 2 });
+      expect(await scheduler.retryMany({})).toEqual({ count: 2 });
+      await runAt(10);
+      expect(service.inputs.toSorted()).toEqual([3, 9]);
+    });
+
+    it.each(["failed", "succeeded"])("is refused once a later one has %s", async (status) => {
+      const { scheduler, ids, runAt } = await afterOutage();
+      if (status === "succeeded") await scheduler.retry(ids[2]).then(() => runAt(5));
+      await expect(scheduler.retry(ids[0])).rejects.toMatchObject({
+        code: "conflict",
+        message: expect.stringContaining(`the Job ${ids[2]} has a newer input`),
+      });
+    });
+
+    it("is allowed if the later one was cancelled before it started", async () => {
+      const { scheduler, ids } = await afterOutage();
+      await scheduler.cancel((await scheduler.enqueue(request(4))).id);
+      expect(await scheduler.retry(ids[2])).toBe(true);
     });
   });
 }

@@ -134,8 +134,9 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
   const unfinished = (work: string): readonly JobRecord[] =>
     [...jobs.values()].filter((job) => job.work === work && job.dueAt !== undefined);
   const sameKeyAhead = (job: JobRecord): JobRecord | undefined => {
-    const key = job.flow?.debounceKey;
-    const same = key ? unfinished(job.work).filter(({ flow }) => flow?.debounceKey === key) : [];
+    const keyOf = ({ flow }: JobRecord) => flow?.debounceKey ?? flow?.uniqueKey;
+    const key = keyOf(job);
+    const same = key ? unfinished(job.work).filter((other) => keyOf(other) === key) : [];
     return same.find((other, i) => other !== job && (i === 0 || isLeased(other)));
   };
   return {
@@ -291,6 +292,20 @@ function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (news
     replace: (records) =>
       writeEach(records, (job) => jobs.get(keyText(job))?.version === job.version - 1),
     load: async (keys) => keys.flatMap((key) => jobs.get(keyText(key)) ?? []),
+    async superseded(records) {
+      const all = [...jobs.values()];
+      return records.flatMap(({ namespace, id, work }) => {
+        const index = all.indexOf(jobs.get(keyText({ namespace, id })) as JobRecord);
+        const later = all.findLast(
+          ({ flow, status, history = "", ...other }, i) =>
+            i > index &&
+            other.work === work &&
+            flow?.debounceKey === all[index]?.flow?.debounceKey &&
+            (status !== "cancelled" || history.includes('"startedAt"')),
+        );
+        return later ? { namespace, id, laterId: later.id } : [];
+      });
+    },
     findByKey: async (keys) =>
       keys.flatMap(({ work, uniqueKey }) => holderOf(work, uniqueKey) ?? []),
   } satisfies Partial<FlowTransaction>;

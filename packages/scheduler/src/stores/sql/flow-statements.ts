@@ -67,7 +67,7 @@ export function flowStatements(dialect: Dialect) {
       lease_expires_at = $4,
       due_at = null,
       reserved_until = null,
-      unique_key = case when debounce_key is null then unique_key end`,
+      unique_key = case when unique_key like 'unique:%' then unique_key end`,
       picked,
     ),
     reserve: take(
@@ -179,6 +179,29 @@ export function flowStatements(dialect: Dialect) {
       `delete from ${table("key_locks")}
         where hash = any(array(select hashtextextended(i."name", 0) from ${rows(KEY_LOCK)} i))`,
     ],
+
+    /**
+     * Puts waiting unique Jobs behind one with their key that has ended but is still stopping.
+     * Claims never start two Jobs with the same `debounce_key`, so both get their unique key there.
+     */
+    lineUp: `update ${jobs} as c
+      set debounce_key = c.unique_key,
+        lane = case when c.due_at = c.created_at then 'sorted' else 'delayed' end
+      from ${rows(JOB_KEY)} i
+      where c.namespace = i."namespace" and c.id = i."id"
+        and (select true from ${jobs} o
+          where o.work = c.work and o.debounce_key = c.unique_key and o.id <> c.id
+            and coalesce(o.due_at, o.lease_expires_at) is not null
+          limit 1)`,
+
+    /** For each debounced Job, a later one with its key, unless that was cancelled unstarted. */
+    successors: `select c.namespace, c.id, (select o.id from ${jobs} o
+        where o.work = c.work and o.debounce_key = c.debounce_key
+          and o.debounce_key like 'debounce:%' and o.${seq} > c.${seq}
+          and (o.status <> 'cancelled' or o.history like '%"startedAt"%')
+        order by o.${seq} desc limit 1) as "laterId"
+      from ${rows(JOB_KEY)} i
+      join ${jobs} c on c.namespace = i."namespace" and c.id = i."id"`,
 
     findByKey,
 

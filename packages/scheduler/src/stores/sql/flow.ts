@@ -2,6 +2,7 @@ import { compareQueued, type QueuePosition } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { QueueTransaction } from "../../flow/claim.ts";
 import { NO_GROUP } from "../../flow/keys.ts";
+import { factsOf } from "../../jobs/record.ts";
 import { groupBy } from "../../runtime/lists.ts";
 import type {
   FlowStore,
@@ -13,13 +14,13 @@ import type {
   WorkerRecord,
   WorkPause,
 } from "../flow.ts";
-import type { JobKey, JobRecord } from "../records.ts";
+import { type JobKey, type JobRecord, keyText } from "../records.ts";
 import { type Row, type Rows, recordOf } from "./builder.ts";
 import type { Database, Run } from "./database.ts";
 import { flowStatements, GROUP, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements.ts";
 import { EDGE } from "./job-data-statements.ts";
 import { JOB_KEY, jobOf, takenJob } from "./job-rows.ts";
-import { jobStatements } from "./job-statements.ts";
+import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { insertRows, type JobDriver, loadJobs, writeJobs } from "./jobs.ts";
 import { handlerSaver } from "./save-handlers.ts";
 
@@ -32,45 +33,13 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
   const ofJobs = jobStatements(database);
   return {
     async transact(work, transaction, insert) {
+      /** The handlers that have got a waiting Job. */
       const works = new Set<string>();
-      const write = async (
-        send: Run,
-        text: string,
-        jobs: readonly JobRecord[],
-      ): Promise<readonly JobKey[]> => {
-        const keys = await send(text, [insertRows(jobs)]);
-        if (keys.length > 0) for (const job of jobs) works.add(job.work);
-        database.grew(keys.length);
-        return keys as unknown as readonly JobKey[];
-      };
       const on = (send: Run): ReturnType<typeof work> =>
         work({
           ...claimOperations(send, sql, now),
+          ...enqueueOperations(send, { database, driver, sql, ofJobs, works }),
           tryLock: async (name) => (await driver.tryLock?.(send, name)) ?? true,
-          insert: (jobs) => write(send, ofJobs.insert, jobs),
-          replace: (jobs) => write(send, sql.replace, jobs),
-          addEdges: async (items) =>
-            void (await send(ofJobs.data.addEdges, [{ columns: EDGE, items }])),
-          load: (keys) => loadJobs(send, ofJobs, keys),
-          save(writes) {
-            for (const { next } of writes) if (next !== undefined) works.add(next.work);
-            return writeJobs(send, ofJobs, writes);
-          },
-          ...(database.isPostgres && {
-            async lockKeys(names) {
-              const rows = { columns: KEY_LOCK, items: names.map((name) => ({ name })) };
-              for (const text of sql.lockKeys) await send(text, [rows]);
-            },
-            async releaseKeys(jobs) {
-              const items = jobs.map(({ namespace, id }) => ({ namespace, id }));
-              const keys = await send(sql.releaseKeys, [{ columns: JOB_KEY, items }, now()]);
-              return keys as unknown as readonly JobKey[];
-            },
-          }),
-          async findByKey(items, options) {
-            const text = options?.locks ? sql.lockByKey : sql.findByKey;
-            return (await send(text, [{ columns: UNIQUE_KEY, items }])).map(jobOf);
-          },
         });
       const isOwn = transaction === undefined;
       const own = (insert && database.forEnqueue?.(insert.isOneCall)) ?? database;
@@ -124,6 +93,65 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
       ),
   };
 }
+
+interface EnqueueContext {
+  readonly database: Database;
+  readonly driver: JobDriver;
+  readonly sql: FlowStatements;
+  readonly ofJobs: JobStatements;
+  readonly works: Set<string>;
+}
+
+/** The operations of a `FlowTransaction` that concern ids and keys. */
+function enqueueOperations(send: Run, { database, driver, sql, ofJobs, works }: EnqueueContext) {
+  const write = async (text: string, jobs: readonly JobRecord[]): Promise<readonly JobKey[]> => {
+    const keys = await send(text, [insertRows(jobs)]);
+    if (keys.length > 0) for (const job of jobs) works.add(job.work);
+    database.grew(keys.length);
+    return keys as unknown as readonly JobKey[];
+  };
+  /** A statement of its own, so that it sees a cancellation for which the write has waited. */
+  const lineUp = async (jobs: readonly JobRecord[], written: readonly JobKey[]) => {
+    const known = new Set(written.map(keyText));
+    const unique = jobs.filter((job) => factsOf(job).unique && known.has(keyText(job)));
+    if (unique.length > 0) await send(sql.lineUp, [keyRows(unique)]);
+    return written;
+  };
+  return {
+    insert: async (jobs) => lineUp(jobs, await write(ofJobs.insert, jobs)),
+    replace: (jobs) => write(sql.replace, jobs),
+    addEdges: async (items) => void (await send(ofJobs.data.addEdges, [{ columns: EDGE, items }])),
+    load: (keys) => loadJobs(send, ofJobs, keys),
+    async save(writes) {
+      const reopened = writes.flatMap(({ next }) => next ?? []);
+      for (const { work } of reopened) works.add(work);
+      return lineUp(reopened, await writeJobs(send, ofJobs, writes));
+    },
+    async findByKey(items, options) {
+      const text = options?.locks ? sql.lockByKey : sql.findByKey;
+      return (await send(text, [{ columns: UNIQUE_KEY, items }])).map(jobOf);
+    },
+    async superseded(jobs, options) {
+      const handlers = [...new Set(jobs.map(({ work }) => work))].sort();
+      if (options?.locks) await driver.lock?.(send, handlers);
+      const rows = await send(sql.successors, [keyRows(jobs)]);
+      return rows.filter(({ laterId }) => laterId !== null) as never;
+    },
+    ...(database.isPostgres && {
+      async lockKeys(names) {
+        const rows = { columns: KEY_LOCK, items: names.map((name) => ({ name })) };
+        for (const text of sql.lockKeys) await send(text, [rows]);
+      },
+      releaseKeys: async (jobs) =>
+        (await send(sql.releaseKeys, [keyRows(jobs), database.now()])) as never,
+    }),
+  } satisfies Partial<FlowTransaction>;
+}
+
+const keyRows = (jobs: readonly JobKey[]): Rows => ({
+  columns: JOB_KEY,
+  items: jobs.map(({ namespace, id }) => ({ namespace, id })),
+});
 
 const groupRows = (keys: readonly string[]): Rows => ({
   columns: GROUP,

@@ -78,6 +78,7 @@ export function jobStatements(dialect: Dialect) {
       from ${rows(JOB_KEY)} i
       join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
 
+    /** A unique Job that ends while its handler runs gets a `debounce_key`: see `lineUp`. */
     update: `update ${jobs}
       set version = i."version",
         status = i."status",
@@ -92,7 +93,10 @@ export function jobStatements(dialect: Dialect) {
         claimed_at = i."claimedAt",
         ended_at = i."endedAt",
         history = i."history",
-        result = i."result"
+        result = i."result",
+        debounce_key = coalesce(debounce_key, case
+          when i."leaseExpiresAt" is not null and i."status" in ('cancelled', 'failed')
+          then unique_key end)
       from ${rows(JOB_WRITE)} i
       where ${job}.namespace = i."namespace" and ${job}.id = i."id"
         and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version" - 1

@@ -220,7 +220,7 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
             lease_expires_at = r.held_until,
             due_at = null,
             reserved_until = null,
-            unique_key = case when debounce_key is null then unique_key end
+            unique_key = case when unique_key like 'unique:%' then unique_key end
           from unnest(leased) as picked (address)
           where j.ctid = picked.address
           returning namespace, id, version, work, spec, run, history, schedule_uid, created_at,

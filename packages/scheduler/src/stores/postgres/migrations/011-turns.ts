@@ -48,6 +48,8 @@ export const turns = (schema: string): PostgresMigration => ({
       where ${WAITING} and lane = 'delayed' and group_key <> ''`,
     `create index jobs_leases_in_group on ${schema}.jobs (work, group_key, (seq + 0))
       where lease_expires_at is not null and group_key <> ''`,
+    `create index jobs_of_debounce_key on ${schema}.jobs (work, debounce_key, seq)
+      where debounce_key like 'debounce:%'`,
     // Always empty outside a transaction: see the statement `lockKeys`.
     `create table ${schema}.key_locks (hash bigint primary key)`,
     addTurns(schema, `${schema}.jobs`),

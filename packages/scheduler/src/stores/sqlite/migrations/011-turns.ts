@@ -28,6 +28,8 @@ export const turns: Migration = {
     "create index mesh_turns_ready on mesh_turns (work, ready_at)",
     `create index mesh_jobs_leases_in_group on mesh_jobs (work, group_key)
       where lease_expires_at is not null and group_key <> ''`,
+    `create index mesh_jobs_of_debounce_key on mesh_jobs (work, debounce_key)
+      where debounce_key like 'debounce:%'`,
     WAKE_WAITING_GROUPS,
     `create trigger mesh_wake_on_insert after insert on mesh_jobs
       when new.group_key <> '' and new.lane = 'sorted'
