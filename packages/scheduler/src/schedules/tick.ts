@@ -4,6 +4,7 @@ import type { Runtime } from "../runtime/context.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../stores/records.ts";
 import { decideFacts, LOOK_AGAIN_MS } from "./decide.ts";
 import { isHeldRun, releaseUndecided } from "./held-runs.ts";
+import { keepHistoriesOfDecided } from "./history-limits.ts";
 import { scheduleFields, scheduleLabel } from "./identity.ts";
 
 /** The most schedules that one transaction decides, and after how many runs it decides no more. */
@@ -27,10 +28,11 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
   return async () => {
     await Promise.all([store.wakeAhead(), runtime.definitions?.refresh()]);
     let events: SchedulerEvent[] = [];
+    let changes: ScheduleChange[] = [];
     const { count, nextAt } = await store.decideSchedules({ limit, keep }, (due) => {
       // After a lost race this is called again: the events of the first call are not true.
       events = [];
-      const changes: ScheduleChange[] = [];
+      changes = [];
       let runs = 0;
       while (changes.length < due.length && runs < RUNS) {
         const change = decideOne(runtime, due[changes.length] as ScheduleFacts, events);
@@ -42,7 +44,10 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
       return changes;
     });
     // Another process may have decided everything meanwhile: then nothing happened here.
-    if (count > 0) for (const event of events) emit(event);
+    if (count > 0) {
+      for (const event of events) emit(event);
+      await keepHistoriesOfDecided(runtime, changes);
+    }
     const isTaken = count === 0 && nextAt !== undefined && nextAt <= store.now();
     return isTaken ? store.now() + TAKEN_MS : nextAt;
   };

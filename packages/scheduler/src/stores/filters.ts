@@ -68,6 +68,15 @@ export interface RunFilter {
   readonly limit: number;
 }
 
+/** The finished runs of a schedule with one outcome, after the newest `keep` of them. */
+export interface OldRunFilter {
+  readonly scheduleUid: string;
+  /** `failed` includes cancelled runs. */
+  readonly outcome: "succeeded" | "failed";
+  readonly keep: number;
+  readonly limit: number;
+}
+
 export interface ListedRun extends Pick<ScheduleKey, "declaredName" | "key"> {
   readonly row: LedgerRecord;
   readonly namespace: string;

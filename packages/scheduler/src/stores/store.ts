@@ -4,6 +4,7 @@ import type { QueueStore, ReservedJob } from "./exchange.ts";
 import type {
   JobFilter,
   ListedRun,
+  OldRunFilter,
   RunCount,
   RunFilter,
   ScheduleFilter,
@@ -178,6 +179,10 @@ export interface Store {
   wakeAhead(): Promise<void>;
 
   listSchedules(filter: ScheduleFilter): Promise<readonly ScheduleRecord[]>;
+  /** The schedules with these uids, except removed ones. */
+  loadSchedules?: ((uids: readonly string[]) => Promise<readonly ScheduleRecord[]>) | undefined;
+  /** Runs beyond a history limit that no worker has, by creation time and id, newest first. */
+  listOldRuns?: ((filter: OldRunFilter) => Promise<readonly JobRecord[]>) | undefined;
   /** Newest occurrences first, each with its schedule, and its Job where the record is there. */
   listRuns(filter: RunFilter): Promise<readonly ListedRun[]>;
   /** Counts the outcomes of these schedules' occurrences in time buckets. */

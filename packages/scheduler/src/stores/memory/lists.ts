@@ -1,6 +1,7 @@
 import type { RunCount, RunFilter, Steps, Trouble } from "../filters.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../records.ts";
 import { keyText } from "../records.ts";
+import { selectOldRuns } from "../run-reads.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
 
@@ -36,6 +37,9 @@ export function listMethods(tables: Tables) {
       );
       return listed.sort((a, b) => (key(a) < key(b) ? -1 : 1)).slice(0, limit);
     },
+    loadSchedules: async (uids) =>
+      uids.flatMap((uid) => schedules.get(uid) ?? []).filter((one) => one.deletedAt === undefined),
+    listOldRuns: async (filter) => selectOldRuns([...jobs.values()], filter),
     async listRuns({
       scheduleUid,
       schedule: wanted,

@@ -1,9 +1,10 @@
 import type { ListedRun, RunCount, RunFilter, ScheduleFilter, Trouble } from "../filters.ts";
+import { INDEX_ORDER } from "../postgres/session.ts";
 import type { LedgerRecord, ScheduleRecord } from "../records.ts";
 import type { Store } from "../store.ts";
 import { type Dialect, LEDGER, type Row, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
 import type { Database, Statement } from "./database.ts";
-import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { LEDGER_FIELDS, SCHEDULE_FIELDS } from "./schedule-statements.ts";
 
 /** The read-only store calls for schedules and their runs. */
@@ -14,6 +15,15 @@ export function listMethods(database: Database) {
     async listSchedules(filter) {
       const rows = await run(...listSchedules(database, filter));
       return rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
+    },
+    async loadSchedules(uids) {
+      const items = uids.map((uid) => ({ uid }));
+      const rows = await run(sql.loadSchedules, [{ columns: SCHEDULE_KEY, items }]);
+      return rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
+    },
+    async listOldRuns({ scheduleUid, outcome, keep, limit }) {
+      const values = [scheduleUid, outcome === "succeeded", limit, keep];
+      return (await run(sql.listOldRuns, values)).map(jobOf);
     },
     async listRuns(filter) {
       return (await run(...listRuns(database, filter))).map(listedRunOf);
@@ -31,8 +41,21 @@ export function listMethods(database: Database) {
   } satisfies Partial<Store>;
 }
 
-function listStatements({ table, rows }: Dialect) {
+export function listStatements({ table, rows }: Dialect) {
   return {
+    loadSchedules: `select ${SCHEDULE_FIELDS}
+      from ${rows(SCHEDULE_KEY)} i
+      join ${table("schedules")} s on s.uid = i."uid"
+      where s.deleted_at is null`,
+
+    /** $2 says whether they succeeded, $3 is the limit, and $4 how many are kept. */
+    listOldRuns: `select ${JOB_COLUMNS}
+      from ${table("jobs")} j
+      where schedule_uid = $1 and (status = 'succeeded') = $2 and ${IS_FINISHED} and not ${IS_HELD}
+      order by created_at desc, id desc
+      limit $3 offset $4
+      ${INDEX_ORDER}`,
+
     /** Counts runs from $2 until before $3, in buckets of $4 milliseconds. */
     countRuns: `select l.schedule_uid as "scheduleUid", s.namespace, l.outcome, l.reason,
         coalesce(j.status, l.final_status) as status,

@@ -4,6 +4,7 @@ import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
 import type { Database } from "../../../src/stores/sql/database.ts";
 import { flowStatements } from "../../../src/stores/sql/flow-statements.ts";
 import { jobStatements } from "../../../src/stores/sql/job-statements.ts";
+import { listStatements } from "../../../src/stores/sql/lists.ts";
 import { turnStatements } from "../../../src/stores/sqlite/exchange.ts";
 
 const dialect = sqliteStore(":memory:").database as Database;
@@ -12,6 +13,7 @@ const statements = {
   ...ofJobs,
   ...ofJobs.data,
   ...flowStatements(dialect),
+  ...listStatements(dialect),
   ...turnStatements(dialect),
 };
 
@@ -52,6 +54,7 @@ it.each([
   ["addTurn", "sorted"],
   ["nextAt", "debounced queue sorted"],
   ["wakeGroups", "sorted"],
+  ["listOldRuns", "history"],
 ] as const)("%s reads only the indexes: %s", (name, expected) => {
   expect(jobIndexes(statements[name])).toBe(expected);
 });
