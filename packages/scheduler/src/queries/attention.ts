@@ -2,24 +2,21 @@ import { explainReason, type OutcomeReason } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
-import { factsOf } from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { repeatNames } from "../schedules/manual-runs.ts";
-import type { ListedRun, RunCount, RunFilter, Steps } from "../stores/filters.ts";
-import { type JobKey, type JobRecord, keyText } from "../stores/records.ts";
-import type { Store } from "../stores/store.ts";
+import { groupBy } from "../runtime/lists.ts";
+import type { ListedRun, RunCount, Steps } from "../stores/filters.ts";
+import { type JobKey, keyText } from "../stores/records.ts";
+import { loadSchedules } from "../stores/run-reads.ts";
 import { cached } from "./cache.ts";
 import { isoText, type Naming, summaryOf } from "./jobs.ts";
+import { type FailureGroup, findOpenFailures } from "./open-failures.ts";
 
 // What the page shows that no single call of a scheduler answers.
 
 const DAY = 86_400_000;
 
-/** Of how many schedules the troubles are shown, and how many of their last runs are looked at. */
+/** The most schedules whose problems are shown. */
 const SHOWN = 1_000;
-const LOOKED_AT = 20;
-/** Beyond this many failed Jobs, their counts are lower bounds. */
-const MAX_READ = 1_000;
 
 /** What a person has to look at: last runs that failed, occurrences that nobody started. */
 export const attentionOf = (runtime: Runtime, naming: Naming): Promise<readonly Attention[]> =>
@@ -29,20 +26,18 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   const { store } = runtime;
   const now = store.now();
   const [failed, missed, troubled] = await Promise.all([
-    store.listJobs({ only: "failed", since: now - 7 * DAY, limit: MAX_READ + 1 }),
-    store.listRuns({ only: ["missed"], since: now - DAY, limit: 1000 }),
+    findOpenFailures(store, now - 7 * DAY),
+    store.listRuns({ only: ["missed"], since: now - DAY, limit: SHOWN }),
     store.listSchedules({ hasProblem: true, limit: SHOWN }),
   ]);
   // One at a time: after a bad night there are hundreds, and workers need connections too.
   const found: (Attention | undefined)[] = [];
-  for (const jobs of groups(failed.slice(0, MAX_READ), groupOf)) {
-    if (await isRemoved(store, jobs[0]?.scheduleUid)) continue;
-    const failure = await failureOf(runtime, jobs, naming);
-    found.push(failure && { ...failure, countIsExact: failed.length <= MAX_READ });
-  }
-  for (const runs of groups(missed, ({ row }) => row.scheduleUid)) {
-    if (await isRemoved(store, runs[0]?.row.scheduleUid)) continue;
-    found.push(await missedOf(runtime, runs));
+  for (const group of failed) found.push(await failureOf(group, naming));
+  const missedBy = groupBy(missed, ({ row }) => row.scheduleUid);
+  // Nothing of a removed schedule can be run again, so its problems end with it.
+  const current = new Set((await loadSchedules(store, [...missedBy.keys()])).map(({ uid }) => uid));
+  for (const [uid, runs] of missedBy) {
+    if (current.has(uid)) found.push(await missedOf(runtime, runs));
   }
   const problems = troubled.map(({ namespace, name, problem = "" }): Attention => {
     const at = isoText(now);
@@ -53,55 +48,14 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   return all.sort((a, b) => (a.lastAt < b.lastAt ? 1 : -1));
 }
 
-/** Nothing of a removed schedule can be run again, so its problems end with it. */
-async function isRemoved(store: Store, uid: string | undefined): Promise<boolean> {
-  return uid !== undefined && (await store.listSchedules({ uid, limit: 1 })).length === 0;
-}
-
-const groupOf = ({ scheduleUid, namespace, work }: JobRecord): string =>
-  scheduleUid ?? `${namespace} ${work}`;
-
-function groups<T>(all: readonly T[], keyOf: (one: T) => string): readonly (readonly T[])[] {
-  const found = new Map<string, T[]>();
-  for (const one of all) {
-    const known = found.get(keyOf(one));
-    if (known !== undefined) known.push(one);
-    else if (found.size < SHOWN) found.set(keyOf(one), [one]);
-  }
-  return [...found.values()];
-}
-
-const statusOf = ({ row, job }: ListedRun) => job?.status ?? row.finalStatus;
-
 /** How many runs are named that are to be done again. */
 const NAMED = 10;
 
-/** A Job that failed, and the occurrence that it was to do. */
-interface Failure {
-  readonly job: JobRecord;
-  readonly at: Instant;
-}
-
-/** The work that has failed and that nobody has done since. */
 async function failureOf(
-  { store }: Runtime,
-  jobs: readonly JobRecord[],
+  { schedule, failures, isComplete }: FailureGroup,
   naming: Naming,
 ): Promise<Attention | undefined> {
-  const scheduleUid = jobs[0]?.scheduleUid;
-  const all = jobs.map((job) => ({ job, at: factsOf(job).scheduledAt ?? job.createdAt }));
-  const { schedule, left } =
-    scheduleUid === undefined
-      ? { schedule: undefined, left: await notRepeated(store, all) }
-      : await notMended(store, scheduleUid, all);
-  if (scheduleUid !== undefined && schedule === undefined) return undefined;
-  const undone = new Map<unknown, Failure>();
-  for (const one of left) {
-    // What was done again and failed again is still one thing to do.
-    const what = scheduleUid === undefined ? repeatNames(one.job.id, 1)[0] : one.at;
-    if (!undone.has(what)) undone.set(what, one);
-  }
-  const failed = [...undone.values()].sort((a, b) => a.at - b.at);
+  const failed = [...failures.values()].sort((a, b) => a.at - b.at);
   const [first, last] = [failed[0], failed.at(-1)];
   if (first === undefined || last === undefined) return undefined;
   const { attempts, message, silent, exitCode } = summaryOf(last.job);
@@ -115,65 +69,13 @@ async function failureOf(
     firstAt: isoText(first.at),
     lastAt: isoText(last.at),
     count: failed.length,
-    countIsExact: true,
+    countIsExact: isComplete,
     jobId: last.job.id,
     jobIds: failed.slice(-NAMED).map(({ job }) => job.id),
     attempts,
     exitCode,
     message: said,
   };
-}
-
-/** A run of a schedule settles all that was before it; a rerun or a backfill only its own. */
-function mends({ row }: ListedRun, { job, at }: Failure): boolean {
-  if (row.decidedAt < job.createdAt) return false;
-  return /^(rerun|backfill):/.test(row.origin) ? row.lastAt === at : row.lastAt >= at;
-}
-
-async function notMended(store: Store, scheduleUid: string, failures: readonly Failure[]) {
-  const runsOf = (filter: Pick<RunFilter, "since" | "until" | "limit">) =>
-    store.listRuns({ scheduleUid, outcome: "create", ...filter });
-  const without = (runs: readonly ListedRun[], from: readonly Failure[]) => {
-    const good = runs.filter((run) => statusOf(run) === "succeeded");
-    return from.filter((failure) => !good.some((run) => mends(run, failure)));
-  };
-  const newest = await runsOf({ limit: LOOKED_AT });
-  const schedule = newest[0]?.schedule;
-  const left = without(newest, failures);
-  if (left.length === 0) return { schedule, left };
-  // What makes up for a failure stands beside it, which may be long ago.
-  const times = left.map(({ at }) => at);
-  const span = { since: Math.min(...times), until: Math.max(...times) };
-  return { schedule, left: without(await runsOf({ ...span, limit: 1000 }), left) };
-}
-
-/** How many times a Job may be done again before its success is overlooked here. */
-const TRIES = 5;
-const MANY = 100;
-
-/** Jobs stand for themselves: only the same work mends one. */
-async function notRepeated(
-  store: Store,
-  failures: readonly Failure[],
-): Promise<readonly Failure[]> {
-  const loadReruns = (jobs: readonly JobKey[], count: number): Promise<readonly JobRecord[]> =>
-    store.loadJobs(
-      jobs.flatMap(({ namespace, id }) =>
-        repeatNames(id, count).map((again) => ({ namespace, id: again })),
-      ),
-    );
-  const jobs = failures.map(({ job }) => job);
-  // Among many failures few were rerun, and those have a first rerun unless it was deleted.
-  const found = await loadReruns(jobs.length > MANY ? await loadReruns(jobs, 1) : jobs, TRIES);
-  const doneAt = new Map(
-    found.flatMap((job) => (job.status === "succeeded" ? [[keyText(job), job.createdAt]] : [])),
-  );
-  return failures.filter(
-    ({ job: { namespace, id, createdAt } }) =>
-      !repeatNames(id, TRIES).some(
-        (again) => (doneAt.get(keyText({ namespace, id: again })) ?? -1) >= createdAt,
-      ),
-  );
 }
 
 /** Occurrences that nobody started, and that nobody has done since. */

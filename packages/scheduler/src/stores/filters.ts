@@ -11,7 +11,18 @@ export interface JobFilter {
   readonly since?: Instant | undefined;
   /** Only those after this one, in descending order of creation time and id. */
   readonly after?: Pick<JobRecord, "createdAt" | "id"> | undefined;
+  /** The store may omit Jobs with one of these schedule uids or, without one, `namespace work`. */
+  readonly except?: readonly string[] | undefined;
   readonly limit: number;
+}
+
+/** What `JobFilter.except` compares. */
+export const failureGroupOf = ({ scheduleUid, namespace, work }: JobRecord): string =>
+  scheduleUid ?? `${namespace} ${work}`;
+
+/** An occurrence of a schedule. */
+export interface Occurrence extends Pick<LedgerRecord, "scheduleUid" | "lastAt"> {
+  readonly namespace: string;
 }
 
 /** Equal steps of time from an instant on, and up to another, which is not in them. */

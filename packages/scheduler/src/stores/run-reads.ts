@@ -1,5 +1,6 @@
-import type { OldRunFilter } from "./filters.ts";
-import type { JobRecord, ScheduleRecord } from "./records.ts";
+import { groupBy } from "../runtime/lists.ts";
+import type { ListedRun, Occurrence, OldRunFilter } from "./filters.ts";
+import type { JobRecord, LedgerRecord, ScheduleRecord } from "./records.ts";
 import type { Store } from "./store.ts";
 
 // Optional reads of a store. For a caller's own store that lacks one, its lists give the result.
@@ -15,7 +16,7 @@ export async function loadSchedules(
   return found;
 }
 
-/** How many more rows of the ledger are searched than runs are kept. */
+/** How many rows of the ledger are searched, besides those of the runs that are kept. */
 const SEARCHED_RUNS = 1_000;
 
 export async function listOldRuns(
@@ -41,4 +42,26 @@ export function selectOldRuns(
     .filter(({ status }) => statuses.includes(status))
     .sort((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? 1 : -1))
     .slice(keep, keep + limit);
+}
+
+/** How many of a schedule's newest runs are searched for a success. */
+const NEWEST_RUNS = 20;
+
+export async function listSuccesses(
+  store: Store,
+  occurrences: readonly Occurrence[],
+): Promise<readonly LedgerRecord[]> {
+  if (occurrences.length === 0) return [];
+  if (store.listSuccesses !== undefined) return store.listSuccesses(occurrences);
+  const runs: ListedRun[] = [];
+  for (const [scheduleUid, own] of groupBy(occurrences, (one) => one.scheduleUid)) {
+    const times = own.map(({ lastAt }) => lastAt);
+    const span = { since: Math.min(...times), until: Math.max(...times) };
+    const filter = { scheduleUid, outcome: "create" } as const;
+    runs.push(...(await store.listRuns({ ...filter, limit: NEWEST_RUNS })));
+    runs.push(...(await store.listRuns({ ...filter, ...span, limit: own.length + SEARCHED_RUNS })));
+  }
+  return runs.flatMap(({ row, job }) =>
+    (job?.status ?? row.finalStatus) === "succeeded" ? row : [],
+  );
 }

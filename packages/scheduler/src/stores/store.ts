@@ -4,6 +4,7 @@ import type { QueueStore, ReservedJob } from "./exchange.ts";
 import type {
   JobFilter,
   ListedRun,
+  Occurrence,
   OldRunFilter,
   RunCount,
   RunFilter,
@@ -21,6 +22,7 @@ import type {
   JobRecord,
   JobWrite,
   KeptRecords,
+  LedgerRecord,
   Pause,
   ScheduleChange,
   ScheduleFacts,
@@ -183,6 +185,11 @@ export interface Store {
   loadSchedules?: ((uids: readonly string[]) => Promise<readonly ScheduleRecord[]>) | undefined;
   /** Runs beyond a history limit that no worker has, by creation time and id, newest first. */
   listOldRuns?: ((filter: OldRunFilter) => Promise<readonly JobRecord[]>) | undefined;
+  /**
+   * Ledger rows of successful runs: at least those of these occurrences, and each schedule's latest
+   * after them that is no rerun or backfill.
+   */
+  listSuccesses?: ((of: readonly Occurrence[]) => Promise<readonly LedgerRecord[]>) | undefined;
   /** Newest occurrences first, each with its schedule, and its Job where the record is there. */
   listRuns(filter: RunFilter): Promise<readonly ListedRun[]>;
   /** Counts the outcomes of these schedules' occurrences in time buckets. */

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { placementOf, successorOf, TO_STOP } from "../../jobs/remote-assignment.ts";
+import { failureGroupOf } from "../filters.ts";
 import type { News } from "../notifications.ts";
 import type { JobRecord } from "../records.ts";
 import { isFree, keyText } from "../records.ts";
@@ -67,11 +68,13 @@ export function assignmentMethods(
       notify("jobs");
       return true;
     },
-    async listJobs({ namespace, only, since = 0, after, limit }) {
+    async listJobs({ namespace, only, since = 0, after, except, limit }) {
+      const omitted = new Set(except);
       const own = [...jobs.values()].filter(
         (job) =>
           (namespace ?? job.namespace) === job.namespace &&
           job.createdAt >= since &&
+          !omitted.has(failureGroupOf(job)) &&
           (after === undefined ||
             job.createdAt < after.createdAt ||
             (job.createdAt === after.createdAt && job.id < after.id)) &&

@@ -40,6 +40,14 @@ export function listMethods(tables: Tables) {
     loadSchedules: async (uids) =>
       uids.flatMap((uid) => schedules.get(uid) ?? []).filter((one) => one.deletedAt === undefined),
     listOldRuns: async (filter) => selectOldRuns([...jobs.values()], filter),
+    async listSuccesses(occurrences) {
+      const namespaces = new Map(occurrences.map((one) => [one.scheduleUid, one.namespace]));
+      return [...ledger.values()].filter(({ scheduleUid, jobId: id = "", finalStatus }) => {
+        const namespace = namespaces.get(scheduleUid);
+        if (namespace === undefined) return false;
+        return (jobs.get(keyText({ namespace, id }))?.status ?? finalStatus) === "succeeded";
+      });
+    },
     async listRuns({
       scheduleUid,
       schedule: wanted,

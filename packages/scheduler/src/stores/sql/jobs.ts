@@ -129,15 +129,21 @@ export function jobMethods(database: Database, driver: JobDriver) {
       of === "waiting"
         ? claims.nextDueAt(works)
         : firstInstant(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
-    async listJobs({ namespace, only, since, after, limit }) {
+    async listJobs({ namespace, only, since, after, except = [], limit }) {
       const jobs = database.table("jobs");
       // Each part has an index, and the limit keeps planners from reading by creation time instead.
       const held = `(select * from ${jobs} where lease_expires_at is not null
         union all select * from ${jobs} where remote_state is not null limit 1000000000)`;
+      const list = database.isPostgres ? "json_array_elements_text(?::text::json)" : "json_each(?)";
       const query = where(only === "failed" ? "j.status = 'failed'" : "true", [
         ["j.namespace = ?", namespace],
         ["j.created_at >= ?", since],
         ["(j.created_at, j.id) < (?, ?)", after?.createdAt, after?.id],
+        [
+          `coalesce(j.schedule_uid, j.namespace || ' ' || j.work)
+            not in (select value from ${list})`,
+          except.length === 0 ? undefined : JSON.stringify(except),
+        ],
       ]);
       const index = only === "failed" ? indexedBy(database.isPostgres, "jobs_failed") : "";
       const text = `select ${JOB_COLUMNS} from ${only === "active" ? held : jobs} j ${index}

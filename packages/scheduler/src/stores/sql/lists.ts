@@ -2,10 +2,24 @@ import type { ListedRun, RunCount, RunFilter, ScheduleFilter, Trouble } from "..
 import { INDEX_ORDER } from "../postgres/session.ts";
 import type { LedgerRecord, ScheduleRecord } from "../records.ts";
 import type { Store } from "../store.ts";
-import { type Dialect, LEDGER, type Row, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
+import {
+  type Columns,
+  type Dialect,
+  LEDGER,
+  type Row,
+  recordOf,
+  SCHEDULE,
+  SCHEDULE_KEY,
+} from "./builder.ts";
 import type { Database, Statement } from "./database.ts";
 import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { LEDGER_FIELDS, SCHEDULE_FIELDS } from "./schedule-statements.ts";
+
+const OCCURRENCE: Columns = [
+  ["scheduleUid", "schedule_uid", "text"],
+  ["namespace", "namespace", "text"],
+  ["lastAt", "last_at", "bigint"],
+];
 
 /** The read-only store calls for schedules and their runs. */
 export function listMethods(database: Database) {
@@ -25,6 +39,10 @@ export function listMethods(database: Database) {
       const values = [scheduleUid, outcome === "succeeded", limit, keep];
       return (await run(sql.listOldRuns, values)).map(jobOf);
     },
+    async listSuccesses(items) {
+      const rows = await run(sql.listSuccesses, [{ columns: OCCURRENCE, items }]);
+      return rows.map((row) => recordOf<LedgerRecord>(LEDGER, row));
+    },
     async listRuns(filter) {
       return (await run(...listRuns(database, filter))).map(listedRunOf);
     },
@@ -42,6 +60,10 @@ export function listMethods(database: Database) {
 }
 
 export function listStatements({ table, rows }: Dialect) {
+  /** The ledger has a failure at once, but a success only when its Job is deleted. */
+  const hasSucceeded = `coalesce(l.final_status, '') <> 'failed' and 'succeeded' = coalesce(
+    (select j.status from ${table("jobs")} j where j.namespace = o.namespace and j.id = l.job_id),
+    l.final_status)`;
   return {
     loadSchedules: `select ${SCHEDULE_FIELDS}
       from ${rows(SCHEDULE_KEY)} i
@@ -55,6 +77,22 @@ export function listStatements({ table, rows }: Dialect) {
       order by created_at desc, id desc
       limit $3 offset $4
       ${INDEX_ORDER}`,
+
+    listSuccesses: `with given as (
+        select i."scheduleUid" as uid, i."namespace" as namespace, i."lastAt" as at
+        from ${rows(OCCURRENCE)} i),
+      latest as (
+        select o.uid, o.namespace, (
+          select l.last_at from ${table("ledger")} l
+          where l.schedule_uid = o.uid and l.last_at > o.at and ${hasSucceeded}
+            and l.origin not like 'rerun:%' and l.origin not like 'backfill:%'
+          order by l.last_at desc
+          limit 1) as at
+        from (select uid, namespace, min(at) as at from given group by uid, namespace) o)
+      select ${LEDGER_FIELDS}
+      from (select * from given union select * from latest) o
+      cross join ${table("ledger")} l
+      where l.schedule_uid = o.uid and l.last_at = o.at and ${hasSucceeded}`,
 
     /** Counts runs from $2 until before $3, in buckets of $4 milliseconds. */
     countRuns: `select l.schedule_uid as "scheduleUid", s.namespace, l.outcome, l.reason,
