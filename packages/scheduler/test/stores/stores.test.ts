@@ -48,4 +48,8 @@ for (const [name, make] of Object.entries({ memory, sqlite })) {
   placedContract(name, make);
   overviewContract(name, make);
 }
+overviewContract("a store without the optional calls", async () => {
+  const { store, end } = await memory();
+  return { store: { ...store, loadSchedules: undefined, listSuccesses: undefined }, end };
+});
 prefetchContract("sqlite", sqlite);

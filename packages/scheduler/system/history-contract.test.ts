@@ -1,0 +1,12 @@
+import { postgresStore } from "../src/postgres.ts";
+import type { StoreAt } from "../test/contracts/flow.ts";
+import { historyContract, manyFailuresContract } from "../test/contracts/history.ts";
+import { postgresFixture } from "./postgres-fixture.ts";
+
+const storeAt: StoreAt = (now) => {
+  const { newPool, schema } = postgresFixture();
+  return postgresStore(newPool(), { schema, now });
+};
+
+historyContract("PostgreSQL", storeAt);
+manyFailuresContract("PostgreSQL", storeAt);

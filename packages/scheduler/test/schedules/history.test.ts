@@ -1,0 +1,15 @@
+import { sqliteStore } from "../../src/sqlite.ts";
+import { memoryStore } from "../../src/testing.ts";
+import { historyContract, manyFailuresContract } from "../contracts/history.ts";
+
+const sqlite = (now: () => number) => sqliteStore(":memory:", { now });
+
+historyContract("memory", memoryStore);
+historyContract("SQLite", sqlite);
+historyContract("a store without the optional calls", (now) => ({
+  ...sqlite(now),
+  loadSchedules: undefined,
+  listOldRuns: undefined,
+}));
+manyFailuresContract("memory", memoryStore);
+manyFailuresContract("SQLite", sqlite);
