@@ -5,6 +5,7 @@ import type { Runtime } from "./runtime/context.ts";
 import { timedId } from "./runtime/ids.ts";
 import { inNeutralContext } from "./runtime/neutral-context.ts";
 import { withTelemetry } from "./runtime/telemetry.ts";
+import type { Store } from "./stores/store.ts";
 import type { JobHandlers } from "./worker/handler.ts";
 
 const DAY = 86_400;
@@ -111,4 +112,19 @@ export function storeOpener(runtime: Runtime): {
     await opening?.then(store.close, () => undefined);
   };
   return { open, close };
+}
+
+/** The same method, held to the transaction that is open when it is called. */
+export function boundToTransaction<Method extends (subject: never, options?: never) => unknown>(
+  { bindCall }: Store,
+  method: Method,
+): Method {
+  if (bindCall === undefined) return method;
+  const call = method as unknown as (subject: unknown, options: unknown) => Promise<unknown>;
+  const bound = (subject: unknown, options?: { readonly transaction?: unknown }): unknown =>
+    // The method itself explains what is wrong with anything but an object.
+    typeof options?.transaction === "object"
+      ? bindCall(options.transaction, (transaction) => call(subject, { ...options, transaction }))
+      : call(subject, options);
+  return bound as unknown as Method;
 }

@@ -12,7 +12,7 @@ import { serviceHandler } from "./http/service-handler.ts";
 import { type BatchCalls, type Handlers, type JobCalls, jobCalls } from "./jobs/client.ts";
 import { jobWaiter, type WaitCalls } from "./jobs/wait-for.ts";
 import { type ManageCalls, manageCalls } from "./manage/client.ts";
-import { runtimeOf, storeOpener, withRecorder } from "./open-runtime.ts";
+import { boundToTransaction, runtimeOf, storeOpener, withRecorder } from "./open-runtime.ts";
 import type { SchedulerOptions } from "./options.ts";
 import { inNeutralContext } from "./runtime/neutral-context.ts";
 import { type ScheduleCalls, scheduleCalls } from "./schedules/client.ts";
@@ -70,13 +70,18 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
   const waiter = jobWaiter(open);
   const works = [...handlers.keys()];
   const onCancelled = (): void => running?.worker.renewSoon();
+  const schedules = scheduleCalls(open, works);
+  const jobs = jobCalls<W>(open, () => running?.worker);
   const calls = {
     waitFor: waiter.waitFor,
-    ...scheduleCalls(open, works),
+    ...schedules,
     ...manageCalls(open, onCancelled),
     ...syncCalls(open),
     ...flowCalls<W>(open),
-    ...jobCalls<W>(open, () => running?.worker),
+    ...jobs,
+    apply: boundToTransaction(options.store, schedules.apply),
+    enqueue: boundToTransaction(options.store, jobs.enqueue),
+    enqueueMany: boundToTransaction(options.store, jobs.enqueueMany),
   };
   const handler = serviceHandler({ open, works, cancel: calls.cancel, onCancelled }, options);
   return {

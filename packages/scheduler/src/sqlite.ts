@@ -12,6 +12,7 @@ import { worksOf } from "./stores/notifications.ts";
 import { jobStatements } from "./stores/sql/job-statements.ts";
 import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";
+import { unbound } from "./stores/sqlite/bound-call.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
 import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
 import { sqliteExchange, turnStatements } from "./stores/sqlite/exchange.ts";
@@ -48,20 +49,19 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
   checkOptions(options);
   const database = sqliteDatabase(file, options.now ?? Date.now, options.driver);
   const { insert } = jobStatements(database);
-  return sqlStore(database, {
+  const store = sqlStore(database, {
     deleteExpired: sqliteExpiry(database),
     exchange: sqliteExchange(database),
     wakeGroups: turnStatements(database).wakeGroups,
-    checkOpen: async (transaction) => checkInTransaction(transaction),
-    notifyAfter: (transaction, works) =>
-      database.notify("jobs", database.within(transaction), works),
+    checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
+    notifyAfter: async (_, works) => database.notifyLater("jobs", works),
     async insertWithin(transaction, jobs) {
-      const run = database.within(transaction);
-      const added = await run(insert, [insertRows(jobs)]);
-      if (added.length > 0) await database.notify("jobs", run, worksOf(jobs));
+      const added = database.sendWithin(transaction, insert, [insertRows(jobs)]);
+      if (added.length > 0) database.notifyLater("jobs", worksOf(jobs));
       return added;
     },
   });
+  return { ...store, bindCall: database.bindCall };
 }
 
 /**

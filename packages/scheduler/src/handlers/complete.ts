@@ -28,11 +28,10 @@ export async function completeWithin(
   const event = { ...success, taskId: currentTask(state).id, at: store.now() };
   const result = options.result === undefined ? undefined : encodeOutcome(options.result);
   const write = withResult(advanceJob(record, state, event, retention).write, result);
-  if (
-    write?.next?.status === "succeeded" &&
-    (await requireJobData(store).saveWithin(options.transaction, write))
-  ) {
-    return write;
+  if (write?.next?.status === "succeeded") {
+    const { transaction } = options;
+    const save = (own: unknown): Promise<boolean> => requireJobData(store).saveWithin(own, write);
+    if (await (store.bindCall?.(transaction, save) ?? save(transaction))) return write;
   }
   throw leaseLost(`${record.id} was not completed`);
 }

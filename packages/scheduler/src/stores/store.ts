@@ -54,6 +54,11 @@ export interface Store {
    * nothing where the store is open.
    */
   openWithin(transaction: unknown): Promise<void>;
+  /**
+   * For a database whose `transaction` is a connection that can commit at any moment. Runs `call`
+   * at once, with the tables ready and a `transaction` that refuses writes after the current one.
+   */
+  bindCall?<T>(transaction: unknown, call: (transaction: unknown) => Promise<T>): Promise<T>;
   close(): Promise<void>;
   /** The clock that decides: that of the database, where it has one. */
   now(): Instant;

@@ -1,13 +1,16 @@
 import type { Instant } from "@mesh/input";
 import { LostRaceError, StoreError } from "../errors.ts";
 import type { News, NewsListener, StoreWarning } from "../notifications.ts";
-import type { Dialect } from "../sql/builder.ts";
+import type { Dialect, Row } from "../sql/builder.ts";
 import { isRows } from "../sql/builder.ts";
 import type { Database, Run } from "../sql/database.ts";
+import type { Store } from "../store.ts";
+import { bindCall, checkStillOpen, unbound } from "./bound-call.ts";
 import { realTimers } from "./commits.ts";
 import {
   checkedDriver,
   defaultDriver,
+  defaultDriverSync,
   isSameCopy,
   type SqliteDriver,
   withScratch,
@@ -18,7 +21,7 @@ import { realPath } from "./inodes.ts";
 import { IN_MEMORY, usedByThisProcess } from "./lock.ts";
 import { makeTables } from "./migrate.ts";
 import { ONE_ROW, prepare, type SqliteDatabase } from "./statement.ts";
-import { atomically, checkConnection, connectionOf } from "./transaction.ts";
+import { atomically, checkConnection } from "./transaction.ts";
 
 /** When to poll for what a caller's transaction has written: nothing says when it commits. */
 const POLLS_MS = [0, 5, 20, 100, 500];
@@ -36,19 +39,39 @@ const DIALECT: Dialect = {
 export const pathOf = (file: string): string =>
   file === IN_MEMORY || file.startsWith("file:") ? file : realPath(file);
 
+/** The driver is synchronous, so what runs on a caller's connection need not wait. */
+export interface FileDatabase extends Database {
+  readonly bindCall: NonNullable<Store["bindCall"]>;
+  sendWithin(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
+  /** Polls for what a caller's transaction has written. */
+  notifyLater(news: News, works?: readonly string[]): void;
+}
+
 export function sqliteDatabase(
   name: string,
   now: () => Instant,
   driver: SqliteDriver | undefined,
-): Database {
-  const { current, opened, checked, ...lifecycle } = fileHandle(name, driver);
+): FileDatabase {
+  const { current, opened, checked, isReady, ...lifecycle } = fileHandle(name, driver);
   const broadcast = (news: News, works?: readonly string[]): void => {
     for (const user of current()?.users ?? []) user.notify(news, works);
+  };
+  const notifyLater: FileDatabase["notifyLater"] = (news, works) => {
+    for (const delay of POLLS_MS) realTimers.setTimeout(broadcast, delay, news, works).unref();
   };
   const notify: Database["notify"] = async (news, run, works) => {
     if (run === undefined || run === current()?.run)
       realTimers.setImmediate(broadcast, news, works);
-    else for (const delay of POLLS_MS) realTimers.setTimeout(broadcast, delay, news, works).unref();
+    else notifyLater(news, works);
+  };
+  const sendWithin: FileDatabase["sendWithin"] = (transaction, text, values) => {
+    const own = checked(unbound(transaction));
+    checkStillOpen(transaction, text);
+    const send = prepare(own, text, values);
+    const isBatch = isRows(values[0]) && values[0].items.length > 1;
+    const rows = isBatch ? atomically(own, () => send(values)) : send(values);
+    current()?.verify();
+    return rows;
   };
   const transact: Database["transact"] = async (work) => {
     for (;;) {
@@ -64,7 +87,7 @@ export function sqliteDatabase(
   return {
     ...DIALECT,
     ...lifecycle,
-    openWithin: async (transaction) => makeTables(await checked(connectionOf(transaction)), name),
+    openWithin: async (transaction) => makeTables(checked(unbound(transaction)), name),
     now,
     writers: 1,
     run,
@@ -74,16 +97,14 @@ export function sqliteDatabase(
       for (const [text, values] of statements) await run(text, values);
       for (const what of news) await notify(what, run);
     },
-    within(transaction) {
-      const own = connectionOf(transaction);
-      return async (text, values) => {
-        const send = prepare(await checked(own), text, values);
-        const isBatch = isRows(values[0]) && values[0].items.length > 1;
-        const rows = isBatch ? atomically(own, () => send(values)) : send(values);
-        current()?.verify();
-        return rows;
-      };
+    async bindCall(transaction, call) {
+      const own = checked(unbound(transaction));
+      if (!isReady()) makeTables(own, name);
+      return bindCall(own, call);
     },
+    within: (transaction) => async (text, values) => sendWithin(transaction, text, values),
+    sendWithin,
+    notifyLater,
     notify,
     grew: () => undefined,
   };
@@ -98,29 +119,30 @@ function fileHandle(name: string, given: SqliteDriver | undefined) {
   let file: OpenFile | undefined;
   let path: string | undefined;
   let chosen: SqliteDriver | undefined;
-  const chooseDriver = async (path: string): Promise<SqliteDriver> => {
-    chosen ??= given
-      ? checkedDriver(given)
-      : (openFiles().get(path)?.driver ?? (await defaultDriver()));
-    return chosen;
-  };
+  let migrated: OpenFile | undefined;
+  const knownDriver = (path: string): SqliteDriver | undefined =>
+    given ? checkedDriver(given) : openFiles().get(path)?.driver;
   return {
     current: () => file,
+    isReady: () => file !== undefined && file === migrated,
     opened(): OpenFile {
       if (file !== undefined) return file;
       throw new StoreError("notOpen", `${name} is not open`, "start the scheduler");
     },
     /** Returns a caller's connection if it is safe to write with. */
-    async checked(own: SqliteDatabase): Promise<SqliteDatabase> {
+    checked(own: SqliteDatabase): SqliteDatabase {
       path ??= pathOf(name);
-      if (!accepted.has(own)) checkConnection(own, await chooseDriver(path), path);
+      chosen ??= knownDriver(path) ?? defaultDriverSync();
+      if (!accepted.has(own)) checkConnection(own, chosen, path);
       accepted.add(own);
       file?.verify();
       return own;
     },
     async open(): Promise<void> {
       path = pathOf(name);
-      const driver = await chooseDriver(path);
+      const found = chosen ?? knownDriver(path) ?? (await defaultDriver());
+      chosen ??= found;
+      const driver = chosen;
       openFiles().get(path)?.closeIfDeleted();
       const shared = openFiles().get(path);
       // Sharing is never silent: a store whose warnings nobody receives is refused.
@@ -129,6 +151,7 @@ function fileHandle(name: string, given: SqliteDriver | undefined) {
       try {
         await file.ready;
         file.verify();
+        migrated = file;
       } catch (error) {
         throw explained(error);
       }

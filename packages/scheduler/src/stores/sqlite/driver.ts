@@ -15,21 +15,46 @@ const DRIVERS = [BUILTIN, "@photostructure/sqlite", "better-sqlite3"];
  * Each driver contains its own copy of SQLite, and copies in one process ignore each other's locks.
  */
 export async function defaultDriver(): Promise<SqliteDriver> {
-  const loaders = [
-    ...DRIVERS.map((name) => () => alreadyLoaded(name)),
-    ...DRIVERS.map((name) => () => load(name)),
-  ];
   const errors: unknown[] = [];
-  for (const loader of loaders) {
+  const loaded = firstDriver(alreadyLoaded, errors);
+  if (loaded !== undefined) return loaded;
+  for (const name of DRIVERS) {
     try {
-      const found = (await loader()) as { DatabaseSync?: unknown; default?: unknown } | undefined;
-      if (found === undefined) continue;
-      return checkedDriver((found.DatabaseSync ?? found.default ?? found) as SqliteDriver);
+      return driverIn(await load(name));
     } catch (error) {
       errors.push(error);
     }
   }
-  throw new StoreError(
+  throw noDriver(errors);
+}
+
+/** The same without waiting, for a caller that has a connection and so has loaded a driver. */
+export function defaultDriverSync(): SqliteDriver {
+  const errors: unknown[] = [];
+  const driver = firstDriver(alreadyLoaded, errors) ?? firstDriver(loadSync, errors);
+  if (driver === undefined) throw noDriver(errors);
+  return driver;
+}
+
+function firstDriver(find: (name: string) => unknown, errors: unknown[]): SqliteDriver | undefined {
+  for (const name of DRIVERS) {
+    try {
+      const found = find(name);
+      if (found !== undefined) return driverIn(found);
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  return undefined;
+}
+
+function driverIn(module: unknown): SqliteDriver {
+  const found = module as { DatabaseSync?: unknown; default?: unknown };
+  return checkedDriver((found.DatabaseSync ?? found.default ?? found) as SqliteDriver);
+}
+
+function noDriver(errors: readonly unknown[]): StoreError {
+  return new StoreError(
     "noDriver",
     "no SQLite driver is installed, or none can be loaded",
     "run npm install @photostructure/sqlite, use Node.js 22.13 or newer, or pass { driver }",
@@ -87,7 +112,7 @@ export function openReadOnly(driver: SqliteDriver, file: string): SqliteDatabase
 function alreadyLoaded(name: string): unknown {
   if (name === BUILTIN) {
     const { moduleLoadList } = process as { moduleLoadList?: readonly string[] };
-    return moduleLoadList?.includes("NativeModule sqlite") ? load(name) : undefined;
+    return moduleLoadList?.includes("NativeModule sqlite") ? loadSync(name) : undefined;
   }
   const loaded = Object.keys(programRequire().cache).find((path) =>
     path.replaceAll("\\", "/").includes(`/node_modules/${name}/`),
@@ -97,14 +122,18 @@ function alreadyLoaded(name: string): unknown {
 }
 
 async function load(name: string): Promise<unknown> {
-  // Jest and bundlers cannot resolve a built-in module that exists only with the `node:` prefix.
-  if (name === BUILTIN) return process.getBuiltinModule(name);
+  if (name === BUILTIN) return loadSync(name);
   try {
     return await import(/* webpackIgnore: true */ /* @vite-ignore */ name);
   } catch {
     // Some bundles and test sandboxes have no dynamic import.
-    return programRequire()(name);
+    return loadSync(name);
   }
+}
+
+function loadSync(name: string): unknown {
+  // Jest and bundlers cannot resolve a built-in module that exists only with the `node:` prefix.
+  return name === BUILTIN ? process.getBuiltinModule(name) : programRequire()(name);
 }
 
 const programRequire = () => createRequire(resolve(process.argv[1] ?? "index.js"));

@@ -37,11 +37,22 @@ export function checkConnection(own: SqliteDatabase, driver: SqliteDriver, path:
   }
 }
 
-/** Throws if the driver reports that the connection commits each statement by itself. */
-export function checkInTransaction(transaction: unknown): void {
-  const { isTransaction, inTransaction } = transaction as Record<string, unknown>;
-  if ((isTransaction ?? inTransaction) === false)
-    throw refusal("is not an open transaction: begin one first");
+/** Throws if the connection commits each statement by itself. */
+export function checkInTransaction(own: SqliteDatabase): void {
+  if (!isInTransaction(own)) throw refusal("is not an open transaction: begin one first");
+}
+
+export function isInTransaction(own: SqliteDatabase): boolean {
+  const { isTransaction, inTransaction } = own as unknown as Record<string, unknown>;
+  const reported = isTransaction ?? inTransaction;
+  if (typeof reported === "boolean") return reported;
+  // Wrappers, and `node:sqlite` before Node.js 22.16, do not report it.
+  try {
+    own.exec("begin; commit");
+    return false;
+  } catch {
+    return true;
+  }
 }
 
 /** Undoes all writes of `work` if it throws, whether or not a transaction is open. */
