@@ -74,35 +74,43 @@ function warn({ type, message }: SchedulerEvent): void {
 /** Opens the store on first use, and again after `close`. */
 export function storeOpener(runtime: Runtime): {
   open(transaction?: unknown): Promise<Runtime>;
+  /** For a call that the store has bound to its transaction, which has made the tables. */
+  openNow(transaction: unknown): Runtime | undefined;
   close(): Promise<void>;
 } {
   const { store } = runtime;
   let observed: Promise<Runtime> | undefined;
+  let current = runtime;
   let opened: Promise<void> | undefined;
   let endWarnings: (() => void) | undefined;
-  /**
-   * The tables are made at the first use. A failure is tried again at the next. A caller's
-   * transaction waits for no other connection: it may hold the last one.
-   */
-  const open = async (transaction?: unknown): Promise<Runtime> => {
-    observed ??= withTelemetry(runtime);
-    if (opened === undefined) {
-      endWarnings ??= store.onWarning?.((warning) => {
-        const event = { type: "store.warning", at: store.now(), ...warning } as const;
-        void observed?.then(({ emit }) => emit(event));
-      });
-      const opening = inNeutralContext(() => store.open()).catch((error: unknown) => {
-        if (opened === opening) opened = undefined;
-        throw error;
-      });
-      opened = opening;
-    }
-    if (transaction === undefined) await opened;
-    else {
-      opened.catch(() => undefined);
-      await store.openWithin(transaction);
-    }
+  /** The tables are made at the first use. A failure is tried again at the next. */
+  const begin = (): Promise<Runtime> => {
+    observed ??= withTelemetry(runtime).then((loaded) => {
+      current = loaded;
+      return loaded;
+    });
+    if (opened !== undefined) return observed;
+    endWarnings ??= store.onWarning?.((warning) => {
+      const event = { type: "store.warning", at: store.now(), ...warning } as const;
+      void observed?.then(({ emit }) => emit(event));
+    });
+    const opening = inNeutralContext(() => store.open());
+    opening.catch(() => {
+      if (opened === opening) opened = undefined;
+    });
+    opened = opening;
     return observed;
+  };
+  /** A caller's transaction waits for no other connection: it may hold the last one. */
+  const open = async (transaction?: unknown): Promise<Runtime> => {
+    const ready = begin();
+    await (transaction === undefined ? opened : store.openWithin(transaction));
+    return ready;
+  };
+  const openNow = (transaction: unknown): Runtime | undefined => {
+    if (transaction === undefined || store.bindCall === undefined) return undefined;
+    void begin();
+    return current;
   };
   const close = async (): Promise<void> => {
     endWarnings?.();
@@ -111,7 +119,7 @@ export function storeOpener(runtime: Runtime): {
     opened = undefined;
     await opening?.then(store.close, () => undefined);
   };
-  return { open, close };
+  return { open, openNow, close };
 }
 
 /** The same method, held to the transaction that is open when it is called. */

@@ -66,12 +66,13 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
 
   const inTurn = turns();
 
-  const { open, close } = storeOpener(withRecorder({ ...runtimeOf(options), definitions }));
+  const runtime = withRecorder({ ...runtimeOf(options), definitions });
+  const { open, openNow, close } = storeOpener(runtime);
   const waiter = jobWaiter(open);
   const works = [...handlers.keys()];
   const onCancelled = (): void => running?.worker.renewSoon();
   const schedules = scheduleCalls(open, works);
-  const jobs = jobCalls<W>(open, () => running?.worker);
+  const jobs = jobCalls<W>(open, () => running?.worker, openNow);
   const calls = {
     waitFor: waiter.waitFor,
     ...schedules,

@@ -12,7 +12,7 @@ import { worksOf } from "./stores/notifications.ts";
 import { jobStatements } from "./stores/sql/job-statements.ts";
 import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";
-import { unbound } from "./stores/sqlite/bound-call.ts";
+import { endWrites, unbound } from "./stores/sqlite/bound-call.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
 import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
 import { sqliteExchange, turnStatements } from "./stores/sqlite/exchange.ts";
@@ -54,9 +54,11 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
     exchange: sqliteExchange(database),
     wakeGroups: turnStatements(database).wakeGroups,
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
+    sendWithin: database.sendWithin,
     notifyAfter: async (_, works) => database.notifyLater("jobs", works),
     async insertWithin(transaction, jobs) {
       const added = database.sendWithin(transaction, insert, [insertRows(jobs)]);
+      if (added.length === jobs.length) endWrites(transaction);
       if (added.length > 0) database.notifyLater("jobs", worksOf(jobs));
       return added;
     },

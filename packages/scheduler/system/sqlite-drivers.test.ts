@@ -49,6 +49,19 @@ describe.skipIf(!NODE_24).each([
     expect(result).toEqual({ printed: [], stored: ["a", "b", "c", "order"] });
   });
 
+  it("keeps only the Jobs of synchronous transactions that commit", () => {
+    const result = killedAfter(`const own = new (await load("${name}"))(file); ${ORDER}
+      const scheduler = make();
+      own.exec("begin immediate");
+      const calls = [enqueue("undone", own)];
+      own.exec("rollback; begin immediate");
+      calls.push(enqueue("kept", own));
+      const keyed = scheduler.enqueue({ work: "a", unique: "k" }, { transaction: own });
+      own.exec("commit");
+      await Promise.all([...calls, keyed.catch(({ code }) => console.log(code))]);`);
+    expect(result).toEqual({ printed: ["invalidTransaction"], stored: ["kept", "order"] });
+  });
+
   it("has its transaction refused by a store on another driver, and may close the file", () => {
     const result = killedAfter(`${twoCopies}
       await enqueue("a");

@@ -3,7 +3,7 @@ import type { Instant } from "@mesh/input";
 import { typeError } from "../errors.ts";
 import type { SchedulerEvent } from "../events.ts";
 import { composeHandler } from "../handlers/compose.ts";
-import { parseInput } from "../handlers/schema.ts";
+import { checkInput } from "../handlers/schema.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
 import type { FlowStore, HandlerRecord, WorkerRecord } from "../stores/flow.ts";
 import type { Store } from "../stores/store.ts";
@@ -63,10 +63,12 @@ export function definitionsOf(
   let stored: typeof own = new Map();
   let readAt = -Infinity;
   let reading: Promise<void> | undefined;
-  const read = async (transaction?: unknown): Promise<void> => {
-    stored = defaultsByWork((await flow?.handlers(transaction)) ?? []);
+  const keep = (records: readonly HandlerRecord[]): undefined => {
+    stored = defaultsByWork(records);
     readAt = performance.now();
   };
+  const read = async (transaction?: unknown): Promise<void> =>
+    keep((await flow?.handlers(transaction)) ?? []);
   const isKnown = (name: string): boolean =>
     own.has(name) || performance.now() - readAt < (stored.has(name) ? CACHE_MS : UNKNOWN_CACHE_MS);
   return {
@@ -75,12 +77,15 @@ export function definitionsOf(
       const schema = schemas.get(job.work);
       if (schema === undefined) return undefined;
       const prefix = index === undefined ? "" : `jobs[${index}]: `;
-      return parseInput(schema, job, (message) => typeError("invalidArgument", prefix + message));
+      return checkInput(schema, job, (message) => typeError("invalidArgument", prefix + message));
     },
     refresh(works, transaction) {
       if (works?.every(isKnown)) return undefined;
       // A caller's transaction may hold the last connection, so it waits for no other read.
-      if (transaction !== undefined) return read(transaction);
+      if (transaction !== undefined) {
+        const records = flow?.handlersSync?.(transaction);
+        return records === undefined ? read(transaction) : keep(records);
+      }
       reading ??= inNeutralContext(read).finally(() => {
         reading = undefined;
       });

@@ -85,21 +85,27 @@ export interface BatchCalls<W extends JobHandlers> {
   ): Promise<readonly JobView[]>;
 }
 
-/** `worker` runs Jobs in this process, once it has started. */
+/**
+ * `worker` runs Jobs in this process, once it has started. With `readyNow`, an enqueue awaits
+ * nothing before its insert unless it has to, because a synchronous transaction would be over.
+ */
 export function jobCalls<W extends JobHandlers>(
   ready: (transaction?: unknown) => Promise<Runtime>,
   worker: () => Worker | undefined,
+  readyNow?: (transaction: unknown) => Runtime | undefined,
 ): JobCalls<W> & BatchCalls<W> {
   let insertShared: ((record: JobRecord) => Promise<Enqueued>) | undefined;
   return {
     async enqueue(job, options) {
       checkCallOptions("enqueue", options);
       const transaction = options?.transaction;
-      const runtime = await ready(transaction);
+      const runtime = readyNow?.(transaction) ?? (await ready(transaction));
       const { store } = runtime;
-      await runtime.definitions?.refresh([job?.work], transaction);
+      const refreshing = runtime.definitions?.refresh([job?.work], transaction);
+      if (refreshing) await refreshing;
       const record = newJob(runtime, job, namespaceOf(options));
-      await runtime.definitions?.checkInput(job);
+      const checking = runtime.definitions?.checkInput(job);
+      if (checking) await checking;
       if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
       if (transaction !== undefined) {
         return viewOf((await insertJobs(runtime, [record], { transaction }))[0] as Enqueued);
@@ -114,9 +120,10 @@ export function jobCalls<W extends JobHandlers>(
       checkCallOptions("enqueueMany", options);
       const transaction = options?.transaction;
       const namespace = namespaceOf(options);
-      const runtime = await ready(transaction);
+      const runtime = readyNow?.(transaction) ?? (await ready(transaction));
       const works = Array.isArray(jobs) ? new Set(jobs.map((job) => job?.work)) : [];
-      await runtime.definitions?.refresh([...works], transaction);
+      const refreshing = runtime.definitions?.refresh([...works], transaction);
+      if (refreshing) await refreshing;
       const records = recordsOfJobs(jobs, (job) => newJob(runtime, job, namespace));
       for (const [index, record] of records.entries()) {
         const checking = runtime.definitions?.checkInput(jobs[index] as EnqueuedJob, index);

@@ -154,6 +154,8 @@ export interface FlowStore {
     insert?: { readonly isOneCall: boolean },
   ): Promise<T>;
   handlers(transaction?: unknown): Promise<readonly HandlerRecord[]>;
+  /** The same without waiting, or undefined if the driver is asynchronous. */
+  handlersSync?(transaction: unknown): readonly HandlerRecord[] | undefined;
   /**
    * Converts the counted starts to a changed rate limit atomically. Notifies "changes",
    * so that the owner of a record notices if it was overwritten.

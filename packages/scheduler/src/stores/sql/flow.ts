@@ -53,6 +53,10 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
       const send = transaction === undefined ? run : database.within(transaction);
       return (await send(sql.handlers, [])).map((row) => recordOf<HandlerRecord>(HANDLER, row));
     },
+    handlersSync: (transaction) =>
+      driver
+        .sendWithin?.(transaction, sql.handlers, [])
+        .map((row) => recordOf<HandlerRecord>(HANDLER, row)),
     saveHandlers: handlerSaver(database, driver),
     async setPause({ work, groupKey }, pause) {
       if (pause === undefined) await run(sql.resume, [work, groupKey]);

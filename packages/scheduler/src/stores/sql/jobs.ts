@@ -47,6 +47,8 @@ export interface JobDriver {
   insertWithin(transaction: unknown, jobs: readonly JobRecord[]): Promise<readonly Row[]>;
   /** Rejects for a connection on which no transaction is open. */
   checkOpen(transaction: unknown): Promise<void>;
+  /** Where the driver is synchronous, runs a statement in a caller's transaction at once. */
+  sendWithin?(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
   /** Wakes workers once a caller's transaction has committed. */
   notifyAfter(transaction: unknown, works: readonly string[]): Promise<void>;
   /** Excludes other transactions that claim for a handler; absent where only one runs at a time. */

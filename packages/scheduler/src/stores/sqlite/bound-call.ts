@@ -66,6 +66,11 @@ export function checkStillOpen(transaction: unknown, text: string): void {
   transaction.hasWritten ||= !isRead;
 }
 
+/** A call that has stored all it has to needs no savepoint: thousands would slow each write. */
+export function endWrites(transaction: unknown): void {
+  if (isBinding(transaction)) transaction.state = "ended";
+}
+
 const isBinding = (transaction: unknown): transaction is Binding =>
   bindings.has(transaction as object);
 
@@ -96,7 +101,8 @@ function release(connection: SqliteDatabase, { name }: Marker): boolean {
 function endedEarly(): Error {
   return typeError(
     "invalidTransaction",
-    "transaction ended before the call could write, as a synchronous db.transaction() callback " +
-      'does: run db.exec("begin immediate"), await the call, and then commit',
+    "transaction ended before the call could write: only an enqueue without unique, debounce, " +
+      "after or an asynchronous input schema works in a synchronous db.transaction() callback\n" +
+      'help: run db.exec("begin immediate"), await the call, and then commit',
   );
 }

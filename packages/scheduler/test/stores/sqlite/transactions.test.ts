@@ -95,6 +95,13 @@ describe.each([
     expect(await countStored()).toBe(1);
   });
 
+  it.each(Object.entries(PLAIN))("%s writes inside a synchronous callback", async (_, call) => {
+    const { own, between, countStored } = await setUp(settings);
+    await between("begin immediate", call, "commit; begin");
+    own.exec("rollback");
+    expect(await countStored()).toBe(1);
+  });
+
   it.each(Object.entries(OTHERS))("%s never writes in the next transaction", async (_, call) => {
     const { own, between, countStored } = await setUp(settings);
     await expect(between("begin immediate", call, "commit; begin")).rejects.toMatchObject(ENDED);
@@ -136,6 +143,26 @@ it("concurrent calls are each held to their own transaction", async () => {
   own.exec("commit");
   expect(outcomes).toEqual(["rejected", "fulfilled", "rejected", "fulfilled", "fulfilled"]);
   expect(await countStored()).toBe(3);
+});
+
+it("a synchronous callback gets the existing Job of an id, and stored defaults", async () => {
+  const file = newFile();
+  const mail = defineWork({ defaults: { backoffLimit: 7 }, handler() {} });
+  const worker = createScheduler({ store: sqliteStore(file), work: { mail } });
+  await worker.runDue();
+  await worker.stop();
+  const scheduler = createScheduler({ store: sqliteStore(file) });
+  onTestFinished(() => scheduler.stop());
+  const own = connectionTo(file);
+  own.exec("begin immediate");
+  const calls = [1, 2].map(() =>
+    scheduler.enqueue({ work: "mail", id: "a" }, { transaction: own }),
+  );
+  own.exec("commit");
+  expect(await Promise.all(calls)).toMatchObject([{ isNew: true }, { isNew: false }]);
+  expect(own.prepare("select spec ->> 'backoffLimit' as n from mesh_jobs").all()).toEqual([
+    { n: 7 },
+  ]);
 });
 
 it("a Job that waits for another is not stored after a rollback", async () => {
