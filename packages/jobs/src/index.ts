@@ -1,6 +1,7 @@
 export type { Diagnostic, Instant, Position } from "@mesh/input";
 export { type ActiveRun, activeRun } from "./active-run.ts";
 export { decideApplication, type JobApplication } from "./apply.ts";
+export { archiveTasks } from "./archive.ts";
 export { assignableAt } from "./assignable-at.ts";
 export { type Creation, createJob } from "./create.ts";
 export { type Dependency, type DependencyDecision, decideDependencies } from "./dependencies.ts";
@@ -26,6 +27,7 @@ export {
 } from "./event.ts";
 export { explainFailure, failureReasonOf } from "./failure.ts";
 export {
+  type ArchivedTasks,
   currentTask,
   type FailureReason,
   isTerminalJob,

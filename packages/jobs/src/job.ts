@@ -36,8 +36,10 @@ export interface Job<S extends JobPolicy = JobSpec> {
   readonly attempts: number;
   /** Number of failures that the failure policy ignored: at most its `maxIgnored`. */
   readonly ignoredFailures: number;
-  /** The ids of all tasks, oldest first. The current budget has `attempts + ignoredFailures`. */
+  /** The ids of `tasks`, oldest first. The current budget has `attempts + ignoredFailures`. */
   readonly taskIds: readonly string[];
+  /** Set by `archiveTasks`: the oldest tasks, which `taskIds` and `tasks` no longer list. */
+  readonly archived?: ArchivedTasks;
   /** Set by `retryRequested`, which restarts `attempts`, `ignoredFailures` and the deadline. */
   readonly budget?: RetryBudget;
   readonly lastExitCode?: number;
@@ -56,6 +58,15 @@ export interface RetryBudget {
   readonly earlierTasks: number;
   /** Replaces the spec's `activeDeadlineSeconds`. */
   readonly deadlineSeconds?: number;
+}
+
+/** What a state remembers of the tasks that were taken out of it. */
+export interface ArchivedTasks {
+  readonly count: number;
+  /** How many of them had started. */
+  readonly started: number;
+  /** When the first of those started. */
+  readonly firstStartedAt?: Instant;
 }
 
 /** One attempt at a Job's work. It never changes after it has ended. */
@@ -126,6 +137,7 @@ export function copyJob<S extends JobPolicy>(job: Job<S>): Mutable<Job<S>> {
   };
   if (job.lastExitCode !== undefined) copy.lastExitCode = job.lastExitCode;
   if (job.budget !== undefined) copy.budget = job.budget;
+  if (job.archived !== undefined) copy.archived = job.archived;
   if (job.reason !== undefined) copy.reason = job.reason;
   if (job.suspendedAt !== undefined) copy.suspendedAt = job.suspendedAt;
   if (job.deletedAt !== undefined) copy.deletedAt = job.deletedAt;

@@ -27,7 +27,7 @@ export function reopen<S extends JobPolicy>(
   if (!isTerminalTask(last.actualStatus)) return ignored(state, "tooEarly");
   const at = Math.max(acceptedAt, last.updatedAt);
   const task = retryTask(state, false, at, nextTaskId);
-  const budget = { startedAt: at, earlierTasks: state.tasks.length };
+  const budget = { startedAt: at, earlierTasks: task.restartCount };
   const reopened: Job<S> = {
     ...job,
     status: "pending",

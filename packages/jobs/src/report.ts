@@ -117,12 +117,14 @@ function readEnding(task: Task, report: TaskEnding): Exclude<TaskEnding, { statu
 
 /** The task for the next attempt. */
 export function retryTask(
-  { job, tasks }: JobState<JobPolicy>,
+  state: JobState<JobPolicy>,
   isCounted: boolean,
   at: Instant,
   nextTaskId: string | undefined,
 ): Task {
-  const id = nextTaskId ?? `${job.id}-${tasks.length + 1}`;
+  const { job } = state;
+  const restartCount = currentTask(state).restartCount + 1;
+  const id = nextTaskId ?? `${job.id}-${restartCount + 1}`;
   checkText(id, "nextTaskId");
   if (job.taskIds.includes(id)) {
     throw new TransitionError([
@@ -138,7 +140,7 @@ export function retryTask(
   return newTask({
     id,
     jobId: job.id,
-    restartCount: tasks.length,
+    restartCount,
     now: at,
     notBefore: delaySeconds > 0 ? at + Math.round(delaySeconds * 1000) : undefined,
   });

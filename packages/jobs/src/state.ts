@@ -46,6 +46,7 @@ function shapeOfJob(): Check {
     },
     {
       budget: mapOf({ startedAt: instant, earlierTasks: positive }, { deadlineSeconds: positive }),
+      archived: mapOf({ count: positive, started: count }, { firstStartedAt: instant }),
       lastExitCode: exitCode,
       reason: oneOf(["backoffLimit", "failurePolicy", "deadlineExceeded"]),
       suspendedAt: instant,
@@ -111,11 +112,13 @@ function checkInvariants({ job, tasks }: JobState<JobPolicy>, problems: Diagnost
   const hasBegun = current.actualStatus === "running" || current.actualStatus === "healthy";
   const limit = (job.spec.backoffLimit ?? 0) + 1;
   const maxIgnored = job.spec.failurePolicy?.maxIgnored ?? 10;
+  const archived = job.archived?.count ?? 0;
+  const earlier = job.budget?.earlierTasks ?? 0;
 
   check(job.attempts >= 1 && job.attempts <= limit, "/job/attempts", `must be from 1 to ${limit}`);
   check(job.ignoredFailures <= maxIgnored, "/job/ignoredFailures", `must be at most ${maxIgnored}`);
   check(
-    job.taskIds.length === (job.budget?.earlierTasks ?? 0) + job.attempts + job.ignoredFailures,
+    archived + job.taskIds.length === earlier + job.attempts + job.ignoredFailures,
     "/job/taskIds",
     "must have one id for each attempt and each ignored failure",
   );
@@ -123,7 +126,8 @@ function checkInvariants({ job, tasks }: JobState<JobPolicy>, problems: Diagnost
   check(
     tasks.length === job.taskIds.length &&
       tasks.every(
-        (task, i) => task.id === job.taskIds[i] && task.jobId === job.id && task.restartCount === i,
+        (task, i) =>
+          task.id === job.taskIds[i] && task.jobId === job.id && task.restartCount === archived + i,
       ),
     "/tasks",
     "must be the tasks of this Job, in the order of taskIds",

@@ -7,6 +7,7 @@ import {
   isTerminalTask,
   type Transition,
 } from "@mesh/jobs";
+import { startsOf } from "./jobs/attempts.ts";
 import type { WorkSpec, WorkState } from "./jobs/record.ts";
 import { factsOf } from "./jobs/record.ts";
 import { scheduleFields, scheduleLabel } from "./schedules/identity.ts";
@@ -70,13 +71,10 @@ export function withError(event: SchedulerEvent, error: unknown): SchedulerEvent
 }
 
 /** All of them count here, also those that its retry limit forgives. */
-export function countAttempts(tasks: WorkState["tasks"]): string {
-  const { length } = begunOf(tasks);
-  return `${length} attempt${length === 1 ? "" : "s"}`;
+export function countAttempts(state: WorkState): string {
+  const { count } = startsOf(state);
+  return `${count} attempt${count === 1 ? "" : "s"}`;
 }
-
-export const begunOf = (tasks: WorkState["tasks"]): WorkState["tasks"] =>
-  tasks.filter(({ startedAt }) => startedAt !== undefined);
 
 /** What a Job's step says to those who watch: its end, or another attempt. */
 export function jobEvents(
@@ -93,15 +91,15 @@ export function jobEvents(
   if (job.status === before.job.status && !isRetry) return [];
   const ended = isRetry ? tasks[tasks.length - 2] : currentTask(state);
   const reason = ended?.message ?? (ended?.failureReason && explainJobReason(ended.failureReason));
-  const attempt = isRetry ? tasks.length - 1 : tasks.length;
+  const attempt = currentTask(state).restartCount + (isRetry ? 0 : 1);
   const exitCode = ended?.exitCode || undefined;
   const facts = { attempt, ...(exitCode ? { exitCode } : {}), ...(reason ? { reason } : {}) };
   const base = { at, namespace, jobId: id, work: spec.work, ...facts };
   const said = reason?.split("\n")[0] ?? (exitCode && `exit code ${exitCode}`);
   const cause = said === undefined ? "" : `: ${said}`;
-  const attempts = countAttempts(tasks);
+  const attempts = countAttempts(state);
   if (isRetry) {
-    const next = `attempt ${tasks.length} follows`;
+    const next = `attempt ${attempt + 1} follows`;
     return [{ ...base, type: "job.retried", message: `${id} did not finish, ${next}${cause}` }];
   }
   switch (job.status) {

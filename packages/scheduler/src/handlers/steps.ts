@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Diagnostic } from "@mesh/input";
 import { describeProblems, quote } from "@mesh/input";
+import { currentTask } from "@mesh/jobs";
 import { readJob } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
@@ -125,7 +126,7 @@ async function saveStep(handle: AttemptHandle, name: string, value: string): Pro
       stored.version > record.version &&
       stored.dueAt !== undefined &&
       isSameJob(stored, record) &&
-      readJob(stored).tasks.length === readJob(record).tasks.length &&
+      currentTask(readJob(stored)).id === currentTask(readJob(record)).id &&
       !isStartedAnew(readJob(record), readJob(stored));
     if (!isOwn) throw leaseLost(`the step ${quote(name)} was not stored`);
     record = stored;

@@ -11,6 +11,7 @@ import { keepHistories } from "../schedules/history-limits.ts";
 import type { JobKey, JobRecord, JobWrite } from "../stores/records.ts";
 import { keyText } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
+import { archiveAttempts, hasLongHistory, taskAt } from "./attempts.ts";
 import { factsOf, readJob, type WorkState } from "./record.ts";
 import { TO_STOP } from "./remote-assignment.ts";
 import { type Advance, advanceByAll, type Retention, withResult } from "./writes.ts";
@@ -52,7 +53,8 @@ export async function sendEvents(
   let pending: readonly Pending[] = sendings.map((sending, index) => ({ sending, index }));
   while (pending.length > 0) {
     const byJob = groupBy(pending, ({ sending }) => keyText(sending.record));
-    const jobs = Array.from(byJob.values(), (items) => advance(items, retention));
+    let jobs = Array.from(byJob.values(), (items) => advance(items, retention));
+    if (jobs.some(needsArchive)) jobs = await Promise.all(jobs.map((job) => archive(store, job)));
     const writes = jobs.map(({ write }) => write).filter((write) => write !== undefined);
     const keys = writes.length === 0 ? [] : await store.saveJobs(writes);
     const written = keys.length === writes.length ? undefined : new Set(keys.map(keyText));
@@ -75,7 +77,7 @@ export async function sendEvents(
 
 /**
  * The write for one event, for a caller that stores it in its own way, and the function to call
- * once it is stored. Undefined if the event is ignored, or concerns a schedule.
+ * once it is stored. Undefined if the event is ignored, or needs more than one write.
  */
 export function prepareEvent(
   runtime: Runtime,
@@ -83,7 +85,7 @@ export function prepareEvent(
 ): { readonly write: JobWrite; publish(): void } | undefined {
   if (sending.record.scheduleUid !== undefined) return undefined;
   const job = advance([{ sending, index: 0 }], runtime.retention);
-  const { write } = job;
+  const write = needsArchive(job) ? undefined : job.write;
   return write && { write, publish: () => publish(runtime, job, [], runtime.store.now()) };
 }
 
@@ -106,6 +108,16 @@ function advance(items: readonly Pending[], retention: Retention): Advanced {
   const { steps, write } = advanceByAll(record, state, events, retention);
   const returned = items.find((item, i) => item.sending.result && steps[i]?.outcome === "advanced");
   return { items, steps, write: withResult(write, returned?.sending.result) };
+}
+
+function needsArchive({ items }: Advanced): boolean {
+  const { record, state } = (items[0] as Pending).sending;
+  return hasLongHistory(record, state);
+}
+
+async function archive(store: Store, job: Advanced): Promise<Advanced> {
+  if (job.write === undefined || !needsArchive(job)) return job;
+  return { ...job, write: await archiveAttempts(store, job.write) };
 }
 
 /** Emits the events of stored transitions, and fills in their results. */
@@ -144,7 +156,7 @@ export const isSameJob = (a: JobRecord, b: JobRecord): boolean =>
  */
 export function isStartedAnew(known: WorkState, stored: WorkState): boolean {
   const { restartCount, nodeId, startedAt } = currentTask(known);
-  const task = stored.tasks[restartCount];
+  const task = taskAt(stored, restartCount);
   return task?.nodeId !== nodeId || task?.startedAt !== startedAt;
 }
 

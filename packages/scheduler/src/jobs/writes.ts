@@ -212,7 +212,7 @@ function leaseOf({ dueAt }: JobRecord, desired: "running" | "removed"): Instant 
 }
 
 /** Of a Job that is tried thousands of times, each attempt would write all messages again. */
-const KEPT_MESSAGES = 20;
+export const KEPT_MESSAGES = 20;
 
 const withoutOldMessages = (tasks: WorkState["tasks"]): WorkState["tasks"] =>
   tasks.map((task, i) => {

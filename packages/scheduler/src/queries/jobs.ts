@@ -2,6 +2,7 @@ import { scheduleOfRun } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
 import type { At, Attempt, JobPage, JobRow } from "@mesh/views";
+import { readAttempts, startsOf } from "../jobs/attempts.ts";
 import { factsOf, readJob, type WorkSpec, type WorkState } from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobFilter } from "../stores/filters.ts";
@@ -43,7 +44,7 @@ export function summaryOf(record: JobRecord): Summary {
   try {
     const state = readJob(record);
     const { job, tasks } = state;
-    const begun = tasks.filter(({ startedAt }) => startedAt !== undefined);
+    const starts = startsOf(state);
     const ended = tasks.filter(({ finishedAt }) => finishedAt !== undefined);
     const reason = failureReasonOf(state);
     // An earlier attempt's message does not explain the last failure.
@@ -51,11 +52,11 @@ export function summaryOf(record: JobRecord): Summary {
     const said = relevant.find((task) => task.message !== undefined)?.message;
     const cause = [reason && explainJobReason(reason), said].filter(Boolean).join(": ");
     return {
-      attempts: begun.length,
+      attempts: starts.count,
       exitCode: reason === undefined ? job.lastExitCode : undefined,
       message: cause || whyEnded(job, ended),
       silent: said === undefined ? ended.at(-1)?.id : undefined,
-      startedAt: begun[0]?.startedAt,
+      startedAt: starts.firstAt,
       endedAt: job.completedAt,
     };
   } catch (error) {
@@ -131,12 +132,13 @@ export async function pageOfJob(
   const row = jobRow(record, naming);
   const state = readJob(record);
   const { input, backoffLimit } = state.job.spec;
+  const tasks = await readAttempts(runtime.store, record);
   return {
     ...row,
     input,
     backoffLimit,
     exitCode: state.job.lastExitCode,
-    list: state.tasks.map((task) => attemptOf(task, naming.attemptId(record, task.id))),
+    list: tasks.map((task) => attemptOf(task, naming.attemptId(record, task.id))),
     why: [...(await whyItBegan(runtime, record, row)), ...whyItEnded(state)],
   };
 }

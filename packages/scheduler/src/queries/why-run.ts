@@ -1,7 +1,8 @@
 import { explainWait, type RunTimes, spreadOffsetMs } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { explainFailure, explainJobReason } from "@mesh/jobs";
-import { begunOf, countAttempts } from "../events.ts";
+import { currentTask, explainFailure, explainJobReason } from "@mesh/jobs";
+import { countAttempts } from "../events.ts";
+import { startsOf } from "../jobs/attempts.ts";
 import { readJob, type WorkState } from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { stateOf } from "../schedules/decide.ts";
@@ -44,9 +45,9 @@ function timesOf({ row, job }: ListedRun): RunTimes | undefined {
   if (job === undefined) return undefined;
   const { id, createdAt } = job;
   try {
-    const { job: state, tasks } = readJob(job);
-    const startedAt = begunOf(tasks)[0]?.startedAt;
-    return { id, dueAt: row.lastAt, createdAt, startedAt, endedAt: state.completedAt };
+    const state = readJob(job);
+    const startedAt = startsOf(state).firstAt;
+    return { id, dueAt: row.lastAt, createdAt, startedAt, endedAt: state.job.completedAt };
   } catch {
     return undefined;
   }
@@ -72,7 +73,7 @@ export function explainRun({ row, job }: ListedRun, works?: readonly string[]): 
     return `it is ${job.status}, and cannot be read here: ${(error as Error).message}`;
   }
   const { job: state, tasks } = read;
-  const attempts = countAttempts(tasks);
+  const attempts = countAttempts(read);
   const last = [...tasks].reverse().find(({ finishedAt }) => finishedAt !== undefined);
   const reason = state.reason === "deadlineExceeded" ? undefined : last?.failureReason;
   const cause = explainFailure({ reason, message: last?.message });
@@ -92,7 +93,8 @@ export function explainRun({ row, job }: ListedRun, works?: readonly string[]): 
       if (isHeldRun(job)) return "it waits for the other runs of its schedule to finish";
       const isKnown = works === undefined || works.includes(job.work);
       const why = isKnown ? "" : `: this process has no handler for ${job.work}`;
-      return tasks.length > 1 ? `it waits for attempt ${tasks.length}${said}` : `it waits${why}`;
+      const attempt = currentTask(read).restartCount + 1;
+      return attempt > 1 ? `it waits for attempt ${attempt}${said}` : `it waits${why}`;
     }
   }
 }

@@ -13,8 +13,8 @@ import {
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf } from "@mesh/jobs";
-import { begunOf } from "../events.ts";
 import { decodeOutcome } from "../handlers/values.ts";
+import { startsOf } from "../jobs/attempts.ts";
 import { factsOf, readJob, type WorkState } from "../jobs/record.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts, type JobTemplate, stateOf } from "../schedules/decide.ts";
@@ -110,7 +110,7 @@ export function runView({ row, namespace, schedule, declaredName, key, job }: Li
 /** Of a Job that a newer release wrote, the columns say at least something. */
 function knownResult(job: JobRecord) {
   try {
-    const begun = begunOf(readJob(job).tasks)[0]?.startedAt;
+    const begun = startsOf(readJob(job)).firstAt;
     return { ...resultOf(job), startedAt: begun === undefined ? undefined : new Date(begun) };
   } catch {
     return { status: job.status as RunView["status"] };
@@ -166,7 +166,7 @@ function resultOf(record: JobRecord) {
   const task = latest.find(({ startedAt }) => startedAt !== undefined);
   return {
     status,
-    attempts: begunOf(state.tasks).length,
+    attempts: startsOf(state).count,
     exitCode,
     message:
       latest.find(({ finishedAt }) => finishedAt !== undefined)?.message ??

@@ -10,7 +10,7 @@ import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { rangeError } from "../errors.ts";
-import { begunOf } from "../events.ts";
+import { startsOf } from "../jobs/attempts.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
 import {
   deadlineWithoutDelay,
@@ -201,7 +201,7 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
   const { name: _, ...job } = JSON.parse(spec) as WorkSpec;
   const { store } = runtime;
   const { unique, debounce, after } = factsOf(record);
-  if (after !== undefined && begunOf(readJob(record).tasks).length === 0) {
+  if (after !== undefined && startsOf(readJob(record)).count === 0) {
     throw rangeError(
       "conflict",
       `${id} never started, so its dependencies may not have succeeded: enqueue a new Job`,

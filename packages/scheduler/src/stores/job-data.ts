@@ -4,9 +4,9 @@ import type { JobKey, JobRecord, JobWrite } from "./records.ts";
 
 // The part of a store that keeps what belongs to a Job beside its row. It is deleted with the Job.
 
-/** A finished step by its name, or with an empty name the progress or the log. */
+/** A finished step or archived attempts by name, or with an empty name the progress or the log. */
 export interface JobDataEntry {
-  readonly kind: "step" | "progress" | "log";
+  readonly kind: "step" | "progress" | "log" | "attempts";
   readonly name: string;
   /** JSON. */
   readonly value: string;

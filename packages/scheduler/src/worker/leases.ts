@@ -110,7 +110,7 @@ function hasCompletedItself(attempt: Running, stored: JobRecord): boolean {
   const [known, state] = [readJob(attempt.record), readJob(stored)];
   // A late success of an earlier attempt leaves a message.
   const isOwn =
-    state.tasks.length === known.tasks.length &&
+    currentTask(state).id === currentTask(known).id &&
     !isStartedAnew(known, state) &&
     !currentTask(state).message;
   if (isOwn) attempt.leaseEndsAt = Infinity;

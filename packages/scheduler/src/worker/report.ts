@@ -1,5 +1,6 @@
 import { currentTask, lateSuccess } from "@mesh/jobs";
 import type { AttemptEnding } from "../handlers/tools.ts";
+import { taskAt } from "../jobs/attempts.ts";
 import { flowOf, readJob } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew, prepareEvent } from "../jobs/transitions.ts";
 import { sleep } from "../runtime/clock.ts";
@@ -103,7 +104,7 @@ export async function reportLate(
     if (event === undefined) {
       if (
         state.job.status === "failed" &&
-        state.tasks[restartCount]?.failureReason === "nodeLost"
+        taskAt(state, restartCount)?.failureReason === "nodeLost"
       ) {
         emitProblem(
           worker,

@@ -35,7 +35,11 @@ describe.skipIf(!serverUrl)("keys in open transactions", () => {
     "two lists of %s keys do not deadlock when a worker frees a key between them",
     async (kind) => {
       const queue = cluster({});
-      const [a, b, c] = ["a", "b", "c"].map(KINDS[kind]) as [object, object, object];
+      const [a, b, c] = ["a", "b", "c"].map((key): object => KINDS[kind](key)) as [
+        object,
+        object,
+        object,
+      ];
       const [first, second, third] = await Promise.all([1, 2, 3].map(queue.begin));
       const waiters = async () => {
         const text = `select from pg_stat_activity

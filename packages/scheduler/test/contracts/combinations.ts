@@ -1,7 +1,15 @@
-import { describe, expect, it, onTestFinished } from "vitest";
-import { createScheduler, type JobContext, type SchedulerOptions } from "../../src/index.ts";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import {
+  createScheduler,
+  type JobContext,
+  type JobHandlers,
+  type SchedulerOptions,
+} from "../../src/index.ts";
+import type { JobDataStore } from "../../src/stores/job-data.ts";
 import { gate } from "../support/started.ts";
 import type { StoreAt } from "./flow.ts";
+
+type Options = Partial<SchedulerOptions<JobHandlers>>;
 
 const START = Date.UTC(2026, 9, 13, 12);
 const DAY = 86_400;
@@ -9,7 +17,7 @@ const DAY = 86_400;
 /** What holds where ids, keys, dependencies, deadlines and retries meet, on every store. */
 export function combinationContract(name: string, storeAt: StoreAt): void {
   /** One handler `a`, which fails while `service.isDown`. The clock moves only with `setTime`. */
-  function setUp(options: Partial<SchedulerOptions> = {}) {
+  function setUp(options: Options = {}) {
     let now = START;
     const service = { isDown: false, inputs: [] as unknown[] };
     const a = ({ input }: JobContext) => {
@@ -17,7 +25,7 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       service.inputs.push(input);
     };
     const store = storeAt(() => now);
-    const connect = (own: Partial<SchedulerOptions>) => {
+    const connect = (own: Options) => {
       const scheduler = createScheduler({ store, onEvent() {}, authorize: () => true, ...own });
       onTestFinished(() => scheduler.stop());
       return scheduler;
@@ -254,6 +262,51 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       const { scheduler, ids } = await afterOutage();
       await scheduler.cancel((await scheduler.enqueue(request(4))).id);
       expect(await scheduler.retry(ids[2])).toBe(true);
+    });
+  });
+
+  describe(`${name}: linear work`, () => {
+    it("a Job's history stays short through 130 attempts, and all of them are listed", async () => {
+      const attempts: number[] = [];
+      const lengths: number[] = [];
+      async function a({ attempt, step }: JobContext) {
+        await step("once", () => attempts.push(0));
+        attempts.push(attempt);
+        const [record] = await store.loadJobs([{ namespace: "default", id: "x" }]);
+        lengths.push(JSON.parse(record?.history ?? "{}").tasks?.length ?? 1);
+        throw new Error("not ready");
+      }
+      const { scheduler, store, runAt } = setUp({ work: { a } });
+      await scheduler.enqueue({ work: "a", id: "x", backoffLimit: 64 });
+      await runAt(0);
+      await scheduler.retry("x");
+      await runAt(1);
+      expect(attempts).toEqual(Array.from({ length: 131 }, (_, i) => i));
+      expect(Math.max(...lengths)).toBe(50);
+      expect(await scheduler.job("x")).toMatchObject({ status: "failed", attempts: 130 });
+      const response = await scheduler.handler(new Request("http://localhost/api/jobs/x"));
+      const page = (await response.json()) as { list: { id: string }[] };
+      expect(page).toMatchObject({ attempts: 130, startedAt: new Date(START).toISOString() });
+      expect(page.list.map(({ id }) => id)).toEqual(attempts.slice(1).map((n) => `x-${n}`));
+      if (store.database === undefined) return;
+      const { run, table } = store.database;
+      const text = `select attempts from ${table("job_view")} where started_at < finished_at`;
+      expect(await run(text, [])).toEqual([{ attempts: 130 }]);
+    });
+
+    it.skipIf(name === "memory")("a fan-in reads each dependency at most once", async () => {
+      const { scheduler, store, runAt, statusOf } = setUp();
+      const dependencies = vi.spyOn(store.jobData as JobDataStore, "dependencies");
+      const after = Array.from({ length: 12 }, (_, i) => `part-${i}`);
+      const parts = after.map((id, i) => ({ work: "a", id, startAt: START + i * 1000 }));
+      await scheduler.enqueueMany([...parts, { work: "a", id: "merge", after }]);
+      for (const i of after.keys()) {
+        expect(await statusOf("merge")).toBe("pending");
+        await runAt(i);
+      }
+      expect(await statusOf("merge")).toBe("succeeded");
+      const read = dependencies.mock.settledResults.flatMap(({ value }) => value);
+      expect(read.length).toBeLessThanOrEqual(after.length);
     });
   });
 }

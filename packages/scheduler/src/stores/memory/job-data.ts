@@ -35,7 +35,7 @@ export function memoryJobData(
     values: async (keys) =>
       keys.flatMap(({ namespace, id }) =>
         [...(data.get(keyText({ namespace, id }))?.values() ?? [])]
-          .filter(({ kind }) => kind !== "log")
+          .filter(({ kind }) => kind === "step" || kind === "progress")
           .map(({ value }) => ({ namespace, id, value })),
       ),
     writeStep: async (job, entry) => write(job, entry, false),

@@ -24,7 +24,7 @@ export function jobDataStatements({ table, rows, isPostgres, skipLocked }: Diale
     values: `select d.namespace, d.id, d.value
       from ${rows(JOB_KEY)} i
       join ${data} d on d.namespace = i."namespace" and d.id = i."id"
-      where d.kind <> 'log'`,
+      where d.kind in ('step', 'progress')`,
 
     writeStep: write(`version = $4 ${isPostgres ? "for share" : ""}`),
 

@@ -1,4 +1,5 @@
 import type { PostgresMigration } from "../migration-sql.ts";
+import { createJobView } from "./004-job-view.ts";
 import { CLAIM_FUNCTIONS, CLAIM_STEP, claimFunctions } from "./011-claim.ts";
 
 // A claim reads only the groups that may start a Job. They are the ready rows of `turns`, in the
@@ -53,6 +54,7 @@ export const turns = (schema: string): PostgresMigration => ({
     // Always empty outside a transaction: see the statement `lockKeys`.
     `create table ${schema}.key_locks (hash bigint primary key)`,
     addTurns(schema, `${schema}.jobs`),
+    replaceJobView(schema),
     ...triggers(schema),
     ...skipCountOfReservations(schema),
     ...olderWorkers(schema),
@@ -60,6 +62,16 @@ export const turns = (schema: string): PostgresMigration => ({
     grantToWriters(schema),
   ],
 });
+
+/** The view of migration 4, which also counts the attempts that were moved out of the history. */
+function replaceJobView(schema: string): string {
+  const archived = (field: string): string => `(parsed.history #>> '{job,archived,${field}}')`;
+  const firstStart = "jsonb_path_query_first(";
+  return createJobView(schema)
+    .replace("create view", "create or replace view")
+    .replace(" as attempts", ` + coalesce(${archived("started")}::int, 0) as attempts`)
+    .replace(firstStart, `${archived("firstStartedAt")}::numeric, ${firstStart}`);
+}
 
 /** Delayed Jobs need no turn: they get one when a claim moves them to the sorted lane. */
 const addTurns = (schema: string, jobs: string): string =>

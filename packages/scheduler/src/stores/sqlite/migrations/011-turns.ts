@@ -1,4 +1,5 @@
 import type { Migration } from "../../sql/migrate.ts";
+import { CREATE_JOB_VIEW } from "./004-job-view.ts";
 
 /** Gives the group of the row `of` a turn, unless it is already waiting for one. */
 const wake = (of: string): string => `delete from mesh_turns
@@ -13,6 +14,15 @@ const WAKE_WAITING_GROUPS = `insert or replace into mesh_turns (work, group_key,
   where due_at is not null and worker is null and lane = 'sorted' and group_key <> ''
   group by work, group_key
   order by min(rowid)`;
+
+const archived = (field: string): string => `json_extract(j.history, '$.job.archived.${field}')`;
+const FIRST_START = "(select min(json_extract";
+
+/** The view of migration 4, which also counts the attempts that were moved out of the history. */
+const JOB_VIEW = CREATE_JOB_VIEW.replace(
+  " as attempts",
+  ` + coalesce(${archived("started")}, 0) as attempts`,
+).replace(FIRST_START, `${archived("firstStartedAt")}, ${FIRST_START}`);
 
 /**
  * Lists the groups that may start a Job, now (0) or at a later time; the rowid is the order of
@@ -31,6 +41,8 @@ export const turns: Migration = {
     `create index mesh_jobs_of_debounce_key on mesh_jobs (work, debounce_key)
       where debounce_key like 'debounce:%'`,
     WAKE_WAITING_GROUPS,
+    "drop view if exists mesh_job_view",
+    JOB_VIEW,
     `create trigger mesh_wake_on_insert after insert on mesh_jobs
       when new.group_key <> '' and new.lane = 'sorted'
       begin ${wake("new")} end`,

@@ -1,0 +1,32 @@
+import { argumentRangeError } from "@mesh/input";
+import type { ArchivedTasks, JobState, Task } from "./job.ts";
+import type { JobPolicy } from "./spec.ts";
+
+/** `crashIsolationMs` reads the current task and the two before it. */
+const MIN_KEPT = 3;
+
+/**
+ * The state with only its newest `keep` tasks, at least 3, and the older tasks for you to store
+ * elsewhere. This bounds the state of a Job that is tried thousands of times. Later events have the
+ * same effect as without it, but an archived task is unknown to them, so its id could be used again.
+ */
+export function archiveTasks<S extends JobPolicy>(
+  state: JobState<S>,
+  keep: number,
+): { readonly state: JobState<S>; readonly tasks: readonly Task[] } {
+  if (!Number.isInteger(keep) || keep < MIN_KEPT) {
+    throw argumentRangeError(`keep must be a whole number of at least ${MIN_KEPT}, found ${keep}`);
+  }
+  const tasks = state.tasks.slice(0, -keep);
+  if (tasks.length === 0) return { state, tasks };
+  const before = state.job.archived;
+  const started = tasks.filter(({ startedAt }) => startedAt !== undefined);
+  const firstStartedAt = before?.firstStartedAt ?? started[0]?.startedAt;
+  const archived: ArchivedTasks = {
+    count: (before?.count ?? 0) + tasks.length,
+    started: (before?.started ?? 0) + started.length,
+    ...(firstStartedAt !== undefined && { firstStartedAt }),
+  };
+  const job = { ...state.job, taskIds: state.job.taskIds.slice(-keep), archived };
+  return { state: { v: 1, job, tasks: state.tasks.slice(-keep) }, tasks };
+}

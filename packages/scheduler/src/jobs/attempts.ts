@@ -1,0 +1,60 @@
+import type { Instant } from "@mesh/input";
+import { archiveTasks, type Task } from "@mesh/jobs";
+import type { JobRecord, JobWrite } from "../stores/records.ts";
+import type { Store } from "../stores/store.ts";
+import { readJob, type WorkState } from "./record.ts";
+import { TO_STOP } from "./remote-assignment.ts";
+import { historyText, KEPT_MESSAGES } from "./writes.ts";
+
+// Each attempt reads and writes its Job's history. So that this costs the same however many came
+// before, the older ones move to entries of `JobDataStore`, which are written once.
+
+/** A history with more attempts is cut. */
+const MAX_IN_HISTORY = 50;
+
+/** How many attempts have started, and when the first one did. */
+export function startsOf({ job: { archived }, tasks }: WorkState): {
+  readonly count: number;
+  readonly firstAt: Instant | undefined;
+} {
+  const started = tasks.filter(({ startedAt }) => startedAt !== undefined);
+  return {
+    count: (archived?.started ?? 0) + started.length,
+    firstAt: archived?.firstStartedAt ?? started[0]?.startedAt,
+  };
+}
+
+/** The attempt with this `restartCount`, unless it is archived or yet to come. */
+export const taskAt = ({ job, tasks }: WorkState, restartCount: number): Task | undefined =>
+  tasks[restartCount - (job.archived?.count ?? 0)];
+
+/** Whether the next write should archive attempts. A remote worker finds its tasks by index. */
+export const hasLongHistory = ({ worker, dueAt = TO_STOP }: JobRecord, state: WorkState): boolean =>
+  state.tasks.length >= MAX_IN_HISTORY && worker !== undefined && dueAt < TO_STOP;
+
+/**
+ * Stores the older attempts of a Job, and returns the write without them. If that write is lost, the
+ * next one replaces the entry, which is named after its first attempt.
+ */
+export async function archiveAttempts(store: Store, write: JobWrite): Promise<JobWrite> {
+  const { before, next } = write;
+  if (next?.history === undefined || store.jobData === undefined) return write;
+  // Every write of this version of the Job archives the same attempts.
+  const added = readJob(next).tasks.length - readJob(before).tasks.length;
+  const { state, tasks } = archiveTasks(readJob(next), KEPT_MESSAGES + added);
+  const name = String(tasks[0]?.restartCount);
+  const value = JSON.stringify({ tasks });
+  const entry = { kind: "attempts", name, value, at: store.now() } as const;
+  if (!(await store.jobData.writeStep(before, entry))) return write;
+  return { ...write, next: { ...next, history: historyText(state) } };
+}
+
+/** All attempts of a Job, the oldest first. */
+export async function readAttempts(store: Store, record: JobRecord): Promise<readonly Task[]> {
+  const { job, tasks } = readJob(record);
+  if (job.archived === undefined) return tasks;
+  const { count } = job.archived;
+  const entries = (await store.jobData?.read(record, "attempts")) ?? [];
+  const older = entries.flatMap(({ value }): readonly Task[] => JSON.parse(value).tasks);
+  return [...older.filter(({ restartCount }) => restartCount < count), ...tasks];
+}
