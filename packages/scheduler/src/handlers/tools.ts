@@ -28,7 +28,7 @@ export interface Tools
   finish(ending: AttemptEnding): Promise<AttemptEnding>;
 }
 
-const NOT_COMMITTED =
+export const NOT_COMMITTED =
   "the handler called complete, but that call failed or its transaction was not committed";
 const snoozeShape = /* @__PURE__ */ mapOf({ seconds: /* @__PURE__ */ numberFrom(0, 366 * 86_400) });
 

@@ -33,11 +33,24 @@ export interface Runtime {
 export interface Telemetry {
   /** The caller's active span, as a `traceparent`. */
   trace(): string | undefined;
-  /** Makes one span of each attempt. */
+  /** Starts the span of an attempt. */
   readonly around: Around;
+  /** Ends that span, if there is one, as of the end of the handler `agoMs` earlier. */
+  end?(attempt: object, read: () => AttemptResult & { readonly agoMs: number }): void;
   count(event: SchedulerEvent): void;
   /** Reports the queue's gauges until the returned function is called. */
   observe?(runtime: Runtime): () => void;
+}
+
+/** What became of an attempt. */
+export interface AttemptResult {
+  readonly outcome: "succeeded" | "failed" | "snoozed" | "cancelled" | "interrupted" | "lost";
+  /** Present if it has failed or was lost. */
+  readonly error?: { readonly type: string; readonly message: string };
+  /** What the handler threw, in those cases. */
+  readonly exception?:
+    | { readonly name: string; readonly message: string; readonly stack: string }
+    | undefined;
 }
 
 /** Counts in memory what this process does, so that the charts cost a Job no write. */

@@ -5,13 +5,13 @@ import type {
   Meter,
   MeterProvider,
   Observable,
+  Span,
 } from "@opentelemetry/api";
 import type { SchedulerEvent } from "../events.ts";
 import { factsOf, waitMsOf } from "../jobs/record.ts";
 import { GAUGES, readGauges } from "../monitor/gauges.ts";
 import type { JobRecord } from "../stores/records.ts";
 import type { WorkContext } from "../worker/handler.ts";
-import { messageOf, summaryOf } from "../worker/thrown.ts";
 import type { Runtime, Telemetry } from "./context.ts";
 
 type Api = typeof import("@opentelemetry/api");
@@ -47,6 +47,8 @@ async function loadApi(): Promise<Api | undefined> {
 /** Where every 1.x version of the API registers the providers of an SDK. */
 const REGISTRY = Symbol.for("opentelemetry.js.api.1");
 const NAME = "@mesh/scheduler";
+/** The conventions name a span after its operation and its destination. */
+const OPERATION = "work";
 /** The SDK's default boundaries are meant for milliseconds. */
 const BUCKETS_SECONDS = [
   0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1800, 3600,
@@ -62,6 +64,7 @@ function telemetryOf({
   const meters = metersOf(() => metrics.getMeterProvider());
   const hasMetrics = (): boolean => meters().meter !== createNoopMeter();
   const hasTraces = (): boolean => Reflect.get(globalThis, REGISTRY)?.trace !== undefined;
+  const started = new WeakMap<object, { span: Span; work: string; startedAt: number }>();
   return {
     trace() {
       const span = trace.getActiveSpan()?.spanContext();
@@ -69,8 +72,9 @@ function telemetryOf({
       const flags = span.traceFlags.toString(16).padStart(2, "0");
       return `00-${span.traceId}-${span.spanId}-${flags}`;
     },
-    around(context, record, attempt) {
-      if (!hasTraces() && !hasMetrics()) return attempt();
+    around(context, record, run, attempt = context) {
+      if (!hasTraces() && !hasMetrics()) return run();
+      const { work } = record;
       const options = {
         kind: SpanKind.CONSUMER,
         // The active span only woke the worker: this work is no part of it.
@@ -78,25 +82,28 @@ function telemetryOf({
         links: linksOf(record),
         attributes: attributesOf(context, record),
       };
-      return trace.getTracer(NAME).startActiveSpan(`work ${record.work}`, options, async (span) => {
-        meters().wait.record(waitMsOf(record) / 1000, { "mesh.work": record.work });
-        const began = performance.now();
-        let outcome = "failed";
-        try {
-          const result = await attempt();
-          outcome = "succeeded";
-          return result;
-        } catch (error) {
-          const { name, message } = summaryOf(error);
-          span.recordException({ name, message, stack: messageOf(error) });
-          span.setStatus({ code: SpanStatusCode.ERROR, message });
-          throw error;
-        } finally {
-          const seconds = (performance.now() - began) / 1000;
-          meters().duration.record(seconds, { "mesh.work": record.work, "mesh.outcome": outcome });
-          span.end();
-        }
+      return trace.getTracer(NAME).startActiveSpan(`${OPERATION} ${work}`, options, (span) => {
+        meters().wait.record(waitMsOf(record) / 1000, { "mesh.work": work });
+        started.set(attempt, { span, work, startedAt: performance.now() });
+        // A lazy thenable, such as an ORM query, must start inside the span.
+        return Promise.resolve(run());
       });
+    },
+    end(attempt, read) {
+      const found = started.get(attempt);
+      if (found === undefined) return;
+      started.delete(attempt);
+      const { span, work, startedAt } = found;
+      const { outcome, error, exception, agoMs } = read();
+      const endedAt = Math.max(startedAt, performance.now() - agoMs);
+      const failure = error && { "error.type": error.type };
+      span.setAttributes({ "mesh.outcome": outcome, ...failure });
+      if (exception) span.recordException(exception, endedAt);
+      if (error) span.setStatus({ code: SpanStatusCode.ERROR, message: error.message });
+      span.end(endedAt);
+      const seconds = (endedAt - startedAt) / 1000;
+      meters().duration.record(seconds, { "mesh.work": work, "mesh.outcome": outcome });
+      meters().process.record(seconds, { ...messagingOf(work), ...failure });
     },
     observe(runtime) {
       let { meter } = meters();
@@ -157,6 +164,7 @@ function metersOf(current: () => MeterProvider) {
         description: "How long attempts waited to start",
       }),
       duration: meter.createHistogram("mesh.attempt.duration", duration),
+      process: meter.createHistogram("messaging.process.duration", duration),
     };
   };
   let made: ReturnType<typeof make> | undefined;
@@ -171,15 +179,20 @@ function metersOf(current: () => MeterProvider) {
 function attributesOf(context: WorkContext, { id, work, namespace }: JobRecord): Attributes {
   const { attempt, scheduledAt } = context;
   return {
-    "messaging.system": "mesh",
-    "messaging.operation.type": "process",
-    "messaging.destination.name": work,
+    ...messagingOf(work),
     "messaging.message.id": id,
     "mesh.namespace": namespace,
     "mesh.attempt": attempt,
     ...(scheduledAt && { "mesh.scheduled_at": scheduledAt.toISOString() }),
   };
 }
+
+const messagingOf = (work: string): Record<string, string> => ({
+  "messaging.system": "mesh",
+  "messaging.operation.name": OPERATION,
+  "messaging.operation.type": "process",
+  "messaging.destination.name": work,
+});
 
 /** The span in which the Job was enqueued, perhaps in another process and long ago. */
 function linksOf(record: JobRecord): Link[] {

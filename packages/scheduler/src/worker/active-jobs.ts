@@ -11,9 +11,10 @@ import { stateOf } from "../schedules/decide.ts";
 import type { JobRecord } from "../stores/records.ts";
 import { endOf, LOST, runHandler } from "./execute.ts";
 import type { Handler } from "./handler.ts";
+import { resultOf } from "./outcome.ts";
 import { recordAttempt } from "./pace.ts";
 import type { Queue } from "./queues.ts";
-import { giveBack, report, reportInExchange, reportLate } from "./report.ts";
+import { giveBack, noteStored, report, reportInExchange, reportLate } from "./report.ts";
 import type { Running, StartingJob, WorkerState } from "./state.ts";
 import { mayHandOver, releaseSuccessors, takeSuccessor } from "./successors.ts";
 
@@ -32,6 +33,8 @@ export function startAttempt(
     leaseEndsAt: startedAt + (record.dueAt ?? 0) - worker.runtime.store.now(),
     isolatedUntil: record.history ? startedAt + crashIsolationMs(readJob(record)) : 0,
     ending: undefined,
+    endedAt: undefined,
+    stored: undefined,
     isRecorded,
     cancelDeadline: undefined,
     cancelGrace: undefined,
@@ -68,7 +71,8 @@ export function startAttempt(
 function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
   attempt.ending = ending;
   clearTimers(attempt);
-  const runMs = worker.clock.elapsed() - attempt.startedAt;
+  attempt.endedAt = worker.clock.elapsed();
+  const runMs = attempt.endedAt - attempt.startedAt;
   recordAttempt(worker.pace, attempt.record, runMs);
   worker.runtime.recorder?.ended(attempt.record, runMs);
   const { jobs, awaiting } = queueOf(worker, attempt.record).successors;
@@ -123,11 +127,13 @@ function storeFirstSuccess(worker: WorkerState, attempt: Running, ending: Attemp
   const { store, retention, emit } = worker.runtime;
   const { record, ttlSeconds = retention.jobSeconds } = attempt;
   const at = store.now();
+  const write = firstSuccess(record, { at, keepSeconds: ttlSeconds, result: ending.result });
   worker.write({
-    write: firstSuccess(record, { at, keepSeconds: ttlSeconds, result: ending.result }),
+    write,
     kind: attempt.successor ? "handover" : "end",
     settle(isStored) {
       if (!isStored) return void storeEnding(worker, attempt, ending, false);
+      attempt.stored = write.next;
       emit(firstSuccessEvent(record, at));
       forget(worker, attempt);
     },
@@ -154,10 +160,22 @@ async function storeEnding(
 }
 
 function forget(worker: WorkerState, attempt: Running): void {
+  // `abortAll` is still storing the ending of a released attempt.
+  if (!attempt.isReleased || attempt.stored !== undefined) endSpan(worker, attempt);
   worker.running.delete(attempt);
   if (worker.running.size === 0) for (const listener of worker.idleListeners.splice(0)) listener();
   // Starts pause while too many results wait.
   worker.onStored();
+}
+
+function endSpan({ runtime, clock }: WorkerState, attempt: Running): void {
+  const { endedAt } = attempt;
+  const agoMs = (): number => (endedAt === undefined ? 0 : clock.elapsed() - endedAt);
+  try {
+    runtime.telemetry?.end?.(attempt, () => ({ ...resultOf(attempt), agoMs: agoMs() }));
+  } catch {
+    // A span processor that throws must not keep the attempt from ending.
+  }
 }
 
 /** Undoes the claim of an interrupted attempt, or else records it as lost. */
@@ -301,12 +319,15 @@ export async function abortAll(worker: WorkerState): Promise<void> {
     attempt.isReleased = true;
     clearTimers(attempt);
   }
-  const ends = late.flatMap((attempt) =>
-    attempt.ending === undefined || isCutShort(attempt)
-      ? []
-      : [endOf(attempt, attempt.ending, runtime.store.now())],
-  );
   const open = late.filter((attempt) => attempt.ending === undefined || isCutShort(attempt));
+  const ended = late.filter((attempt) => attempt.ending !== undefined && !isCutShort(attempt));
+  const ends = ended.map((one) => endOf(one, one.ending as AttemptEnding, runtime.store.now()));
+  for (const attempt of open) endSpan(worker, attempt);
   // If this fails, other processes reclaim them when their leases expire.
-  await Promise.all([sendEvents(runtime, ends).catch(() => []), giveBack(worker, open)]);
+  const sending = sendEvents(runtime, ends).catch(() => []);
+  const [sent] = await Promise.all([sending, giveBack(worker, open)]);
+  for (const [i, attempt] of ended.entries()) {
+    noteStored(attempt, sent[i]);
+    endSpan(worker, attempt);
+  }
 }

@@ -37,7 +37,7 @@ export function runHandler(
   const result = inNeutralContext(() => {
     try {
       // This also starts a lazy thenable, such as an ORM query, in the neutral context.
-      return Promise.resolve(around ? around(context, record, run) : run());
+      return Promise.resolve(around ? around(context, record, run, source.attempt) : run());
     } catch (error) {
       return Promise.reject(error);
     }

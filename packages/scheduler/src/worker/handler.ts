@@ -105,5 +105,10 @@ export type JobHandlers = Readonly<Record<string, AnyHandler | InlineMock>>;
 /** Runs one kind of Job. The Job succeeds when the promise resolves; its value is discarded. */
 export type Handler<Input = never> = (context: WorkContext<Input>) => unknown;
 
-/** Wraps each attempt, for traces. */
-export type Around = (context: WorkContext, record: JobRecord, run: () => unknown) => unknown;
+/** Wraps each attempt, for traces. `attempt` identifies it when it ends. */
+export type Around = (
+  context: WorkContext,
+  record: JobRecord,
+  run: () => unknown,
+  attempt?: object,
+) => unknown;

@@ -2,7 +2,7 @@ import { currentTask, lateSuccess } from "@mesh/jobs";
 import type { AttemptEnding } from "../handlers/tools.ts";
 import { taskAt } from "../jobs/attempts.ts";
 import { flowOf, readJob } from "../jobs/record.ts";
-import { isSameJob, isStartedAnew, prepareEvent } from "../jobs/transitions.ts";
+import { isSameJob, isStartedAnew, prepareEvent, type Sent } from "../jobs/transitions.ts";
 import { sleep } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { isStoreError } from "../stores/errors.ts";
@@ -27,6 +27,7 @@ export function reportInExchange(
   if (event === undefined || !isSimpleUpdate(event.write)) return false;
   return new Promise((resolve) => {
     const settle = (isStored: boolean): void => {
+      if (isStored) attempt.stored = event.write.next;
       if (isStored) event.publish();
       resolve(isStored);
     };
@@ -55,6 +56,7 @@ export async function report(
         continue;
       }
       const sent = await worker.send(endOf(attempt, ending, runtime.store.now()));
+      noteStored(attempt, sent);
       if (sent?.wasIgnored) await reportLate(worker, attempt, ending);
       return noteSuccess(runtime, attempt);
     } catch (error) {
@@ -71,6 +73,10 @@ export async function report(
     }
   }
   runtime.failing.delete(attempt);
+}
+
+export function noteStored(attempt: Running, sent: Sent | undefined): void {
+  if (sent?.wasIgnored === false) attempt.stored = sent.record;
 }
 
 /** Whether a lease counts for the attempt that now runs in this successor's slot, if any does. */
@@ -114,7 +120,8 @@ export async function reportLate(
       }
       return;
     }
-    if (!(await worker.send({ record, state, event, result: ending.result }))?.wasIgnored) return;
+    const sent = await worker.send({ record, state, event, result: ending.result });
+    if (!sent?.wasIgnored) return noteStored(attempt, sent);
   }
 }
 

@@ -56,6 +56,9 @@ export interface Running {
   readonly isolatedUntil: number;
   /** Set when the handler has ended or is abandoned. */
   ending: AttemptEnding | undefined;
+  endedAt: number | undefined;
+  /** The Job after the store has accepted that ending. */
+  stored: JobRecord | undefined;
   /** False while it runs under a reservation, and the store shows its Job as pending. */
   isRecorded: boolean;
   cancelDeadline: Cancel | undefined;
