@@ -7,21 +7,25 @@ import { WAIT_REASONS } from "./backlog.ts";
 import { readOverview } from "./overview.ts";
 import { activityOf } from "./tally.ts";
 
-/** The overview's figures as metrics, for OpenTelemetry and Prometheus. */
+const add = (a: number, b: number): number => a + b;
+const total = (description: string) => ({ unit: "", description, combine: add });
+const highest = (description: string, unit = "") => ({ unit, description, combine: Math.max });
+
+/**
+ * The overview's figures as metrics, for OpenTelemetry and Prometheus. `combine` merges the values
+ * of several stores or handlers that share a series.
+ */
 export const GAUGES = {
-  "mesh.queue.jobs": { unit: "", description: "Stored Jobs by status" },
-  "mesh.queue.waiting": { unit: "", description: "Queued Jobs by the reason for which they wait" },
-  "mesh.queue.oldest_age": {
-    unit: "s",
-    description: "How long the oldest queued Job has been due",
-  },
-  "mesh.queue.workers": { unit: "", description: "Live workers that have the handler" },
-  "mesh.queue.paused": { unit: "", description: "1 while the whole handler is paused" },
-  "mesh.queue.limit": { unit: "", description: "Configured limits" },
-  "mesh.queue.limit_used": { unit: "", description: "The highest current use of each limit" },
-  "mesh.queue.outcomes": { unit: "", description: "Successes, failures and retries in the window" },
-  "mesh.queue.wait": { unit: "s", description: "Time from due to start in the window" },
-  "mesh.queue.run": { unit: "s", description: "Run time of attempts in the window" },
+  "mesh.queue.jobs": total("Stored Jobs by status"),
+  "mesh.queue.waiting": total("Queued Jobs by the reason for which they wait"),
+  "mesh.queue.oldest_age": highest("How long the oldest queued Job has been due", "s"),
+  "mesh.queue.workers": total("Live workers that have the handler"),
+  "mesh.queue.paused": highest("1 while the whole handler is paused"),
+  "mesh.queue.limit": highest("Configured limits"),
+  "mesh.queue.limit_used": highest("The highest current use of each limit"),
+  "mesh.queue.outcomes": total("Successes, failures and retries in the window"),
+  "mesh.queue.wait": highest("Time from due to start in the window", "s"),
+  "mesh.queue.run": highest("Run time of attempts in the window", "s"),
 } as const;
 
 export interface Sample {
@@ -65,7 +69,6 @@ const sample = (name: Sample["name"], value: number, labels: Sample["labels"] = 
   labels,
 });
 
-/** Zeros are reported too, because an SDK repeats the last value of a series that is left out. */
 function stateSamples(handler: HandlerOverview, asOf: string): readonly Sample[] {
   const { counts, backlog, oldestDueAt = asOf, limits, pauses, workers } = handler;
   const waiting = (reason: string): number =>

@@ -1,15 +1,7 @@
-import type {
-  Attributes,
-  BatchObservableResult,
-  Link,
-  Meter,
-  MeterProvider,
-  Observable,
-  Span,
-} from "@opentelemetry/api";
+import type { Attributes, Link, Meter, MeterProvider, Span } from "@opentelemetry/api";
 import type { SchedulerEvent } from "../events.ts";
 import { factsOf, waitMsOf } from "../jobs/record.ts";
-import { GAUGES, readGauges } from "../monitor/gauges.ts";
+import { createInstruments, type Instruments } from "../monitor/instruments.ts";
 import type { JobRecord } from "../stores/records.ts";
 import type { WorkContext } from "../worker/handler.ts";
 import type { Runtime, Telemetry } from "./context.ts";
@@ -49,10 +41,10 @@ const REGISTRY = Symbol.for("opentelemetry.js.api.1");
 const NAME = "@mesh/scheduler";
 /** The conventions name a span after its operation and its destination. */
 const OPERATION = "work";
-/** The SDK's default boundaries are meant for milliseconds. */
-const BUCKETS_SECONDS = [
-  0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1800, 3600,
-];
+
+// An SDK limits and merges series by instrument, whichever scheduler of the process reports them.
+const startedRuntimes = /* @__PURE__ */ new Set<Runtime>();
+const byProvider = /* @__PURE__ */ new WeakMap<MeterProvider, Instruments & { meter: Meter }>();
 
 function telemetryOf({
   trace,
@@ -61,10 +53,10 @@ function telemetryOf({
   SpanStatusCode,
   createNoopMeter,
 }: Api): Telemetry {
-  const meters = metersOf(() => metrics.getMeterProvider());
+  const meters = () => instrumentsOf(metrics.getMeterProvider());
   const hasMetrics = (): boolean => meters().meter !== createNoopMeter();
   const hasTraces = (): boolean => Reflect.get(globalThis, REGISTRY)?.trace !== undefined;
-  const started = new WeakMap<object, { span: Span; work: string; startedAt: number }>();
+  const spans = new WeakMap<object, { span: Span; work: string; startedAt: number }>();
   return {
     trace() {
       const span = trace.getActiveSpan()?.spanContext();
@@ -83,16 +75,16 @@ function telemetryOf({
         attributes: attributesOf(context, record),
       };
       return trace.getTracer(NAME).startActiveSpan(`${OPERATION} ${work}`, options, (span) => {
-        meters().wait.record(waitMsOf(record) / 1000, { "mesh.work": work });
-        started.set(attempt, { span, work, startedAt: performance.now() });
+        meters().recordWait(waitMsOf(record) / 1000, { "mesh.work": work });
+        spans.set(attempt, { span, work, startedAt: performance.now() });
         // A lazy thenable, such as an ORM query, must start inside the span.
         return Promise.resolve(run());
       });
     },
     end(attempt, read) {
-      const found = started.get(attempt);
+      const found = spans.get(attempt);
       if (found === undefined) return;
-      started.delete(attempt);
+      spans.delete(attempt);
       const { span, work, startedAt } = found;
       const { outcome, error, exception, agoMs } = read();
       const endedAt = Math.max(startedAt, performance.now() - agoMs);
@@ -102,77 +94,35 @@ function telemetryOf({
       if (error) span.setStatus({ code: SpanStatusCode.ERROR, message: error.message });
       span.end(endedAt);
       const seconds = (endedAt - startedAt) / 1000;
-      meters().duration.record(seconds, { "mesh.work": work, "mesh.outcome": outcome });
-      meters().process.record(seconds, { ...messagingOf(work), ...failure });
+      meters().recordAttempt(seconds, { "mesh.work": work, "mesh.outcome": outcome });
+      meters().recordProcess(seconds, { ...messagingOf(work), ...failure });
     },
     observe(runtime) {
-      let { meter } = meters();
-      let end = observeGauges(meter, runtime);
+      startedRuntimes.add(runtime);
+      meters();
       // An SDK may be set up later, while no Job runs.
-      const timer = setInterval(() => {
-        if (meters().meter === meter) return;
-        end();
-        meter = meters().meter;
-        end = observeGauges(meter, runtime);
-      }, 1_000).unref();
+      const timer = setInterval(meters, 1_000).unref();
       return () => {
         clearInterval(timer);
-        end();
+        startedRuntimes.delete(runtime);
       };
     },
     count({ type, work }) {
       if (!hasMetrics()) return;
-      meters().events.add(1, { "mesh.event": type, ...(work && { "mesh.work": work }) });
+      meters().countEvent(1, { "mesh.event": type, ...(work && { "mesh.work": work }) });
     },
   };
 }
 
-/** The store is read only when an SDK collects. Returns the function that ends this. */
-function observeGauges(meter: Meter, runtime: Runtime): () => void {
-  const gauges = new Map(
-    Object.entries(GAUGES).map(([name, options]) => [
-      name,
-      meter.createObservableGauge(name, options),
-    ]),
-  );
-  const collect = async (result: BatchObservableResult): Promise<void> => {
-    for (const { name, value, labels } of await readGauges(runtime)) {
-      const attributes = Object.entries(labels).map(([label, text]) => [`mesh.${label}`, text]);
-      result.observe(gauges.get(name) as Observable, value, Object.fromEntries(attributes));
-    }
-  };
-  meter.addBatchObservableCallback(collect, [...gauges.values()]);
-  return () => meter.removeBatchObservableCallback(collect, [...gauges.values()]);
-}
-
 /** An SDK may be set up after the scheduler; meters of before would stay silent. */
-function metersOf(current: () => MeterProvider) {
-  const make = (provider: MeterProvider) => {
+function instrumentsOf(provider: MeterProvider): Instruments & { meter: Meter } {
+  let known = byProvider.get(provider);
+  if (known === undefined) {
     const meter = provider.getMeter(NAME);
-    const events = { description: "What happened to schedules and Jobs" };
-    const duration = {
-      description: "How long attempts took",
-      unit: "s",
-      advice: { explicitBucketBoundaries: BUCKETS_SECONDS },
-    };
-    return {
-      provider,
-      meter,
-      events: meter.createCounter("mesh.events", events),
-      wait: meter.createHistogram("mesh.attempt.wait", {
-        ...duration,
-        description: "How long attempts waited to start",
-      }),
-      duration: meter.createHistogram("mesh.attempt.duration", duration),
-      process: meter.createHistogram("messaging.process.duration", duration),
-    };
-  };
-  let made: ReturnType<typeof make> | undefined;
-  return () => {
-    const provider = current();
-    if (made?.provider !== provider) made = make(provider);
-    return made;
-  };
+    known = { meter, ...createInstruments(meter, startedRuntimes) };
+    byProvider.set(provider, known);
+  }
+  return known;
 }
 
 /** The names are those that OpenTelemetry gives to messages, where it has one. */
