@@ -49,9 +49,10 @@ function observeGauges(meter: Meter, started: ReadonlySet<Runtime>): void {
   const collect = async (result: BatchObservableResult): Promise<void> => {
     const stores = await distinctStores([...started]);
     const reads = await Promise.allSettled(stores.map(readGauges));
+    const isComplete = reads.every(({ status }) => status === "fulfilled");
     const samples = reads.flatMap((read) => (read.status === "fulfilled" ? read.value : []));
     const byName = groupBy(samples, ({ name }): string => name);
-    for (const { name, report } of gauges) report(result, byName.get(name) ?? []);
+    for (const { name, report } of gauges) report(result, byName.get(name) ?? [], isComplete);
   };
   meter.addBatchObservableCallback(
     collect,
@@ -59,10 +60,11 @@ function observeGauges(meter: Meter, started: ReadonlySet<Runtime>): void {
   );
 }
 
+/** `isComplete` is false if a store could not be read: its series are unknown, not gone. */
 function gaugeReporter(instrument: ObservableGauge, combine: (a: number, b: number) => number) {
   const { admit, has } = seriesBudget();
   const reported = new Map<string, Labels>();
-  return (result: BatchObservableResult, samples: readonly Sample[]): void => {
+  return (result: BatchObservableResult, samples: readonly Sample[], isComplete: boolean): void => {
     const values = new Map<string, number>();
     for (const sample of samples) {
       const own = attributesOf(sample);
@@ -76,7 +78,10 @@ function gaugeReporter(instrument: ObservableGauge, combine: (a: number, b: numb
     }
     for (const [key, labels] of reported) {
       const value = values.get(key);
-      if (value !== undefined) result.observe(instrument, value, labels);
+      if (value === undefined && !isComplete) continue;
+      // An SDK repeats the last value of a series that is left out, so that must be a zero.
+      result.observe(instrument, value ?? 0, labels);
+      if (value === undefined) reported.delete(key);
     }
   };
 }

@@ -1,6 +1,8 @@
+import { AggregationTemporality } from "@opentelemetry/sdk-metrics";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, type Handlers, type Scheduler } from "../../src/index.ts";
 import { groupBy, sumOf } from "../../src/runtime/lists.ts";
+import type { Store } from "../../src/stores/store.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { installSdk } from "../support/opentelemetry.ts";
 
@@ -61,4 +63,63 @@ it("no instrument overflows with 1000 busy handlers, and totals stay exact", asy
     expect(own.length, name).toBeLessThan(2000);
   }
   expect(await total("messaging.process.duration")).toBe(2000);
+});
+
+it.each([
+  ["falls to zero under cumulative", AggregationTemporality.CUMULATIVE, 0],
+  ["is dropped under delta", AggregationTemporality.DELTA, undefined],
+])("a handler that is gone %s temporality", async (_, temporality, last) => {
+  const sdk = installSdk(temporality);
+  let now = Date.now();
+  const store = memoryStore(() => now);
+  const scheduler = await started({ mail() {} }, store);
+  const { id } = await scheduler.enqueue({ work: "typo" });
+  now += 5_000;
+  const age = reader(sdk, "mesh.queue.oldest_age", "typo");
+  await expect.poll(age, SOON).toBe(5);
+  const records = await store.loadJobs([{ namespace: "default", id }]);
+  await store.saveJobs(records.map((before) => ({ before })));
+  await expect.poll(age, SOON).toBe(last);
+  const left = (await sdk.collect()).filter(
+    ({ name, attributes }) => name.startsWith("mesh.queue.") && attributes["mesh.work"] === "typo",
+  );
+  expect(left.filter(({ value }) => value !== last)).toEqual([]);
+});
+
+it("schedulers on one store report it once, and those on others add theirs", async () => {
+  const sdk = installSdk();
+  const shared = memoryStore(Date.now);
+  const schedulers: Scheduler[] = [];
+  for (const store of [shared, { ...shared }, memoryStore(Date.now)]) {
+    const scheduler = await started({ mail() {} }, store);
+    await scheduler.enqueue({ work: "mail", startAt: IN_AN_HOUR });
+    schedulers.push(scheduler);
+  }
+  const waiting = reader(sdk, "mesh.queue.waiting", "mail");
+  expect(await waiting()).toBe(3);
+  for (const left of [2, 2, 0]) {
+    await schedulers.pop()?.stop();
+    expect(await waiting()).toBe(left);
+  }
+});
+
+it("a store that cannot be read keeps its last values and hides no other store", async () => {
+  const sdk = installSdk();
+  const inner = memoryStore(Date.now);
+  let failures: number | undefined;
+  const waitingWorks: Store["waitingWorks"] = async () => {
+    if (failures === undefined) return inner.waitingWorks();
+    failures += 1;
+    throw new Error("down");
+  };
+  const failing = await started({ mail() {} }, { ...inner, waitingWorks });
+  const other = await started({ report() {} });
+  await failing.enqueue({ work: "mail", startAt: IN_AN_HOUR });
+  const mail = reader(sdk, "mesh.queue.waiting", "mail");
+  await expect.poll(mail, SOON).toBe(1);
+  failures = 0;
+  await expect.poll(() => sdk.collect().then(() => failures), SOON).toBeGreaterThan(1);
+  await other.enqueue({ work: "report", startAt: IN_AN_HOUR });
+  await expect.poll(reader(sdk, "mesh.queue.waiting", "report"), SOON).toBe(1);
+  expect(await mail()).toBe(1);
 });
