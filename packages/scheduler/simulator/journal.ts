@@ -1,4 +1,12 @@
-import type { EnqueuedJob, JobCounts, JobDetails, JobWait, SchedulerEvent } from "../src/index.ts";
+import type {
+  EnqueuedJob,
+  JobCounts,
+  JobDetails,
+  JobWait,
+  RunView,
+  SchedulerEvent,
+  ScheduleView,
+} from "../src/index.ts";
 import type { Action, Method, Release } from "./scenario.ts";
 
 // What handlers, callers and operators have observed. The laws read nothing else.
@@ -58,6 +66,8 @@ export interface Journal {
   readonly releases: Release[];
   /** Unhandled errors, and what stopped schedulers left behind. */
   readonly problems: string[];
+  /** The schedules after the last step, each with its ledger. */
+  readonly schedules: { view: ScheduleView; runs: readonly RunView[]; at: number }[];
   /** What an operator sees once the faults have stopped and the service is at rest. */
   end?: {
     readonly jobs: readonly (JobDetails & { readonly wait: JobWait | undefined })[];
@@ -75,6 +85,7 @@ export const newJournal = (): Journal => ({
   faults: [],
   releases: [],
   problems: [],
+  schedules: [],
 });
 
 /** A Job's `runId`. */

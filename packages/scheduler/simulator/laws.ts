@@ -3,6 +3,7 @@ import { type EnqueuedJob, isCallError, isStoreError, type PauseOptions } from "
 import { groupBy } from "../src/runtime/lists.ts";
 import { type Attempt, type Call, type Fault, type Journal, runIdOf } from "./journal.ts";
 import { type Definition, type Method, START } from "./scenario.ts";
+import { SCHEDULE_LAWS } from "./schedule-laws.ts";
 
 // The manual's guarantees, as checks of a journal. Each law yields its violations.
 
@@ -30,6 +31,7 @@ export const LAWS: Readonly<Record<string, Law>> = {
   occurrences,
   waits,
   counts,
+  ...SCHEDULE_LAWS,
 };
 
 /** Every call ends, and fails only for a documented reason. A stopped scheduler leaves nothing. */

@@ -143,7 +143,7 @@ const jobFields: Generators<EnqueuedJob> = {
 
 const newJob = some(jobFields, 0.08, ["work", "input"]);
 
-const schedule = some<CronJobInput>(
+const schedule: fc.Arbitrary<CronJobInput> = some<CronJobInput>(
   {
     kind: one("CronJob"),
     name,
@@ -284,7 +284,7 @@ const FAULTS = ["deploy", "crash", "outage", "delay", "stepClock", "loseReplies"
  * A scenario has only some kinds of steps, and its Jobs share some fields. That makes a few
  * features meet often, where an even mix would make all of them meet rarely.
  */
-export const scenarios: fc.Arbitrary<Scenario> = fc
+const mixed: fc.Arbitrary<Scenario> = fc
   .record({
     steps: fc.array(step, { maxLength: 120, size: "max" }),
     methods: fc.subarray(Object.keys(CALLS)),
@@ -310,3 +310,111 @@ function share(action: Action, shared: Partial<EnqueuedJob>): Action {
   const [jobs, options] = action.args as [EnqueuedJob | EnqueuedJob[], unknown];
   return { ...action, args: [Array.isArray(jobs) ? jobs.map(complete) : complete(jobs), options] };
 }
+
+const callOf = (method: Method, ...args: unknown[]): Action => ({ kind: "call", method, args });
+
+/** A call that declares the schedule `s` with these fields. */
+const declare = (fields: fc.Arbitrary<object>): fc.Arbitrary<Action> =>
+  fc
+    .tuple(fields, fc.boolean())
+    .map(([spec, isSync]) =>
+      isSync ? callOf("sync", [spec], { owner: "k" }) : callOf("apply", spec, {}),
+    );
+
+const historyLimits = some(
+  { successfulJobsHistoryLimit: one(0, 1, 2), failedJobsHistoryLimit: one(0, 1, 2) },
+  0.6,
+);
+
+/** The 30th, which begins a minute into a scenario, is the second last day of its month. */
+const calendar = some(
+  { monthlyPosition: one(-1, -2, -2, -3), excludedDates: one(["2027-01-30"], ["2027-01-31"]) },
+  0.4,
+  ["monthlyPosition"],
+);
+
+/** One or two fields of another schedule, which do not conflict with any timing. */
+const edit = fc
+  .tuple(schedule, fc.nat())
+  .map(([{ name, key, schedule, everySeconds, monthlyPosition, dst, ...rest }, index]) => {
+    const fields = Object.entries(rest);
+    return Object.fromEntries(fields.slice(index % fields.length).slice(0, 2));
+  });
+
+const operation = fc.oneof(
+  { weight: 6, arbitrary: one(callOf("suspend", "s", {}), callOf("resume", "s", {})) },
+  one(callOf("resume", "s", { catchUp: true }), callOf("trigger", "s", {})),
+  one(callOf("remove", "s", {}), callOf("sync", [], { owner: "k" })),
+  one(callOf("suspendAll", {}), callOf("resumeAll"), callOf("resumeAll")),
+  one(callOf("pauseWork", "a", { until: START + 60_000 }), callOf("cancelMany", { work: "a" })),
+  one(callOf("retryMany", { work: "a" }), callOf("rerun", "s-202701300000", {})),
+  fc.constant(callOf("backfill", "s", { from: START, to: START + 60_000 })),
+);
+
+/** How a schedule begins, how it is edited and operated, and the times between those steps. */
+const LIVES = [
+  {
+    weight: 5,
+    first: fc
+      .tuple(schedule, one(undefined, 7, 20, 20), one(undefined, 15, 40))
+      .map(([{ schedule, monthlyPosition, dst, ...rest }, everySeconds, spreadSeconds]) =>
+        everySeconds === undefined
+          ? { ...rest, everySeconds, schedule: "* * * * *", spreadSeconds }
+          : { ...rest, everySeconds, spreadSeconds },
+      ),
+    edit: fc.oneof(edit, historyLimits, some({ suspended: fc.boolean() }, 1)),
+    gapsMs: [0, 200, 1_500, 10_000, 10_000, 25_000],
+    maxSteps: 14,
+  },
+  {
+    weight: 2,
+    first: calendar.map((fields) => ({ ...fields, schedule: "0 0 * * *" })),
+    edit: calendar.map(({ monthlyPosition, excludedDates }) => ({
+      monthlyPosition,
+      excludedDates,
+    })),
+    gapsMs: [1_500, 25_000, 40_000],
+    maxSteps: 6,
+  },
+  // Hundreds of short runs, so that reads of one page do not see them all.
+  {
+    weight: 1,
+    first: historyLimits.map((fields) => ({ ...fields, everySeconds: 1, missed: "All" })),
+    edit: fc
+      .tuple(historyLimits, one([], [{ end: "permanent" }]))
+      .map(([fields, calls]) => ({ ...fields, jobTemplate: { work: "a", input: { calls } } })),
+    gapsMs: [5_000, 210_000],
+    maxSteps: 2,
+  },
+];
+
+/** A scenario that edits and operates one schedule, so that its features meet. */
+function lifeOf({ first, edit, gapsMs, maxSteps }: (typeof LIVES)[number]): fc.Arbitrary<Scenario> {
+  const isLong = gapsMs.some((ms) => ms > 60_000);
+  const jobTemplate = { work: "a", input: { calls: [] } };
+  return fc.tuple<[object, boolean]>(first, fc.boolean()).chain(([fields, hasFaults]) => {
+    const spec = { jobTemplate, ...fields, name: "s", key: undefined };
+    const edits = declare((edit as fc.Arbitrary<object>).map((own) => ({ ...spec, ...own })));
+    const actions = isLong ? [edits] : [edits, operation, operation, hasFaults ? fault : edits];
+    const stepOf = (action: fc.Arbitrary<Action>, ...gaps: number[]) =>
+      fc.record({ afterMs: one(...gaps), machine: fc.nat(MACHINES - 1), action });
+    const rest = fc.array(stepOf(fc.oneof(...actions), ...gapsMs), {
+      maxLength: maxSteps,
+      size: "max",
+    });
+    const last: Step = { afterMs: 10_000, machine: 0, action: callOf("schedules", {}) };
+    return fc.record({
+      seed: fc.noShrink(fc.nat()),
+      release: isLong ? fc.constant({ work: { a: {} } }) : release,
+      machines: fc.integer({ min: 1, max: isLong ? 1 : MACHINES }),
+      steps: fc
+        .tuple(stepOf(declare(fc.constant(spec)), 0, 1_500, 10_000), rest)
+        .map(([begin, steps]) => JSON.parse(JSON.stringify([begin, ...steps, last]))),
+    });
+  });
+}
+
+export const scenarios: fc.Arbitrary<Scenario> = fc.oneof(
+  { weight: 24, arbitrary: mixed },
+  ...LIVES.map((life) => ({ weight: life.weight, arbitrary: lifeOf(life) })),
+);

@@ -210,7 +210,11 @@ async function stop(world: World, machine: Machine, drainSeconds: number): Promi
 async function observeEnd(world: World, machines: readonly Machine[]): Promise<void> {
   const { timeline, journal } = world;
   const { scheduler } = (machines[0] as Machine).service as Service;
-  for (const { name, namespace, key } of await scheduler.schedules()) {
+  const at = timeline.now();
+  for (const view of await scheduler.schedules()) {
+    const { name, namespace, key } = view;
+    const runs = await scheduler.runs({ schedule: name, namespace, key, limit: 1_000 });
+    journal.schedules.push({ view, runs, at });
     await scheduler.remove(name, { namespace, key });
   }
   for (let rests = 0; ; rests += 1) {

@@ -141,7 +141,7 @@ export function manyFailuresContract(name: string, storeAt: StoreAt): void {
   describe(`attention with many failures on ${name}`, { timeout: 120_000 }, () => {
     it("counts the failed Jobs that are older than a thousand rerun ones", async () => {
       const { scheduler, runAt, attention, state } = setUp(storeAt);
-      const jobs = times(1020, (i) => ({ work: "a", id: `m${1000 + i}` }));
+      const jobs = times(1020, (i) => ({ work: "a" as const, id: `m${1000 + i}` }));
       state.fails = () => true;
       await scheduler.enqueueMany(jobs);
       await runAt(1);
