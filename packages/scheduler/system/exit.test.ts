@@ -20,11 +20,12 @@ it("a script that enqueues and ends its pool wakes the workers and exits", async
 });
 
 it.each([
-  ["ends its pool", {}, "await pool.end()"],
-  ["has a pool that allows it", { allowExitOnIdle: true }, ""],
-])("a script that %s exits after its last call, and no sooner", async (_, config, end) => {
-  const program = `${prelude(postgresFixture().schema, config)} ${EVERY_CALL}; ${end}`;
-  expect(await runScript(program)).toEqual(PRINTED_BY_EVERY_CALL);
+  ["ends its pool", "await pool.end()"],
+  ["leaves its pool open", ""],
+])("a script that %s exits after its last call, and no sooner", async (_, end) => {
+  const program = `${prelude(postgresFixture().schema)} ${EVERY_CALL}; ${end};
+    console.log("allowExitOnIdle", pool.options.allowExitOnIdle)`;
+  expect(await runScript(program)).toEqual([...PRINTED_BY_EVERY_CALL, "allowExitOnIdle false"]);
 });
 
 it.each([

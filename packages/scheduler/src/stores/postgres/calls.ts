@@ -13,6 +13,7 @@ import {
   connect,
   ignore,
   type PostgresPool,
+  release,
   sharedOn,
   sizeOf,
   type Timeouts,
@@ -87,7 +88,7 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
         ? await lockError(session.run, schema, error)
         : error;
     } finally {
-      client.release(session.isBroken());
+      release(pool, client, session.isBroken());
       client.off("error", ignore);
     }
   };

@@ -34,6 +34,7 @@ interface PoolOptions {
   query_timeout?: number | false | undefined;
   statement_timeout?: number | false | undefined;
   connectionTimeoutMillis?: number | undefined;
+  allowExitOnIdle?: boolean | undefined;
 }
 
 /** What a pool of `pg` reports about itself. */
@@ -122,7 +123,7 @@ export function connect(pool: PostgresPool): Promise<PostgresClient> {
         if (client === undefined) {
           const isLate = performance.now() - startedAt >= waitMs * 0.9;
           reject(isLate ? timedOut(error) : connectionError(error));
-        } else if (isAbandoned) client.release();
+        } else if (isAbandoned) release(pool, client);
         else {
           client.on("error", ignore);
           resolve(client);
@@ -133,6 +134,22 @@ export function connect(pool: PostgresPool): Promise<PostgresClient> {
     }
   });
   return withTimeout(connected, waitMs, timedOut);
+}
+
+/**
+ * Returns a client to the pool, where it keeps no process alive until it is checked out again.
+ * Otherwise the periodic reading of the clock would renew its idle timeout forever.
+ */
+export function release(pool: PostgresPool, client: PostgresClient, isBroken = false): void {
+  const options: PoolOptions = pool.options ?? {};
+  const configured = options.allowExitOnIdle;
+  // The pool reads this option synchronously, so the service's own clients are unaffected.
+  options.allowExitOnIdle = true;
+  try {
+    client.release(isBroken);
+  } finally {
+    options.allowExitOnIdle = configured;
+  }
 }
 
 /**
