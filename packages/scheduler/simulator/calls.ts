@@ -1,25 +1,34 @@
-import type { EnqueuedJob, JobView, Scheduler } from "../src/index.ts";
+import type { EnqueuedJob, JobsPage, JobView, Scheduler } from "../src/index.ts";
+import type { Host } from "./handlers.ts";
 import type { Call, Journal, Request } from "./journal.ts";
-import type { Input, Method } from "./scenario.ts";
+import type { Input, Method, TransactionPlan } from "./scenario.ts";
 
 // Makes the calls of a scenario, and records them.
 
-type Options = { readonly namespace?: string } | undefined;
+/** The options that a scenario cannot give as they are. */
+interface Options {
+  readonly namespace?: string;
+  readonly transaction?: TransactionPlan;
+  readonly signal?: true;
+  readonly cursor?: true;
+}
 
-/** Returns the journal's entry, which gets its result or error when the call has ended. */
-export function makeCall(
-  scheduler: Scheduler,
+const ABORT_MS = 500;
+
+/** Resolves when the call has ended. Its entry in the journal then has its result or error. */
+export async function makeCall(
+  scheduler: Partial<Scheduler>,
   { method, args }: { readonly method: Method; readonly args: readonly unknown[] },
-  journal: Journal,
-  now: () => number,
-): Call {
+  host: Host,
+): Promise<void> {
+  const { journal, now } = host;
   const resolved: unknown[] = [];
-  const call: Call = { from: now(), to: Infinity, method, args: resolved };
+  const call: Call = { process: host.id, from: now(), to: Infinity, method, args: resolved };
   const requests: Request[] = [];
-  const [first, options] = args as readonly [unknown, Options];
+  const [first, { transaction: plan, ...options } = {}] = args as readonly [unknown, Options?];
 
   function tagged(given: EnqueuedJob): EnqueuedJob {
-    const namespace = options?.namespace ?? "default";
+    const { namespace = "default" } = options;
     const tag = `job-${journal.requests.size}`;
     const after = given.after?.flatMap((id) => jobAt(id, journal, namespace)?.id ?? []);
     const input: Input = { ...(given.input as Input), tag };
@@ -32,27 +41,41 @@ export function makeCall(
   if (method === "enqueue") resolved.push(tagged(first as EnqueuedJob), options);
   else if (method === "enqueueMany") resolved.push((first as EnqueuedJob[]).map(tagged), options);
   else if (method === "handler") resolved.push(new Request(`http://localhost/api/${first}`));
+  else if (method === "jobs") resolved.push(nextPage(first as Options, journal));
   else if (typeof first === "string" && first.startsWith("#")) {
     const { id = "unknown", namespace } = jobAt(first, journal) ?? {};
-    resolved.push(id, { ...options, namespace });
-  } else resolved.push(...args);
+    resolved.push(id, {
+      ...options,
+      namespace,
+      ...(options.signal && { signal: abortSoon(host) }),
+    });
+  } else resolved.push(...(plan === undefined ? args : [first, options]));
+
+  const send = (values: readonly unknown[]): Promise<unknown> =>
+    Reflect.apply(scheduler[method] as CallableFunction, scheduler, values);
+  async function sendInTransaction({ ms, rollsBack }: TransactionPlan): Promise<unknown> {
+    if (host.begin === undefined) return send(resolved);
+    call.transaction = rollsBack ? "rollback" : "commit";
+    const { client, commit, rollBack } = await host.begin();
+    try {
+      const result = await send([resolved[0], { ...options, transaction: client }]);
+      await new Promise<void>((resolve) => host.process.after(ms, resolve));
+      return rollsBack ? undefined : await commit().then(() => result);
+    } finally {
+      rollBack();
+    }
+  }
 
   journal.calls.push(call);
-  (Reflect.apply(scheduler[method], scheduler, resolved) as Promise<unknown>)
-    .then(
-      (result) => {
-        call.result = result instanceof Response ? result.status : result;
-        const views = [result].flat() as JobView[];
-        for (const [i, request] of requests.entries()) request.stored = views[i] as JobView;
-      },
-      (error: unknown) => {
-        call.error = error;
-      },
-    )
-    .finally(() => {
-      call.to = now();
-    });
-  return call;
+  try {
+    const result = await (plan === undefined ? send(resolved) : sendInTransaction(plan));
+    call.result = result instanceof Response ? result.status : result;
+    const views = [result].flat() as JobView[];
+    for (const [i, request] of requests.entries()) request.stored = views[i] as JobView;
+  } catch (error) {
+    call.error = error;
+  }
+  call.to = Math.min(call.to, now());
 }
 
 /** The Job that an argument such as `#2` stands for. */
@@ -61,4 +84,16 @@ function jobAt(argument: string, { requests }: Journal, namespace?: string) {
     stored?.isNew && own === (namespace ?? own) ? { id: stored.id, namespace: own } : [],
   );
   return jobs[Number(argument.slice(1)) % jobs.length];
+}
+
+/** With `cursor`, the query continues the last list. */
+function nextPage({ cursor, ...query }: Options, { calls }: Journal): object {
+  const last = cursor && calls.findLast(({ method, result }) => method === "jobs" && result);
+  return last ? { ...(last.args[0] as object), cursor: (last.result as JobsPage).cursor } : query;
+}
+
+function abortSoon({ process }: Host): AbortSignal {
+  const controller = new AbortController();
+  process.after(ABORT_MS, () => controller.abort());
+  return controller.signal;
 }

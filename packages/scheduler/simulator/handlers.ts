@@ -1,4 +1,6 @@
-import type { JobContext, JobHandlers, Middleware } from "../src/index.ts";
+import { engineZones } from "@mesh/cron";
+import type { JobContext, Middleware, SchedulerOptions } from "../src/index.ts";
+import type { Transaction } from "./databases.ts";
 import type { Attempt, Journal } from "./journal.ts";
 import type { Process } from "./process.ts";
 import type { Behaviour, Input, Release } from "./scenario.ts";
@@ -9,20 +11,32 @@ const STEP_MS = 50;
 const SNOOZE_SECONDS = 1;
 
 export interface Host {
-  readonly process: Process;
+  readonly process: Pick<Process, "library" | "after">;
   readonly id: number;
   readonly journal: Journal;
   readonly now: () => number;
+  readonly begin?: (() => Promise<Transaction>) | undefined;
 }
 
-export function handlersOf({ work }: Release, host: Host): JobHandlers {
+/** The handlers of a release, and the options that a test scheduler takes too. */
+export function serviceOf({ work, middleware, zones, keepDays }: Release, host: Host) {
   const handler = (context: JobContext<Input>): Promise<unknown> => attempt(context, host);
-  const entries = Object.entries(work).map(([name, { wrapsErrors, ...definition }]) => [
+  const entries = Object.entries(work).map(([name, { input, middleware, ...limits }]) => [
     name,
-    { ...definition, handler, middleware: wrapsErrors && [wrapErrors] },
+    { ...limits, handler, input: input && anyInput, middleware: middleware && [wrapErrors] },
   ]);
-  return Object.fromEntries(entries);
+  return {
+    work: Object.fromEntries(entries),
+    middleware: middleware && [wrapErrors],
+    zones: zones && engineZones(),
+    keepDays,
+    onEvent: (event) => void host.journal.events.push(event),
+  } satisfies Partial<SchedulerOptions>;
 }
+
+const anyInput = {
+  "~standard": { version: 1, vendor: "simulator", validate: async (value: unknown) => ({ value }) },
+};
 
 const wrapErrors: Middleware = (_, next) =>
   next().catch((cause: unknown) => {
@@ -60,14 +74,14 @@ async function attempt(context: JobContext<Input>, host: Host): Promise<unknown>
     entry.outcome = behaviour.end === "snoozeInStep" ? "snoozed" : "threw";
     throw error;
   } finally {
-    entry.to = now();
+    entry.to = Math.min(entry.to, now());
   }
 }
 
 async function behave(
   behaviour: Behaviour,
   context: JobContext<Input>,
-  { process, now }: Host,
+  { process, now, begin }: Host,
   entry: Attempt,
 ): Promise<unknown> {
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => process.after(ms, resolve));
@@ -85,7 +99,18 @@ async function behave(
       await sleep(behaviour.cleanUpMs ?? 0);
       throw context.signal.reason;
     }
+    if (behaviour.end === "complete" && begin !== undefined) return complete(await begin());
     return endAs(behaviour, context, process);
+  }
+  async function complete({ client, commit, rollBack }: Transaction): Promise<void> {
+    try {
+      await context.complete({ transaction: client });
+      // The Job has succeeded as soon as the database commits.
+      Object.assign(entry, { to: now(), outcome: "returned" });
+      await commit();
+    } finally {
+      rollBack();
+    }
   }
   if (behaviour.step === "before") await charge();
   if (behaviour.step !== "beside") return finish();
@@ -93,7 +118,7 @@ async function behave(
 }
 
 /** Resolves after `ms`, or when the signal is aborted. */
-function workFor(ms: number, signal: AbortSignal, process: Process): Promise<void> {
+function workFor(ms: number, signal: AbortSignal, process: Host["process"]): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) return resolve();
     const cancel = process.after(ms, resolve);
@@ -101,7 +126,11 @@ function workFor(ms: number, signal: AbortSignal, process: Process): Promise<voi
   });
 }
 
-function endAs({ end }: Behaviour, { snooze, step }: JobContext<Input>, { library }: Process) {
+function endAs(
+  { end }: Behaviour,
+  { snooze, step }: JobContext<Input>,
+  { library }: Host["process"],
+) {
   switch (end) {
     case "throw":
       throw new Error("the service is down");

@@ -34,11 +34,14 @@ export interface Attempt extends Span {
 }
 
 export interface Call extends Span {
+  readonly process: number;
   readonly method: Method;
   readonly args: readonly unknown[];
   result?: unknown;
   error?: unknown;
   hasCrashed?: boolean;
+  /** If it was made in a transaction, which then lasts until `to`: how that was to end. */
+  transaction?: "commit" | "rollback";
 }
 
 /** One Job of an `enqueue` or `enqueueMany` call. */
@@ -64,6 +67,10 @@ export interface Journal {
   readonly faults: Fault[];
   /** The code of every process that has started. */
   readonly releases: Release[];
+  /** When the processes that are scripts were started as workers. */
+  scriptsUntil: number;
+  /** The longest time that a real database took for a claim. Notifications can then be late, too. */
+  claimMs: number;
   /** Unhandled errors, and what stopped schedulers left behind. */
   readonly problems: string[];
   /** The schedules after the last step, each with its ledger. */
@@ -84,6 +91,8 @@ export const newJournal = (): Journal => ({
   events: [],
   faults: [],
   releases: [],
+  scriptsUntil: 0,
+  claimMs: 0,
   problems: [],
   schedules: [],
 });

@@ -1,18 +1,32 @@
 import { isDeepStrictEqual } from "node:util";
-import { type EnqueuedJob, isCallError, isStoreError, type PauseOptions } from "../src/index.ts";
+import { isCallError, isStoreError, type PauseOptions, type RunDueOptions } from "../src/index.ts";
 import { groupBy } from "../src/runtime/lists.ts";
-import { type Attempt, type Call, type Fault, type Journal, runIdOf } from "./journal.ts";
-import { type Definition, type Method, START } from "./scenario.ts";
+import {
+  definitionsOf,
+  delayOf,
+  groupOf,
+  hasFault,
+  isExcused,
+  type Law,
+  pairs,
+  rivalsOf,
+  runningAt,
+  valuesOf,
+  wasCalled,
+} from "./facts.ts";
+import { type Attempt, type Call, type Journal, type Request, runIdOf } from "./journal.ts";
+import { KEY_LAWS } from "./key-laws.ts";
+import { type Definition, START } from "./scenario.ts";
 import { SCHEDULE_LAWS } from "./schedule-laws.ts";
 
-// The manual's guarantees, as checks of a journal. Each law yields its violations.
+// The manual's guarantees, as checks of a journal.
 
-type Law = (journal: Journal) => Iterable<string>;
-
-/** The longest lease in a scenario. */
-const LEASE_MS = 30_000;
 /** How long a claimed Job can take to start, beyond the delay of its link. */
 const START_MS = 700;
+/** How long an idle worker can take to learn that a Job may start. */
+const NOTICE_MS = 2_500;
+/** How long a waiting Job can outlive its deadline. */
+const DEADLINE_POLL_MS = 10_000;
 
 export const LAWS: Readonly<Record<string, Law>> = {
   errors,
@@ -24,8 +38,9 @@ export const LAWS: Readonly<Record<string, Law>> = {
   concurrency,
   rates,
   order,
-  keys,
+  ...KEY_LAWS,
   times,
+  starts,
   dependencies,
   pauses,
   occurrences,
@@ -37,10 +52,14 @@ export const LAWS: Readonly<Record<string, Law>> = {
 /** Every call ends, and fails only for a documented reason. A stopped scheduler leaves nothing. */
 function* errors(journal: Journal): Iterable<string> {
   yield* journal.problems;
-  for (const { method, from, to, error, result, hasCrashed } of journal.calls) {
+  for (const call of journal.calls) {
+    const { method, from, to, error, result, hasCrashed } = call;
     const isOffline = hasFault(journal, from, to, ["loseReplies"]);
     if (to === Infinity && !hasCrashed) yield `${method} never ended`;
     if (method === "handler" && Number(result) >= 500 && !isOffline) yield `HTTP status ${result}`;
+    if (method === "waitFor" && (error as Error)?.name === "AbortError") continue;
+    if (isStoreError(error) && error.code === "locked" && rivalsOf(journal, call).length > 0)
+      continue;
     const isRefusal = isCallError(error) || (error as Error)?.name === "ScheduleSpecError";
     if (error === undefined || isRefusal || (isStoreError(error) && isOffline)) continue;
     yield `${method} failed with ${error}`;
@@ -149,7 +168,7 @@ function* rates(journal: Journal): Iterable<string> {
     if (rate === undefined || others.some((other) => !isDeepStrictEqual(other, rate))) continue;
     const scopeOf = (one: Attempt) => (rate.perGroup ? groupOf(journal, one) : "all");
     if (scopeOf(attempt) === undefined || hasFault(journal, 0, from, ["stepClock"])) continue;
-    const since = from - rate.perSeconds * 1_000 + delayOf(journal);
+    const since = from - rate.perSeconds * 1_000 + delayOf(journal) + journal.claimMs;
     const { length } = journal.attempts.filter(
       (one) =>
         one.work === work &&
@@ -182,34 +201,80 @@ function* order(journal: Journal): Iterable<string> {
   }
 }
 
-/** The handlers of one unique or debounce key do not overlap. */
-function* keys(journal: Journal): Iterable<string> {
-  const keyOf = ({ tag }: Attempt): string | undefined => {
-    const { namespace, job } = journal.requests.get(tag) ?? {};
-    if (job?.unique !== undefined) return `unique key ${namespace}/${job.work}/${job.unique}`;
-    return job?.debounce && `debounce key ${namespace}/${job.work}/${job.debounce.key}`;
-  };
-  for (const attempt of journal.attempts) {
-    const key = keyOf(attempt);
-    const { length } = runningAt(journal, attempt).filter((one) => keyOf(one) === key);
-    if (key !== undefined && length > 1) yield `${attempt.runId} started beside its ${key}`;
+/** No attempt starts before `startAt` or after the Job's deadline, at which the Job fails. */
+function* times(journal: Journal): Iterable<string> {
+  if (wasCalled(journal, "rerun")) return;
+  for (const [tag, request] of journal.requests) {
+    const { job, stored, namespace } = request;
+    const startAt = Number(job.startAt ?? START) - START;
+    const deadline = deadlineOf(journal, request);
+    for (const { from, runId } of journal.attempts.filter((one) => one.tag === tag)) {
+      if (hasFault(journal, 0, from, ["stepClock"])) continue;
+      if (from < startAt) yield `${runId} started ${Math.ceil(startAt - from)} ms early`;
+      if (from > deadline) yield `${runId} started ${Math.ceil(from - deadline)} ms late`;
+    }
+    if (!stored?.isNew || job.id !== undefined || !isUndisturbed(journal)) continue;
+    const { at = 0 } =
+      journal.events.find(
+        (one) =>
+          one.type === "job.failed" && one.jobId === stored.id && one.namespace === namespace,
+      ) ?? {};
+    const lateMs = at - START - deadline;
+    if (lateMs > DEADLINE_POLL_MS) yield `${stored.id} failed ${Math.ceil(lateMs)} ms late`;
   }
 }
 
-/** No attempt starts before `startAt`, or after the Job's deadline. */
-function* times(journal: Journal): Iterable<string> {
-  if (wasCalled(journal, "rerun")) return;
-  for (const { tag, from, runId } of journal.attempts) {
-    const { job, call } = journal.requests.get(tag) ?? {};
-    if (!job || !call || hasFault(journal, 0, from, ["stepClock"])) continue;
-    const startAt = Number(job.startAt ?? START) - START;
-    if (from < startAt) yield `${runId} started ${Math.ceil(startAt - from)} ms early`;
-    if (job.after || job.debounce || wasCalled(journal, "retry", "retryMany")) continue;
-    // The wait for `startAt` is rounded up to a second.
-    const countedFrom = startAt > call.from ? Math.max(call.to, startAt) + 1_000 : call.to;
-    const deadline = countedFrom + (job.activeDeadlineSeconds ?? Infinity) * 1_000;
-    if (from > deadline) yield `${runId} started ${Math.ceil(from - deadline)} ms late`;
+/** The latest time at which the deadline of a request can be. */
+function deadlineOf(journal: Journal, request: Request): number {
+  const { job, call } = request;
+  if (job.debounce || wasCalled(journal, "retry", "retryMany")) return Infinity;
+  if (job.after && !isUndisturbed(journal)) return Infinity;
+  const startAt = Number(job.startAt ?? START) - START;
+  const releasedAt = job.after ? readyAt(journal, request) + NOTICE_MS : call.to;
+  // The wait for `startAt` is rounded up to a second.
+  const countedFrom = startAt > call.from ? Math.max(releasedAt, startAt) + 1_000 : releasedAt;
+  return countedFrom + (job.activeDeadlineSeconds ?? Infinity) * 1_000;
+}
+
+/** When a request was stored, and all its dependencies had returned for the last time. */
+function readyAt({ attempts }: Journal, { job, call, namespace }: Request): number {
+  const ends = (job.after ?? []).map(
+    (id) =>
+      attempts.findLast((one) => one.runId === runIdOf(namespace, id) && one.outcome === "returned")
+        ?.to ?? Infinity,
+  );
+  return Math.max(call.to, ...ends);
+}
+
+/** Whether workers ran all the time, and learned of each change without delay. */
+const isUndisturbed = ({ faults, releases, claimMs }: Journal): boolean =>
+  faults.length === 0 && claimMs === 0 && releases.every(({ isScript }) => !isScript);
+
+/** A Job that nothing holds back starts soon, if a worker or a `runDue` call has a free slot. */
+function* starts(journal: Journal): Iterable<string> {
+  const { faults, claimMs, attempts, calls, releases } = journal;
+  if (faults.length > 0 || claimMs > 0 || wasCalled(journal, "pauseWork", "retry", "retryMany"))
+    return;
+  const [{ isScript, concurrency: slots = 10 } = {}] = releases;
+  for (const [tag, request] of journal.requests) {
+    const { job, stored } = request;
+    const first = attempts.find((one) => one.tag === tag);
+    const [{ concurrency, rateLimit, ordered } = {}] = definitionsOf(journal, job.work);
+    if (first === undefined || !stored?.isNew || first.runId.includes("rerun")) continue;
+    if (concurrency || rateLimit || ordered || job.debounce || job.unique) continue;
+    const from = Math.max(readyAt(journal, request), Number(job.startAt ?? START) - START);
+    const to = from + NOTICE_MS;
+    const busy = attempts.filter((one) => one.from < to && one.to > from).length;
+    const hasSlot = isScript ? calls.some((call) => isWorking(call, from, to, busy)) : slots > busy;
+    if (hasSlot && first.from > to)
+      yield `${first.runId} waited ${Math.ceil(first.from - from)} ms`;
   }
+}
+
+function isWorking(call: Call, from: number, to: number, busy: number): boolean {
+  const { maxSeconds = 0, concurrency = 10 } = (call.args[0] ?? {}) as RunDueOptions;
+  const end = Math.min(call.to, call.from + maxSeconds * 1_000);
+  return call.method === "runDue" && call.from <= from && end >= to && concurrency > busy;
 }
 
 function* dependencies({ attempts, requests }: Journal): Iterable<string> {
@@ -236,7 +301,8 @@ function* pauses(journal: Journal): Iterable<string> {
     for (const attempt of attempts) {
       const { from, runId } = attempt;
       const isCovered = attempt.work === work && (!group || groupOf(journal, attempt) === group);
-      const isDuring = from > pause.to + START_MS + 3 * delayOf(journal) && from < end;
+      const isDuring =
+        from > pause.to + START_MS + 3 * (delayOf(journal) + journal.claimMs) && from < end;
       if (!isCovered || !isDuring || hasFault(journal, 0, from, ["stepClock"])) continue;
       yield `${runId} started during a pause`;
     }
@@ -298,63 +364,4 @@ function* counts({ end }: Journal): Iterable<string> {
     }
   }
   for (const { work } of end.jobs) if (!(work in end.counts)) yield `${work} is not counted`;
-}
-
-/** Each attempt with the next one that has the same key. */
-function pairs(attempts: readonly Attempt[], keyOf: (attempt: Attempt) => string) {
-  return [...groupBy(attempts, keyOf).values()].flatMap((own) =>
-    own.slice(1).map((next, i) => [own[i] as Attempt, next] as const),
-  );
-}
-
-function hasFault(
-  { faults }: Journal,
-  from: number,
-  to: number,
-  kinds: readonly Fault["kind"][] = ["crash", "deploy", "outage", "loseReplies", "stepClock"],
-): boolean {
-  return faults.some((fault) => kinds.includes(fault.kind) && fault.from <= to && fault.to >= from);
-}
-
-/** Whether an abort or a fault may have kept the end of `first` from counting. */
-const isExcused = (journal: Journal, first: Attempt, next: Attempt): boolean =>
-  first.abortCode !== undefined ||
-  hasFault(journal, first.from - LEASE_MS, Math.max(next.from, first.to)) ||
-  delayOf(journal) > 0;
-
-/** The attempts that hold a slot when this one starts, including itself. */
-function runningAt(journal: Journal, { from: now }: Attempt): readonly Attempt[] {
-  return journal.attempts.filter(({ from, to, abortedAt, abortCode, process }) => {
-    const graceMs = (journal.releases[process]?.graceSeconds ?? 20) * 1_000;
-    const abandonedAt = abortedAt + (abortCode === "leaseLost" ? 0 : graceMs);
-    const isHeld = from === now || (from < now && now < Math.min(to, abandonedAt));
-    // A step forward ends leases early, and an outage ends that of a handler that was aborted.
-    const kinds: Fault["kind"][] = abortedAt < now ? ["stepClock", "outage"] : ["stepClock"];
-    return isHeld && !hasFault(journal, from - LEASE_MS, now, kinds);
-  });
-}
-
-const wasCalled = ({ calls }: Journal, ...methods: Method[]): boolean =>
-  calls.some(({ method }) => methods.includes(method));
-
-/** The longest delay of a request or reply. */
-const delayOf = ({ faults }: Journal): number => Math.max(0, ...faults.map(({ ms = 0 }) => ms));
-
-/** Any of them may have been in force. */
-const definitionsOf = ({ releases }: Journal, work: string): readonly Definition[] =>
-  releases.flatMap((release) => release.work[work as "a"] ?? []);
-
-/** The values that a field of the Job may have, from the request or from defaults. */
-function valuesOf<K extends keyof NonNullable<Definition["defaults"]>>(
-  journal: Journal,
-  job: EnqueuedJob,
-  field: K,
-): readonly EnqueuedJob[K][] {
-  const defaults = definitionsOf(journal, job.work).map((one) => one.defaults?.[field]);
-  return job[field] === undefined ? (defaults as EnqueuedJob[K][]) : [job[field]];
-}
-
-function groupOf({ requests }: Journal, { tag }: Attempt): string | undefined {
-  const { namespace, job } = requests.get(tag) ?? {};
-  return job?.group && `${namespace}/${job.group}`;
 }

@@ -1,4 +1,5 @@
 import type { Store } from "../src/index.ts";
+import type { Database } from "./databases.ts";
 import type { Process } from "./process.ts";
 import type { Timeline } from "./timeline.ts";
 
@@ -23,22 +24,27 @@ export interface Link {
 interface LinkOptions {
   readonly timeline: Timeline;
   readonly conditions: Conditions;
+  readonly track: Database["track"];
   readonly onFailure: () => void;
+  /** Called with the time that the database took for an exchange. */
+  readonly onExchange: (ms: number) => void;
 }
 
 /** The database as one process reaches it. Requests can overtake each other, as in a pool. */
 export function connect(server: Store, process: Process, options: LinkOptions): Link {
-  const { timeline, conditions, onFailure } = options;
+  const { timeline, conditions, track, onFailure, onExchange } = options;
   let connections = 0;
   const latencyMs = (): number => LATENCY_MS + timeline.random() * conditions.delayMs;
   const isOffline = (): boolean => timeline.now() < conditions.offlineUntil;
   const arrive = (): Promise<void> => new Promise((resolve) => process.after(latencyMs(), resolve));
 
-  async function send(request: () => Promise<unknown>): Promise<unknown> {
+  async function send(request: () => Promise<unknown>, name = ""): Promise<unknown> {
     // The request arrives even if its process has crashed meanwhile.
     await timeline.sleep(latencyMs());
-    const reply = isOffline() ? undefined : request();
+    const arrivedAt = timeline.now();
+    const reply = isOffline() ? undefined : track(request());
     await reply?.catch(() => undefined);
+    if (name === "exchange") onExchange(timeline.now() - arrivedAt);
     await arrive();
     if (reply !== undefined && !isOffline() && conditions.lostReplies === 0) return reply;
     conditions.lostReplies = Math.max(0, conditions.lostReplies - 1);
@@ -50,7 +56,7 @@ export function connect(server: Store, process: Process, options: LinkOptions): 
     const entries = Object.entries(local).map(([name, value]) => {
       if (typeof value === "object") return [name, remote(value)];
       if (typeof value !== "function") return [name, value];
-      return [name, (...values: unknown[]) => send(() => value(...values))];
+      return [name, (...values: unknown[]) => send(async () => value(...values), name)];
     });
     return Object.fromEntries(entries);
   }

@@ -16,6 +16,7 @@ export interface Process {
   /** Like `setTimeout`. Returns the function that cancels the timer. */
   after(delayMs: number, run: () => void): () => void;
   countTimers(): number;
+  isAlive(): boolean;
   /** None of its timers fires any more. */
   kill(): void;
 }
@@ -84,6 +85,7 @@ export function startProcess(program: Program, timeline: Timeline, now: () => nu
     library: module.exports as Library,
     after,
     countTimers: () => tasks.size,
+    isAlive: () => isAlive,
     kill() {
       isAlive = false;
       for (const task of tasks) timeline.remove(task);

@@ -3,7 +3,8 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import fc from "fast-check";
-import type { Journal } from "./journal.ts";
+import { compareSchedulers } from "./agreement.ts";
+import { postgres, sqlite } from "./databases.ts";
 import { LAWS } from "./laws.ts";
 import { compileLibrary } from "./process.ts";
 import { type Scenario, scenarios } from "./scenario.ts";
@@ -13,12 +14,16 @@ const USAGE = `Usage: npm run simulate -w @mesh/scheduler -- [flags]
 
   --seed N         the first seed (random by default)
   --runs N         how many seeds to run (100)
+  --minutes N      run seeds for this long instead
+  --on TARGET      sqlite (the default), postgres at MESH_TEST_POSTGRES_URL, or test-scheduler
   --laws A,B       check only these: ${Object.keys(LAWS).join(", ")}
   --replay FILE    run the scenario in this file, and print what happened`;
 
 /** A failure is shrunk for at most this long. */
 const SHRINK_MS = 60_000;
 const FOLDER = join(import.meta.dirname, "../.results");
+const TARGETS = ["sqlite", "postgres", "test-scheduler"];
+const POSTGRES_URL = process.env.MESH_TEST_POSTGRES_URL ?? "";
 
 const options = readOptions();
 const program = await compileLibrary();
@@ -28,33 +33,53 @@ process.exitCode = hasPassed ? 0 : 1;
 function readOptions() {
   try {
     const text = { type: "string" } as const;
-    const { values } = parseArgs({ options: { seed: text, runs: text, laws: text, replay: text } });
+    const flags = { seed: text, runs: text, minutes: text, on: text, laws: text, replay: text };
+    const { values } = parseArgs({ options: flags });
+    const { on = "sqlite", replay } = values;
+    const minutes = Number(values.minutes ?? Infinity);
     const seed = Number(values.seed ?? Math.floor(Math.random() * 1e9));
-    const runs = Number(values.runs ?? 100);
+    const runs = Number(values.runs ?? (values.minutes ? 1e9 : 100));
     const laws = values.laws?.split(",") ?? Object.keys(LAWS);
     const unknown = laws.find((name) => !Object.hasOwn(LAWS, name));
     if (unknown !== undefined) throw new Error(`there is no law "${unknown}"`);
     if (!Number.isSafeInteger(seed)) throw new Error("--seed must be a whole number");
     if (!Number.isSafeInteger(runs) || runs < 1) throw new Error("--runs must be at least 1");
-    return { seed, runs, laws, replay: values.replay };
+    if (!(minutes > 0)) throw new Error("--minutes must be more than 0");
+    if (!TARGETS.includes(on)) throw new Error(`--on must be one of ${TARGETS.join(", ")}`);
+    if (on === "postgres" && !POSTGRES_URL) throw new Error("MESH_TEST_POSTGRES_URL is not set");
+    if (on === "test-scheduler" && values.laws) throw new Error(`--laws does not apply to ${on}`);
+    return { seed, runs, minutes, on, laws, replay };
   } catch (error) {
     console.error(`${(error as Error).message}\n\n${USAGE}`);
     process.exit(2);
   }
 }
 
-function violationsOf(journal: Journal, laws: readonly string[]) {
-  return laws.flatMap((law) => Array.from(LAWS[law]?.(journal) ?? [], (text) => ({ law, text })));
+/** Runs a scenario, and returns its journal and the violations of these laws. */
+async function judge(scenario: Scenario, laws: readonly string[]) {
+  if (options.on === "test-scheduler") {
+    const { journal, difference: text } = await compareSchedulers(scenario);
+    return { journal, violations: text === undefined ? [] : [{ law: "agreement", text }] };
+  }
+  const database = options.on === "postgres" ? postgres(POSTGRES_URL) : sqlite;
+  const journal = await simulate(program, scenario, database);
+  const violations = laws.flatMap((law) =>
+    Array.from(LAWS[law]?.(journal) ?? [], (text) => ({ law, text })),
+  );
+  return { journal, violations };
 }
 
 async function search(): Promise<boolean> {
+  const endAt = performance.now() + options.minutes * 60_000;
   let attempts = 0;
-  for (let seed = options.seed; seed < options.seed + options.runs; seed += 1) {
+  let runs = 0;
+  for (; runs < options.runs && performance.now() < endAt; runs += 1) {
+    const seed = options.seed + runs;
     let { laws } = options;
     const holds = fc.asyncProperty(scenarios, async (scenario) => {
-      const journal = await simulate(program, scenario);
+      const { journal, violations } = await judge(scenario, laws);
       attempts += journal.attempts.length;
-      const [violation] = violationsOf(journal, laws);
+      const [violation] = violations;
       if (violation === undefined) return;
       // Shrinking keeps to the law that was broken first.
       laws = [violation.law];
@@ -67,10 +92,12 @@ async function search(): Promise<boolean> {
     mkdirSync(FOLDER, { recursive: true });
     writeFileSync(file, format(counterexample[0]));
     console.log(`Seed ${seed} breaks the law "${laws}": ${(errorInstance as Error).message}`);
-    console.log(`\n${format(counterexample[0])}\nRepeat it with --replay ${file}`);
+    console.log(
+      `\n${format(counterexample[0])}\nRepeat it with --on ${options.on} --replay ${file}`,
+    );
     return false;
   }
-  console.log(`${options.runs} seeds from ${options.seed} kept the laws in ${attempts} attempts.`);
+  console.log(`${runs} seeds from ${options.seed} kept the laws in ${attempts} attempts.`);
   return true;
 }
 
@@ -81,7 +108,7 @@ function format({ steps, ...rest }: Scenario): string {
 }
 
 async function replay(file: string): Promise<boolean> {
-  const journal = await simulate(program, JSON.parse(readFileSync(file, "utf8")));
+  const { journal, violations } = await judge(JSON.parse(readFileSync(file, "utf8")), options.laws);
   const { calls, attempts, faults } = journal;
   const entries = [
     ...calls.map((call) => ({
@@ -97,7 +124,6 @@ async function replay(file: string): Promise<boolean> {
   for (const { from, to, text } of entries.sort((a, b) => a.from - b.from)) {
     console.log(`${from.toFixed(1).padStart(9)} to ${to.toFixed(1).padStart(9)} ms  ${text}`);
   }
-  const violations = violationsOf(journal, options.laws);
   for (const { law, text } of violations) console.log(`Breaks the law "${law}": ${text}`);
   return violations.length === 0;
 }

@@ -3,15 +3,18 @@ import type {
   BulkFilter,
   CronJobInput,
   EnqueuedJob,
-  FlowLimits,
+  JobContext,
   JobDefaults,
   JobsFilter,
   Scheduler,
+  SchedulerOptions,
+  StopOptions,
+  WorkDefinition,
 } from "../src/index.ts";
 
 // A scenario is JSON, so that it can be shrunk, printed and replayed. Its names come from small
-// sets, so that features meet. The type check fails if a method of the scheduler, or a field of a
-// Job, schedule or filter, has no generator.
+// sets, so that features meet. The type check fails if a method or option of the scheduler, or a
+// field of a definition, Job, schedule or filter, has no generator.
 
 /** The instant at which every scenario begins. */
 export const START = Date.UTC(2027, 0, 29, 23, 59);
@@ -20,7 +23,7 @@ export const MACHINES = 3;
 /** What a handler does in one call. */
 export interface Behaviour {
   readonly ms?: number;
-  readonly end?: "throw" | "exitCode" | "permanent" | "snooze" | "snoozeInStep";
+  readonly end?: "throw" | "exitCode" | "permanent" | "snooze" | "snoozeInStep" | "complete";
   /** The handler first runs a step, or runs it beside the rest of its work. */
   readonly step?: "before" | "beside";
   /** How long it keeps running after its signal was aborted. */
@@ -35,19 +38,40 @@ export interface Input {
   readonly tag?: string;
 }
 
-export interface Definition extends FlowLimits {
-  readonly defaults?: JobDefaults | undefined;
-  /** Its middleware wraps each error in another. */
-  readonly wrapsErrors?: true;
+/** The behaviour that makes a handler call each function of its context. */
+export const CONTEXT_CALLS: Readonly<Record<FunctionsOf<JobContext>, Behaviour>> = {
+  step: { step: "before" },
+  progress: { reports: true },
+  log: { reports: true },
+  snooze: { end: "snooze" },
+  complete: { end: "complete" },
+};
+
+type FunctionsOf<T> = { [K in keyof T]-?: T[K] extends CallableFunction ? K : never }[keyof T];
+
+/** `T` with `true` for each of the fields `K`, whose values are not JSON. */
+type WithFlags<T, K extends keyof T> = Omit<T, K> & { readonly [Name in K]?: true };
+
+/** Its `input` is a schema that accepts any input, and its `middleware` wraps each error. */
+export type Definition = WithFlags<Omit<WorkDefinition, "handler">, "input" | "middleware">;
+
+/** The code that a machine runs. The options that are left out here are always set. */
+export interface Release
+  extends WithFlags<
+      Omit<SchedulerOptions, "store" | "work" | "authorize" | "onEvent">,
+      "middleware" | "zones"
+    >,
+    NonNullable<Parameters<Scheduler["start"]>[0]> {
+  readonly work: Readonly<Partial<Record<"a" | "b", Definition>>>;
+  /** It runs Jobs only in `runDue`, until the last step. */
+  readonly isScript?: true;
 }
 
-/** The code that a machine runs. */
-export interface Release {
-  readonly work: Readonly<Partial<Record<"a" | "b", Definition>>>;
-  readonly concurrency?: number;
-  readonly prefetch?: false;
-  readonly leaseSeconds?: number;
-  readonly graceSeconds?: number;
+/** Stands for the option `transaction`, which only a run on PostgreSQL passes on. */
+export interface TransactionPlan {
+  /** How long it stays open after the call. */
+  readonly ms: number;
+  readonly rollsBack?: true;
 }
 
 /** A deploy calls `start` and `stop`. */
@@ -56,9 +80,14 @@ export type Method = Exclude<keyof Scheduler, "start" | "stop">;
 export type Action =
   /** An argument such as `#2` stands for the id of the third Job that was created. */
   | { readonly kind: "call"; readonly method: Method; readonly args: readonly unknown[] }
-  | { readonly kind: "deploy"; readonly release?: Release; readonly drainSeconds?: number }
+  | Deploy
   | { readonly kind: "crash" | "outage" | "delay" | "stepClock"; readonly ms: number }
   | { readonly kind: "loseReplies"; readonly count: number };
+
+interface Deploy extends StopOptions {
+  readonly kind: "deploy";
+  readonly release?: Release;
+}
 
 export interface Step {
   /** The time since the previous step, which may still be under way. */
@@ -82,14 +111,22 @@ const yes = fc.constant(true as const);
 type Generators<T> = { readonly [K in keyof T]-?: fc.Arbitrary<T[K]> };
 
 /** An object that has each field with the given probability, and always those in `required`. */
-function some<T>(fields: Generators<T>, share = 0.25, required: (keyof T)[] = []): fc.Arbitrary<T> {
+function some<T>(
+  fields: Generators<T>,
+  share = 0.25,
+  required: (keyof T)[] = [],
+): fc.Arbitrary<T> & { readonly fields: Generators<T> } {
   const entries = Object.entries<fc.Arbitrary<unknown>>(fields).map(([name, arbitrary]) => {
     const absent = { arbitrary: fc.constant(undefined), weight: Math.round(100 * (1 - share)) };
     const present = { arbitrary, weight: Math.round(100 * share) };
     const optional = fc.oneof({ withCrossShrink: true }, absent, present);
     return [name, required.includes(name as keyof T) ? arbitrary : optional];
   });
-  return fc.record(Object.fromEntries(entries)).map((value) => JSON.parse(JSON.stringify(value)));
+  const record = fc.record(Object.fromEntries(entries));
+  return Object.assign(
+    record.map((value) => JSON.parse(JSON.stringify(value))),
+    { fields },
+  );
 }
 
 const work = one("a", "a", "a", "b");
@@ -104,7 +141,7 @@ const name = one("s", "t");
 const behaviour = some<Behaviour>(
   {
     ms: one(20, 300, 2_000, 8_000),
-    end: one("throw", "throw", "exitCode", "permanent", "snooze", "snoozeInStep"),
+    end: one("throw", "throw", "exitCode", "permanent", "snooze", "snoozeInStep", "complete"),
     step: one("before", "beside"),
     cleanUpMs: one(100, 1_500, 30_000),
     reports: yes,
@@ -191,7 +228,8 @@ const definition = some<Definition>(
     ]),
     ordered: yes,
     defaults: some(policy, 0.15),
-    wrapsErrors: yes,
+    input: yes,
+    middleware: yes,
   },
   0.3,
 );
@@ -203,52 +241,92 @@ const release = some<Release>(
     prefetch: one(false as const),
     leaseSeconds: one(3, 9),
     graceSeconds: one(0, 2),
+    keepDays: some<NonNullable<Release["keepDays"]>>({
+      jobs: count,
+      ledger: count,
+      evidence: count,
+    }),
+    middleware: yes,
+    zones: yes,
+    title: one("Shop"),
+    redact: one(["tag"]),
+    isScript: one(undefined, undefined, true as const),
   },
   0.5,
   ["work"],
 );
 
 const inNamespace = some({ namespace }, 0.2);
+const transaction = some<TransactionPlan>({ ms: one(0, 300, 4_000), rollsBack: yes }, 0.3, ["ms"]);
+const enqueueOptions = some({ namespace, transaction }, 0.2);
 const bulk = some<BulkFilter>({ ...filter, dryRun: yes }, 0.15);
 const ofSchedule = { namespace, key };
 const range = some({ ...ofSchedule, from: instant, to: instant, only: one("missed") }, 0.2, [
   "from",
   "to",
 ]);
+const reason = one("busy");
+const runsQuery = some({
+  ...ofSchedule,
+  schedule: name,
+  outcome: one("create", "skip"),
+  only: one(["missed"], ["failed"]),
+  since: instant,
+  until: instant,
+  limit: count,
+});
+
+/** If the last parameter of a method is an object, its generator must have every field. */
+type Covering<M extends Method> =
+  Required<Parameters<Scheduler[M]>> extends readonly [...unknown[], infer Options extends object]
+    ? Options extends Request
+      ? unknown
+      : readonly [...unknown[], { readonly fields: Record<keyof Options, unknown> }]
+    : unknown;
 
 /** How often each method is called, and the generators of its arguments. */
-const CALLS: Readonly<Record<Method, readonly [weight: number, ...fc.Arbitrary<unknown>[]]>> = {
-  enqueue: [20, newJob, inNamespace],
-  enqueueMany: [4, fc.array(newJob, { maxLength: 6 }), inNamespace],
-  job: [1, job],
-  whyJob: [2, job],
-  waitFor: [1, job, some({ timeoutSeconds: one(1, 5) }, 1)],
-  cancel: [6, job],
-  retry: [4, job],
-  rerun: [2, job],
-  jobs: [1, some({ ...filter, limit: count })],
+const CALLS: {
+  readonly [M in Method]: readonly [weight: number, ...fc.Arbitrary<unknown>[]];
+} = covering({
+  enqueue: [20, newJob, enqueueOptions],
+  enqueueMany: [4, fc.array(newJob, { maxLength: 6 }), enqueueOptions],
+  job: [1, job, inNamespace],
+  whyJob: [2, job, inNamespace],
+  waitFor: [
+    1,
+    job,
+    some({ namespace, timeoutSeconds: one(1, 5), signal: yes }, 0.2, ["timeoutSeconds"]),
+  ],
+  cancel: [6, job, inNamespace],
+  retry: [4, job, inNamespace],
+  rerun: [2, job, inNamespace],
+  jobs: [1, some({ ...filter, limit: count, cursor: yes })],
   counts: [1, inNamespace],
   retryMany: [2, bulk],
   cancelMany: [1, bulk],
-  pauseWork: [6, work, some({ group, until: instant, reason: one("busy") }, 0.5)],
-  resumeWork: [3, work, some({ group }, 0.5)],
+  pauseWork: [6, work, some({ namespace, group, until: instant, reason }, 0.4)],
+  resumeWork: [3, work, some({ namespace, group }, 0.4)],
   workers: [1],
-  runDue: [1, some({ maxSeconds: one(1, 10), concurrency: count }, 0.5, ["maxSeconds"])],
-  apply: [5, schedule, inNamespace],
+  runDue: [2, some({ maxSeconds: one(1, 10), concurrency: count }, 0.5, ["maxSeconds"])],
+  apply: [5, schedule, some({ namespace, transaction: one<TransactionPlan[]>({ ms: 20 }) }, 0.2)],
   sync: [2, fc.array(schedule, { maxLength: 2 }), some({ owner: key, namespace }, 0.2, ["owner"])],
   schedules: [1, some({ ...ofSchedule, name, after: name, limit: count })],
-  runs: [1, some({ ...ofSchedule, schedule: name, since: instant, until: instant, limit: count })],
+  runs: [1, runsQuery],
   why: [1, name, some({ ...ofSchedule, at: instant })],
   trigger: [2, name, some(ofSchedule)],
   suspend: [1, name, some(ofSchedule)],
   resume: [1, name, some({ ...ofSchedule, catchUp: yes })],
-  suspendAll: [1, some({ until: instant, reason: one("busy") }, 0.5)],
+  suspendAll: [1, some({ until: instant, reason, because: reason }, 0.4)],
   resumeAll: [1],
   backfill: [1, name, range],
   withoutRun: [1, name, range],
   remove: [1, name, some(ofSchedule)],
   handler: [1, one("about", "overview", "queue/jobs", "queue/workers", "schedules")],
-};
+});
+
+function covering<const T extends { readonly [M in Method]: Covering<M> }>(calls: T): T {
+  return calls;
+}
 
 const calls = Object.entries(CALLS).map(([method, [weight, ...args]]) => ({
   weight,
@@ -258,7 +336,7 @@ const calls = Object.entries(CALLS).map(([method, [weight, ...args]]) => ({
 const lasting = (kind: string, ...durations: number[]): fc.Arbitrary<Action> =>
   one(...durations).map((ms) => ({ kind, ms }) as Action);
 
-const deploy = some({ kind: one("deploy" as const), release, drainSeconds: one(1, 10) }, 0.5, [
+const deploy = some<Deploy>({ kind: one("deploy"), release, drainSeconds: one(1, 10) }, 0.5, [
   "kind",
 ]);
 
@@ -290,7 +368,7 @@ const mixed: fc.Arbitrary<Scenario> = fc
     methods: fc.subarray(Object.keys(CALLS)),
     // A fault excuses what the laws otherwise forbid, so half of the scenarios have none.
     faults: fc.oneof(fc.constant([]), fc.subarray(FAULTS)),
-    shared: some(jobFields, 0.2),
+    shared: some(jobFields, 0.25),
     release,
     machines: fc.integer({ min: 1, max: MACHINES }),
     seed: fc.noShrink(fc.nat()),

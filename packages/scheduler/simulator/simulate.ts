@@ -1,14 +1,14 @@
-import { DatabaseSync } from "@photostructure/sqlite";
 import type { Scheduler, Store } from "../src/index.ts";
 import { makeCall } from "./calls.ts";
-import { handlersOf } from "./handlers.ts";
+import { type Database, type OpenDatabase, sqlite, type Transaction } from "./databases.ts";
+import { type Host, serviceOf } from "./handlers.ts";
 import { type Call, type Fault, type Journal, newJournal } from "./journal.ts";
 import { type Conditions, connect, type Link } from "./link.ts";
 import { type Process, type Program, startProcess } from "./process.ts";
 import { type Action, type Release, type Scenario, START } from "./scenario.ts";
 import { newTimeline, type Timeline } from "./timeline.ts";
 
-// Runs a scenario: real schedulers on virtual time, each with its own link to one SQLite store.
+// Runs a scenario: real schedulers on virtual time, each with its own link to one database.
 
 /** Longer than a lease and a poll. */
 const REST_MS = 45_000;
@@ -23,7 +23,9 @@ interface World {
   readonly program: Program;
   readonly timeline: Timeline;
   readonly journal: Journal;
-  readonly server: Store;
+  readonly database: Database;
+  /** The wall clock. */
+  readonly now: () => number;
   readonly clock: { stepMs: number };
   /** The checks of stopped processes. */
   readonly checks: Promise<void>[];
@@ -31,6 +33,7 @@ interface World {
 
 /** It runs one process after another. */
 interface Machine {
+  readonly server: Store;
   readonly conditions: Conditions;
   release: Release;
   service?: Service | undefined;
@@ -39,33 +42,39 @@ interface Machine {
 }
 
 interface Service {
-  readonly id: number;
+  readonly host: Host;
   readonly process: Process;
   readonly link: Link;
   readonly scheduler: Scheduler;
-  readonly calls: Call[];
+  readonly transactions: Transaction[];
 }
 
-/** The same scenario always gives the same journal. One can run at a time. */
-export async function simulate(program: Program, scenario: Scenario): Promise<Journal> {
+/** On SQLite, the same scenario always gives the same journal. One can run at a time. */
+export async function simulate(
+  program: Program,
+  scenario: Scenario,
+  open: OpenDatabase = sqlite,
+): Promise<Journal> {
   const timeline = newTimeline(scenario.seed);
   const journal = newJournal();
   const clock = { stepMs: 0 };
   const now = (): number => START + clock.stepMs + Math.floor(timeline.now());
-  const { library } = startProcess(program, timeline, now);
-  const server = library.sqliteStore(":memory:", { now, driver: DatabaseSync });
-  const world: World = { program, timeline, journal, server, clock, checks: [] };
+  const database = open(program, timeline, now);
+  const world: World = { program, timeline, journal, database, now, clock, checks: [] };
   const onError = (error: unknown): void => void journal.problems.push(String(error));
   process.on("unhandledRejection", onError);
   await timeline.complete(play(world, scenario)).catch(onError);
+  await timeline.complete(database.track(database.close())).catch(onError);
   process.off("unhandledRejection", onError);
   return journal;
 }
 
 async function play(world: World, scenario: Scenario): Promise<void> {
-  const { timeline, server } = world;
-  await server.open();
-  const machines = Array.from({ length: scenario.machines }, () => newMachine(scenario.release));
+  const { timeline, database, journal } = world;
+  const machines: Machine[] = [];
+  while (machines.length < scenario.machines) {
+    machines.push(newMachine(scenario.release, await database.connect()));
+  }
   await Promise.all(machines.map((machine) => boot(world, machine)));
   for (const { afterMs, machine, action } of scenario.steps) {
     await timeline.sleep(afterMs);
@@ -74,16 +83,20 @@ async function play(world: World, scenario: Scenario): Promise<void> {
   await Promise.all(machines.map(({ restarted }) => restarted));
   await timeline.sleep(Math.max(0, LAST_INSTANT_MS - timeline.now()));
   for (const { conditions } of machines) Object.assign(conditions, NO_FAULTS);
-  await awaitCalls(timeline, world.journal.calls);
+  await awaitCalls(timeline, journal.calls);
+  journal.scriptsUntil = timeline.now();
+  for (const { service, release } of machines) {
+    if (release.isScript) await start(service as Service, release);
+  }
   await observeEnd(world, machines);
   await Promise.all(machines.map((machine) => stop(world, machine, 0)));
   await Promise.all(world.checks);
-  await server.close();
 }
 
 const NO_FAULTS: Conditions = { delayMs: 0, offlineUntil: 0, lostReplies: 0 };
 
-const newMachine = (release: Release): Machine => ({
+const newMachine = (release: Release, server: Store): Machine => ({
+  server,
   conditions: { ...NO_FAULTS },
   release,
   restarted: Promise.resolve(),
@@ -97,7 +110,7 @@ function act(world: World, machine: Machine, action: Action): void {
   };
   switch (action.kind) {
     case "call":
-      service?.calls.push(makeCall(service.scheduler, action, journal, timeline.now));
+      if (service !== undefined) void makeCall(service.scheduler, action, service.host);
       break;
     case "deploy":
       restart(async () => {
@@ -136,30 +149,52 @@ function record({ journal, timeline }: World, kind: Fault["kind"]): Fault {
   return fault;
 }
 
-function newService(world: World, { release, conditions }: Machine): Service {
-  const { program, timeline, journal, server } = world;
-  const process = startProcess(program, timeline, server.now);
-  const onFailure = (): void => void record(world, "loseReplies");
-  const link = connect(server, process, { timeline, conditions, onFailure });
-  const id = journal.releases.push(release) - 1;
-  const scheduler = process.library.createScheduler({
-    store: link.store,
-    work: handlersOf(release, { process, id, journal, now: timeline.now }),
-    leaseSeconds: release.leaseSeconds,
-    graceSeconds: release.graceSeconds,
-    authorize: () => true,
-    onEvent: (event) => void journal.events.push(event),
+function newService(world: World, { server, release, conditions }: Machine): Service {
+  const { program, timeline, journal, database } = world;
+  const process = startProcess(program, timeline, world.now);
+  const link = connect(server, process, {
+    timeline,
+    conditions,
+    track: database.track,
+    onFailure: () => void record(world, "loseReplies"),
+    onExchange(ms) {
+      journal.claimMs = Math.max(journal.claimMs, ms);
+    },
   });
-  return { id, process, link, scheduler, calls: [] };
+  const transactions: Transaction[] = [];
+  const begin = async (): Promise<Transaction> => {
+    const transaction = await (database.begin as () => Promise<Transaction>)();
+    transactions.push(transaction);
+    if (!process.isAlive()) transaction.rollBack();
+    return process.isAlive() ? transaction : new Promise(() => undefined);
+  };
+  const id = journal.releases.push(release) - 1;
+  const host = { process, id, journal, now: timeline.now, begin: database.begin && begin };
+  const { leaseSeconds, graceSeconds, title, redact } = release;
+  const scheduler = process.library.createScheduler({
+    ...serviceOf(release, host),
+    store: link.store,
+    leaseSeconds,
+    graceSeconds,
+    title,
+    redact,
+    authorize: () => true,
+  });
+  return { host, process, link, scheduler, transactions };
 }
+
+const start = ({ scheduler }: Service, { concurrency, prefetch }: Release): Promise<void> =>
+  scheduler.start({ concurrency, prefetch });
+
+const callsOf = ({ host }: Service): readonly Call[] =>
+  host.journal.calls.filter(({ process }) => process === host.id);
 
 /** Starts a process, and tries again while its database is unreachable. */
 async function boot(world: World, machine: Machine): Promise<void> {
   const service = newService(world, machine);
-  const { concurrency, prefetch } = machine.release;
   for (;;) {
     try {
-      await service.scheduler.start({ concurrency, prefetch });
+      if (!machine.release.isScript) await start(service, machine.release);
       machine.service = service;
       return;
     } catch (error) {
@@ -170,13 +205,15 @@ async function boot(world: World, machine: Machine): Promise<void> {
 }
 
 function crash(world: World, machine: Machine): void {
-  const { id, process, calls } = machine.service as Service;
+  const { host, process, transactions } = machine.service as Service;
+  const calls = callsOf(machine.service as Service);
   machine.service = undefined;
   process.kill();
+  for (const { rollBack } of transactions) rollBack();
   const { from: now } = record(world, "crash");
   for (const call of calls) if (call.to > now) Object.assign(call, { to: now, hasCrashed: true });
   for (const attempt of world.journal.attempts) {
-    if (attempt.process === id && attempt.to > now) {
+    if (attempt.process === host.id && attempt.to > now) {
       Object.assign(attempt, { to: now, outcome: "crashed" });
     }
   }
@@ -193,7 +230,8 @@ async function awaitCalls(timeline: Timeline, calls: readonly Call[]): Promise<v
 /** Stops a process once its calls have ended, as a server stops after its requests. */
 async function stop(world: World, machine: Machine, drainSeconds: number): Promise<void> {
   const { timeline, journal, checks } = world;
-  const { process, link, scheduler, calls } = machine.service as Service;
+  const { process, link, scheduler } = machine.service as Service;
+  const calls = callsOf(machine.service as Service);
   machine.service = undefined;
   await awaitCalls(timeline, calls);
   await scheduler.stop({ drainSeconds });

@@ -1,0 +1,114 @@
+import { isDeepStrictEqual } from "node:util";
+import { DatabaseSync } from "@photostructure/sqlite";
+import * as main from "../src/index.ts";
+import * as sqlite from "../src/sqlite.ts";
+import { createTestScheduler } from "../src/testing.ts";
+import { makeCall } from "./calls.ts";
+import { type Host, serviceOf } from "./handlers.ts";
+import { type Journal, newJournal } from "./journal.ts";
+import { type Scenario, START } from "./scenario.ts";
+
+// Runs a scenario on the test scheduler and on a real worker over SQLite, and compares what their
+// handlers and callers observed. The test scheduler has no faults, and its handlers take no time.
+// So both make only the calls, on a clock that moves in whole seconds and stands still in between.
+
+const MAX_GAP_SECONDS = 3;
+const LAST_SECONDS = 35;
+/** The test scheduler lacks these, or they move its clock or depend on the process. */
+const SKIPPED = ["handler", "waitFor", "runDue", "workers"];
+
+interface Subject {
+  readonly scheduler: Partial<main.Scheduler>;
+  /** Does everything that is due by this instant. */
+  runAt(instant: number): Promise<unknown>;
+}
+
+type Create = (service: ReturnType<typeof serviceOf>, now: () => number) => Subject;
+
+const test: Create = (service) => {
+  const scheduler = createTestScheduler({ ...service, now: START });
+  return { scheduler, runAt: scheduler.runUntil };
+};
+
+const real: Create = (service, now) => {
+  const store = sqlite.sqliteStore(":memory:", { now, driver: DatabaseSync });
+  const scheduler = main.createScheduler({ ...service, store });
+  return { scheduler, runAt: () => scheduler.runDue() };
+};
+
+/** The first observation in which the two differ, if any, and the test scheduler's journal. */
+export async function compareSchedulers(
+  scenario: Scenario,
+): Promise<{ readonly journal: Journal; readonly difference: string | undefined }> {
+  // Jitter depends on a Job's generated id, and leads to fractions of a second.
+  const plain = JSON.parse(
+    JSON.stringify(scenario, (key, value) => (key === "jitter" ? 0 : value)),
+  );
+  const journal = await play(plain, test);
+  const [expected, found] = [observations(await play(plain, real)), observations(journal)];
+  const index = [...expected, undefined].findIndex((one, i) => !isDeepStrictEqual(one, found[i]));
+  const difference = `a worker has ${expected[index]}, but the test scheduler has ${found[index]}`;
+  return { journal, difference: index < 0 ? undefined : difference };
+}
+
+async function play({ release, steps }: Scenario, create: Create): Promise<Journal> {
+  const journal = newJournal();
+  let elapsed = 0;
+  const after: Host["process"]["after"] = (_, run) => {
+    queueMicrotask(run);
+    return () => undefined;
+  };
+  const process = { library: { ...main, ...sqlite }, after };
+  const host: Host = { process, id: 0, journal, now: () => elapsed };
+  const { scheduler, runAt } = create(serviceOf(release, host), () => START + elapsed);
+  const pass = async (seconds: number): Promise<void> => {
+    for (let i = 0; i < seconds; i += 1) {
+      elapsed += 1_000;
+      await runAt(START + elapsed);
+    }
+  };
+  await runAt(START);
+  for (const { afterMs, action } of steps) {
+    if (action.kind !== "call" || SKIPPED.includes(action.method)) continue;
+    const seconds = Math.min(Math.floor(afterMs / 1_000), MAX_GAP_SECONDS);
+    if (seconds > 0) await runAt(START + elapsed).then(() => pass(seconds));
+    await makeCall(scheduler, action, host);
+  }
+  await runAt(START + elapsed).then(() => pass(LAST_SECONDS));
+  await makeCall(scheduler, { method: "counts", args: [{}] }, host);
+  await scheduler.stop?.();
+  return journal;
+}
+
+/** As text, in an order and with names that depend on no generated id. */
+function observations({ calls, attempts }: Journal): readonly string[] {
+  const entries = [
+    ...attempts.map(({ from, tag, work, scheduledAt = "", outcome }) => ({
+      at: from,
+      text: `an attempt of ${tag || `${work} ${scheduledAt}`} that ${outcome}`,
+    })),
+    ...calls.map(({ from, method, result, error }, i) => ({
+      at: from,
+      text: `call ${i} of ${method} with ${error ? codeOf(error) : summaryOf(method, result)}`,
+    })),
+  ];
+  entries.sort((a, b) => a.at - b.at || a.text.localeCompare(b.text, "en", { numeric: true }));
+  return entries.map(({ at, text }) => `${text} at ${at / 1_000} s`);
+}
+
+const codeOf = (error: unknown): string => String(Reflect.get(error as Error, "code"));
+
+const COMPARED = ["isNew", "status", "attempts", "count", "outcome", "created", "removed"];
+
+function summaryOf(method: string, result: unknown): string {
+  if (typeof result === "string") return "a string";
+  if (method === "counts") return JSON.stringify(Object.entries(result as object).sort());
+  if (method === "jobs") return String((result as main.JobsPage).items.length);
+  if (method === "backfill") return String((result as unknown[]).length);
+  return Array.isArray(result)
+    ? result
+        .map((one) => JSON.stringify(one, COMPARED))
+        .sort()
+        .join()
+    : JSON.stringify(result, COMPARED);
+}

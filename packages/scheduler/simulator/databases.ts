@@ -1,0 +1,75 @@
+import { randomUUID } from "node:crypto";
+import { DatabaseSync } from "@photostructure/sqlite";
+import pg from "pg";
+import type { Store } from "../src/index.ts";
+import { postgresStore } from "../src/postgres.ts";
+import { type Program, startProcess } from "./process.ts";
+import type { Timeline } from "./timeline.ts";
+
+// The databases that a scenario can run on.
+
+export interface Database {
+  /** An open store for one machine. */
+  connect(): Promise<Store>;
+  /** Makes the timeline wait for a request. */
+  track<T>(request: Promise<T>): Promise<T>;
+  /** Absent where callers have no transactions. */
+  readonly begin?: () => Promise<Transaction>;
+  close(): Promise<void>;
+}
+
+export interface Transaction {
+  readonly client: unknown;
+  commit(): Promise<void>;
+  /** Closes the connection, as a crash would. Does nothing after a commit. */
+  rollBack(): void;
+}
+
+export type OpenDatabase = (program: Program, timeline: Timeline, now: () => number) => Database;
+
+/** One store in a simulated process, so it runs on virtual time too. */
+export const sqlite: OpenDatabase = (program, timeline, now) => {
+  const { library } = startProcess(program, timeline, now);
+  const store = library.sqliteStore(":memory:", { now, driver: DatabaseSync });
+  const opened = store.open().then(() => store);
+  return { connect: () => opened, track: (request) => request, close: () => store.close() };
+};
+
+/** A new schema on a real server, with a store and a pool for each machine. */
+export const postgres =
+  (connectionString: string): OpenDatabase =>
+  (_, { track, transactions }, now) => {
+    const schema = `simulated_${randomUUID().slice(0, 8)}`;
+    const callers = new pg.Pool({ connectionString, max: MAX_TRANSACTIONS });
+    const pools = [callers];
+    const stores: Store[] = [];
+    return {
+      track,
+      async connect() {
+        const pool = new pg.Pool({ connectionString });
+        const store = postgresStore(pool, { schema, now });
+        pools.push(pool);
+        stores.push(store);
+        await track(store.open());
+        return store;
+      },
+      async begin() {
+        const client = await track(callers.connect());
+        const end = (isBroken: boolean): void => {
+          if (transactions.delete(client)) client.release(isBroken);
+        };
+        transactions.add(client.on("error", () => undefined));
+        await track(client.query("begin"));
+        const commit = (): Promise<void> => track(client.query("commit")).then(() => end(false));
+        return { client, commit, rollBack: () => end(true) };
+      },
+      async close() {
+        for (const client of transactions) (client as pg.PoolClient).release(true);
+        await Promise.all(stores.map((store) => store.close()));
+        await callers.query(`drop schema if exists ${schema} cascade`);
+        await Promise.all(pools.map((pool) => pool.end()));
+      },
+    };
+  };
+
+const MAX_TRANSACTIONS = 30;

@@ -1,0 +1,91 @@
+import type { EnqueuedJob } from "../src/index.ts";
+import { groupBy } from "../src/runtime/lists.ts";
+import type { Attempt, Call, Fault, Journal, Request } from "./journal.ts";
+import type { Definition, Method } from "./scenario.ts";
+
+// What the laws derive from a journal.
+
+/** One of the manual's guarantees, as a check that yields its violations. */
+export type Law = (journal: Journal) => Iterable<string>;
+
+/** The longest lease in a scenario. */
+const LEASE_MS = 30_000;
+
+/** Each attempt with the next one that has the same key. */
+export function pairs(attempts: readonly Attempt[], keyOf: (attempt: Attempt) => string) {
+  return [...groupBy(attempts, keyOf).values()].flatMap((own) =>
+    own.slice(1).map((next, i) => [own[i] as Attempt, next] as const),
+  );
+}
+
+export function hasFault(
+  { faults }: Journal,
+  from: number,
+  to: number,
+  kinds: readonly Fault["kind"][] = ["crash", "deploy", "outage", "loseReplies", "stepClock"],
+): boolean {
+  return faults.some((fault) => kinds.includes(fault.kind) && fault.from <= to && fault.to >= from);
+}
+
+/** Whether an abort or a fault may have kept the end of `first` from counting. */
+export const isExcused = (journal: Journal, first: Attempt, next: Attempt): boolean =>
+  first.abortCode !== undefined ||
+  hasFault(journal, first.from - LEASE_MS, Math.max(next.from, first.to)) ||
+  delayOf(journal) > 0;
+
+/** The attempts that hold a slot when this one starts, including itself. */
+export function runningAt(journal: Journal, { from: now }: Attempt): readonly Attempt[] {
+  return journal.attempts.filter(({ from, to, abortedAt, abortCode, process }) => {
+    const graceMs = (journal.releases[process]?.graceSeconds ?? 20) * 1_000;
+    const abandonedAt = abortedAt + (abortCode === "leaseLost" ? 0 : graceMs);
+    const isHeld = from === now || (from < now && now < Math.min(to, abandonedAt));
+    // A step forward ends leases early, and an outage ends that of a handler that was aborted.
+    const kinds: Fault["kind"][] = abortedAt < now ? ["stepClock", "outage"] : ["stepClock"];
+    return isHeld && !hasFault(journal, from - LEASE_MS, now, kinds);
+  });
+}
+
+export const wasCalled = ({ calls }: Journal, ...methods: Method[]): boolean =>
+  calls.some(({ method }) => methods.includes(method));
+
+/** The longest delay of a request or reply. */
+export const delayOf = ({ faults }: Journal): number =>
+  Math.max(0, ...faults.map(({ ms = 0 }) => ms));
+
+/** Any of them may have been in force. */
+export const definitionsOf = ({ releases }: Journal, work: string): readonly Definition[] =>
+  releases.flatMap((release) => release.work[work as "a"] ?? []);
+
+/** The values that a field of the Job may have, from the request or from defaults. */
+export function valuesOf<K extends keyof NonNullable<Definition["defaults"]>>(
+  journal: Journal,
+  job: EnqueuedJob,
+  field: K,
+): readonly EnqueuedJob[K][] {
+  const defaults = definitionsOf(journal, job.work).map((one) => one.defaults?.[field]);
+  return job[field] === undefined ? (defaults as EnqueuedJob[K][]) : [job[field]];
+}
+
+export function groupOf({ requests }: Journal, { tag }: Attempt): string | undefined {
+  const { namespace, job } = requests.get(tag) ?? {};
+  return job?.group && `${namespace}/${job.group}`;
+}
+
+/** The unique or debounce key of a request. */
+export function keyOf(request: Request | undefined): string | undefined {
+  const { namespace, job } = request ?? {};
+  if (job?.unique !== undefined) return `unique key ${namespace}/${job.work}/${job.unique}`;
+  return job?.debounce && `debounce key ${namespace}/${job.work}/${job.debounce.key}`;
+}
+
+/** The other calls, under way at the same time, that have an id or key of this one. */
+export function rivalsOf({ requests }: Journal, call: Call): readonly Call[] {
+  const namesOf = (request: Request): readonly unknown[] =>
+    [keyOf(request), request.job.id && `${request.namespace}/${request.job.id}`].filter(Boolean);
+  const all = [...requests.values()];
+  const own = all.filter((request) => request.call === call).flatMap(namesOf);
+  return all
+    .filter((request) => namesOf(request).some((name) => own.includes(name)))
+    .map((request) => request.call)
+    .filter((other) => other !== call && other.from < call.to && other.to > call.from);
+}
