@@ -32,8 +32,9 @@ export function resultOf({ ending, stored, abortReason, isInterrupted }: Facts):
     const error = { type: exception.name, message: exception.message };
     return { outcome: "failed", error, exception };
   }
+  if (ending?.status === "failed" && ending.message === NOT_COMMITTED) {
+    return { outcome: "failed", error: { type: "notCommitted", message: NOT_COMMITTED } };
+  }
   // Otherwise only a deadline that another process has noticed turns a return into a failure.
-  const error =
-    ending?.message === NOT_COMMITTED ? { type: "notCommitted", message: NOT_COMMITTED } : DEADLINE;
-  return { outcome: "failed", error };
+  return { outcome: "failed", error: DEADLINE };
 }
