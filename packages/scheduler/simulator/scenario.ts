@@ -420,7 +420,7 @@ const edit = fc
   });
 
 const operation = fc.oneof(
-  { weight: 6, arbitrary: one(callOf("suspend", "s", {}), callOf("resume", "s", {})) },
+  one(callOf("suspend", "s", {}), callOf("resume", "s", {})),
   one(callOf("resume", "s", { catchUp: true }), callOf("trigger", "s", {})),
   one(callOf("remove", "s", {}), callOf("sync", [], { owner: "k" })),
   one(callOf("suspendAll", {}), callOf("resumeAll"), callOf("resumeAll")),
@@ -441,8 +441,8 @@ const LIVES = [
           : { ...rest, everySeconds, spreadSeconds },
       ),
     edit: fc.oneof(edit, historyLimits, some({ suspended: fc.boolean() }, 1)),
-    gapsMs: [0, 200, 1_500, 10_000, 10_000, 25_000],
-    maxSteps: 14,
+    gapsMs: [5, 200, 1_500, 10_000, 10_000, 25_000],
+    maxSteps: 12,
   },
   {
     weight: 2,
@@ -473,13 +473,18 @@ function lifeOf({ first, edit, gapsMs, maxSteps }: (typeof LIVES)[number]): fc.A
   return fc.tuple<[object, boolean]>(first, fc.boolean()).chain(([fields, hasFaults]) => {
     const spec = { jobTemplate, ...fields, name: "s", key: undefined };
     const edits = declare((edit as fc.Arbitrary<object>).map((own) => ({ ...spec, ...own })));
-    const actions = isLong ? [edits] : [edits, operation, operation, hasFaults ? fault : edits];
+    const actions = isLong ? [edits] : [edits, operation, operation, hasFaults ? fault : operation];
     const stepOf = (action: fc.Arbitrary<Action>, ...gaps: number[]) =>
       fc.record({ afterMs: one(...gaps), machine: fc.nat(MACHINES - 1), action });
-    const rest = fc.array(stepOf(fc.oneof(...actions), ...gapsMs), {
-      maxLength: maxSteps,
-      size: "max",
-    });
+    const single = fc.tuple(stepOf(fc.oneof(...actions), ...gapsMs));
+    const setSuspended = (suspended: boolean): fc.Arbitrary<Action> =>
+      fc.oneof(
+        one(callOf(suspended ? "suspend" : "resume", "s", {})),
+        declare(one({ ...spec, suspended })),
+      );
+    const suspension = fc.tuple(...[true, false].map((is) => stepOf(setSuspended(is), ...gapsMs)));
+    const part = isLong ? single : fc.oneof(single, single, single, suspension);
+    const rest = fc.array<Step[]>(part, { maxLength: maxSteps, size: "max" });
     const last: Step = { afterMs: 10_000, machine: 0, action: callOf("schedules", {}) };
     return fc.record({
       seed: fc.noShrink(fc.nat()),
@@ -487,7 +492,7 @@ function lifeOf({ first, edit, gapsMs, maxSteps }: (typeof LIVES)[number]): fc.A
       machines: fc.integer({ min: 1, max: isLong ? 1 : MACHINES }),
       steps: fc
         .tuple(stepOf(declare(fc.constant(spec)), 0, 1_500, 10_000), rest)
-        .map(([begin, steps]) => JSON.parse(JSON.stringify([begin, ...steps, last]))),
+        .map(([begin, steps]) => JSON.parse(JSON.stringify([begin, ...steps.flat(), last]))),
     });
   });
 }
