@@ -206,6 +206,8 @@ const jobShape: Check = (value, pointer, problems) => {
 
 export function checkJob(job: unknown): void {
   check(job, jobShape, "this Job cannot be enqueued");
+  const { id, work, input } = job as WorkSpec & { readonly id?: string };
+  checkRoughSize(input, id ?? `a Job for ${work}`);
 }
 
 const cronJobShape = mapOf(
@@ -217,6 +219,7 @@ const cronJobShape = mapOf(
 /** The schedule itself is for `createSchedule` to check. */
 export function checkCronJob(cronJob: unknown): void {
   check(cronJob, cronJobShape, "this schedule cannot be applied");
+  checkRoughSize((cronJob as { readonly jobTemplate: WorkSpec }).jobTemplate.input, "jobTemplate");
 }
 
 const MAX_BYTES = 256 * 1024;
@@ -226,9 +229,46 @@ export function checkSize(json: string, of: string): void {
   if (json.length * 3 <= MAX_BYTES) return;
   const bytes = utf8Length(json);
   if (bytes <= MAX_BYTES) return;
-  throw rangeError(
+  throw inputTooLarge(of, `${Math.ceil(bytes / 1024)}`);
+}
+
+/** Throws for an input that is far too large, before anything copies or serializes all of it. */
+function checkRoughSize(input: unknown, of: string): void {
+  let room = 0;
+  try {
+    room = roomAfter(input, 2 * MAX_BYTES, MAX_DEPTH);
+  } catch {
+    // `createJob` says which part cannot be read.
+  }
+  if (room < 0) throw inputTooLarge(of, `more than ${(2 * MAX_BYTES) / 1024}`);
+}
+
+/** `createJob` refuses deeper data, such as a cycle, and all that is not plain. */
+const MAX_DEPTH = 32;
+
+/** At most how much of `room` the JSON of plain data leaves. NaN for data that is too deep. */
+function roomAfter(value: unknown, room: number, depth: number): number {
+  if (typeof value === "string") return room - value.length - 1;
+  const isList = Array.isArray(value);
+  if (!isList && !isPlainMap(value)) return room - 1;
+  if (depth < 0) return Number.NaN;
+  let left = room - 1 - (isList ? value.length : 0);
+  for (const key of isList ? value.keys() : Object.keys(value)) {
+    if (!(left >= 0)) break;
+    // A getter must run only once.
+    const member: unknown = isList
+      ? value[key as number]
+      : Object.getOwnPropertyDescriptor(value, key)?.value;
+    if (member === undefined) continue;
+    left = roomAfter(member, left - (isList ? 0 : (key as string).length), depth - 1);
+  }
+  return left;
+}
+
+function inputTooLarge(of: string, size: string): Error {
+  return rangeError(
     "limitExceeded",
-    `the input of ${of} has ${Math.ceil(bytes / 1024)} KiB, at most ${MAX_BYTES / 1024} are ` +
+    `the input of ${of} has ${size} KiB, at most ${MAX_BYTES / 1024} are ` +
       "allowed: store it elsewhere and pass its key",
   );
 }
