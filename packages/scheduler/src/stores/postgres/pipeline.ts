@@ -39,7 +39,7 @@ interface Field {
 /**
  * Sends a pipeline in one round trip, without the pool's `query_timeout`. A timeout must be set by
  * an earlier command, because a statement already waits for table locks while it is parsed.
- * Clients that take no custom queries, such as pg-native, need a round trip for each part.
+ * Clients that take no custom queries, as in pg's pipeline mode, need a round trip for each part.
  */
 export function sendPipeline(client: PostgresClient, pipeline: Pipeline): Promise<Result> {
   const driver = client as { connection?: Partial<Wire>; pipeline?: boolean };

@@ -75,11 +75,18 @@ export const ignore = (): void => undefined;
 
 /** Refuses anything but a pool, and keeps errors of its idle clients from ending the process. */
 export function adoptPool(name: string, pool: PostgresPool): void {
-  const given = pool as { connect?: unknown; connectionParameters?: unknown } | undefined;
+  const given = pool as
+    | { connect?: unknown; connectionParameters?: unknown; Client?: { prototype?: unknown } }
+    | undefined;
   const isClient = given?.connectionParameters !== undefined;
   if (typeof given?.connect !== "function" || isClient) {
     const message = `${name} must be a pool of pg: new pg.Pool({ connectionString })`;
     throw typeError("invalidArgument", message);
+  }
+  // Only the native client has this method. It ignores the type parsers of a query.
+  if ("_hasActiveQuery" in Object(given.Client?.prototype)) {
+    const fix = "pass a new pg.Pool(), not pg.native.Pool(), and unset NODE_PG_FORCE_NATIVE";
+    throw typeError("invalidArgument", `${name} uses pg-native, which is not supported: ${fix}`);
   }
   sharedOn(pool, "errorListener", () => pool.on("error", ignore));
 }
