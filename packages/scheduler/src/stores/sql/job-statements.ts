@@ -1,5 +1,12 @@
 import { INDEX_ORDER } from "../postgres/session.ts";
-import { type Dialect, nameWithin, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
+import {
+  type Dialect,
+  indexedBy,
+  nameWithin,
+  RUN_KEY,
+  RUN_RESULT,
+  SCHEDULE_KEY,
+} from "./builder.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
 import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, JOB_UPDATE, JOB_WRITE } from "./job-rows.ts";
 
@@ -35,6 +42,12 @@ export function jobStatements(dialect: Dialect) {
         `order by i."id" collate "C", i."namespace", seq`,
       ]
     : ["", rows(JOB_INSERT), ""];
+  // Without its index a key would conflict with nothing, so the statement names the index.
+  const keyHasIndex = isPostgres
+    ? `and (i."uniqueKey" is null or '${jobs}_unique'::text::regclass is not null)`
+    : `and (i."uniqueKey" is null or not exists (
+      select 1 from ${jobs} ${indexedBy(false, "jobs_unique")}
+      where unique_key is not null and status in ('pending', 'running') and work = ''))`;
   const insert = `insert into ${jobs} (
       namespace, id, version, work, status, spec, run, history, schedule_uid,
       created_at, due_at, wake_at, worker, claimed_at, ended_at, lease_expires_at, remote_state,
@@ -46,7 +59,7 @@ export function jobStatements(dialect: Dialect) {
       coalesce(i."lane", 'fifo'), coalesce(i."groupKey", ''), coalesce(i."priority", 0),
       i."uniqueKey", i."debounceKey"${seq}
     from ${batch} i
-    where i."leaseExpiresAt" is null or not ${hasControls(table)}
+    where (i."leaseExpiresAt" is null or not ${hasControls(table)}) ${keyHasIndex}
     ${lockOrder}
     on conflict do nothing
     returning namespace, id`;

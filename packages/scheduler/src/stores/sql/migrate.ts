@@ -2,12 +2,20 @@
 // caller's SQLite transaction must be migrated synchronously and PostgreSQL cannot be.
 
 import { StoreError } from "../errors.ts";
-import type { Row } from "./builder.ts";
+import { nameWithin, type Row } from "./builder.ts";
 
 /** One schema change. Its number, or step, is its position in a list, starting at 1. */
 export interface Migration {
   /** One SQL statement each, without a final semicolon. */
   readonly statements: readonly string[];
+}
+
+/** An index that a migration creates, with its statement. */
+export interface Index {
+  readonly name: string;
+  readonly table: string;
+  readonly isUnique: boolean;
+  readonly create: string;
 }
 
 /** Yields SQL statements, and is resumed with the rows of each. */
@@ -41,6 +49,19 @@ export function migrateSync(target: MigrationTarget, send: (text: string) => rea
   const script = upgrade(target);
   let next = script.next();
   while (!next.done) next = script.next(send(next.value));
+}
+
+/** The indexes that exist after these migrations. */
+export function indexesOf(migrations: readonly Migration[]): readonly Index[] {
+  const indexes = new Map<string, Index>();
+  for (const create of migrations.flatMap(({ statements }) => statements)) {
+    const [, unique, name, table = ""] =
+      /^create (unique )?index (\w+) on (\S+)/.exec(create) ?? [];
+    if (name !== undefined) indexes.set(name, { name, table, isUnique: Boolean(unique), create });
+    const dropped = /drop index (?:if exists )?([^;]+)/.exec(create)?.[1]?.split(", ") ?? [];
+    for (const qualified of dropped) indexes.delete(nameWithin(qualified));
+  }
+  return [...indexes.values()];
 }
 
 function* upgrade(target: MigrationTarget): Script<void> {

@@ -30,8 +30,13 @@ export const isBusy = (error: unknown): boolean => faultOf(error)?.[1] === "BUSY
 
 /** A fault of the file in our words; everything else passes as it is. */
 export function explained(error: unknown): unknown {
+  const { message = "" } = error as Partial<Error>;
+  if (message.startsWith("no such index: mesh_")) {
+    const help = "restart the scheduler, which creates the index again";
+    return new StoreError("damaged", `SQLite: ${message}`, help, error);
+  }
   const fault = faultOf(error);
   if (fault === undefined) return error;
   const [, , code, help] = fault;
-  return new StoreError(code, `SQLite: ${(error as Error).message}`, help, error);
+  return new StoreError(code, `SQLite: ${message}`, help, error);
 }

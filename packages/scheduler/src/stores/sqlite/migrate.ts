@@ -1,5 +1,5 @@
 import { migrationError, StoreError } from "../errors.ts";
-import { type MigrationTarget, migrateSync, type Script } from "../sql/migrate.ts";
+import { indexesOf, type MigrationTarget, migrateSync, type Script } from "../sql/migrate.ts";
 import { createStepsTable, sqliteTarget } from "./migration-sql.ts";
 import { MIGRATIONS } from "./migrations.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
@@ -39,6 +39,27 @@ export function makeTables(database: SqliteDatabase, file: string): void {
     database.exec(text);
     return [];
   });
+  restoreIndexes(database, file);
+}
+
+/** Creates the indexes that were dropped: statements name them, and keys need the unique ones. */
+function restoreIndexes(database: SqliteDatabase, file: string): void {
+  const indexes = indexesOf(MIGRATIONS);
+  // On a caller's connection the tables may be in an attached database.
+  const lists = [...new Set(indexes.map(({ table }) => table))].map(
+    (table) => `select name from pragma_index_list('${table}')`,
+  );
+  const existing = new Set(query(database, lists.join(" union all ")).map(({ name }) => name));
+  for (const { name, create } of indexes.filter((index) => !existing.has(index.name))) {
+    try {
+      database.exec(create);
+    } catch (error) {
+      const { message } = error as Error;
+      if (!message.includes("UNIQUE")) throw error;
+      const reason = `the index ${name} in ${file} was dropped, and cannot be created: ${message}`;
+      throw new StoreError("damaged", reason, "delete the duplicate rows, and start again", error);
+    }
+  }
 }
 
 function targetOf(file: string): MigrationTarget {

@@ -1,0 +1,35 @@
+import { expect, it } from "vitest";
+import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { connectionTo, newFile, schedulerOn } from "../../support/sqlite.ts";
+
+const INDEXES =
+  "select name from sqlite_master where type = 'index' and sql is not null order by 1";
+
+it("dropped indexes are created again when the store opens", async () => {
+  const file = newFile();
+  const own = connectionTo(file);
+  own.exec(migrationSql());
+  const before = own.prepare(INDEXES).all();
+  for (const { name } of before) own.exec(`drop index ${name}`);
+  await schedulerOn(sqliteStore(file)).enqueue("one");
+  expect(own.prepare(INDEXES).all()).toEqual(before);
+});
+
+it("an index that is dropped under an open store is named, and no key is duplicated", async () => {
+  const file = newFile();
+  const { scheduler } = schedulerOn(sqliteStore(file));
+  const job = { work: "a", unique: "key" } as const;
+  await scheduler.enqueue(job);
+  connectionTo(file).exec("drop index mesh_jobs_unique");
+  const error = { code: "damaged", message: expect.stringMatching(/jobs_unique\nhelp: restart/) };
+  await expect(scheduler.enqueue(job)).rejects.toMatchObject(error);
+});
+
+it("duplicates that keep a unique index from being created are reported", async () => {
+  const file = newFile();
+  const { scheduler } = schedulerOn(sqliteStore(file));
+  await scheduler.enqueueMany(["one", "two"].map((unique) => ({ work: "a", unique })));
+  await scheduler.stop();
+  connectionTo(file).exec("drop index mesh_jobs_unique; update mesh_jobs set unique_key = 'same'");
+  await expect(sqliteStore(file).open()).rejects.toThrow(/mesh_jobs_unique .*\nhelp: delete/);
+});
