@@ -153,8 +153,10 @@ export function replayJob(record: JobRecord): WorkState {
   const state = record.history === undefined ? freshState(record) : pastState(record);
   const { claimedAt, endedAt, worker: nodeId = "" } = record;
   if (claimedAt === undefined) return state;
-  const { id: taskId } = currentTask(state);
-  const assigned = play(state, { type: "taskAssigned", taskId, nodeId, at: claimedAt });
+  const { id: taskId, notBefore = claimedAt } = currentTask(state);
+  // After the clock was set back, a Job is due before the time that its state has.
+  const at = Math.max(claimedAt, notBefore);
+  const assigned = play(state, { type: "taskAssigned", taskId, nodeId, at });
   // A remote worker reports the start itself.
   if (record.status === "pending") return assigned;
   const started = play(assigned, {

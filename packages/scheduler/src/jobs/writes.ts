@@ -70,8 +70,10 @@ export function advanceByAll(
   const [only, ...more] = events;
   const isAlone = only !== undefined && more.length === 0;
   const isPlain = isAlone && record.history === undefined && isPlainSuccess(only);
-  const now = events.at(-1)?.at ?? 0;
-  const next = nextRecord(record, last.state, { step: last, isPlain, retention, now });
+  const event = events.at(-1);
+  const until = event?.type === "taskSnoozed" ? event.until : undefined;
+  const now = event?.at ?? 0;
+  const next = nextRecord(record, last.state, { step: last, isPlain, retention, now, until });
   // Failures are looked for, so the ledger has them at once; others when the record goes.
   const failed = next.status === "failed" && record.status !== "failed";
   const final = failed ? finalOf(record, last.state) : {};
@@ -176,10 +178,12 @@ function nextRecord(
     readonly isPlain: boolean;
     readonly retention: Retention;
     readonly now: Instant;
+    /** The end of a snooze. */
+    readonly until?: Instant | undefined;
   },
 ): JobRecord {
   const { job } = state;
-  const { step, isPlain, retention, now } = options;
+  const { step, isPlain, retention, now, until } = options;
   const hasEnded = isTerminalJob(job.status);
   const wakeAt = hasEnded ? expiryOf(state, retention) : step.wake?.at;
   const base = { ...record, version: record.version + 1, status: job.status, wakeAt };
@@ -187,9 +191,9 @@ function nextRecord(
   const { actualStatus, desiredStatus, notBefore } = currentTask(state);
   const isHeld = !isTerminalTask(actualStatus) && actualStatus !== "pending";
   const assignable = assignableAt(state);
-  // A Job's times never go back. If the clock did, an attempt without a delay is due all the same.
-  const startable =
-    assignable === undefined || notBefore !== undefined ? assignable : Math.min(assignable, now);
+  // A Job's times never go back. If the clock did, its delay is counted from now.
+  const delayedTo = until ?? now + Math.max(0, (notBefore ?? -Infinity) - job.updatedAt);
+  const startable = assignable && Math.min(assignable, Math.max(delayedTo, now));
   const { startAt = 0 } = factsOf(record);
   return {
     ...base,

@@ -271,7 +271,8 @@ function watchDeadline(worker: WorkerState, attempt: Running): void {
     started + (attemptDeadlineSeconds ?? Infinity) * 1000,
   );
   const wait = (): void => {
-    const left = Math.max(0, end - now());
+    // The start is in the future if the clock was set back since the Job's creation.
+    const left = Math.max(0, Math.min(end - now(), (attemptDeadlineSeconds ?? Infinity) * 1000));
     const next = left > MAX_TIMER_MS ? wait : expire;
     attempt.cancelDeadline = worker.clock.after(left, next);
   };
