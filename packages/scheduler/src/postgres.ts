@@ -4,6 +4,7 @@ import type { StoreWarning } from "./stores/notifications.ts";
 import { batchWrites } from "./stores/postgres/batch-writes.ts";
 import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
 import { pooledCalls } from "./stores/postgres/calls.ts";
+import { withConfirmedExpiry } from "./stores/postgres/clock.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
 import {
   AWAIT_QUEUES,
@@ -48,15 +49,21 @@ export function postgresStore(
   const schema = checkSchema(options.schema);
   adoptPool("pool", pool);
   adoptPool("listen", listen);
-  const { database, calls } = postgresDatabase(pool, schema, listen, mayMigrate);
+  const { database, calls, clock } = postgresDatabase(pool, schema, listen, mayMigrate);
   const caller = callerEnqueue(database);
   const clocked = { ...database, now: now ?? database.now };
   const lockPrefix = `mesh:${schema}:`;
-  return sqlStore(
+  const isClockReal = now === undefined;
+  const store = sqlStore(
     { ...clocked, close: () => database.close().then(caller.close) },
     {
-      deleteExpired: postgresExpiry(database),
-      exchange: postgresExchange(clocked, { calls, lockPrefix, isClockReal: now === undefined }),
+      deleteExpired: postgresExpiry(database, isClockReal),
+      exchange: postgresExchange(clocked, {
+        calls,
+        lockPrefix,
+        isClockReal,
+        watchClock: clock.watch,
+      }),
       wakeGroups: wakeGroupsStatement(database),
       insertWithin: caller.insertWithin,
       notifyAfter: caller.notifyAfter,
@@ -68,6 +75,7 @@ export function postgresStore(
       ...batchWrites(database),
     },
   );
+  return isClockReal ? withConfirmedExpiry(store, clock) : store;
 }
 
 /**

@@ -5,11 +5,11 @@ const serverUrl = process.env.MESH_TEST_POSTGRES_URL;
 let serial = 0;
 
 /** The address of a database of its own, for what uses the schema that everybody gets. */
-export async function freshDatabase(): Promise<string> {
+export async function freshDatabase(options = ""): Promise<string> {
   const name = `examples_${process.pid}_${++serial}`;
   const server = new pg.Client({ connectionString: serverUrl });
   await server.connect();
-  await server.query(`create database ${name}`);
+  await server.query(`create database ${name} ${options}`);
   onTestFinished(async () => {
     // A pool that has ended may still be closing its connections.
     const others = `select 1 from pg_stat_activity where datname = '${name}'`;

@@ -1,40 +1,101 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import type { Run } from "../sql/database.ts";
+import type { Store } from "../store.ts";
 import type { Calls } from "./calls.ts";
 
 const READ_MS = 10_000;
-/** An answer that took longer says too little of the moment in which it was true. */
+/** A reading that took longer only bounds the time. */
 const LATE_MS = 100;
 const TRIES = 5;
+/** A larger correction means that the server's clock was set. */
+const STEP_MS = 500;
+/** By then every process has read the clock again, and has renewed its leases. */
+const SETTLE_MS = 60_000;
+
+export type DatabaseClock = ReturnType<typeof databaseClock>;
 
 /**
  * The database's clock, read now and then and carried on by the time that passes here, so that a
- * wrong or changed clock of this process decides nothing.
+ * wrong or changed clock of this process decides nothing. `onStep` is called when it was set.
  */
-export function databaseClock(calls: Calls) {
+export function databaseClock(calls: Calls, onStep: () => void = () => undefined) {
   let offset = Date.now() - performance.now();
   let isKnown = false;
+  let isStarted = false;
+  /** The offset that other processes may still have after a step. */
+  let previous = { offset, until: -Infinity };
   let reading: ReturnType<typeof setInterval> | undefined;
+  const now = (): Instant => Math.floor(performance.now() + offset);
+  const correct = (next: number): void => {
+    const before = offset;
+    offset = next;
+    if (!isStarted || Math.abs(next - before) <= STEP_MS) return;
+    previous = { offset: before, until: performance.now() + SETTLE_MS };
+    onStep();
+  };
+  /** The offset nearest to the current one at which the server can have said `at`. */
+  const nearest = (at: number, sentAt: number): number =>
+    Math.min(Math.max(offset, at - performance.now()), at - sentAt);
   const read = async (run: Run): Promise<void> => {
-    const before = performance.now();
+    const sentAt = performance.now();
     const rows = await run("select extract(epoch from clock_timestamp())::float8 as at", []);
-    const took = performance.now() - before;
-    if (isKnown && took > LATE_MS) return;
-    isKnown = took <= LATE_MS;
-    offset = Number((rows[0] as { at: unknown }).at) * 1000 - before - took / 2;
+    const took = performance.now() - sentAt;
+    const at = Number((rows[0] as { at: unknown }).at) * 1000;
+    correct(took > LATE_MS && isKnown ? nearest(at, sentAt) : at - sentAt - took / 2);
+    isKnown ||= took <= LATE_MS;
   };
   // The client is there before the time is taken: a busy pool may let us wait for one.
   const readAgain = () => calls.withSession(({ run }) => read(run));
   return {
-    now: (): Instant => Math.floor(performance.now() + offset),
+    now,
+    /** The same, or the time before a recent step forward, which others may not have noticed. */
+    earliest: (): Instant =>
+      performance.now() < previous.until
+        ? Math.min(now(), Math.floor(performance.now() + previous.offset))
+        : now(),
     read,
+    readAgain,
+    /** For a statement that also returns the time: call the result with it, to notice a step. */
+    watch(): (at: Instant) => void {
+      const sentAt = performance.now();
+      return (at) => {
+        const next = nearest(at, sentAt);
+        if (Math.abs(next - offset) > LATE_MS) correct(next);
+      };
+    },
     async start() {
       for (let tries = 0; !isKnown && tries < TRIES; tries += 1) await readAgain();
       isKnown = true;
+      isStarted = true;
       reading = setInterval(() => void readAgain().catch(() => {}), READ_MS);
       reading.unref();
     },
-    stop: () => clearInterval(reading),
+    stop() {
+      clearInterval(reading);
+      isKnown = false;
+      isStarted = false;
+    },
+  };
+}
+
+/**
+ * Reads the clock again before a lease or a deadline is taken for expired. Another process may have
+ * set it after a step of the clock that this one has not noticed.
+ */
+export function withConfirmedExpiry(store: Store, clock: DatabaseClock): Store {
+  const confirmed = async <T>(reading: Promise<readonly T[]>): Promise<readonly T[]> => {
+    const found = await reading;
+    if (found.length > 0) await clock.readAgain();
+    return found;
+  };
+  return {
+    ...store,
+    lapsedJobs: async (...query) =>
+      (await confirmed(store.lapsedJobs(...query))).filter(
+        ({ worker, dueAt, reservedUntil }) =>
+          ((worker === undefined ? reservedUntil : dueAt) ?? -Infinity) <= clock.earliest(),
+      ),
+    wakingJobs: (...query) => confirmed(store.wakingJobs(...query)),
   };
 }

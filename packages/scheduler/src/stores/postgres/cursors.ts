@@ -81,6 +81,8 @@ export interface Report {
   readonly queues: readonly ClaimState[];
   readonly outlooks: Readonly<Record<string, [isWaiting: boolean, nextAt: Instant | null]>> | null;
   readonly inspectMs: number;
+  /** The server's time. */
+  readonly at: Instant;
   /** For a rescan: when the last reservation of a worker that has vanished ends, at the latest. */
   readonly abandonedUntil: Instant | null;
 }

@@ -3,8 +3,10 @@ import type { StoreWarning } from "../notifications.ts";
 import { fewRows } from "../sql/builder.ts";
 import type { Database, Run, Statement } from "../sql/database.ts";
 import { type Calls, lockRetryMs, pooledCalls } from "./calls.ts";
-import { databaseClock } from "./clock.ts";
+import { type DatabaseClock, databaseClock } from "./clock.ts";
+import { inAscii } from "./encoding.ts";
 import { LOCK_TIMEOUT, lockError, noResponse, sqlStateOf } from "./errors.ts";
+import { checkHealth } from "./health.ts";
 import { type Listener, listenerOf } from "./listener.ts";
 import { checkMigrated, migrateWithin, migrateWithRetries, runMigration } from "./migrate.ts";
 import { quoteIfReserved } from "./names.ts";
@@ -20,19 +22,21 @@ export function postgresDatabase(
   schema: string,
   listen: PostgresPool,
   mayMigrate = true,
-): { readonly database: Database; readonly calls: Calls } {
+): { readonly database: Database; readonly calls: Calls; readonly clock: DatabaseClock } {
   const warningListeners = new Set<(warning: StoreWarning) => void>();
   const warn = (warning: StoreWarning): void => {
     for (const listener of warningListeners) listener(warning);
   };
   const calls = pooledCalls(pool, schema, listenerOf(listen).suspect);
   const { run } = calls;
-  const clock = databaseClock(calls);
   const news = notifications({ pool, listen, schema, run, warn });
+  // The pass over schedules also wakes the Jobs that a clock that was ahead has postponed.
+  const clock = databaseClock(calls, () => void news.notify("schedules", undefined));
   const prefix = quoteIfReserved(schema);
   const planner = statistics(run, prefix);
   /** Counts closes, and departures of the last scheduler: both end a migration's retries. */
   let cancellations = 0;
+  let isUtf8 = true;
   const database: Database = {
     table: (name) => `${prefix}.${name}`,
     isPostgres: true,
@@ -49,12 +53,15 @@ export function postgresDatabase(
       const isCancelled = () => cancellations > before && warningListeners.size === 0;
       if (mayMigrate) await migrateWithRetries(calls, schema, { warn, isCancelled });
       else await checkMigrated(run, schema);
+      ({ isUtf8 } = await checkHealth(run, schema, warn));
       await clock.start();
     },
     async openWithin(transaction) {
       const own = within(transaction);
       if (mayMigrate) await migrateWithin(own, schema);
       else await checkMigrated(own, schema);
+      // `open` runs as well, and warns.
+      ({ isUtf8 } = await checkHealth(own, schema, () => undefined));
       await clock.read(own);
     },
     async close() {
@@ -78,7 +85,11 @@ export function postgresDatabase(
       const [text, values] = together([...statements, ...what.map((one) => news.statement(one))]);
       await run(text, values);
     },
-    within,
+    within(transaction) {
+      const own = within(transaction);
+      // A refused statement would end the caller's transaction.
+      return isUtf8 ? own : (text, values) => own(text, values.map(inAscii));
+    },
     onNews: news.onNews,
     onWarning(listener) {
       warningListeners.add(listener);
@@ -93,7 +104,7 @@ export function postgresDatabase(
       else await own(...news.statement(what, works));
     },
   };
-  return { database, calls };
+  return { database, calls, clock };
 }
 
 function transactions(calls: Calls, warn: (warning: StoreWarning) => void): Database["transact"] {

@@ -1,5 +1,7 @@
 import { isStoreError, StoreError, type StoreErrorCode, unreachable } from "../errors.ts";
 import type { Run } from "../sql/database.ts";
+import { expectedIndexes, missingIndexError } from "./indexes.ts";
+import { RENAMED } from "./migrations/011-maintenance.ts";
 
 export const LOCK_TIMEOUT = "55P03";
 export const READ_ONLY = "25006";
@@ -25,6 +27,12 @@ const CAUSES: readonly Cause[] = [
     "the scheduler's tables are missing",
     "check the database and schema; restore the tables, or create them with migrate(pool)",
   ],
+  [
+    new RegExp(`^${RENAMED}$`),
+    "missingTables",
+    "the scheduler's functions belong to another schema",
+    "run that or migrationSql({ schema }) as the owner of the tables",
+  ],
   [/^53100$/, "full", "the disk of PostgreSQL is full", "free disk space on the server"],
   [
     /^(57014|25P03|25P04)$/,
@@ -45,6 +53,12 @@ export function sqlStateOf(error: unknown): string {
 /** A `StoreError` for a condition that stops all work; any other error is returned unchanged. */
 export function translate(error: unknown): unknown {
   if (isStoreError(error)) return error;
+  // An insert with a key names the index that it relies on.
+  const schema = sqlStateOf(error) === "42P01" && /(\w+)\.jobs_unique\b/.exec(String(error))?.[1];
+  if (schema) {
+    const missing = expectedIndexes(schema).filter(({ name }) => name === "jobs_unique");
+    return missingIndexError(schema, missing, error);
+  }
   const cause = CAUSES.find(([sqlState]) => sqlState.test(sqlStateOf(error)));
   if (cause === undefined) return unreachable(error, "PostgreSQL", CHECK_SERVER);
   const [, code, reason, help] = cause;

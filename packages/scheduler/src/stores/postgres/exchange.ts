@@ -31,18 +31,23 @@ interface ExchangeOptions {
   readonly lockPrefix: string;
   /** False if the store's clock is a test's, which does not advance during a claim. */
   readonly isClockReal: boolean;
+  /** Called before a claim is sent. The result takes the server's time from the response. */
+  readonly watchClock: () => (at: Instant) => void;
 }
 
-/** When the reservations of vanished workers, and those whose reply was lost, have all ended. */
-interface Abandoned {
-  until: Instant;
+/** What one claim leaves for the next, and a new cursor must not lose. */
+interface Memory {
+  /** When the reservations of vanished workers, and those whose reply was lost, have all ended. */
+  abandonedUntil: Instant;
+  /** The last limits of each queue. */
+  readonly limits: Map<string, string | undefined>;
 }
 
 /** Sends the results and the call of the function `claim` together, as one transaction. */
 export function postgresExchange(database: Database, options: ExchangeOptions): Exchange {
   const { update, leaseStarted } = jobStatements(database);
   const claimText = `select * from ${database.table("claim")}($1) ${INDEX_ORDER}`;
-  const abandoned: Abandoned = { until: START };
+  const memory: Memory = { abandonedUntil: START, limits: new Map() };
 
   async function send(session: Session, request: ExchangeRequest): Promise<ExchangeResult> {
     const { writes, worker, started = [] } = request;
@@ -53,8 +58,7 @@ export function postgresExchange(database: Database, options: ExchangeOptions): 
       if (isUsualSuccess(nextOf(write), worker)) successes.push(nextOf(write));
       else others.push(write);
     }
-    const claim =
-      request.queues.length > 0 ? newClaim(request, now, options, abandoned) : undefined;
+    const claim = request.queues.length > 0 ? newClaim(request, now, options, memory) : undefined;
     const statements: readonly (Statement | undefined)[] = [
       successes.length > 0 ? completeStatement(database, successes.sort(byKey)) : undefined,
       others.length > 0 ? [update, [writeRows(others)]] : undefined,
@@ -114,7 +118,7 @@ function newClaim(
   request: ExchangeRequest,
   now: Instant,
   options: ExchangeOptions,
-  abandoned: Abandoned,
+  memory: Memory,
 ) {
   const { worker, queues } = request;
   const heldUntil = now + request.leaseMs;
@@ -146,6 +150,7 @@ function newClaim(
       may_reserve: mayReserve,
       may_lease: mayLease,
       successors,
+      known_limits: memory.limits.get(name),
       ended:
         positions[i]?.full_under && freedBy(name).map(({ namespace, id }) => ({ namespace, id })),
       ...positions[i],
@@ -157,8 +162,9 @@ function newClaim(
     until: heldUntil,
   })) as [Hold, Hold];
   const abandonUntil = (at: Instant): void => {
-    abandoned.until = Math.max(abandoned.until, at);
+    memory.abandonedUntil = Math.max(memory.abandonedUntil, at);
   };
+  const readClock = options.watchClock();
   const read = (rows: readonly Row[]): Omit<ExchangeResult, "stored"> => {
     const byQueue = groupBy(rows.slice(0, -1), (row) => row.work as string);
     const inTurns = Array.from(byQueue.values(), (own) =>
@@ -168,6 +174,8 @@ function newClaim(
       takenJob(row, row.due_at === null ? lease : reservation),
     );
     const report = JSON.parse(rows.at(-1)?.report as string) as Report;
+    readClock(report.at);
+    for (const { name, limits } of report.queues) memory.limits.set(name, limits ?? undefined);
     abandonUntil(report.abandonedUntil ?? START);
     // This claim has skipped expired reservations too.
     if (request.keepsReservations) abandonUntil(now + 1);
@@ -176,7 +184,7 @@ function newClaim(
         cursor: cursors[i],
         now,
         jobs: byQueue.get(queue.name)?.length ?? 0,
-        abandonedUntil: abandoned.until,
+        abandonedUntil: memory.abandonedUntil,
       }),
     );
     return { jobs, queues: reports };
@@ -194,7 +202,8 @@ const endsAttempt = ({ before }: JobWrite): boolean => before.worker !== undefin
 
 /**
  * Gives a turn to each of $3 groups after the handler $1 and group $2, and returns them. It also
- * deletes turns that no claim would, those of handlers without waiting Jobs.
+ * deletes turns that no claim would, those of handlers without waiting Jobs. Turns that were copied
+ * from a cluster with higher transaction ids would always be last, so they get a current one.
  */
 export function wakeGroupsStatement({ table }: Database): string {
   const turns = table("turns");
@@ -222,6 +231,12 @@ export function wakeGroupsStatement({ table }: Database): string {
       (${lastWork("true")})
       union all
       select (${lastWork("work < ready.work")}) from ready where work is not null),
+    renumbered as (
+      update ${turns} set xid = default where ctid = any(array(
+        select copied.ctid from ready, lateral (
+          select ctid from ${turns} where work = ready.work and ready_at = 0
+            and xid >= (select pg_snapshot_xmax(pg_current_snapshot())::text::bigint)
+          order by xid, seq limit 5000 for update skip locked) copied))),
     removed as (
       delete from ${turns} where ctid = any(array(
         select unused.ctid from ready, lateral (

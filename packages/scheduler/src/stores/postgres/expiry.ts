@@ -14,8 +14,8 @@ const UNDECIDED = 200;
 const UNREADABLE = /^(22...|54001)$/;
 
 /** Deletes a page of expired Jobs in one statement, in one process at a time. */
-export function postgresExpiry(database: Database): ExpiryDriver {
-  const text = deleteExpiredStatement(database);
+export function postgresExpiry(database: Database, isClockReal: boolean): ExpiryDriver {
+  const text = deleteExpiredStatement(database, isClockReal);
   const lockName = `mesh-retention:${database.table("jobs")}`;
   // Each page of a backlog continues where the last one ended, because an old snapshot keeps the
   // deleted rows in the index. The next backlog is read from the start.
@@ -46,7 +46,11 @@ export function postgresExpiry(database: Database): ExpiryDriver {
  * Job, in an order that only the intended index has, so that stale statistics cannot change the
  * plan.
  */
-function deleteExpiredStatement({ table }: Dialect): string {
+function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): string {
+  // This process may not have noticed yet that the clock was set back.
+  const now = isClockReal
+    ? "least($1, (select (date_part('epoch', clock_timestamp()) * 1000)::bigint + 100))"
+    : "$1";
   const [jobs, ledger] = [table("jobs"), table("ledger")];
   const [data, edges] = [table("job_data"), table("dependencies")];
   return `with turn as materialized (
@@ -57,7 +61,7 @@ function deleteExpiredStatement({ table }: Dialect): string {
         octet_length(spec) + coalesce(octet_length(history), 0)
           + coalesce(octet_length(result), 0) as bytes
       from ${jobs} j
-      where wake_at between $5 and $1 and ${IS_FINISHED} and (select is_locked from turn)
+      where wake_at between $5 and ${now} and ${IS_FINISHED} and (select is_locked from turn)
       order by wake_at
       limit $3
       for update skip locked),

@@ -102,7 +102,8 @@ export async function migrateWithin(run: Run, schema: string): Promise<void> {
 /** Rejects unless the schema is up to date. It only reads. */
 export async function checkMigrated(run: Run, schema: string): Promise<void> {
   if (!(await isDue(run, schema))) return;
-  const reason = `the schema ${schema} is missing or needs a migration, and migrate is false`;
+  const state = "is missing, was renamed or needs a migration";
+  const reason = `the schema ${schema} ${state}, and migrate is false`;
   const help = "check the database and schema, or run migrate(pool, { schema }) or migrationSql()";
   throw new StoreError("missingTables", reason, help);
 }
@@ -113,9 +114,11 @@ const isDue = (run: Run, schema: string) => needsMigration(targetOf(schema), run
 async function applySteps(run: Run, schema: string): Promise<void> {
   await migrate(targetOf(schema), run).catch((error: Error) => {
     if (sqlStateOf(error) !== PERMISSION_DENIED) throw error;
-    const reason = `the schema ${schema} needs a migration that this role may not run`;
+    const reason =
+      `the schema ${schema} is new, older or renamed, ` +
+      `and needs a migration that this role may not run: ${error.message}`;
     const help = "run migrate(pool) or migrationSql() as the owner, and then grantsSql({ role })";
-    throw new StoreError("failed", `${reason}: ${error.message}`, help, error);
+    throw new StoreError("failed", reason, help, error);
   });
 }
 

@@ -10,8 +10,15 @@ export type PostgresMigration = Migration & {
   readonly views?: readonly string[];
   readonly sequences?: readonly string[];
   readonly functions?: readonly string[];
-  /** An index that it creates, whose existence proves that it was applied. */
+  /** A relation that it creates. It proves that this and all earlier migrations were applied. */
   readonly marker?: string;
+  /** Functions and triggers that name their schema, and so are created again after a rename. */
+  readonly routines?: {
+    /** An SQL condition: they exist, and name the schema that they are in. */
+    readonly areCurrent: string;
+    /** Safe to repeat. */
+    readonly statements: readonly string[];
+  };
 } & (
     | { readonly isCompatible?: false }
     // The previous release keeps working after a compatible migration. It would refuse to start on
@@ -36,21 +43,20 @@ export interface PostgresMigrations {
 const LOCK_MS = 200;
 
 export function postgresTarget(set: PostgresMigrations): MigrationTarget {
+  const latestStep = set.migrations.length;
   return {
-    latestStep: set.migrations.length,
+    latestStep,
     newer: set.newer,
     *readStep() {
       const [steps] = yield `select ${exists(set, set.stepsTable)} as present`;
       if (!steps?.present) return 0;
-      const [row] = yield `select ${recordedStep(set)} as step`;
-      let step = Number(row?.step);
-      for (const migration of set.migrations.slice(step)) {
-        if (!migration.isCompatible) break;
-        const [marker] = yield `select ${exists(set, migration.marker)} as present`;
-        if (!marker?.present) break;
-        step += 1;
-      }
-      return step;
+      const stale = set.migrations.flatMap(({ routines }, i) =>
+        routines === undefined ? [] : `case when not (${routines.areCurrent}) then ${i} end`,
+      );
+      const [row] = yield `select ${recordedStep(set)} as step,
+        least(${[latestStep, ...stale].join(", ")}) as current_step`;
+      const step = Number(row?.step);
+      return step > latestStep ? step : Math.min(step, Number(row?.current_step ?? step));
     },
     // The statement reads the step again once it holds the lock.
     upgradeFrom: () => [migrationStatement(set)],
@@ -90,7 +96,7 @@ export function grantStatements(set: PostgresMigrations, role: string): readonly
   const grants = [
     ...declared("views").map((view) => grant("select on", view)),
     ...declared("tables").map((table) => grant("select, insert, update, delete on", table)),
-    ...declared("sequences").map((sequence) => grant("usage on sequence", sequence)),
+    ...declared("sequences").map((sequence) => grant("update, usage on sequence", sequence)),
     ...declared("functions").map((name) => grant("execute on function", name)),
   ];
   return [
@@ -126,30 +132,29 @@ function applyIfPending(
   const locks = (migration.locks ?? []).flatMap((table) =>
     lockTable(`${schema}.${table}`, set.lockTimeoutMs),
   );
-  const statements = [...locks, ...migration.statements];
-  const conditions = [`applied_step < ${step}`];
-  if (migration.isCompatible) {
-    conditions.push(`not (${exists(set, migration.marker)})`);
-  } else {
-    statements.push(`insert into ${schema}.${set.stepsTable}
+  const record = `insert into ${schema}.${set.stepsTable}
       select generate_series(1, ${step}) except select step from ${schema}.${set.stepsTable}
-      on conflict do nothing`);
-  }
-  return `  if ${conditions.join(" and ")} then
-    ${statements.join(";\n    ")};
+      on conflict do nothing`;
+  const when = (condition: string, statements: readonly string[]): string =>
+    `  if ${condition} then
+    ${[...locks, ...statements].join(";\n    ")};
   end if;`;
+  const { statements, isCompatible, routines } = migration;
+  const once = when(`applied_step < ${step}`, isCompatible ? statements : [...statements, record]);
+  if (routines === undefined) return once;
+  const isStale = `applied_step <= ${set.migrations.length} and not (${routines.areCurrent})`;
+  return `${once}\n${when(isStale, routines.statements)}`;
 }
 
 /**
- * An expression for the last recorded step. Markers count too, because the steps table is empty
- * after a truncation or a schema-only restore, and in a snapshot taken before the migration.
+ * An expression for the last applied step. Markers count too, because the steps table is empty
+ * after a truncation or a schema-only restore, and in a snapshot taken before the migration. Only
+ * the last marker matters, so the others may be dropped.
  */
 function recordedStep(set: PostgresMigrations): string {
   const recorded = `(select max(step) from ${quote(set.schema)}.${set.stepsTable})`;
-  const marked = set.migrations.flatMap(({ marker, isCompatible }, i) =>
-    marker === undefined || isCompatible
-      ? []
-      : `case when ${exists(set, marker)} then ${i + 1} end`,
+  const marked = set.migrations.flatMap(({ marker }, i) =>
+    marker === undefined ? [] : `case when ${exists(set, marker)} then ${i + 1} end`,
   );
   return `greatest(0, ${[recorded, ...marked].join(",\n    ")})`;
 }

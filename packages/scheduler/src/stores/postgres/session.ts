@@ -1,6 +1,7 @@
 import { StoreError } from "../errors.ts";
 import type { Row } from "../sql/builder.ts";
 import type { Run, Statement } from "../sql/database.ts";
+import { type Encode, withAsciiFallback } from "./encoding.ts";
 import { noResponse, READ_ONLY, sqlStateOf } from "./errors.ts";
 import { type Pipeline, type Result, sendPipeline } from "./pipeline.ts";
 import type { PostgresClient, Timeouts } from "./pool.ts";
@@ -13,7 +14,7 @@ export interface Session {
   readonly run: Run;
   /** Commits statements that return rows in one round trip, optionally with a shorter lock wait. */
   runAll(statements: readonly Statement[], lockMs?: number): Promise<(readonly Row[])[]>;
-  /** Commits everything that `work` sends, or nothing. */
+  /** Commits everything that `work` sends, or nothing. `work` may be called again. */
   transact<T>(work: (run: Run) => Promise<T>): Promise<T>;
   /** Whether the client must be discarded. */
   isBroken(): boolean;
@@ -55,11 +56,14 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     first: readonly string[],
     given: readonly Statement[],
     after: readonly string[],
+    encode: Encode,
   ): Promise<(readonly Row[])[]> => {
     const before = given.some(([text]) => text.endsWith(INDEX_ORDER))
       ? [...first, PIN_PLAN]
       : first;
-    const statements = given.map(([text, values]): Statement => [text, values.map(asParameter)]);
+    const statements = given.map(
+      ([text, values]): Statement => [text, values.map((value) => asParameter(encode(value)))],
+    );
     return [...(await send({ before, statements, after, isPrepared })).results];
   };
   const rollBack = async (error: unknown): Promise<never> => {
@@ -73,24 +77,25 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     throw error;
   };
   const runAll: Session["runAll"] = (statements, lockMs) =>
-    sendBetween(begin(lockMs), statements, ["commit"]).catch(rollBack);
+    withAsciiFallback((encode) =>
+      sendBetween(begin(lockMs), statements, ["commit"], encode).catch(rollBack),
+    );
+  const transact = async <T>(work: (run: Run) => Promise<T>, encode: Encode): Promise<T> => {
+    await send(command(IDLE_TIMEOUT, begin()));
+    const result = await work((...statement) =>
+      sendBetween([], [statement], [], encode).then(firstOf),
+    );
+    // This is the response to a commit after `work` has swallowed an error.
+    if ((await send(command("commit"))).command === "ROLLBACK") {
+      const help = "look for the failed statement in the server's log";
+      throw new StoreError("failed", "PostgreSQL rolled back the transaction", help);
+    }
+    return result;
+  };
   return {
     run: (...statement) => runAll([statement]).then(firstOf),
     runAll,
-    async transact(work) {
-      try {
-        await send(command(IDLE_TIMEOUT, begin()));
-        const result = await work((...statement) => sendBetween([], [statement], []).then(firstOf));
-        // This is the response to a commit after `work` has swallowed an error.
-        if ((await send(command("commit"))).command === "ROLLBACK") {
-          const help = "look for the failed statement in the server's log";
-          throw new StoreError("failed", "PostgreSQL rolled back the transaction", help);
-        }
-        return result;
-      } catch (error) {
-        return rollBack(error);
-      }
-    },
+    transact: (work) => withAsciiFallback((encode) => transact(work, encode).catch(rollBack)),
     isBroken: () => isBroken,
   };
 }

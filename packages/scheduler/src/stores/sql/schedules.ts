@@ -87,6 +87,31 @@ export function scheduleMethods(database: Database) {
   } satisfies Partial<Store>;
 }
 
+const MIN_SEARCH_INTERVAL_MS = 5_000;
+/** The search gets one part in this many of the time. */
+const SEARCH_SHARE = 100;
+
+/**
+ * Tells, every few seconds, whether `wakeAhead` has work. On PostgreSQL a process writes by the old
+ * time until it notices a step of the clock, which can be after the others have recovered from it.
+ */
+export function aheadFinder(database: Database): () => Promise<boolean> {
+  const { findAhead } = scheduleStatements(database);
+  let notBefore = -Infinity;
+  return async () => {
+    const began = performance.now();
+    if (!database.isPostgres || began < notBefore) return false;
+    notBefore = began + MIN_SEARCH_INTERVAL_MS;
+    const rows = await database.run(findAhead, [database.now() + CLOCK_SKEW_MS]);
+    const waitMs = Math.min(
+      (performance.now() - began) * SEARCH_SHARE,
+      12 * MIN_SEARCH_INTERVAL_MS,
+    );
+    notBefore = Math.max(notBefore, began + waitMs);
+    return rows.length > 0;
+  };
+}
+
 /** A schedule, and the statement that selects it with the wanted lock. */
 interface Lookup {
   readonly key: ScheduleKey;

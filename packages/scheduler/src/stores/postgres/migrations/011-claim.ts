@@ -10,6 +10,8 @@
 // rows. `../cursors.ts` decides when to read from the start again. The caller pins the plans with
 // `INDEX_ORDER`.
 
+import { refuseOtherSchema } from "./011-maintenance.ts";
+
 export const CLAIM_FUNCTIONS = [
   "claim",
   "claim_queue",
@@ -23,7 +25,6 @@ export const CLAIM_FUNCTIONS = [
 export const CLAIM_STEP = "mesh.claim_step";
 
 export const claimFunctions = (schema: string): readonly string[] => [
-  ...types(schema),
   pickUngrouped(schema),
   pickGroups(schema),
   awaitQueue(schema),
@@ -53,7 +54,7 @@ const isFirstOfKey = (schema: string): string => `(j.debounce_key is null or q.h
 const mayStart = (schema: string): string =>
   `due_at <= r.now and worker is null and ${UNRESERVED} and ${isFirstOfKey(schema)}`;
 
-const types = (schema: string): readonly string[] => [
+export const claimTypes = (schema: string): readonly string[] => [
   `create type ${schema}.claim_request as (
     worker text,
     now bigint,
@@ -78,6 +79,8 @@ const types = (schema: string): readonly string[] => [
     -- The leases that this transaction ended, and the limits under which the queue was last full.
     ended jsonb,
     full_under text,
+    -- The limits of the last claim. They hold while the handler's row is deleted.
+    known_limits text,
     -- The cursor. Priority 0 has its position in due_at and seq, and other ranks in levels.
     is_rewind boolean,
     due_at bigint,
@@ -130,9 +133,10 @@ const types = (schema: string): readonly string[] => [
 
 /** With the pages of `pick_groups`, this bounds the blocked groups that one claim passes. */
 const MAX_ROUNDS = 8;
+const CLOCK_TOLERANCE_MS = 100;
 const IS_OPEN = "queue.may_lease and queue.state in ('skipped', 'backlog', 'locked')";
 
-const claim = (schema: string): string => `create function ${schema}.claim(request jsonb)
+const claim = (schema: string): string => `create or replace function ${schema}.claim(request jsonb)
   returns table (
     namespace text, id text, version int, work text, spec text, run text, history text,
     schedule_uid text, created_at bigint, wake_at bigint, due_at bigint, was_abandoned boolean,
@@ -142,6 +146,7 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
   declare
     r ${schema}.claim_request := jsonb_populate_record(null::${schema}.claim_request, request);
     began timestamptz := clock_timestamp();
+    began_at bigint := date_part('epoch', began) * 1000;
     queues ${schema}.claim_state[];
     queue ${schema}.claim_state;
     -- Index 1 is for leases, and 2 for reservations.
@@ -157,6 +162,11 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
     states text[];
     outlooks json;
   begin
+    ${refuseOtherSchema(schema, "split_part(r.lock_prefix, ':', 2)")};
+    -- By a clock that is ahead, the reservations of live workers would look expired.
+    if r.is_clock_real then
+      r.expired_by := least(r.expired_by, began_at + ${CLOCK_TOLERANCE_MS});
+    end if;
     -- One transaction that stays open for long must not hold back the cursor of turns.
     select coalesce(array_agg(xid) filter (where xid < next_xid - 200), '{}'),
       least(min(xid) filter (where xid >= next_xid - 200), min(next_xid),
@@ -255,6 +265,7 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
       outlooks := (${outlook(schema)});
     end if;
     report := json_build_object('queues', queues, 'outlooks', outlooks, 'inspectMs', inspect_ms,
+      'at', began_at,
       -- A listing lasts as long as a reservation, and a worker that stops shortens its own.
       'abandonedUntil', (select max(expires_at + (expires_at - seen_at)) from ${schema}.workers
         where r.is_rescan and expires_at between seen_at and r.now));
@@ -264,7 +275,7 @@ const claim = (schema: string): string => `create function ${schema}.claim(reque
 /** Finds what is due in each queue without taking a lock. An idle or paused queue ends here. */
 const inspect = (schema: string): string => `select row(
       q.name, q.running_here, q.may_reserve and allowed.may_prefetch, q.may_lease, q.successors,
-      q.ended, q.full_under, q.is_rewind,
+      q.ended, q.full_under, null, q.is_rewind,
       case when sorted.found then q.due_at else least(fifo.due_at, r.now) end,
       case when sorted.found then q.seq when fifo.due_at <= r.now then fifo.seq else 0 end,
       -- The pick of a rewind need not pass the same dead rows again, unless a delayed Job is due.
@@ -284,10 +295,11 @@ const inspect = (schema: string): string => `select row(
     from (
       select name, running_here, may_reserve, may_lease, successors, ended, full_under, is_rewind,
         due_at, seq, levels, scanned_rank, since, turns_from, old_xids, leases_from,
-        passed_groups, last_taken, flood_end, searched_to, search_step, pass_credit
+        passed_groups, last_taken, flood_end, searched_to, search_step, pass_credit, known_limits
       from jsonb_populate_recordset(null::${schema}.claim_state, request -> 'queues')) q
     cross join lateral (select
-      (select limits from ${schema}.handlers where work = q.name) as limits,
+      nullif(coalesce((select coalesce(limits, '') from ${schema}.handlers where work = q.name),
+        q.known_limits), '') as limits,
       (select until_at from ${schema}.work_pauses
         where work = q.name and group_key = '' and until_at > r.now) as paused_until,
       (select true from ${schema}.jobs
@@ -362,7 +374,9 @@ const outlook = (schema: string): string => {
 };
 
 /** Waits briefly for a claim of another process. One of an earlier release can take much longer. */
-const awaitQueue = (schema: string): string => `create function ${schema}.await_queue(key bigint)
+const awaitQueue = (
+  schema: string,
+): string => `create or replace function ${schema}.await_queue(key bigint)
   returns boolean language plpgsql set lock_timeout = 20 as $$
   begin
     perform pg_advisory_xact_lock(key);
@@ -372,7 +386,7 @@ const awaitQueue = (schema: string): string => `create function ${schema}.await_
   end $$`;
 
 /** Picks up to `quota` Jobs within the limits of the queue. */
-const claimQueue = (schema: string): string => `create function ${schema}.claim_queue(
+const claimQueue = (schema: string): string => `create or replace function ${schema}.claim_queue(
     inout q ${schema}.claim_state, r ${schema}.claim_request, quota int, may_wait boolean)
   language plpgsql as $$
   declare
@@ -404,9 +418,8 @@ const claimQueue = (schema: string): string => `create function ${schema}.claim_
         return;
       end if;
       -- A change of a rate limit holds this lock, and may have followed the inspection.
-      if q.limits is not null
-        and q.limits is distinct from (
-          select h.limits from ${schema}.handlers h where work = q.name)
+      if q.limits is not null and (
+        select h.limits is distinct from q.limits from ${schema}.handlers h where work = q.name)
       then
         q.state := 'still locked';
         return;
@@ -479,7 +492,7 @@ const claimQueue = (schema: string): string => `create function ${schema}.claim_
       expiry := step_ms * ceil((r.now + window_ms
         + case when r.starts_at_once then 0 else least(window_ms * 0.05, 50) end
         + case when r.is_clock_real
-          then extract(epoch from clock_timestamp() - now()) * 1000 else 0 end) / step_ms);
+          then ${ELAPSED_MS} else 0 end) / step_ms);
       insert into ${schema}.rate_starts as s (work, group_key, expires_at, count)
       select q.name, case when is_rate_per_group then group_key else '' end, expiry, count(*)
       from ${schema}.jobs
@@ -508,7 +521,9 @@ const claimQueue = (schema: string): string => `create function ${schema}.claim_
  * Picks Jobs that will start only in slots that the queue already has, so no limit applies to them.
  * A queue that got no lease first learns whether it is within its limits.
  */
-const pickSuccessors = (schema: string): string => `create function ${schema}.pick_successors(
+const pickSuccessors = (
+  schema: string,
+): string => `create or replace function ${schema}.pick_successors(
     inout q ${schema}.claim_state, r ${schema}.claim_request)
   language plpgsql as $$
   declare
@@ -539,10 +554,12 @@ const pickSuccessors = (schema: string): string => `create function ${schema}.pi
     end if;
   end $$`;
 
+/** How long the transaction has taken so far, unless the clock was set back meanwhile. */
+const ELAPSED_MS = "greatest(0, extract(epoch from clock_timestamp() - now()) * 1000)";
+
 /** Starts that expire later were counted by a clock that was ahead. */
 const IN_WINDOW = `expires_at > r.now
-  and expires_at <= r.now + 2 * window_ms + 1000
-    + extract(epoch from clock_timestamp() - now()) * 1000`;
+  and expires_at <= r.now + 2 * window_ms + 1000 + ${ELAPSED_MS}`;
 
 /**
  * Picks Jobs without a group, by priority. Each priority in `levels` is read from its own position.
@@ -561,7 +578,7 @@ const pickUngrouped = (schema: string): string => {
   const collect = (jobs: string): string =>
     `select coalesce(array_agg(ctid), '{}'), max(array[rank, due_at, seq]) into found_jobs, last
       from (${jobs}) jobs`;
-  return `create function ${schema}.pick_ungrouped(
+  return `create or replace function ${schema}.pick_ungrouped(
     inout q ${schema}.claim_state, r ${schema}.claim_request, quota int)
   language plpgsql as $$
   declare
@@ -714,7 +731,7 @@ const pickGroups = (schema: string): string => {
       from bookmarks`;
   // A reserved Job still waits, so the bookmark stays at or before it.
   const remains = "(q.may_reserve or ctid <> all(found_jobs))";
-  return `create function ${schema}.pick_groups(
+  return `create or replace function ${schema}.pick_groups(
     inout q ${schema}.claim_state, r ${schema}.claim_request, quota int)
   language plpgsql as $$
   declare

@@ -1,6 +1,16 @@
 import type { PostgresMigration } from "../migration-sql.ts";
 import { createJobView } from "./004-job-view.ts";
-import { CLAIM_FUNCTIONS, CLAIM_STEP, claimFunctions } from "./011-claim.ts";
+import { CLAIM_FUNCTIONS, CLAIM_STEP, claimFunctions, claimTypes } from "./011-claim.ts";
+import {
+  countFunction,
+  FIRST_SEQS,
+  maintenanceTriggers,
+  namesOwnSchema,
+  recount,
+  renumberAfterRestart,
+  trigger,
+  triggerFunction,
+} from "./011-maintenance.ts";
 
 // A claim reads only the groups that may start a Job. They are the ready rows of `turns`, in the
 // order of their turns. Triggers append a row whenever a group may have become able to start one,
@@ -17,9 +27,11 @@ const STEP = `coalesce(current_setting('${CLAIM_STEP}', true), '')`;
 /** Adds the turns of groups, and the function that claims for all queues at once. */
 export const turns = (schema: string): PostgresMigration => ({
   isCompatible: true,
-  marker: "turns_ready",
-  locks: ["jobs", "handlers", "work_pauses", "workers"],
+  // A type, because an operator may drop an index.
+  marker: "claim_state",
+  locks: ["jobs", "handlers", "work_pauses", "workers", "job_counts"],
   tables: ["turns", "key_locks"],
+  sequences: ["turns_seq_seq", "job_data_seq_seq"],
   functions: CLAIM_FUNCTIONS,
   statements: [
     // Rows are ordered by transaction, because a snapshot tells which ids can still commit one.
@@ -55,12 +67,24 @@ export const turns = (schema: string): PostgresMigration => ({
     `create table ${schema}.key_locks (hash bigint primary key)`,
     addTurns(schema, `${schema}.jobs`),
     replaceJobView(schema),
-    ...triggers(schema),
-    ...skipCountOfReservations(schema),
-    ...olderWorkers(schema),
-    ...claimFunctions(schema),
-    grantToWriters(schema),
+    `alter table ${schema}.workers add column skips_reserved boolean not null default false`,
+    ...claimTypes(schema),
   ],
+  routines: {
+    areCurrent: ["claim(jsonb)", "count_jobs()"]
+      .map((signature) => namesOwnSchema(schema, signature))
+      .join(" and "),
+    statements: [
+      ...triggers(schema),
+      ...skipCountOfReservations(schema),
+      ...olderWorkers(schema),
+      ...maintenanceTriggers(schema),
+      ...claimFunctions(schema),
+      grantToWriters(schema),
+      // Earlier releases kept the counts of a renamed schema in the original one.
+      recount(schema),
+    ],
+  },
 });
 
 /** The view of migration 4, which also counts the attempts that were moved out of the history. */
@@ -83,22 +107,36 @@ const addTurns = (schema: string, jobs: string): string =>
     order by min(seq)`;
 
 const triggers = (schema: string): readonly string[] => [
-  `create function ${schema}.wake_new_groups() returns trigger language plpgsql as $$
-    begin
-      perform from new_jobs where group_key <> '' limit 1;
-      if found then
-        ${addTurns(schema, "new_jobs")};
-      end if;
-      return null;
-    end $$`,
-  `create trigger wake_on_insert after insert on ${schema}.jobs referencing new table as new_jobs
+  // One read finds both the Jobs with a group and the first numbers of a restarted sequence.
+  triggerFunction(
+    schema,
+    "wake_new_groups",
+    `declare
+        lowest bigint;
+      begin
+        select min(seq) into lowest from new_jobs where group_key <> '' or seq <= ${FIRST_SEQS};
+        if lowest <= ${FIRST_SEQS} then
+          ${renumberAfterRestart(schema)};
+        end if;
+        if lowest is not null then
+          ${addTurns(schema, "new_jobs")};
+        end if;
+      end`,
+  ),
+  trigger(
+    "wake_on_insert",
+    "after insert",
+    `${schema}.jobs`,
+    `referencing new table as new_jobs
     for each statement execute function ${schema}.wake_new_groups()`,
+  ),
 
   // An attempt ended, or a Job began or stopped waiting. Claims and heartbeats wake nothing. A
   // debounced Job can leave its group, where it may have held others back.
-  `create function ${schema}.wake_changed_groups() returns trigger language plpgsql as $$
-    begin
-      insert into ${schema}.turns (work, group_key, first_rank, first_due_at, first_seq)
+  triggerFunction(
+    schema,
+    "wake_changed_groups",
+    `insert into ${schema}.turns (work, group_key, first_rank, first_due_at, first_seq)
       select work, group_key, min(rank), min(due_at), min(seq) filter (where due_at is not null)
       from (
         select work, group_key, case when due_at is not null then -priority::bigint end as rank,
@@ -110,48 +148,75 @@ const triggers = (schema: string): readonly string[] => [
         from old_jobs
         where group_key <> '' and debounce_key is not null and due_at is not null) changed
       group by work, group_key
-      order by min(seq);
-      return null;
-    end $$`,
-  `create trigger wake_on_update after update on ${schema}.jobs
-    referencing old table as old_jobs new table as new_jobs
+      order by min(seq)`,
+  ),
+  trigger(
+    "wake_on_update",
+    "after update",
+    `${schema}.jobs`,
+    `referencing old table as old_jobs new table as new_jobs
     for each statement when (${STEP} = '')
     execute function ${schema}.wake_changed_groups()`,
+  ),
 
-  `create function ${schema}.wake_group() returns trigger language plpgsql as $$
-    begin
-      insert into ${schema}.turns (work, group_key) values (old.work, old.group_key);
-      return null;
-    end $$`,
-  `create trigger wake_on_delete after delete on ${schema}.jobs for each row
+  triggerFunction(
+    schema,
+    "wake_group",
+    `insert into ${schema}.turns (work, group_key) values (old.work, old.group_key)`,
+  ),
+  trigger(
+    "wake_on_delete",
+    "after delete",
+    `${schema}.jobs`,
+    `for each row
     when (old.group_key <> '' and coalesce(old.due_at, old.lease_expires_at) is not null)
     execute function ${schema}.wake_group()`,
-  `create trigger wake_on_resume after update or delete on ${schema}.work_pauses for each row
+  ),
+  trigger(
+    "wake_on_resume",
+    "after update or delete",
+    `${schema}.work_pauses`,
+    `for each row
     when (old.group_key <> '')
     execute function ${schema}.wake_group()`,
+  ),
 
   // A bookmark in priority order can lie behind earlier Jobs, which `ordered` has to start first.
-  `create function ${schema}.wake_all_groups() returns trigger language plpgsql as $$
-    begin
-      insert into ${schema}.turns (work, group_key, first_seq)
-      select work, group_key, 0 from ${schema}.turns where work = new.work and is_bookmark;
-      return null;
-    end $$`,
-  `create trigger wake_on_new_limits after update on ${schema}.handlers for each row
+  triggerFunction(
+    schema,
+    "wake_all_groups",
+    `insert into ${schema}.turns (work, group_key, first_seq)
+      select work, group_key, 0 from ${schema}.turns where work = new.work and is_bookmark`,
+  ),
+  trigger(
+    "wake_on_new_limits",
+    "after update",
+    `${schema}.handlers`,
+    `for each row
     when (old.limits is distinct from new.limits)
     execute function ${schema}.wake_all_groups()`,
-  `create trigger wake_on_first_limits after insert on ${schema}.handlers for each row
+  ),
+  trigger(
+    "wake_on_first_limits",
+    "after insert",
+    `${schema}.handlers`,
+    `for each row
     when (new.limits is not null)
     execute function ${schema}.wake_all_groups()`,
+  ),
 ];
 
 /** A reserved Job stays pending, so the counts of migration 6 do not change. */
 const skipCountOfReservations = (schema: string): readonly string[] => [
-  `drop trigger count_update on ${schema}.jobs`,
-  `create trigger count_update after update on ${schema}.jobs
-    referencing old table as old_jobs new table as new_jobs
+  countFunction(schema),
+  trigger(
+    "count_update",
+    "after update",
+    `${schema}.jobs`,
+    `referencing old table as old_jobs new table as new_jobs
     for each statement when (${STEP} <> 'reserve')
     execute function ${schema}.count_jobs()`,
+  ),
 ];
 
 /**
@@ -160,25 +225,35 @@ const skipCountOfReservations = (schema: string): readonly string[] => [
  * claim in a way that it retries. A trigger that skips the row would slow down every update.
  */
 const olderWorkers = (schema: string): readonly string[] => [
-  `alter table ${schema}.workers add column skips_reserved boolean not null default false`,
-  `create function ${schema}.refuse_claim() returns trigger language plpgsql as $$
-    begin
-      raise serialization_failure
-        using message = 'a worker of a newer release has reserved the Job';
-    end $$`,
-  `create trigger protect_reservation after update of unique_key on ${schema}.jobs for each row
+  triggerFunction(
+    schema,
+    "refuse_claim",
+    `raise serialization_failure
+        using message = 'a worker of a newer release has reserved the Job'`,
+  ),
+  trigger(
+    "protect_reservation",
+    "after update of unique_key",
+    `${schema}.jobs`,
+    `for each row
     when (old.reserved_until > new.claimed_at and old.worker is null)
     execute function ${schema}.refuse_claim()`,
+  ),
   // Its claims leave the bookmark as it was, so the group's leases must be counted from the start.
-  `create function ${schema}.recount_group() returns trigger language plpgsql as $$
-    begin
-      insert into ${schema}.turns (work, group_key, first_leased)
-      values (new.work, new.group_key, 0);
-      return null;
-    end $$`,
-  `create trigger notice_other_claim after update of unique_key on ${schema}.jobs for each row
+  triggerFunction(
+    schema,
+    "recount_group",
+    `insert into ${schema}.turns (work, group_key, first_leased)
+      values (new.work, new.group_key, 0)`,
+  ),
+  trigger(
+    "notice_other_claim",
+    "after update of unique_key",
+    `${schema}.jobs`,
+    `for each row
     when (new.group_key <> '' and new.lease_expires_at is not null and ${STEP} = '')
     execute function ${schema}.recount_group()`,
+  ),
 ];
 
 /** The triggers run as whoever writes Jobs, including a running process of an earlier release. */
@@ -192,6 +267,8 @@ const grantToWriters = (schema: string): string => `declare
       loop
         execute 'grant select, insert, update, delete
           on ${schema}.turns, ${schema}.key_locks to ' || writer;
+        execute 'grant update, usage on sequence ${schema}.jobs_seq_seq,
+          ${schema}.job_data_seq_seq, ${schema}.turns_seq_seq to ' || writer;
         execute 'grant execute on function
           ${CLAIM_FUNCTIONS.map((name) => `${schema}.${name}`).join(", ")} to ' || writer;
       end loop;

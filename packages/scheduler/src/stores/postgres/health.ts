@@ -1,0 +1,76 @@
+// What a store checks when it opens, because operators change databases: its indexes, sequences and
+// counts, and the encoding. A healthy store needs no privilege beyond reading.
+
+import { StoreError } from "../errors.ts";
+import type { StoreWarning } from "../notifications.ts";
+import type { Run } from "../sql/database.ts";
+import type { Index } from "../sql/migrate.ts";
+import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "./indexes.ts";
+import { advanceSequences } from "./migrations/011-maintenance.ts";
+import { quote } from "./names.ts";
+import { INDEX_ORDER } from "./session.ts";
+
+/** Rejects if a guarantee cannot hold, warns of what is only slow, and repairs derived data. */
+export async function checkHealth(
+  run: Run,
+  schema: string,
+  warn: (warning: StoreWarning) => void,
+): Promise<{ readonly isUtf8: boolean }> {
+  const indexes = expectedIndexes(schema);
+  const [facts = {}] = await run(inspection(quote(schema), indexes), []);
+  const names = String(facts.missing).split(" ");
+  const missing = indexes.filter(({ name }) => names.includes(name));
+  if (missing.some(({ isUnique }) => isUnique)) throw missingIndexError(schema, missing);
+  if (missing.length > 0) warn(missingIndexWarning(schema, missing));
+  const { client = "UTF8", server } = facts;
+  if (client !== "UTF8") {
+    const message =
+      `client_encoding is ${client}, but pg sends UTF8, so other clients misread all but ASCII` +
+      "\nhelp: remove the statement that sets client_encoding on the connections of this pool";
+    warn({ code: "clientEncoding", message });
+  }
+  if (facts.may_repair) await repair(run, schema);
+  return { isUtf8: client === "UTF8" && server === "UTF8" };
+}
+
+/** The catalog's tables may be older than a migration that this transaction has waited for. */
+function inspection(schema: string, indexes: readonly Index[]): string {
+  const rows = indexes.map(
+    (index) => `('${index.name}', ${isKey(index) ? `'${index.table}'` : "null"})`,
+  );
+  return `select
+      (select string_agg(name, ' ') from (values ${rows.join(", ")}) expected (name, keyed_table)
+        where not coalesce(
+          (select indisvalid from pg_index where indexrelid = to_regclass('${schema}.' || name)),
+          (select true from pg_index where indrelid = to_regclass(keyed_table) and indisprimary),
+          to_regclass('${schema}.' || name) is not null)) as missing,
+      current_setting('client_encoding') as client,
+      current_setting('server_encoding') as server,
+      has_table_privilege('${schema}.jobs', 'insert')
+        and current_setting('transaction_read_only') = 'off'
+        and current_setting('transaction_isolation') = 'read committed' as may_repair`;
+}
+
+async function repair(run: Run, schema: string): Promise<void> {
+  const behind = await run(`${advanceSequences(quote(schema))} ${INDEX_ORDER}`, []);
+  // The other sequences decide no order of execution.
+  if (behind.some(({ owner, value }) => owner === "jobs" && value === null)) {
+    const reason =
+      `the sequence ${schema}.jobs_seq_seq is behind its table, as after logical replication, ` +
+      "and this role may not advance it";
+    const help = "run the result of grantsSql({ schema, role }) as the owner of the tables";
+    throw new StoreError("permissionDenied", reason, help);
+  }
+  // With triggers disabled, tables can be emptied or loaded without their counts.
+  const [jobs, counts] = [`${quote(schema)}.jobs`, `${quote(schema)}.job_counts`];
+  const [row] = await run(
+    `select coalesce(min(count) < 0, false)
+        or coalesce(sum(count) > 0, false)
+          <> ((select true from ${jobs} order by created_at desc limit 1) is not null) as is_wrong
+      from (select sum(count) as count from ${counts} group by namespace, work, status) sums
+      ${INDEX_ORDER}`,
+    [],
+  );
+  // Any deletion makes a trigger count the Jobs again.
+  if (row?.is_wrong) await run(`delete from ${counts} where false`, []);
+}
