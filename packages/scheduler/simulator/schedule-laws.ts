@@ -20,6 +20,8 @@ type ScheduleLaw = (history: History, journal: Journal) => Iterable<string>;
 
 /** Without faults, a scheduler has reacted to anything by then. */
 const SETTLED_MS = 3_000;
+/** After a fault, a process has restarted and has polled by then. */
+const RECOVERED_MS = 75_000;
 const DAY = 86_400_000;
 
 const ofEach = (law: ScheduleLaw) =>
@@ -79,7 +81,8 @@ function* lostRuns(history: History, journal: Journal): Iterable<string> {
     last.isSuspended ||
     view.waitsForRun ||
     last.certainAt > observedAt - SETTLED_MS ||
-    !isUndisturbed(journal) ||
+    isAllSuspended(journal) ||
+    journal.faults.some(({ to }) => START + to > observedAt - RECOVERED_MS) ||
     // A schedule that had this name before may have left a Job with the id of a run.
     journal.events.some(({ reason }) => reason?.includes("run's name"));
   const dueAt = mayWait ? 0 : observedAt - SETTLED_MS - offsetOf(history, last);
@@ -168,7 +171,7 @@ function* historyLimits(history: History, journal: Journal): Iterable<string> {
   const { periods, runs, observedAt } = history;
   const last = periods.at(-1) as Period;
   const settledAt = observedAt - SETTLED_MS;
-  if (!isUndisturbed(journal) || last.certainAt > settledAt) return;
+  if (journal.faults.length > 0 || isAllSuspended(journal) || last.certainAt > settledAt) return;
   const ends = new Map(runs.map((run) => [run, run.jobId ? endOf(run, journal) : 0]));
   // The end of a run applies the limits, and so does an edit unless it leaves that to a run.
   const isApplied =
@@ -246,13 +249,16 @@ function attemptsOf(run: RunView, { attempts }: Journal): readonly Attempt[] {
 const wasCalled = ({ calls }: Journal, ...methods: Call["method"][]): boolean =>
   calls.some(({ method }) => methods.includes(method));
 
-/** Whether schedules were decided on time throughout, or at least in the end. */
-function isUndisturbed({ calls, faults, schedules }: Journal): boolean {
+/** Whether `suspendAll` may have been in force shortly before the ledgers were read. */
+function isAllSuspended({ calls, schedules }: Journal): boolean {
   const settledAt = (schedules[0]?.at ?? 0) - SETTLED_MS;
+  const resumes = calls.filter(
+    (one) => one.method === "resumeAll" && !one.error && !one.hasCrashed,
+  );
   const isOver = ({ args, to }: Call): boolean =>
     Number((args[0] as { until?: number }).until) - START < settledAt ||
-    calls.some((one) => one.method === "resumeAll" && one.from > to && one.to < settledAt);
-  return faults.length === 0 && calls.every((call) => call.method !== "suspendAll" || isOver(call));
+    resumes.some((one) => one.from > to && one.to < settledAt);
+  return calls.some((call) => call.method === "suspendAll" && !isOver(call));
 }
 
 function timesOf({ startAt, endAt, ...spec }: CronJobInput): Timetable {
