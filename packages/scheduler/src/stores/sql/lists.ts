@@ -36,7 +36,7 @@ export function listMethods(database: Database) {
       return rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
     },
     async listOldRuns({ scheduleUid, outcome, keep, limit }) {
-      const values = [scheduleUid, outcome === "succeeded", limit, keep];
+      const values = [scheduleUid, Number(outcome === "succeeded"), limit, keep];
       return (await run(sql.listOldRuns, values)).map(jobOf);
     },
     async listSuccesses(items) {
@@ -70,10 +70,14 @@ export function listStatements({ table, rows }: Dialect) {
       join ${table("schedules")} s on s.uid = i."uid"
       where s.deleted_at is null`,
 
-    /** $2 says whether they succeeded, $3 is the limit, and $4 how many are kept. */
+    /**
+     * $2 is 1 for successes and 0 for others, $3 the limit, and $4 how many are kept. PostgreSQL
+     * would rewrite a comparison with `false` so that it no longer matches `jobs_history`.
+     */
     listOldRuns: `select ${JOB_COLUMNS}
       from ${table("jobs")} j
-      where schedule_uid = $1 and (status = 'succeeded') = $2 and ${IS_FINISHED} and not ${IS_HELD}
+      where schedule_uid = $1 and (case when status = 'succeeded' then 1 else 0 end) = $2
+        and ${IS_FINISHED} and not ${IS_HELD}
       order by created_at desc, id desc
       limit $3 offset $4
       ${INDEX_ORDER}`,

@@ -12,7 +12,7 @@ export const deadlines = (schema: string): PostgresMigration => ({
         and status <> 'succeeded' and status <> 'failed' and status <> 'cancelled'`,
     // The finished runs of each schedule, for its history limits.
     `create index jobs_history on ${schema}.jobs
-      (schedule_uid, (status = 'succeeded'), created_at, id)
+      (schedule_uid, (case when status = 'succeeded' then 1 else 0 end), created_at, id)
       where schedule_uid is not null and status in ('succeeded', 'failed', 'cancelled')`,
   ],
 });

@@ -8,7 +8,7 @@ export const deadlines: Migration = {
         and status <> 'succeeded' and status <> 'failed' and status <> 'cancelled'`,
     // The finished runs of each schedule, for its history limits.
     `create index mesh_jobs_history on mesh_jobs
-      (schedule_uid, (status = 'succeeded'), created_at, id)
+      (schedule_uid, (case when status = 'succeeded' then 1 else 0 end), created_at, id)
       where schedule_uid is not null and status in ('succeeded', 'failed', 'cancelled')`,
   ],
 };
