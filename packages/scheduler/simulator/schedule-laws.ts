@@ -81,7 +81,7 @@ function* lostRuns(history: History, journal: Journal): Iterable<string> {
     last.isSuspended ||
     view.waitsForRun ||
     last.certainAt > observedAt - SETTLED_MS ||
-    isAllSuspended(journal) ||
+    mayBeUndecided(journal) ||
     journal.faults.some(({ to }) => START + to > observedAt - RECOVERED_MS) ||
     // A schedule that had this name before may have left a Job with the id of a run.
     journal.events.some(({ reason }) => reason?.includes("run's name"));
@@ -171,7 +171,7 @@ function* historyLimits(history: History, journal: Journal): Iterable<string> {
   const { periods, runs, observedAt } = history;
   const last = periods.at(-1) as Period;
   const settledAt = observedAt - SETTLED_MS;
-  if (journal.faults.length > 0 || isAllSuspended(journal) || last.certainAt > settledAt) return;
+  if (journal.faults.length > 0 || mayBeUndecided(journal) || last.certainAt > settledAt) return;
   const ends = new Map(runs.map((run) => [run, run.jobId ? endOf(run, journal) : 0]));
   // The end of a run applies the limits, and so does an edit unless it leaves that to a run.
   const isApplied =
@@ -249,8 +249,9 @@ function attemptsOf(run: RunView, { attempts }: Journal): readonly Attempt[] {
 const wasCalled = ({ calls }: Journal, ...methods: Call["method"][]): boolean =>
   calls.some(({ method }) => methods.includes(method));
 
-/** Whether `suspendAll` may have been in force shortly before the ledgers were read. */
-function isAllSuspended({ calls, schedules }: Journal): boolean {
+/** Whether nobody may have decided schedules shortly before the ledgers were read. */
+function mayBeUndecided({ calls, releases, schedules }: Journal): boolean {
+  if (releases.some(({ isScript }) => isScript)) return true;
   const settledAt = (schedules[0]?.at ?? 0) - SETTLED_MS;
   const resumes = calls.filter(
     (one) => one.method === "resumeAll" && !one.error && !one.hasCrashed,
