@@ -6,6 +6,7 @@ import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
 import { pooledCalls } from "./stores/postgres/calls.ts";
 import { withConfirmedExpiry } from "./stores/postgres/clock.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
+import { withAnyStepName } from "./stores/postgres/encoding.ts";
 import {
   AWAIT_QUEUES,
   LOCK_QUEUE,
@@ -75,7 +76,8 @@ export function postgresStore(
       ...batchWrites(database),
     },
   );
-  return isClockReal ? withConfirmedExpiry(store, clock) : store;
+  const jobData = store.jobData && withAnyStepName(store.jobData);
+  return { ...(isClockReal ? withConfirmedExpiry(store, clock) : store), jobData };
 }
 
 /**

@@ -31,7 +31,7 @@ it.each([
       await complete({ transaction, result: TEXT });
       return void (await transaction.query("commit").finally(() => transaction.release()));
     }
-    const value = await step("once", () => calls.push("step") && TEXT);
+    const value = await step(TEXT, () => calls.push("step") && TEXT);
     progress(TEXT);
     log(TEXT);
     if (attempt === 1) throw new Error(TEXT);

@@ -1,13 +1,14 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobHandlers } from "../../src/index.ts";
 import { postgresStore } from "../../src/postgres.ts";
+import { expectResumedAfter } from "../../test/contracts/deleted-run.ts";
 import { driverOf } from "../../test/support/exchange.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 function database() {
   const { admin, schema, newPool } = postgresFixture();
   const pool = newPool();
-  const newStore = () => postgresStore(pool, { schema });
+  const newStore = (now?: () => number) => postgresStore(pool, { schema, now });
   return {
     newStore,
     /** Runs SQL with `s` for the schema. */
@@ -68,6 +69,10 @@ it.each(["delete from", "truncate"])("%s jobs leaves no dependencies", async (co
   await sql(`${command} s.jobs`);
   expect((await sql("select from s.dependencies")).rows).toEqual([]);
 });
+
+it.each(["delete from", "truncate"])("%s jobs resumes a schedule that waits", (command) =>
+  expectResumedAfter(command, database().newStore),
+);
 
 it("a running worker keeps its limits when all tables are emptied", async () => {
   const { newStore, sql, tables } = database();

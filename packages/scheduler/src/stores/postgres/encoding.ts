@@ -2,7 +2,8 @@
 // must be stored all the same, or its Job would run again. So a refused statement is sent once more
 // with those values in ASCII. Anything else, such as an id or an input, is the caller's error.
 
-import { typeError } from "../../errors.ts";
+import { isCallError, typeError } from "../../errors.ts";
+import type { JobDataStore } from "../job-data.ts";
 import { isRows } from "../sql/builder.ts";
 import { sqlStateOf } from "./errors.ts";
 
@@ -35,6 +36,28 @@ export function inAscii(value: unknown): unknown {
     };
   });
   return { ...value, items };
+}
+
+/** Begins the name of a step that is stored as JSON. No valid name has a control character. */
+const ESCAPED_NAME = "\x01";
+
+/** Stores a step also if the encoding lacks a character of its name. */
+export function withAnyStepName(data: JobDataStore): JobDataStore {
+  return {
+    ...data,
+    read: async (...query) =>
+      (await data.read(...query)).map((entry) =>
+        entry.name.startsWith(ESCAPED_NAME)
+          ? { ...entry, name: JSON.parse(entry.name.slice(1)) as string }
+          : entry,
+      ),
+    writeStep: (job, entry) =>
+      data.writeStep(job, entry).catch((error: unknown) => {
+        if (!isCallError(error)) throw error;
+        const name = ESCAPED_NAME + escaped(JSON.stringify(entry.name), "\\");
+        return data.writeStep(job, { ...entry, name });
+      }),
+  };
 }
 
 const outcomeInAscii = (text: string): string =>

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { expectResumedAfter } from "../../contracts/deleted-run.ts";
 import { connectionTo, newFile, schedulerOn } from "../../support/sqlite.ts";
 
 const INDEXES =
@@ -33,3 +34,6 @@ it("duplicates that keep a unique index from being created are reported", async 
   connectionTo(file).exec("drop index mesh_jobs_unique; update mesh_jobs set unique_key = 'same'");
   await expect(sqliteStore(file).open()).rejects.toThrow(/mesh_jobs_unique .*\nhelp: delete/);
 });
+
+it("deleting all Jobs resumes a schedule that waits for its run", () =>
+  expectResumedAfter("delete from", (now) => sqliteStore(":memory:", { now })));
