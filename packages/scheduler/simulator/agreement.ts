@@ -14,6 +14,8 @@ import { type Scenario, START } from "./scenario.ts";
 
 const MAX_GAP_SECONDS = 3;
 const LAST_SECONDS = 35;
+/** A worker lengthens a rate window by less than this, and the test scheduler does not. */
+const RATE_MARGIN_SECONDS = 0.1;
 /** The test scheduler lacks these, or they move its clock or depend on the process. */
 const SKIPPED = ["handler", "waitFor", "runDue", "workers"];
 
@@ -40,15 +42,27 @@ const real: Create = (service, now) => {
 export async function compareSchedulers(
   scenario: Scenario,
 ): Promise<{ readonly journal: Journal; readonly difference: string | undefined }> {
-  // Jitter depends on a Job's generated id, and leads to fractions of a second.
-  const plain = JSON.parse(
-    JSON.stringify(scenario, (key, value) => (key === "jitter" ? 0 : value)),
-  );
-  const journal = await play(plain, test);
-  const [expected, found] = [observations(await play(plain, real)), observations(journal)];
+  const journal = await play(withoutChance(scenario, 0), test);
+  const expected = observations(await play(withoutChance(scenario, RATE_MARGIN_SECONDS), real));
+  const found = observations(journal);
   const index = [...expected, undefined].findIndex((one, i) => !isDeepStrictEqual(one, found[i]));
   const difference = `a worker has ${expected[index]}, but the test scheduler has ${found[index]}`;
   return { journal, difference: index < 0 ? undefined : difference };
+}
+
+/**
+ * The scenario without what the manual leaves open: jitter and spread, which depend on generated
+ * ids, and which of several groups is first to get a start of their common rate limit.
+ */
+function withoutChance(scenario: Scenario, marginSeconds: number): Scenario {
+  const definitions = Object.values(scenario.release.work);
+  const sharesRate = definitions.some(({ rateLimit }) => rateLimit && !rateLimit.perGroup);
+  const replace = (key: string, value: number): number | undefined => {
+    if (key === "jitter" || key === "spreadSeconds" || (key === "group" && sharesRate))
+      return undefined;
+    return key === "perSeconds" ? value - marginSeconds : value;
+  };
+  return JSON.parse(JSON.stringify(scenario, replace));
 }
 
 async function play({ release, steps }: Scenario, create: Create): Promise<Journal> {

@@ -1,6 +1,9 @@
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { join } from "node:path";
 import { compileFunction } from "node:vm";
-import { build } from "esbuild";
+import { build, type Plugin } from "esbuild";
+import type { Defect } from "./defects.ts";
 import type { Task, Timeline } from "./timeline.ts";
 
 // Each simulated process evaluates its own copy of the library, in which timers, clocks and
@@ -30,13 +33,14 @@ const GLOBALS = [
   "performance",
 ];
 
-export async function compileLibrary(): Promise<Program> {
+export async function compileLibrary(defect?: Defect): Promise<Program> {
   const { outputFiles } = await build({
     stdin: {
       contents: 'export * from "../src/index.ts"; export * from "../src/sqlite.ts";',
       resolveDir: import.meta.dirname,
     },
     bundle: true,
+    plugins: defect === undefined ? [] : [withDefect(defect)],
     write: false,
     platform: "node",
     format: "cjs",
@@ -51,6 +55,25 @@ export async function compileLibrary(): Promise<Program> {
     },
   });
   return compileFunction(outputFiles[0]?.text ?? "", ["module", "require", "simulated"]);
+}
+
+/** The path and the text of the file that has this defect. */
+export function sourceWith({ file, edit: [fixed, broken] }: Defect) {
+  const path = join(import.meta.dirname, "../..", file);
+  const parts = readFileSync(path, "utf8").split(fixed);
+  if (parts.length === 2) return { path, contents: parts.join(broken) };
+  throw new Error(`${file} has "${fixed}" ${parts.length - 1} times: update simulator/defects.ts`);
+}
+
+function withDefect(defect: Defect): Plugin {
+  const { path, contents } = sourceWith(defect);
+  return {
+    name: "defect",
+    setup: ({ onLoad }) =>
+      onLoad({ filter: /\.ts$/ }, (file) =>
+        file.path === path ? { contents, loader: "ts" } : null,
+      ),
+  };
 }
 
 /** `now` is the wall clock. */

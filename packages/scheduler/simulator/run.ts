@@ -5,6 +5,7 @@ import { parseArgs } from "node:util";
 import fc from "fast-check";
 import { compareSchedulers } from "./agreement.ts";
 import { postgres, sqlite } from "./databases.ts";
+import { DEFECTS } from "./defects.ts";
 import { LAWS } from "./laws.ts";
 import { compileLibrary } from "./process.ts";
 import { type Scenario, scenarios } from "./scenario.ts";
@@ -17,6 +18,8 @@ const USAGE = `Usage: npm run simulate -w @mesh/scheduler -- [flags]
   --minutes N      run seeds for this long instead
   --on TARGET      sqlite (the default), postgres at MESH_TEST_POSTGRES_URL, or test-scheduler
   --laws A,B       check only these: ${Object.keys(LAWS).join(", ")}
+  --undo A,B       undo each of these fixes, or "all", and search for its defect:
+                   ${Object.keys(DEFECTS).join(", ")}
   --replay FILE    run the scenario in this file, and print what happened`;
 
 /** A failure is shrunk for at most this long. */
@@ -27,13 +30,25 @@ const POSTGRES_URL = process.env.MESH_TEST_POSTGRES_URL ?? "";
 
 const options = readOptions();
 const program = await compileLibrary();
-const hasPassed = await (options.replay === undefined ? search() : replay(options.replay));
-process.exitCode = hasPassed ? 0 : 1;
+const passing = options.undo
+  ? findDefects(options.undo)
+  : options.replay
+    ? replay(options.replay)
+    : search();
+process.exitCode = (await passing) ? 0 : 1;
 
 function readOptions() {
   try {
     const text = { type: "string" } as const;
-    const flags = { seed: text, runs: text, minutes: text, on: text, laws: text, replay: text };
+    const flags = {
+      seed: text,
+      runs: text,
+      minutes: text,
+      on: text,
+      laws: text,
+      undo: text,
+      replay: text,
+    };
     const { values } = parseArgs({ options: flags });
     const { on = "sqlite", replay } = values;
     const minutes = Number(values.minutes ?? Infinity);
@@ -42,13 +57,19 @@ function readOptions() {
     const laws = values.laws?.split(",") ?? Object.keys(LAWS);
     const unknown = laws.find((name) => !Object.hasOwn(LAWS, name));
     if (unknown !== undefined) throw new Error(`there is no law "${unknown}"`);
+    const undo = values.undo === "all" ? Object.keys(DEFECTS) : values.undo?.split(",");
+    const other = undo?.find((name) => !Object.hasOwn(DEFECTS, name));
+    if (other !== undefined) throw new Error(`there is no fix "${other}"`);
+    if (undo && (on !== "sqlite" || (replay ?? values.minutes))) {
+      throw new Error("--undo cannot be combined with --on, --minutes or --replay");
+    }
     if (!Number.isSafeInteger(seed)) throw new Error("--seed must be a whole number");
     if (!Number.isSafeInteger(runs) || runs < 1) throw new Error("--runs must be at least 1");
     if (!(minutes > 0)) throw new Error("--minutes must be more than 0");
     if (!TARGETS.includes(on)) throw new Error(`--on must be one of ${TARGETS.join(", ")}`);
     if (on === "postgres" && !POSTGRES_URL) throw new Error("MESH_TEST_POSTGRES_URL is not set");
     if (on === "test-scheduler" && values.laws) throw new Error(`--laws does not apply to ${on}`);
-    return { seed, runs, minutes, on, laws, replay };
+    return { seed, runs, minutes, on, laws, undo, replay };
   } catch (error) {
     console.error(`${(error as Error).message}\n\n${USAGE}`);
     process.exit(2);
@@ -56,13 +77,13 @@ function readOptions() {
 }
 
 /** Runs a scenario, and returns its journal and the violations of these laws. */
-async function judge(scenario: Scenario, laws: readonly string[]) {
+async function judge(scenario: Scenario, laws: readonly string[], code = program) {
   if (options.on === "test-scheduler") {
     const { journal, difference: text } = await compareSchedulers(scenario);
     return { journal, violations: text === undefined ? [] : [{ law: "agreement", text }] };
   }
   const database = options.on === "postgres" ? postgres(POSTGRES_URL) : sqlite;
-  const journal = await simulate(program, scenario, database);
+  const journal = await simulate(code, scenario, database);
   const violations = laws.flatMap((law) =>
     Array.from(LAWS[law]?.(journal) ?? [], (text) => ({ law, text })),
   );
@@ -99,6 +120,26 @@ async function search(): Promise<boolean> {
   }
   console.log(`${runs} seeds from ${options.seed} kept the laws in ${attempts} attempts.`);
   return true;
+}
+
+/** A defect counts as found by a seed that breaks a law with it, and none without it. */
+async function findDefects(names: readonly string[]): Promise<boolean> {
+  let found = 0;
+  for (const name of names) {
+    const broken = await compileLibrary(DEFECTS[name]);
+    let result = `not found in ${options.runs} seeds`;
+    for (let seed = options.seed; seed < options.seed + options.runs; seed += 1) {
+      const [scenario] = fc.sample(scenarios, { seed, numRuns: 1, unbiased: true }) as [Scenario];
+      const [violation] = (await judge(scenario, options.laws, broken)).violations;
+      if (!violation || (await judge(scenario, options.laws)).violations.length > 0) continue;
+      result = `seed ${seed} breaks the law "${violation.law}": ${violation.text.split("\n")[0]}`;
+      found += 1;
+      break;
+    }
+    console.log(`${name}: ${result}`);
+  }
+  console.log(`Found ${found} of ${names.length} defects.`);
+  return found === names.length;
 }
 
 /** JSON with one step on each line. */

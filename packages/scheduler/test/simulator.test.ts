@@ -1,13 +1,18 @@
+import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { beforeAll, describe, expect, it } from "vitest";
+import { compareSchedulers } from "../simulator/agreement.ts";
+import { DEFECTS } from "../simulator/defects.ts";
 import type { Attempt, Journal } from "../simulator/journal.ts";
 import { LAWS } from "../simulator/laws.ts";
-import { compileLibrary } from "../simulator/process.ts";
+import { compileLibrary, sourceWith } from "../simulator/process.ts";
 import {
   type Action,
   type Behaviour,
   type Method,
+  type Release,
   type Scenario,
+  START,
   type Step,
   scenarios,
 } from "../simulator/scenario.ts";
@@ -58,6 +63,71 @@ describe("the simulator", () => {
   });
 });
 
+describe("the fixes that --undo takes back", () => {
+  it.each(Object.entries(DEFECTS))("%s is in the source", (_, defect) => {
+    expect(sourceWith(defect).contents).not.toBe(readFileSync(sourceWith(defect).path, "utf8"));
+  });
+
+  const later = { startAt: START + 20_000 };
+  const named = { id: "x", ttlSecondsAfterFinished: 0 };
+  const debounce = { key: "k", seconds: 0 };
+  const wait = (ms: number) => call(ms, "workers");
+  const failing = enqueue({ debounce }, { end: "throw" });
+
+  it.each<[string, string, Step[], Partial<Release>?]>([
+    ["expired-id-is-taken", "ids", [enqueue(named), wait(200), enqueue(named)]],
+    [
+      "retry-runs-older-input",
+      "newest-input",
+      [failing, wait(500), failing, call(500, "retry", "#0")],
+    ],
+    [
+      "after-extends-deadline",
+      "times",
+      [enqueue(later), enqueue({ ...later, work: "b", after: ["#0"], activeDeadlineSeconds: 1 })],
+    ],
+    [
+      "run-due-holds-dependents",
+      "starts",
+      [
+        enqueue({}, { ms: 300 }),
+        enqueue({}, { ms: 8_000 }),
+        enqueue({ after: ["#0"] }),
+        call(100, "runDue", { maxSeconds: 10 }),
+      ],
+      { isScript: true },
+    ],
+  ])("%s breaks the law %s", async (name, law, steps, fields) => {
+    const scenario = { seed: 1, machines: 1, release: { work: { a: {} }, ...fields }, steps };
+    const broken = await compileLibrary(DEFECTS[name]);
+    expect(brokenLaws(await simulate(broken, scenario))).toEqual([law]);
+    expect(brokenLaws(await simulate(program, scenario))).toEqual([]);
+  });
+});
+
+it("an attempt is aborted before another worker can take over its lease", async () => {
+  for (let afterMs = 0; afterMs < 450; afterMs += 90) {
+    const { attempts } = await simulate(program, {
+      seed: 1,
+      machines: 2,
+      release: { work: { a: {} }, leaseSeconds: 9 },
+      steps: [
+        { ...step(0, { kind: "outage", ms: 1_000 }), machine: 1 },
+        call(afterMs, "enqueue", { work: "a", input: { calls: [{ ms: 60_000 }] } }),
+        step(100, { kind: "outage", ms: 40_000 }),
+      ],
+    });
+    const [first, next] = attempts as [Attempt, Attempt];
+    expect([first.abortCode, first.abortedAt <= next.from]).toEqual(["leaseLost", true]);
+  }
+});
+
+it.each([2, 4, 9])("the test scheduler agrees with a worker on seed %i", async (seed) => {
+  const [scenario] = fc.sample(scenarios, { seed, numRuns: 1, unbiased: true }) as [Scenario];
+  const { journal, difference } = await compareSchedulers(scenario);
+  expect([journal.calls.length > 0, difference]).toEqual([true, undefined]);
+});
+
 describe("a law notices a journal that was altered", () => {
   let journal: Journal;
   beforeAll(async () => {
@@ -105,6 +175,7 @@ describe("a law notices a journal that was altered", () => {
       (j, _, y) => j.attempts.push(again(Object.assign(y, { to: 6_000 }), { job: "other" })),
     ],
     ["times", (_, x) => Object.assign(x, { from: 6_000 })],
+    ["transactions", (j) => Object.assign(j.calls[0] ?? {}, { transaction: "rollback" })],
     ["dependencies", (_, x) => Object.assign(x, { outcome: "threw" })],
     ["pauses", (j, x) => j.attempts.push(again(x, { from: 20_000 }))],
     [

@@ -131,11 +131,14 @@ export function followsOutage({ outageAt, leaseMs, clock }: WorkerState): boolea
   return clock.elapsed() - outageAt < leaseMs / 2;
 }
 
-/** Aborts attempts whose lease could not be renewed in time: another process may claim them. */
+/** How often `abortExpired` is called. */
+export const CHECKS_PER_LEASE = 20;
+
+/** Aborts attempts whose lease ends before the next call: another process may then claim them. */
 export function abortExpired(worker: WorkerState): void {
-  const now = detectBlocking(worker);
+  const nextCheckAt = detectBlocking(worker) + worker.leaseMs / CHECKS_PER_LEASE;
   for (const attempt of worker.running) {
-    if (attempt.leaseEndsAt <= now) abort(worker, attempt, "leaseLost");
+    if (attempt.leaseEndsAt <= nextCheckAt) abort(worker, attempt, "leaseLost");
   }
 }
 

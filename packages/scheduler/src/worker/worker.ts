@@ -8,7 +8,13 @@ import { startLoop } from "../runtime/loop.ts";
 import type { Scope } from "../stores/flow.ts";
 import { abortAll, allStored } from "./active-jobs.ts";
 import { createExchanger } from "./exchange.ts";
-import { abortExpired, currentLeaseMs, reclaimer, renewLeases } from "./leases.ts";
+import {
+  abortExpired,
+  CHECKS_PER_LEASE,
+  currentLeaseMs,
+  reclaimer,
+  renewLeases,
+} from "./leases.ts";
 import { newPace } from "./pace.ts";
 import { createPrefetch } from "./prefetch.ts";
 import { presenceOf } from "./presence.ts";
@@ -102,7 +108,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const timers = [
     every(clock, options.leaseMs / 3, renewals.wake),
     // The store may be so slow that no renewal fails before the lease ends.
-    every(clock, options.leaseMs / 20, () => abortExpired(worker)),
+    every(clock, options.leaseMs / CHECKS_PER_LEASE, () => abortExpired(worker)),
   ];
   const shutDown = async (): Promise<void> => {
     await abortAll(worker).finally(() => {

@@ -1,0 +1,61 @@
+// Defects that the library has had, each as the edit that undoes its fix. `--undo` puts one back, to
+// show that generated scenarios find it.
+
+export interface Defect {
+  /** Relative to the folder `packages`. */
+  readonly file: string;
+  /** Text that occurs exactly once in the file, and what replaces it. */
+  readonly edit: readonly [fixed: string, broken: string];
+}
+
+const inScheduler = (file: string, fixed: string, broken = ""): Defect => ({
+  file: `scheduler/src/${file}.ts`,
+  edit: [fixed, broken],
+});
+
+const inScheduleState = (fixed: string, broken: string): Defect => ({
+  file: "concurrency/src/schedule-state.ts",
+  edit: [fixed, broken],
+});
+
+export const DEFECTS: Readonly<Record<string, Defect>> = {
+  "sibling-step-repeats": inScheduler("handlers/tools", "await steps.close();", ";"),
+  "wrapped-snooze-fails": inScheduler("handlers/tools", " && !steps.hasSnoozed()"),
+  "run-due-holds-dependents": inScheduler(
+    "worker/run-due",
+    "await idle();",
+    "await resolver.stop(); await worker.idle();",
+  ),
+  "after-extends-deadline": inScheduler(
+    "schedules/held-runs",
+    "now - delaySecondsOf(before) * 1000",
+    "now",
+  ),
+  "repeated-id-needs-dependency": inScheduler(
+    "jobs/insert",
+    "if (!repeated.has(request)) throw",
+    "throw",
+  ),
+  "expired-id-is-taken": inScheduler("jobs/insert", "hasExpired(runtime, job));", "false);"),
+  "cancelled-unique-overlaps": inScheduler(
+    "stores/sql/flow",
+    "if (unique.length > 0)",
+    "if (false)",
+  ),
+  "retry-runs-older-input": inScheduler(
+    "manage/retry",
+    "factsOf(record).debounce !== undefined",
+    "false",
+  ),
+  "pause-shortens-pause": inScheduler(
+    "stores/sql/flow-statements",
+    "where p.until_at <= excluded.until_at",
+  ),
+  "ended-schedule-blocks-sync": inScheduler("schedules/sync", ", { allowEnded: true }"),
+  "history-limit-exceeded": inScheduler(
+    "stores/run-reads",
+    "if (store.listOldRuns !== undefined) return store.listOldRuns(filter);",
+  ),
+  "resume-drops-spread-run": inScheduleState("isKept ? after : now", "now"),
+  "calendar-edit-is-silent": inScheduleState("warnings.length === 0 ? edit :", "true ? edit :"),
+};
