@@ -83,7 +83,7 @@ function jobAt(argument: string, { requests }: Journal, namespace?: string) {
   const jobs = [...requests.values()].flatMap(({ stored, namespace: own }) =>
     stored?.isNew && own === (namespace ?? own) ? { id: stored.id, namespace: own } : [],
   );
-  return jobs[Number(argument.slice(1)) % jobs.length];
+  return jobs.at(Number(argument.slice(1)) % jobs.length);
 }
 
 /** With `cursor`, the query continues the last list. */

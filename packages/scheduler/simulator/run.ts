@@ -4,11 +4,12 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import fc from "fast-check";
 import { compareSchedulers } from "./agreement.ts";
+import { scenarios } from "./compose.ts";
 import { postgres, sqlite } from "./databases.ts";
 import { DEFECTS } from "./defects.ts";
 import { LAWS } from "./laws.ts";
 import { compileLibrary } from "./process.ts";
-import { type Scenario, scenarios } from "./scenario.ts";
+import type { Scenario } from "./scenario.ts";
 import { simulate } from "./simulate.ts";
 
 const USAGE = `Usage: npm run simulate -w @mesh/scheduler -- [flags]

@@ -158,7 +158,7 @@ function newService(world: World, { server, release, conditions }: Machine): Ser
     track: database.track,
     onFailure: () => void record(world, "loseReplies"),
     onExchange(ms) {
-      journal.claimMs = Math.max(journal.claimMs, ms);
+      if (database.begin !== undefined) journal.claimMs = Math.max(journal.claimMs, ms);
     },
   });
   const transactions: Transaction[] = [];

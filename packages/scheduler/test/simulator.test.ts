@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { beforeAll, describe, expect, it } from "vitest";
 import { compareSchedulers } from "../simulator/agreement.ts";
+import { scenarios } from "../simulator/compose.ts";
 import { DEFECTS } from "../simulator/defects.ts";
 import type { Attempt, Journal } from "../simulator/journal.ts";
 import { LAWS } from "../simulator/laws.ts";
@@ -14,7 +15,6 @@ import {
   type Scenario,
   START,
   type Step,
-  scenarios,
 } from "../simulator/scenario.ts";
 import { simulate } from "../simulator/simulate.ts";
 import { createScheduler } from "../src/index.ts";

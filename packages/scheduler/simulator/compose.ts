@@ -1,0 +1,244 @@
+import fc from "fast-check";
+import type { EnqueuedJob } from "../src/index.ts";
+import {
+  behaviour,
+  CALLS,
+  callsOf,
+  fault,
+  jobFields,
+  one,
+  release,
+  schedule,
+  some,
+  work,
+} from "./generators.ts";
+import {
+  type Action,
+  MACHINES,
+  type Method,
+  type Release,
+  type Scenario,
+  START,
+  type Step,
+} from "./scenario.ts";
+
+// Three ways to put steps together: a wide mix, a few that repeat, and the life of one schedule.
+
+const METHODS = Object.keys(CALLS) as Method[];
+const calls = METHODS.map((method) => ({ weight: CALLS[method][0], arbitrary: callsOf(method) }));
+
+const timing = {
+  afterMs: one(0, 0, 5, 200, 200, 1_500, 1_500, 10_000),
+  machine: fc.nat(MACHINES - 1),
+};
+
+const step = fc.record({
+  ...timing,
+  action: fc.oneof(...calls, { weight: 12, arbitrary: fault }),
+});
+
+const nameOf = (action: Action): string => (action.kind === "call" ? action.method : action.kind);
+const FAULTS = ["deploy", "crash", "outage", "delay", "stepClock", "loseReplies"];
+
+/**
+ * A scenario has only some kinds of steps, and its Jobs share some fields. That makes a few
+ * features meet often, where an even mix would make all of them meet rarely.
+ */
+const mixed: fc.Arbitrary<Scenario> = fc
+  .record({
+    steps: fc.array(step, { maxLength: 120, size: "max" }),
+    methods: fc.subarray(METHODS),
+    // A fault excuses what the laws otherwise forbid, so half of the scenarios have none.
+    faults: fc.oneof(fc.constant([]), fc.subarray(FAULTS)),
+    shared: some(jobFields, 0.25),
+    release,
+    machines: fc.integer({ min: 1, max: MACHINES }),
+    seed: fc.noShrink(fc.nat()),
+  })
+  .map(({ steps, methods, faults, shared, ...rest }) => {
+    const kinds = new Set(["enqueue", ...methods, ...faults]);
+    const kept = steps.filter(({ action }) => kinds.has(nameOf(action)));
+    return { ...rest, steps: kept.map((one) => ({ ...one, action: share(one.action, shared) })) };
+  });
+
+function share(action: Action, shared: Partial<EnqueuedJob>): Action {
+  if (action.kind !== "call" || !action.method.startsWith("enqueue")) return action;
+  const complete = (own: EnqueuedJob): EnqueuedJob => {
+    const { id, unique, startAt, after, ...rest } = { ...shared, ...own };
+    return rest.debounce === undefined ? { ...rest, id, unique, startAt, after } : rest;
+  };
+  const [jobs, options] = action.args as [EnqueuedJob | EnqueuedJob[], unknown];
+  return { ...action, args: [Array.isArray(jobs) ? jobs.map(complete) : complete(jobs), options] };
+}
+
+/** The fields and methods that change what happens to a Job, rather than only read it. */
+const FIELDS: readonly (keyof EnqueuedJob)[][] = [
+  ["id"],
+  ["unique"],
+  ["debounce"],
+  ["after"],
+  ["group"],
+  ["startAt", "activeDeadlineSeconds"],
+  ["ttlSecondsAfterFinished"],
+  ["backoffLimit"],
+];
+const OPERATIONS: readonly Method[] = [
+  "cancel",
+  "retry",
+  "retryMany",
+  "rerun",
+  "pauseWork",
+  "runDue",
+];
+
+/**
+ * A scenario that repeats a few requests and operations, as a real service does. Its Jobs use two
+ * or three features, so the same id or key comes again while an earlier Job is in each state.
+ */
+const repetitive: fc.Arbitrary<Scenario> = fc
+  .tuple(
+    fc.subarray([...FIELDS], { minLength: 2, maxLength: 3 }),
+    fc.subarray([...OPERATIONS], { minLength: 1, maxLength: 2 }),
+    one(0, 0, 0, 1),
+  )
+  .chain(([groups, methods, faults]) => {
+    const names = groups.flat();
+    const own = Object.fromEntries(names.map((name) => [name, jobFields[name]]));
+    const input = fc.array(behaviour, { minLength: 1, maxLength: 2 }).map((calls) => ({ calls }));
+    const request = some<Record<string, unknown>>({ ...own, work, input }, 0.8, [
+      "work",
+      "input",
+    ]).map((job) => share(callOf("enqueue", job, {}), {}));
+    const times = (count: number, action: fc.Arbitrary<Action>) => Array(count).fill(action);
+    const actions = methods.flatMap((method) => times(2, callsOf(method)));
+    return fc.record({
+      actions: fc.tuple<Action[]>(...times(4, request), ...actions, ...times(faults, fault)),
+      steps: fc.array(fc.record({ ...timing, index: fc.nat(99) }), { maxLength: 80, size: "max" }),
+      release: fc.oneof(release, one<Release[]>({ work: { a: {} } })),
+      isScript: methods.includes("runDue") ? fc.boolean() : fc.constant(false),
+      machines: fc.integer({ min: 1, max: MACHINES }),
+      seed: fc.noShrink(fc.nat()),
+    });
+  })
+  .map(({ actions, steps, release: { isScript: _, ...release }, isScript, ...rest }) => ({
+    ...rest,
+    release: isScript ? { ...release, isScript } : release,
+    steps: steps.map(({ index, ...when }) => ({
+      ...when,
+      action: actions[index % actions.length] as Action,
+    })),
+  }));
+
+const callOf = (method: Method, ...args: unknown[]): Action => ({ kind: "call", method, args });
+
+/** A call that declares the schedule `s` with these fields. */
+const declare = (fields: fc.Arbitrary<object>): fc.Arbitrary<Action> =>
+  fc
+    .tuple(fields, fc.boolean())
+    .map(([spec, isSync]) =>
+      isSync ? callOf("sync", [spec], { owner: "k" }) : callOf("apply", spec, {}),
+    );
+
+const historyLimits = some(
+  { successfulJobsHistoryLimit: one(0, 1, 2), failedJobsHistoryLimit: one(0, 1, 2) },
+  0.6,
+);
+
+/** The 30th, which begins a minute into a scenario, is the second last day of its month. */
+const calendar = some(
+  { monthlyPosition: one(-1, -2, -2, -3), excludedDates: one(["2027-01-30"], ["2027-01-31"]) },
+  0.4,
+  ["monthlyPosition"],
+);
+
+/** One or two fields of another schedule, which do not conflict with any timing. */
+const edit = fc
+  .tuple(schedule, fc.nat())
+  .map(([{ name, key, schedule, everySeconds, monthlyPosition, dst, ...rest }, index]) => {
+    const fields = Object.entries(rest);
+    return Object.fromEntries(fields.slice(index % fields.length).slice(0, 2));
+  });
+
+const operation = fc.oneof(
+  one(callOf("suspend", "s", {}), callOf("resume", "s", {})),
+  one(callOf("resume", "s", { catchUp: true }), callOf("trigger", "s", {})),
+  one(callOf("remove", "s", {}), callOf("sync", [], { owner: "k" })),
+  one(callOf("suspendAll", {}), callOf("resumeAll"), callOf("resumeAll")),
+  one(callOf("pauseWork", "a", { until: START + 60_000 }), callOf("cancelMany", { work: "a" })),
+  one(callOf("retryMany", { work: "a" }), callOf("rerun", "s-202701300000", {})),
+  fc.constant(callOf("backfill", "s", { from: START, to: START + 60_000 })),
+);
+
+/** How a schedule begins, how it is edited and operated, and the times between those steps. */
+const LIVES = [
+  {
+    weight: 5,
+    first: fc
+      .tuple(schedule, one(undefined, 7, 20, 20), one(undefined, 15, 40))
+      .map(([{ schedule, monthlyPosition, dst, ...rest }, everySeconds, spreadSeconds]) =>
+        everySeconds === undefined
+          ? { ...rest, everySeconds, schedule: "* * * * *", spreadSeconds }
+          : { ...rest, everySeconds, spreadSeconds },
+      ),
+    edit: fc.oneof(edit, historyLimits, some({ suspended: fc.boolean() }, 1)),
+    gapsMs: [5, 200, 1_500, 10_000, 10_000, 25_000],
+    maxSteps: 12,
+  },
+  {
+    weight: 2,
+    first: calendar.map((fields) => ({ ...fields, schedule: "0 0 * * *" })),
+    edit: calendar.map(({ monthlyPosition, excludedDates }) => ({
+      monthlyPosition,
+      excludedDates,
+    })),
+    gapsMs: [1_500, 25_000, 40_000],
+    maxSteps: 6,
+  },
+  // Hundreds of short runs, so that reads of one page do not see them all.
+  {
+    weight: 1,
+    first: historyLimits.map((fields) => ({ ...fields, everySeconds: 1, missed: "All" })),
+    edit: fc
+      .tuple(historyLimits, one([], [{ end: "permanent" }]))
+      .map(([fields, calls]) => ({ ...fields, jobTemplate: { work: "a", input: { calls } } })),
+    gapsMs: [5_000, 210_000],
+    maxSteps: 2,
+  },
+];
+
+/** A scenario that edits and operates one schedule, so that its features meet. */
+function lifeOf({ first, edit, gapsMs, maxSteps }: (typeof LIVES)[number]): fc.Arbitrary<Scenario> {
+  const isLong = gapsMs.some((ms) => ms > 60_000);
+  const jobTemplate = { work: "a", input: { calls: [] } };
+  return fc.tuple<[object, boolean]>(first, fc.boolean()).chain(([fields, hasFaults]) => {
+    const spec = { jobTemplate, ...fields, name: "s", key: undefined };
+    const edits = declare((edit as fc.Arbitrary<object>).map((own) => ({ ...spec, ...own })));
+    const actions = isLong ? [edits] : [edits, operation, operation, hasFaults ? fault : operation];
+    const stepOf = (action: fc.Arbitrary<Action>, ...gaps: number[]) =>
+      fc.record({ afterMs: one(...gaps), machine: fc.nat(MACHINES - 1), action });
+    const single = fc.tuple(stepOf(fc.oneof(...actions), ...gapsMs));
+    const setSuspended = (suspended: boolean): fc.Arbitrary<Action> =>
+      fc.oneof(
+        one(callOf(suspended ? "suspend" : "resume", "s", {})),
+        declare(one({ ...spec, suspended })),
+      );
+    const suspension = fc.tuple(...[true, false].map((is) => stepOf(setSuspended(is), ...gapsMs)));
+    const part = isLong ? single : fc.oneof(single, single, single, suspension);
+    const rest = fc.array<Step[]>(part, { maxLength: maxSteps, size: "max" });
+    const last: Step = { afterMs: 10_000, machine: 0, action: callOf("schedules", {}) };
+    return fc.record({
+      seed: fc.noShrink(fc.nat()),
+      release: isLong ? fc.constant({ work: { a: {} } }) : release,
+      machines: fc.integer({ min: 1, max: isLong ? 1 : MACHINES }),
+      steps: fc
+        .tuple(stepOf(declare(fc.constant(spec)), 0, 1_500, 10_000), rest)
+        .map(([begin, steps]) => JSON.parse(JSON.stringify([begin, ...steps.flat(), last]))),
+    });
+  });
+}
+
+export const scenarios: fc.Arbitrary<Scenario> = fc.oneof(
+  { weight: 12, arbitrary: mixed },
+  { weight: 16, arbitrary: repetitive },
+  ...LIVES.map((life) => ({ weight: life.weight, arbitrary: lifeOf(life) })),
+);
