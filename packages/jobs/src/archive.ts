@@ -8,7 +8,7 @@ const MIN_KEPT = 3;
 /**
  * The state with only its newest `keep` tasks, at least 3, and the older tasks for you to store
  * elsewhere. This bounds the state of a Job that is tried thousands of times. Later events have the
- * same effect as without it, but an archived task is unknown to them, so its id could be used again.
+ * same effect as without it, but they do not know an archived task or its id.
  */
 export function archiveTasks<S extends JobPolicy>(
   state: JobState<S>,

@@ -110,12 +110,12 @@ const repetitive: fc.Arbitrary<Scenario> = fc
       "input",
     ]).map((job) => share(callOf("enqueue", job, {}), {}));
     const times = (count: number, action: fc.Arbitrary<Action>) => Array(count).fill(action);
-    const actions = methods.flatMap((method) => times(2, callsOf(method)));
+    const actions = methods.flatMap((method) => times(3, callsOf(method)));
     return fc.record({
-      actions: fc.tuple<Action[]>(...times(4, request), ...actions, ...times(faults, fault)),
+      actions: fc.tuple<Action[]>(...times(5, request), ...actions, ...times(faults, fault)),
       steps: fc.array(fc.record({ ...timing, index: fc.nat(99) }), { maxLength: 80, size: "max" }),
       release: fc.oneof(release, one<Release[]>({ work: { a: {} } })),
-      isScript: methods.includes("runDue") ? fc.boolean() : fc.constant(false),
+      isScript: fc.constant(methods.includes("runDue")),
       machines: fc.integer({ min: 1, max: MACHINES }),
       seed: fc.noShrink(fc.nat()),
     });

@@ -41,6 +41,7 @@ export const postgres =
   (_, { track, transactions }, now) => {
     const schema = `simulated_${randomUUID().slice(0, 8)}`;
     const callers = new pg.Pool({ connectionString, max: MAX_TRANSACTIONS });
+    callers.on("connect", (client) => client.on("error", () => undefined));
     const pools = [callers];
     const stores: Store[] = [];
     return {
@@ -58,7 +59,7 @@ export const postgres =
         const end = (isBroken: boolean): void => {
           if (transactions.delete(client)) client.release(isBroken);
         };
-        transactions.add(client.on("error", () => undefined));
+        transactions.add(client);
         await track(client.query("begin"));
         const commit = (): Promise<void> => track(client.query("commit")).then(() => end(false));
         return { client, commit, rollBack: () => end(true) };

@@ -1,4 +1,4 @@
-// Defects that the library has had, each as the edit that undoes its fix. `--undo` puts one back, to
+// Known kinds of defects, each as the edit that undoes its fix. `--undo` puts one back, to
 // show that generated scenarios find it.
 
 export interface Defect {

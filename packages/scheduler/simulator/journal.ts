@@ -69,7 +69,7 @@ export interface Journal {
   readonly releases: Release[];
   /** When the processes that are scripts were started as workers. */
   scriptsUntil: number;
-  /** The longest time that a real database took for a claim. Notifications can then be late, too. */
+  /** The longest claim on a real database, whose notifications can be late too. 0 on SQLite. */
   claimMs: number;
   /** Unhandled errors, and what stopped schedulers left behind. */
   readonly problems: string[];

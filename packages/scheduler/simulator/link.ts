@@ -5,6 +5,8 @@ import type { Timeline } from "./timeline.ts";
 
 /** The least time of a request, and of a reply. */
 const LATENCY_MS = 0.3;
+/** The optional parts of a store that cannot cross a network. */
+const LOCAL_ONLY = ["database", "onWarning", "bindCall", "handlersSync"];
 
 /** What is wrong with the network of one machine. Times are on the timeline. */
 export interface Conditions {
@@ -53,7 +55,8 @@ export function connect(server: Store, process: Process, options: LinkOptions): 
   }
 
   function remote<T extends object>(local: T): T {
-    const entries = Object.entries(local).map(([name, value]) => {
+    const asynchronous = Object.entries(local).filter(([name]) => !LOCAL_ONLY.includes(name));
+    const entries = asynchronous.map(([name, value]) => {
       if (typeof value === "object") return [name, remote(value)];
       if (typeof value !== "function") return [name, value];
       return [name, (...values: unknown[]) => send(async () => value(...values), name)];
@@ -61,8 +64,7 @@ export function connect(server: Store, process: Process, options: LinkOptions): 
     return Object.fromEntries(entries);
   }
 
-  const { database: _, onWarning: __, ...served } = server;
-  const calls = remote(served);
+  const calls = remote(server);
   const { claimJobs, reserveJobs, saveJobs, queues } = calls;
   const store: Store = {
     ...calls,

@@ -33,8 +33,8 @@ export const hasLongHistory = ({ worker, dueAt = TO_STOP }: JobRecord, state: Wo
   state.tasks.length >= MAX_IN_HISTORY && worker !== undefined && dueAt < TO_STOP;
 
 /**
- * Stores the older attempts of a Job, and returns the write without them. If that write is lost, the
- * next one replaces the entry, which is named after its first attempt.
+ * Stores the older attempts of a Job, and returns the write without them. If that write is lost,
+ * the next one replaces the entry, which is named after its first attempt.
  */
 export async function archiveAttempts(store: Store, write: JobWrite): Promise<JobWrite> {
   const { before, next } = write;

@@ -134,7 +134,7 @@ export function delaySecondsOf(record: JobRecord): number {
   return Math.max(0, Math.ceil((startAt - record.createdAt) / 1000));
 }
 
-/** The deadline that was requested, for a start without the delay. Undefined if it is the spec's. */
+/** The requested deadline, for a start without the delay. Undefined if it is the spec's. */
 export function deadlineWithoutDelay(record: JobRecord): number | undefined {
   const { activeDeadlineSeconds = 0 } = readJob(record).job.spec;
   const delaySeconds = delaySecondsOf(record);

@@ -145,8 +145,8 @@ export interface GroupClaim {
 
 export interface FlowStore {
   /**
-   * Runs `work` in the caller's transaction if there is one, or else in a new one. `insert` marks an
-   * enqueue, which waits for locks as `Store.insertJobs` does with that option.
+   * Runs `work` in the caller's transaction if there is one, or else in a new one. `insert` marks
+   * an enqueue, which waits for locks as `Store.insertJobs` does with that option.
    */
   transact<T>(
     work: (tx: FlowTransaction) => Promise<T>,

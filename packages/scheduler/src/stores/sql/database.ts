@@ -27,7 +27,7 @@ export interface Database extends Dialect {
     options?: { readonly isMigration: boolean },
   ): Promise<T>;
   /**
-   * `run` and `transact` for an enqueue, which can meet an id or key of a caller's open transaction.
+   * `run` and `transact` for an enqueue, which can meet an id or key of an open transaction.
    * Its wait keeps no connection from others. Unless it is one call, it fails instead of waiting.
    */
   forEnqueue?(isOneCall: boolean): Pick<Database, "run" | "transact">;
