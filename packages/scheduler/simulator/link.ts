@@ -21,6 +21,8 @@ export interface Link {
   readonly store: Store;
   /** Open stores and subscriptions. */
   countConnections(): number;
+  /** Ends the subscriptions of a process that is gone. */
+  disconnect(): void;
 }
 
 interface LinkOptions {
@@ -35,7 +37,8 @@ interface LinkOptions {
 /** The database as one process reaches it. Requests can overtake each other, as in a pool. */
 export function connect(server: Store, process: Process, options: LinkOptions): Link {
   const { timeline, conditions, track, onFailure, onExchange } = options;
-  let connections = 0;
+  let openStores = 0;
+  const subscriptions = new Set<() => void>();
   const latencyMs = (): number => LATENCY_MS + timeline.random() * conditions.delayMs;
   const isOffline = (): boolean => timeline.now() < conditions.offlineUntil;
   const arrive = (): Promise<void> => new Promise((resolve) => process.after(latencyMs(), resolve));
@@ -72,23 +75,24 @@ export function connect(server: Store, process: Process, options: LinkOptions): 
     now: server.now,
     async open() {
       await send(async () => undefined);
-      connections += 1;
+      openStores += 1;
     },
     async close() {
-      connections -= 1;
+      openStores -= 1;
     },
     onNews(listener) {
-      let isListening = true;
-      connections += 1;
       const end = server.onNews((...news) => {
-        if (!isOffline()) void arrive().then(() => isListening && listener(...news));
+        if (!isOffline()) void arrive().then(() => subscriptions.has(end) && listener(...news));
       });
-      return () => {
-        connections -= Number(isListening);
-        isListening = false;
-        end();
-      };
+      subscriptions.add(end);
+      return () => void (subscriptions.delete(end) && end());
     },
   };
-  return { store, countConnections: () => connections };
+  return {
+    store,
+    countConnections: () => openStores + subscriptions.size,
+    disconnect() {
+      for (const end of subscriptions) end();
+    },
+  };
 }

@@ -205,10 +205,11 @@ async function boot(world: World, machine: Machine): Promise<void> {
 }
 
 function crash(world: World, machine: Machine): void {
-  const { host, process, transactions } = machine.service as Service;
+  const { host, process, link, transactions } = machine.service as Service;
   const calls = callsOf(machine.service as Service);
   machine.service = undefined;
   process.kill();
+  link.disconnect();
   for (const { rollBack } of transactions) rollBack();
   const { from: now } = record(world, "crash");
   for (const call of calls) if (call.to > now) Object.assign(call, { to: now, hasCrashed: true });
@@ -240,6 +241,7 @@ async function stop(world: World, machine: Machine, drainSeconds: number): Promi
     if (left.timers === 0 && left.connections === 0) return;
     journal.problems.push(`a stopped scheduler has left ${JSON.stringify(left)}`);
     process.kill();
+    link.disconnect();
   };
   checks.push(timeline.sleep(CLEAN_UP_MS).then(check));
 }
