@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { compileFunction } from "node:vm";
+import * as page from "@mesh/page";
 import { build, type Plugin } from "esbuild";
 import type { Defect } from "./defects.ts";
 import type { Task, Timeline } from "./timeline.ts";
@@ -119,7 +120,8 @@ export function startProcess(program: Program, timeline: Timeline, now: () => nu
 
 /** Any other package would keep its state from one scenario to the next. */
 function requireShared(name: string): unknown {
-  if (/^node:|^@mesh\/page$/.test(name)) return createRequire(import.meta.url)(name);
+  if (name === "@mesh/page") return page;
+  if (name.startsWith("node:")) return createRequire(import.meta.url)(name);
   throw new Error(`${name} is not installed in a simulated process`);
 }
 

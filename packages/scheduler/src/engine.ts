@@ -26,7 +26,7 @@ export {
 export { type Sending, type Sent, sendEvents } from "./jobs/transitions.ts";
 export { runtimeOf } from "./open-runtime.ts";
 export type { Naming } from "./queries/jobs.ts";
-export { batched as gather } from "./runtime/batcher.ts";
+export { gather } from "./runtime/batcher.ts";
 export type { Runtime } from "./runtime/context.ts";
 export { type Loop, startLoop } from "./runtime/engine-loop.ts";
 export { randomId } from "./runtime/ids.ts";

@@ -141,9 +141,8 @@ async function withoutRerun(store: Store, all: readonly Failure[]): Promise<read
   const jobs = failures.map(({ job }) => job);
   // Among many failures few were rerun, and those have a first rerun unless it was deleted.
   const found = await loadReruns(jobs.length > MANY ? await loadReruns(jobs, 1) : jobs, TRIES);
-  const doneAt = new Map(
-    found.flatMap((job) => (job.status === "succeeded" ? [[keyText(job), job.createdAt]] : [])),
-  );
+  const succeeded = found.filter(({ status }) => status === "succeeded");
+  const doneAt = new Map(succeeded.map((job) => [keyText(job), job.createdAt] as const));
   return failures.filter(
     ({ job: { namespace, id, createdAt } }) =>
       !repeatNames(id, TRIES).some(

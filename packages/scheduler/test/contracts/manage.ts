@@ -210,10 +210,14 @@ function retrying(make: Make): void {
   });
 
   it("skips a Job whose key is taken during the call", async () => {
-    const { scheduler, racing, drain, ids } = await open(make);
+    const { scheduler, connect, store, drain, ids } = await open(make);
     await scheduler.enqueueMany([{ ...ONCE, id: "a", unique: "k" }, ONCE]);
     await drain();
-    const late = racing(() => scheduler.enqueue({ ...ONCE, unique: "k" }));
+    const flow = store.flow as NonNullable<typeof store.flow>;
+    // The first transaction finds the key free.
+    const transact: typeof flow.transact = (work) =>
+      flow.transact(work).finally(() => scheduler.enqueue({ ...ONCE, unique: "k" }));
+    const late = connect({ flow: { ...flow, transact } });
     expect(await late.retryMany({})).toEqual({ count: 1 });
     expect(await ids({ status: "failed" })).toEqual(["a"]);
   });

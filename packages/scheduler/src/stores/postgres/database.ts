@@ -48,6 +48,7 @@ export function postgresDatabase(
     },
     skipLocked: " for update skip locked",
     locked: " for update",
+    impatient: ", (select set_config('lock_timeout', '500', true)) soon",
     async open() {
       const before = cancellations;
       const isCancelled = () => cancellations > before && warningListeners.size === 0;

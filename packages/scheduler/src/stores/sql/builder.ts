@@ -100,6 +100,8 @@ export interface Dialect {
   /** What locks the rows of a query: passing over those of others, or waiting for them. */
   readonly skipLocked: string;
   readonly locked: string;
+  /** @deprecated Joined to the rows of a statement, it shortens the wait for a lock. */
+  readonly impatient: string;
 }
 
 /**

@@ -33,6 +33,7 @@ const DIALECT: Dialect = {
   rows: () => ONE_ROW,
   skipLocked: "",
   locked: "",
+  impatient: "",
 };
 
 /** The real path of a file. `node:sqlite` also accepts a URI, which is left as it is. */
