@@ -19,7 +19,7 @@ const inScheduleState = (fixed: string, broken: string): Defect => ({
 });
 
 export const DEFECTS: Readonly<Record<string, Defect>> = {
-  "sibling-step-repeats": inScheduler("handlers/tools", "await steps.close();", ";"),
+  "sibling-step-repeats": inScheduler("handlers/tools", "await steps.close()", "false"),
   "wrapped-snooze-fails": inScheduler("handlers/tools", " && !steps.hasSnoozed()"),
   "run-due-holds-dependents": inScheduler(
     "worker/run-due",

@@ -9,6 +9,7 @@ import {
 } from "@mesh/input";
 import { typeError } from "./errors.ts";
 import { worksOf } from "./stores/notifications.ts";
+import type { Statement } from "./stores/sql/database.ts";
 import { jobStatements } from "./stores/sql/job-statements.ts";
 import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";
@@ -16,7 +17,7 @@ import { endWrites, unbound } from "./stores/sqlite/bound-call.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
 import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
 import { sqliteExchange, turnStatements } from "./stores/sqlite/exchange.ts";
-import { sqliteExpiry } from "./stores/sqlite/expiry.ts";
+import { deleteIfExpired, sqliteExpiry } from "./stores/sqlite/expiry.ts";
 import { openFiles } from "./stores/sqlite/file.ts";
 import { takeLock, usedByThisProcess } from "./stores/sqlite/lock.ts";
 import type { SqliteDatabase } from "./stores/sqlite/statement.ts";
@@ -56,8 +57,11 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
     sendWithin: database.sendWithin,
     notifyAfter: async (_, works) => database.notifyLater("jobs", works),
-    async insertWithin(transaction, jobs) {
-      const added = database.sendWithin(transaction, insert, [insertRows(jobs)]);
+    async insertWithin(transaction, jobs, { keepMs } = {}) {
+      const send = (...statement: Statement) => database.sendWithin(transaction, ...statement);
+      // A synchronous transaction is over before a second round could use a freed id.
+      if (keepMs !== undefined) deleteIfExpired(send, jobs, { now: database.now(), keepMs });
+      const added = send(insert, [insertRows(jobs)]);
       if (added.length === jobs.length) endWrites(transaction);
       if (added.length > 0) database.notifyLater("jobs", worksOf(jobs));
       return added;

@@ -9,7 +9,7 @@ import { isStoreError, StoreError } from "../stores/errors.ts";
 import { keyName } from "../validation/input.ts";
 import type { AttemptHandle } from "./attempt.ts";
 import { leaseLost, requireJobData, SNOOZE } from "./attempt.ts";
-import { PermanentError } from "./permanent-error.ts";
+import { isPermanentError, PermanentError } from "./permanent-error.ts";
 import { decodeOutcome, encodeOutcome } from "./values.ts";
 
 const MAX_STEPS = 1_000;
@@ -25,8 +25,11 @@ export interface Steps {
   readonly step: Step;
   /** Whether one of them has returned a snooze. */
   hasSnoozed(): boolean;
-  /** Waits until those that are running have been stored, and lets no more begin then. */
-  close(): Promise<void>;
+  /**
+   * Waits until those that are running have been stored, and lets no more begin then. Returns the
+   * first `PermanentError` that one of them threw meanwhile, which the handler did not wait for.
+   */
+  close(): Promise<unknown>;
 }
 
 /** `isCompleting` tells whether the attempt has called `complete`. */
@@ -34,6 +37,7 @@ export function stepsOf(handle: AttemptHandle, isCompleting: () => boolean): Ste
   const runStep = stepRunner(handle, isCompleting);
   let running = 0;
   let hasSnoozed = false;
+  let lateError: unknown;
   let onIdle: (() => void) | undefined;
   return {
     async step(name, run) {
@@ -45,6 +49,7 @@ export function stepsOf(handle: AttemptHandle, isCompleting: () => boolean): Ste
         return await runStep(name, run);
       } catch (error) {
         hasSnoozed ||= error === SNOOZE;
+        if (onIdle !== undefined && isPermanentError(error)) lateError ??= error;
         throw error;
       } finally {
         running -= 1;
@@ -56,10 +61,11 @@ export function stepsOf(handle: AttemptHandle, isCompleting: () => boolean): Ste
       const idle = new Promise<void>((resolve) => {
         onIdle = resolve;
       });
-      if (running === 0) return;
+      if (running === 0) return undefined;
       const timer = setTimeout(() => onIdle?.(), MAX_WAIT_MS).unref();
       await idle;
       clearTimeout(timer);
+      return lateError;
     },
   };
 }

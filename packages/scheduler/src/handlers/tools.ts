@@ -25,7 +25,10 @@ export type AttemptEnding = TaskEnding & {
 export interface Tools
   extends Pick<JobContext, "step" | "progress" | "log" | "snooze" | "complete"> {
   /** Stores the last steps and reports, and returns the ending as these functions changed it. */
-  finish(ending: AttemptEnding): Promise<AttemptEnding>;
+  finish(
+    ending: AttemptEnding,
+    failureOf: (error: unknown) => AttemptEnding,
+  ): Promise<AttemptEnding>;
 }
 
 export const NOT_COMMITTED =
@@ -52,14 +55,15 @@ export function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
       await write;
       return options.result as never;
     },
-    async finish(ending) {
+    async finish(ending, failureOf) {
       // A middleware or the handler may have wrapped the error that a snoozed step threw.
       const hasFailed =
         ending.status !== "stopped" && ending.error !== SNOOZE && !steps.hasSnoozed();
       // Another attempt may follow, and must not repeat a step that is still running.
-      if (hasFailed || snoozeUntil !== undefined) await steps.close();
+      const lateError = (hasFailed || snoozeUntil !== undefined) && (await steps.close());
       await reporter.close();
       const completion = await completing;
+      if (lateError) return { ...failureOf(lateError), completion };
       if (hasFailed) return { ...ending, completion };
       // As a failure, it can never count as a late success.
       if (snoozeUntil !== undefined) return { status: "failed", snoozeUntil, completion };

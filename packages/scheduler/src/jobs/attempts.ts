@@ -9,7 +9,7 @@ import { historyText, KEPT_MESSAGES } from "./writes.ts";
 // Each attempt reads and writes its Job's history. So that this costs the same however many came
 // before, the older ones move to entries of `JobDataStore`, which are written once.
 
-/** A history with more attempts is cut. */
+/** Older attempts are archived once a history has this many. */
 const MAX_IN_HISTORY = 50;
 
 /** How many attempts have started, and when the first one did. */

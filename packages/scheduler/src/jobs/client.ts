@@ -94,7 +94,7 @@ export function jobCalls<W extends JobHandlers>(
   worker: () => Worker | undefined,
   readyNow?: (transaction: unknown) => Runtime | undefined,
 ): JobCalls<W> & BatchCalls<W> {
-  let insertShared: ((record: JobRecord) => Promise<Enqueued>) | undefined;
+  let insertShared: ((record: JobRecord) => Promise<Enqueued | Promise<Enqueued>>) | undefined;
   return {
     async enqueue(job, options) {
       checkCallOptions("enqueue", options);
@@ -108,7 +108,8 @@ export function jobCalls<W extends JobHandlers>(
       if (checking) await checking;
       if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
       if (transaction !== undefined) {
-        return viewOf((await insertJobs(runtime, [record], { transaction }))[0] as Enqueued);
+        const [result] = await insertJobs(runtime, [record], { transaction });
+        return viewOf((await result) as Enqueued);
       }
       insertShared ??= batched(
         (records, isMixed) => insertJobs(runtime, records, { batch: isMixed ? "mixed" : "shared" }),
@@ -130,7 +131,7 @@ export function jobCalls<W extends JobHandlers>(
         if (checking) await checking;
         if (possibleOwner(record.id)) await checkNoOwner(runtime.store, record, transaction);
       }
-      return (await insertJobs(runtime, records, { transaction })).map(viewOf);
+      return (await Promise.all(await insertJobs(runtime, records, { transaction }))).map(viewOf);
     },
     async job(id, options) {
       const key = jobKey("job", id, options);

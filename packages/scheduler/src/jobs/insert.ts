@@ -26,7 +26,7 @@ export interface Enqueued {
 interface InsertContext {
   readonly transaction?: unknown;
   /** `shared` if the requests are those of several calls, and `mixed` if their locks differ too. */
-  readonly batch?: "shared" | "mixed";
+  readonly batch?: "shared" | "mixed" | undefined;
 }
 
 /** Requests, each with the existing Job that stands for it. */
@@ -34,12 +34,15 @@ type Matches = readonly (readonly [request: JobRecord, existing: JobRecord])[];
 type Finder = (requests: readonly JobRecord[], own: ReadonlySet<string>) => Promise<Matches>;
 type Writer = Pick<FlowTransaction, "insert" | "load" | "save">;
 
-/** Returns a result for each request, in order. Of equal ids or keys, only the first is stored. */
+/**
+ * Returns a result for each request, in order. Of equal ids or keys, only the first is stored. The
+ * result of a request whose id was taken can follow later, and fail without affecting the others.
+ */
 export async function insertJobs(
   runtime: Runtime,
   requests: readonly JobRecord[],
   { transaction, batch }: InsertContext,
-): Promise<readonly Enqueued[]> {
+): Promise<readonly (Enqueued | Promise<Enqueued>)[]> {
   const { store } = runtime;
   const options = { isOneCall: batch !== "mixed" };
   if (requests.length === 0) return [];
@@ -55,19 +58,38 @@ export async function insertJobs(
     await store.insertJobs(requests, transaction, { ...options, hasNewIds: true });
     return requests.map((record) => ({ record, isNew: true }));
   }
-  const { flow } = store;
+  return insertWithIds(runtime, requests, { transaction, batch });
+}
+
+async function insertWithIds(
+  runtime: Runtime,
+  requests: readonly JobRecord[],
+  { transaction, batch }: InsertContext,
+): Promise<readonly (Enqueued | Promise<Enqueued>)[]> {
+  const { store, retention } = runtime;
   const oneCall = { isOneCall: true };
-  let rounds = 0;
   const writer: Writer = {
-    // Once some of its Jobs are stored, a batch can no longer be split.
-    insert: (jobs) => store.insertJobs(jobs, transaction, rounds++ === 0 ? options : oneCall),
+    insert: (jobs) => store.insertJobs(jobs, transaction, oneCall),
     load: (keys) => store.loadJobs(keys, transaction),
     save: async (writes) =>
-      (await flow?.transact(async (tx) => tx.save?.(writes), transaction, oneCall)) ?? [],
+      (await store.flow?.transact(async (tx) => tx.save?.(writes), transaction, oneCall)) ?? [],
   };
-  // A list is stored by one statement, so its expired ids must be free before that.
-  if (batch === undefined && requests.length > 1) await byId(runtime, writer, requests);
-  return insertInRounds(writer, requests, [(left) => byId(runtime, writer, left)]);
+  const finders: readonly Finder[] = [(left) => byId(runtime, writer, left)];
+  // Without a transaction, a list is stored by one statement, so its expired ids are freed first.
+  if ((batch ?? transaction) === undefined && requests.length > 1)
+    await byId(runtime, writer, requests);
+  const offered = withoutRepeats(requests);
+  const options = { isOneCall: batch !== "mixed", keepMs: retention.jobSeconds * 1000 };
+  const keys = new Set((await store.insertJobs(offered, transaction, options)).map(keyText));
+  const added = new Set(offered.filter((job) => keys.has(keyText(job))));
+  const left = requests.filter((job) => !added.has(job));
+  const found = new Map<JobRecord, Enqueued>();
+  const later = findExisting(left, finders, keys, found).then(() =>
+    insertInRounds(writer, left, finders, found),
+  );
+  return requests.map((record) =>
+    added.has(record) ? { record, isNew: true } : later.then(() => found.get(record) as Enqueued),
+  );
 }
 
 /** The key or id for which the insert of this Job can wait, if another transaction has it. */

@@ -84,8 +84,8 @@ export async function planRetries(
     } else if (holder !== undefined && holder !== record.id) {
       refusals.push(`its key is in use by the Job ${holder}; wait for that Job or cancel it`);
     } else if (laterIds.has(keyText(record))) {
-      const later = `the Job ${laterIds.get(keyText(record))} has a newer input`;
-      refusals.push(`${later} for its debounce key; retry that Job, or enqueue a new one`);
+      const later = `the Job ${laterIds.get(keyText(record))} was enqueued later`;
+      refusals.push(`${later} with its debounce key; retry that Job, or enqueue a new one`);
     } else if (record.scheduleUid !== undefined && schedule === undefined) {
       refusals.push("its schedule was removed; enqueue a new Job");
     } else {

@@ -48,7 +48,7 @@ export async function findOpenFailures(
     const failures = page.jobs
       .filter((job) => !except.has(failureGroupOf(job)))
       .map((job) => ({ job, at: factsOf(job).scheduledAt ?? job.createdAt }));
-    const ofSchedules = await judgeRuns(store, failures);
+    const ofSchedules = await findUnresolvedRuns(store, failures);
     const open = new Set([...ofSchedules.open, ...(await withoutRerun(store, failures))]);
     for (const failure of failures.filter((one) => open.has(one))) {
       addFailure(groups, failure, ofSchedules.names);
@@ -94,7 +94,7 @@ function addFailure(
  * The open failures of schedules' runs, the names of those schedules, and the uids of the schedules
  * that have no open failure older than these.
  */
-async function judgeRuns(store: Store, failures: readonly Failure[]) {
+async function findUnresolvedRuns(store: Store, failures: readonly Failure[]) {
   const runs = failures.filter(({ job }) => job.scheduleUid !== undefined);
   const bySchedule = groupBy(runs, ({ job }) => job.scheduleUid as string);
   const schedules = await loadSchedules(store, [...bySchedule.keys()]);

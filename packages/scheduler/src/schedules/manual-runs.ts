@@ -216,8 +216,10 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
       const run = JSON.stringify({ ...factsOf(next), debounce });
       next = { ...next, run, flow: { ...flowOf(record), uniqueKey: undefined } };
     }
-    const added = unique && (await store.flow?.transact((tx) => tx.insert([next])));
-    if ((added || (await store.insertJobs([next]))).length > 0) return again;
+    // Only a flow transaction makes a unique Job wait for a stopping one with its key.
+    const flow = unique === undefined ? undefined : store.flow;
+    const added = await (flow?.transact((tx) => tx.insert([next])) ?? store.insertJobs([next]));
+    if (added.length > 0) return again;
     if (unique !== undefined && (await store.loadJobs([next])).length === 0) {
       throw rangeError(
         "conflict",

@@ -232,4 +232,6 @@ export interface InsertOptions {
   readonly isOneCall?: boolean | undefined;
   /** All ids were just generated, so the store need not check for conflicts. */
   readonly hasNewIds?: boolean | undefined;
+  /** The store may first delete the Jobs with these ids that have expired under this retention. */
+  readonly keepMs?: number | undefined;
 }

@@ -43,7 +43,7 @@ export function runHandler(
     }
   });
   const end = (ending: AttemptEnding): unknown =>
-    source.tools === undefined ? onEnd(ending) : source.tools.finish(ending).then(onEnd);
+    source.tools === undefined ? onEnd(ending) : source.tools.finish(ending, failureOf).then(onEnd);
   void result.then(
     (value) => end(isOfDefinition ? successOf(value) : SUCCESS),
     (error: unknown) => end(failureOf(error)),

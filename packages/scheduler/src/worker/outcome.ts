@@ -10,7 +10,7 @@ type Facts = Pick<Running, "ending" | "stored" | "abortReason" | "isInterrupted"
 const DEADLINE = { type: "deadlineExceeded", message: "its deadline has passed" };
 const LEASE_LOST = { type: "leaseLost", message: "its lease was lost" };
 
-/** What an attempt came to. The stored Job decides, whatever the handler returned or threw. */
+/** The outcome of an attempt. The stored Job decides, whatever the handler returned or threw. */
 export function resultOf({ ending, stored, abortReason, isInterrupted }: Facts): AttemptResult {
   const cause = (abortReason as { code?: string } | undefined)?.code;
   if (stored?.status === "succeeded") return { outcome: "succeeded" };

@@ -198,8 +198,12 @@ describe("during the pass over new blocked groups", () => {
       // Small claims make the queue forget the large ones of the setup.
       await queue.enqueue(20, (i) => ({ work: "a", group: `earlier-${i}` }));
       await queue.run(20, 1);
-      const lineUp = [...groups.slice(0, 1_800), "midst", ...groups.slice(1_800)];
-      await queue.enqueue(lineUp.length, (i) => ({ work: "a", id: lineUp[i], group: lineUp[i] }));
+      const queueBehindStopping = [...groups.slice(0, 1_800), "midst", ...groups.slice(1_800)];
+      await queue.enqueue(queueBehindStopping.length, (i) => ({
+        work: "a",
+        id: queueBehindStopping[i],
+        group: queueBehindStopping[i],
+      }));
       const ids: string[] = [];
       // New groups keep every slot busy.
       for (let claim = 0; claim < 45 && !ids.includes("midst"); claim += 1) {

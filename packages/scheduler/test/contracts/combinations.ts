@@ -254,7 +254,7 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       if (status === "succeeded") await scheduler.retry(ids[2]).then(() => runAt(5));
       await expect(scheduler.retry(ids[0])).rejects.toMatchObject({
         code: "conflict",
-        message: expect.stringContaining(`the Job ${ids[2]} has a newer input`),
+        message: expect.stringContaining(`the Job ${ids[2]} was enqueued later`),
       });
     });
 

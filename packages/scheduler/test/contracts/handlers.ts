@@ -350,6 +350,27 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
       expect(calls).toEqual(["charge", "mail"]);
     });
 
+    it.each(["throws", "snoozes"])(
+      "fails on a step's PermanentError after its sibling %s",
+      async (end) => {
+        let charges = 0;
+        const handler = async ({ step, snooze }: JobContext) => {
+          const ended = gate();
+          const charge = step("charge", async () => {
+            charges += 1;
+            await ended.opened.then(() => sleep(50));
+            throw new PermanentError("the card is blocked");
+          });
+          const reserve = () => (end === "throws" ? fail() : snooze({ seconds: 0 }));
+          await Promise.all([charge, step("reserve", reserve).finally(ended.open)]);
+        };
+        const { run } = await setUp({ a: handler });
+        const { status, message } = await run({ backoffLimit: 1 });
+        expect([status, charges]).toEqual(["failed", 1]);
+        expect(message).toContain("the card is blocked");
+      },
+    );
+
     it("follows a unique key in after, and keeps keys and dependencies in a rerun", async () => {
       const { client } = await setUp({});
       await client.enqueueMany([

@@ -33,11 +33,11 @@ interface CallOptions {
   /** False to reject at the first lock timeout. */
   readonly retriesLocks?: boolean;
   /**
-   * For an enqueue, whose lock can be held for as long as a caller's transaction. With `waitAside`,
+   * For an enqueue, whose lock can be held for as long as a caller's transaction. With `waitOrPoll`,
    * it waits on a connection only while few others do, and polls otherwise. With `split`, it soon
    * rejects with the driver's error, because a `StoreError` would fail every item of its batch.
    */
-  readonly onLock?: "waitAside" | "split";
+  readonly onLock?: "waitOrPoll" | "split";
   /** True for a heartbeat, which must not queue behind other calls. */
   readonly isUrgent?: boolean;
 }
@@ -100,10 +100,10 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
     const earlierFailure = usage.lastFailure;
     const queueError = (): unknown =>
       usage.lastFailure === earlierFailure ? poolExhausted(defaults.responseMs) : usage.lastFailure;
-    let isWaitingAside = false;
+    let isBlocked = false;
     for (;;) {
-      const waitsLong = isWaitingAside && lockWaits.free > 0;
-      if (isWaitingAside && !waitsLong) await sleep(LOCK_POLL_MS * Math.random());
+      const waitsLong = isBlocked && lockWaits.free > 0;
+      if (isBlocked && !waitsLong) await sleep(LOCK_POLL_MS * Math.random());
       lockWaits.free -= Number(waitsLong);
       try {
         const send = () => attempt(work, waitsLong ? defaults : timeouts);
@@ -115,7 +115,7 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
         if (isStoreError(error)) usage.lastFailure = error;
         if (sqlStateOf(error) === READ_ONLY) onReadOnly();
         if (!mayRetry(error)) throw error;
-        isWaitingAside = isLocked && onLock === "waitAside";
+        isBlocked = isLocked && onLock === "waitOrPoll";
       } finally {
         lockWaits.free += Number(waitsLong);
       }

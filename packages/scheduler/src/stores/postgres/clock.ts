@@ -34,7 +34,7 @@ export function databaseClock(calls: Calls, onStep: () => void = () => undefined
     previous = { offset: before, until: performance.now() + SETTLE_MS };
     onStep();
   };
-  /** The offset nearest to the current one at which the server can have said `at`. */
+  /** The offset closest to the current one that fits the server's timestamp `at`. */
   const nearest = (at: number, sentAt: number): number =>
     Math.min(Math.max(offset, at - performance.now()), at - sentAt);
   const read = async (run: Run): Promise<void> => {

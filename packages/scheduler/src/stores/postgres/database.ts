@@ -76,7 +76,7 @@ export function postgresDatabase(
     urgent: heartbeats(pool, schema, listenerOf(listen), calls),
     transact: transactions(calls, warn),
     forEnqueue(isOneCall) {
-      const options = { onLock: isOneCall ? "waitAside" : "split" } as const;
+      const options = { onLock: isOneCall ? "waitOrPoll" : "split" } as const;
       return {
         run: (text, values) => calls.withSession((session) => session.run(text, values), options),
         transact: (work) => calls.withSession((session) => session.transact(work), options),

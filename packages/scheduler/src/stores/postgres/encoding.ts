@@ -30,8 +30,7 @@ export function inAscii(value: unknown): unknown {
     return {
       ...item,
       result: result && escaped(result, "\\"),
-      // `job_view` cannot decode such an escape, so a message keeps it as text.
-      history: history && escaped(history, "\\\\"),
+      history: history && JSON.stringify(JSON.parse(history), messageInAscii),
       problem: problem && escaped(problem, "\\"),
     };
   });
@@ -59,6 +58,10 @@ export function withAnyStepName(data: JobDataStore): JobDataStore {
       }),
   };
 }
+
+/** `job_view` cannot decode a JSON escape of such a character, so a message has it as text. */
+const messageInAscii = (key: string, value: unknown): unknown =>
+  key === "message" && typeof value === "string" ? escaped(value, "\\") : value;
 
 const outcomeInAscii = (text: string): string =>
   /^\{"(value|error|lines)":/.test(text) ? escaped(text, "\\") : text;

@@ -31,7 +31,7 @@ const CAUSES: readonly Cause[] = [
     new RegExp(`^${RENAMED}$`),
     "missingTables",
     "the scheduler's functions belong to another schema",
-    "run that or migrationSql({ schema }) as the owner of the tables",
+    "run migrate(pool, { schema }) or migrationSql({ schema }) as the owner of the tables",
   ],
   [/^53100$/, "full", "the disk of PostgreSQL is full", "free disk space on the server"],
   [

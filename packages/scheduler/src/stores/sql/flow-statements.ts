@@ -184,7 +184,7 @@ export function flowStatements(dialect: Dialect) {
      * Puts waiting unique Jobs behind one with their key that has ended but is still stopping.
      * Claims never start two Jobs with the same `debounce_key`, so both get their unique key there.
      */
-    lineUp: `update ${jobs} as c
+    queueBehindStopping: `update ${jobs} as c
       set debounce_key = c.unique_key,
         lane = case when c.due_at = c.created_at then 'sorted' else 'delayed' end
       from ${rows(JOB_KEY)} i

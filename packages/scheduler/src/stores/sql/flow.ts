@@ -2,7 +2,6 @@ import { compareQueued, type QueuePosition } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { QueueTransaction } from "../../flow/claim.ts";
 import { NO_GROUP } from "../../flow/keys.ts";
-import { factsOf } from "../../jobs/record.ts";
 import { groupBy } from "../../runtime/lists.ts";
 import type {
   FlowStore,
@@ -115,21 +114,21 @@ function enqueueOperations(send: Run, { database, driver, sql, ofJobs, works }: 
     return keys as unknown as readonly JobKey[];
   };
   /** A statement of its own, so that it sees a cancellation for which the write has waited. */
-  const lineUp = async (jobs: readonly JobRecord[], written: readonly JobKey[]) => {
+  const queueBehindStopping = async (jobs: readonly JobRecord[], written: readonly JobKey[]) => {
     const known = new Set(written.map(keyText));
-    const unique = jobs.filter((job) => factsOf(job).unique && known.has(keyText(job)));
-    if (unique.length > 0) await send(sql.lineUp, [keyRows(unique)]);
+    const unique = jobs.filter((job) => job.run?.includes('"unique":') && known.has(keyText(job)));
+    if (unique.length > 0) await send(sql.queueBehindStopping, [keyRows(unique)]);
     return written;
   };
   return {
-    insert: async (jobs) => lineUp(jobs, await write(ofJobs.insert, jobs)),
+    insert: async (jobs) => queueBehindStopping(jobs, await write(ofJobs.insert, jobs)),
     replace: (jobs) => write(sql.replace, jobs),
     addEdges: async (items) => void (await send(ofJobs.data.addEdges, [{ columns: EDGE, items }])),
     load: (keys) => loadJobs(send, ofJobs, keys),
     async save(writes) {
       const reopened = writes.flatMap(({ next }) => next ?? []);
       for (const { work } of reopened) works.add(work);
-      return lineUp(reopened, await writeJobs(send, ofJobs, writes));
+      return queueBehindStopping(reopened, await writeJobs(send, ofJobs, writes));
     },
     async findByKey(items, options) {
       const text = options?.locks ? sql.lockByKey : sql.findByKey;

@@ -33,13 +33,14 @@ export function jobStatements(dialect: Dialect) {
   const handlers = isPostgres ? "json_array_elements_text($1::json)" : "json_each($1)";
   const nextHandler = (condition: string): string => `(select min(j.work) from ${jobs} j
     where j.work > w.work ${condition} and j.due_at is not null and j.worker is null)`;
-  // PostgreSQL numbers the Jobs in the caller's order, and inserts them in the order of their ids,
+  // PostgreSQL numbers the Jobs in the caller's order, and inserts them in the order of their keys,
   // so that overlapping batches cannot deadlock.
   const [seq, batch, lockOrder] = isPostgres
     ? [
         ", seq",
         `(select *, nextval('${jobs}_seq_seq') as seq from ${rows(JOB_INSERT)} r)`,
-        `order by i."id" collate "C", i."namespace", seq`,
+        `order by coalesce(case when strpos(i."run", '"uid"') > 0 then i."id" end,
+          i."uniqueKey", i."id") collate "C", i."namespace", seq`,
       ]
     : ["", rows(JOB_INSERT), ""];
   // Without its index a key would conflict with nothing, so the statement names the index.
@@ -91,7 +92,10 @@ export function jobStatements(dialect: Dialect) {
       from ${rows(JOB_KEY)} i
       join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
 
-    /** A unique Job that ends while its handler runs gets a `debounce_key`: see `lineUp`. */
+    /**
+     * A unique Job that ends while its handler runs gets a `debounce_key`, so that the next Job of
+     * its key waits for that handler.
+     */
     update: `update ${jobs}
       set version = i."version",
         status = i."status",

@@ -11,7 +11,7 @@ import {
   keyText,
   type WaitingWork,
 } from "../records.ts";
-import type { Store } from "../store.ts";
+import type { InsertOptions, Store } from "../store.ts";
 import {
   firstInstant,
   indexedBy,
@@ -44,7 +44,11 @@ export interface JobDriver {
   readonly wakeGroups: string;
   readonly deleteExpired: ExpiryDriver;
   /** Inserts all Jobs or none in a caller's transaction, and wakes workers after its commit. */
-  insertWithin(transaction: unknown, jobs: readonly JobRecord[]): Promise<readonly Row[]>;
+  insertWithin(
+    transaction: unknown,
+    jobs: readonly JobRecord[],
+    options?: InsertOptions,
+  ): Promise<readonly Row[]>;
   /** Rejects for a connection on which no transaction is open. */
   checkOpen(transaction: unknown): Promise<void>;
   /** Where the driver is synchronous, runs a statement in a caller's transaction at once. */
@@ -110,7 +114,7 @@ export function jobMethods(database: Database, driver: JobDriver) {
       const added = await (transaction === undefined
         ? (options?.hasNewIds && driver.insertNew?.(jobs)?.then(() => jobs)) ||
           (database.forEnqueue?.(isOneCall) ?? database).run(sql.insert, [insertRows(jobs)])
-        : driver.insertWithin(transaction, jobs));
+        : driver.insertWithin(transaction, jobs, options));
       database.grew(added.length);
       if (transaction === undefined && added.length > 0 && jobs.some(isFree)) {
         await database.notify("jobs", undefined, worksOf(jobs));

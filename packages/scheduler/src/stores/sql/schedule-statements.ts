@@ -202,8 +202,8 @@ function clockRecoveryStatements({ table }: Dialect) {
   const hasNoStart = `(run is null or run not like '%"startAt"%')
     and (history is null or due_at >= created_at)`;
   // Its new due time is before its creation, which shows that it has been moved.
-  const isDebounced = (limit: string): string => `debounce_key is not null and history is null
-    and due_at >= created_at and due_at - created_at < created_at - ${limit}`;
+  const isDebounced = (limit: string): string => `debounce_key like 'debounce:%'
+    and history is null and due_at >= created_at and due_at - created_at < created_at - ${limit}`;
   return {
     /** Returns a row if a schedule or a new Job is beyond $1, which is now plus the skew. */
     findAhead: `select 1 as found
@@ -220,7 +220,8 @@ function clockRecoveryStatements({ table }: Dialect) {
 
     /** A start time that the caller chose stays, and a debounced Job keeps its delay. */
     rewindJobs: `update ${table("jobs")}
-      set due_at = $1 + case when debounce_key is null then 0 else due_at - created_at end
+      set due_at = $1
+        + case when debounce_key like 'debounce:%' then due_at - created_at else 0 end
       where ${isAhead("$2")} and (${hasNoStart} or ${isDebounced("$2")})`,
 
     /** `since = until_at` marks a pause that was ended early. */

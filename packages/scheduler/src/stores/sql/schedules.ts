@@ -95,7 +95,7 @@ const SEARCH_SHARE = 100;
  * Tells, every few seconds, whether `wakeAhead` has work. On PostgreSQL a process writes by the old
  * time until it notices a step of the clock, which can be after the others have recovered from it.
  */
-export function aheadFinder(database: Database): () => Promise<boolean> {
+export function futureTimestampCheck(database: Database): () => Promise<boolean> {
   const { findAhead } = scheduleStatements(database);
   let notBefore = -Infinity;
   return async () => {

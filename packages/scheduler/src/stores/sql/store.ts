@@ -11,7 +11,7 @@ import { sqlMonitor } from "./monitor.ts";
 import { pauseMethods } from "./pauses.ts";
 import { retentionMethods } from "./retention.ts";
 import { scheduleSyncCalls } from "./schedule-sync.ts";
-import { aheadFinder, scheduleMethods } from "./schedules.ts";
+import { futureTimestampCheck, scheduleMethods } from "./schedules.ts";
 
 /** The store over a database that speaks SQL. Several schedulers of one process can share it. */
 export function sqlStore(given: Database, driver: JobDriver): Store {
@@ -32,7 +32,7 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
   const flow = sqlFlow(database, driver);
   const jobs = jobMethods(database, driver);
   const schedules = scheduleMethods(database);
-  const findsAhead = aheadFinder(database);
+  const hasFutureTimestamps = futureTimestampCheck(database);
   /** What a wrong clock has put off is still to be woken. */
   let isAhead = false;
   return {
@@ -67,7 +67,7 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     ...pauseMethods(database),
     async wakeAhead() {
       isAhead = wentBack() || isAhead;
-      if (!isAhead && !(await findsAhead())) return;
+      if (!isAhead && !(await hasFutureTimestamps())) return;
       await schedules.wakeAhead();
       isAhead = false;
     },

@@ -101,8 +101,9 @@ function release(connection: SqliteDatabase, { name }: Marker): boolean {
 function endedEarly(): Error {
   return typeError(
     "invalidTransaction",
-    "transaction ended before the call could write: only an enqueue without unique, debounce, " +
-      "after or an asynchronous input schema works in a synchronous db.transaction() callback\n" +
+    "transaction ended before the call could write: a synchronous db.transaction() callback " +
+      "can only enqueue, and not with unique, debounce, after, an asynchronous input schema " +
+      "or an id that ends like that of a schedule's run\n" +
       'help: run db.exec("begin immediate"), await the call, and then commit',
   );
 }

@@ -1,7 +1,8 @@
 import { performance } from "node:perf_hooks";
-import type { JobRecord } from "../records.ts";
+import type { Instant } from "@mesh/input";
+import type { JobKey, JobRecord } from "../records.ts";
 import type { Row } from "../sql/builder.ts";
-import type { Database } from "../sql/database.ts";
+import type { Database, Statement } from "../sql/database.ts";
 import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import type { ExpiryDriver } from "../sql/retention.ts";
 
@@ -38,12 +39,31 @@ export function sqliteExpiry({ transact }: Database): ExpiryDriver {
 
 const rowids = (rows: readonly Row[]): string => JSON.stringify(rows.map(({ rowid }) => rowid));
 
-/** `expiryOf` in jobs/writes.ts, or null. $1 is now, $2 the retention, $3 the limit. */
-const LIST_DUE = `select rowid as rowid,
-    case when not ${IS_HELD} and json_valid(spec)
+/** Deletes those of the Jobs that have expired, synchronously. */
+export function deleteIfExpired(
+  send: (...statement: Statement) => readonly Row[],
+  keys: readonly JobKey[],
+  { now, keepMs }: { readonly now: Instant; readonly keepMs: number },
+): void {
+  const pairs = JSON.stringify(keys.map(({ namespace, id }) => [namespace, id]));
+  const expired = send(LIST_EXPIRED, [now, keepMs, pairs]);
+  if (expired.length > 0) for (const text of DELETE) send(text, [rowids(expired)]);
+}
+
+/** `expiryOf` in jobs/writes.ts, or null. $2 is the retention. */
+const EXPIRES_AT = `case when not ${IS_HELD} and json_valid(spec)
       and (history is null or json_valid(history)) and (run is null or json_valid(run))
     then coalesce(ended_at, json_extract(history, '$.job.completedAt'))
-      + coalesce(json_extract(spec, '$.ttlSecondsAfterFinished') * 1000, $2) end as expires_at
+      + coalesce(json_extract(spec, '$.ttlSecondsAfterFinished') * 1000, $2) end`;
+
+/** $1 is now, $3 a JSON array of namespaces with ids. */
+const LIST_EXPIRED = `select j.rowid as rowid
+  from json_each($3) pair cross join mesh_jobs j
+    on j.namespace = json_extract(pair.value, '$[0]') and j.id = json_extract(pair.value, '$[1]')
+  where wake_at <= $1 and ${IS_FINISHED} and ${EXPIRES_AT} <= $1`;
+
+/** $1 is now, $3 the limit. */
+const LIST_DUE = `select rowid as rowid, ${EXPIRES_AT} as expires_at
   from mesh_jobs j indexed by mesh_jobs_wake
   where wake_at <= $1 and ${IS_FINISHED}
   order by wake_at

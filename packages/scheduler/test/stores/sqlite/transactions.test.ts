@@ -25,6 +25,8 @@ const PLAIN: Record<string, Call> = {
   "enqueue with a schema": (s, options) => s.enqueue({ work: "checked" }, options),
   "enqueue for another process": (s, options) => s.enqueue({ work: "other" }, options),
   enqueueMany: (s, options) => s.enqueueMany([{ work: "checked" }], options),
+  "enqueueMany with ids": (s, options) =>
+    s.enqueueMany(Array(2).fill({ work: "mail", id: "a" }), options),
 };
 const OTHERS: Record<string, Call> = {
   unique: (s, options) => s.enqueue({ work: "mail", unique: "k" }, options),
@@ -108,6 +110,20 @@ describe.each([
     own.exec("commit");
     expect(await countStored()).toBe(0);
   });
+});
+
+it("a synchronous callback takes the id of an expired Job", async () => {
+  const { scheduler, own, between } = await setUp();
+  const job = { work: "mail", id: "a", ttlSecondsAfterFinished: 0 };
+  await scheduler.enqueue(job);
+  own.exec(`update mesh_jobs set status = 'succeeded', due_at = null, wake_at = 1,
+    worker = 'w', claimed_at = created_at, ended_at = created_at`);
+  const again: Call = (s, options) => s.enqueueMany([job, { work: "mail", id: "b" }], options);
+  expect(await between("begin immediate", again, "commit")).toMatchObject([
+    { isNew: true },
+    { isNew: true },
+  ]);
+  expect(await scheduler.job("a")).toMatchObject({ status: "pending" });
 });
 
 it.each(CALLS)("%s stores nothing whenever the rollback interrupts it", async (_, call) => {

@@ -254,6 +254,21 @@ const olderWorkers = (schema: string): readonly string[] => [
     when (new.group_key <> '' and new.lease_expires_at is not null and ${STEP} = '')
     execute function ${schema}.recount_group()`,
   ),
+  // It takes a unique Job that waited behind a stopping one for a debounced Job, and frees its key.
+  triggerFunction(
+    schema,
+    "restore_key",
+    `update ${schema}.jobs set unique_key = old.unique_key
+      where namespace = new.namespace and id = new.id`,
+  ),
+  trigger(
+    "keep_unique_key",
+    "after update of unique_key",
+    `${schema}.jobs`,
+    `for each row
+    when (new.unique_key is null and old.unique_key like 'unique:%')
+    execute function ${schema}.restore_key()`,
+  ),
 ];
 
 /** The triggers run as whoever writes Jobs, including a running process of an earlier release. */
