@@ -23,7 +23,7 @@ it.each([
   const events: SchedulerEvent[] = [];
   const handler = async ({ runId, attempt, step, progress, log, complete }: JobContext) => {
     calls.push(runId);
-    if (runId === "throws") throw new Error(TEXT);
+    if (runId === "throws-é") throw new Error(TEXT);
     if (runId === "returns") return TEXT;
     if (runId === "completes") {
       const transaction = await pool.connect();
@@ -43,17 +43,19 @@ it.each([
     onEvent: (event) => void events.push(event),
   });
   onTestFinished(() => scheduler.stop());
-  const ids = ["throws", "returns", "completes", "steps"];
+  const ids = ["throws-é", "returns", "completes", "steps"];
   await scheduler.enqueueMany(
     ids.map((id) => ({ work: "any", id, backoffLimit: Number(id === "steps") })),
   );
   await scheduler.start();
   const [thrown, ...others] = await Promise.all(ids.map((id) => scheduler.waitFor(id)));
-  expect(calls.sort()).toEqual(["completes", "returns", "step", "steps", "steps", "throws"]);
+  expect(calls.sort()).toEqual(["completes", "returns", "step", "steps", "steps", "throws-é"]);
   expect(thrown?.status).toBe("failed");
   expect(others).toMatchObject(others.map(() => ({ status: "succeeded", result: TEXT })));
   expect(await scheduler.job("steps")).toMatchObject({ progress: TEXT });
-  const { rows } = await pool.query("select last_error from mesh.job_view where id = 'throws'");
+  const { rows } = await pool.query("select last_error from mesh.job_view where id = 'throws-é'");
+  const changed = "select id from mesh.jobs where strpos(history, '\"id\":\"' || id || '\"') = 0";
+  expect((await pool.query(changed)).rows).toEqual([]);
   expect(rows[0].last_error).toContain(refuses ? "\\u2192" : "→");
   const problems = events.filter(({ type }) => /^store|problem/.test(type));
   expect(problems).toMatchObject(client === "UTF8" ? [] : [{ code: "clientEncoding" }]);
