@@ -10,7 +10,8 @@ const node24 = process.env.MESH_TEST_NODE_24;
 const service = readFileSync(new URL("stacks/bundled.ts", import.meta.url), "utf8");
 const SERVED = ["served /", "served /page.js", "served /page.css", "served /api/jobs"];
 const TRACING = `import { trace } from "@opentelemetry/api";
-  const startActiveSpan = (name, _, run) => run({ end: () => console.log(name) });
+  const startActiveSpan = (name, _, run) =>
+    run({ setAttributes() {}, end: () => console.log(name) });
   trace.setGlobalTracerProvider({ getTracer: () => ({ startActiveSpan }) });`;
 
 let bare: Consumer;
