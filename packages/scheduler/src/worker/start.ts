@@ -1,11 +1,14 @@
 import type { Instant } from "@mesh/input";
+import { currentTask } from "@mesh/jobs";
 import { readJobs } from "../jobs/maintenance.ts";
 import { readJob } from "../jobs/record.ts";
 import type { Sending } from "../jobs/transitions.ts";
-import { sendEvents } from "../jobs/transitions.ts";
-import type { JobRecord } from "../stores/records.ts";
+import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { type JobRecord, keyText } from "../stores/records.ts";
 import { startAttempt } from "./active-jobs.ts";
 import { deferSuspects } from "./crash-isolation.ts";
+import { endOf } from "./execute.ts";
 import { checkStart } from "./held-jobs.ts";
 import { giveBack, givenBack } from "./report.ts";
 import type { WorkerState } from "./state.ts";
@@ -44,7 +47,32 @@ export async function startLeased(
     if (decision === "release") late += 1;
   }
   if (expired.length + released.length === 0) return 0;
-  await Promise.all([sendEvents(runtime, expired), giveBack(worker, released)]);
+  const [sent, isReleased] = await Promise.all([
+    sendEvents(runtime, expired),
+    giveBack(worker, released),
+  ]);
+  if (!isReleased || sent.some((job) => job?.record?.dueAt !== undefined)) {
+    await endStopping(
+      runtime,
+      [...expired, ...released].map(({ record }) => record),
+    );
+  }
   for (const { record } of [...expired, ...released]) worker.wakeQueue(record.work, true);
   return late;
+}
+
+/** A Job that was cancelled or timed out since its claim keeps its lease until its attempt ends. */
+async function endStopping(runtime: Runtime, claimed: readonly JobRecord[]): Promise<void> {
+  const known = new Map(claimed.map((record) => [keyText(record), record]));
+  const stopping = (await runtime.store.loadJobs(claimed)).filter((record) => {
+    const own = known.get(keyText(record)) as JobRecord;
+    if (record.dueAt === undefined || !isSameJob(record, own)) return false;
+    const state = readJob(record);
+    return currentTask(state).desiredStatus === "removed" && !isStartedAnew(readJob(own), state);
+  });
+  const at = runtime.store.now();
+  await sendEvents(
+    runtime,
+    stopping.map((record) => endOf({ record }, { status: "removed" }, at)),
+  );
 }

@@ -119,6 +119,24 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       expect(await statusOf("x")).toBe("failed");
     });
 
+    it("that another process applies between a claim and its start leaves no lease", async () => {
+      const { scheduler, store, connect, setTime } = setUp();
+      const queues = store.queues as NonNullable<typeof store.queues>;
+      const exchange: typeof queues.exchange = async (request) => {
+        const result = await queues.exchange(request);
+        if (result.jobs.length === 0) return result;
+        setTime(2);
+        await connect({}).runDue();
+        return result;
+      };
+      const work = { b: { handler() {}, concurrency: { global: 1 } } };
+      await scheduler.enqueue({ work: "b", id: "x", activeDeadlineSeconds: 1 });
+      const worker = connect({ store: { ...store, queues: { ...queues, exchange } }, work });
+      expect(await worker.runDue()).toMatchObject({ count: 0 });
+      expect(await store.flow?.leases()).toEqual([]);
+      expect(await scheduler.retry("x")).toBe(true);
+    });
+
     it("of a rerun does not include the delay of the original", async () => {
       const { scheduler, runAt, statusOf } = setUp();
       await scheduler.enqueue(delayed);
