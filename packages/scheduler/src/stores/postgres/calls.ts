@@ -33,9 +33,9 @@ interface CallOptions {
   /** False to reject at the first lock timeout. */
   readonly retriesLocks?: boolean;
   /**
-   * For an enqueue, whose lock can be held for as long as a caller's transaction. With `waitOrPoll`,
-   * it waits on a connection only while few others do, and polls otherwise. With `split`, it soon
-   * rejects with the driver's error, because a `StoreError` would fail every item of its batch.
+   * For an enqueue, whose lock can be held for as long as a caller's transaction. With
+   * `waitOrPoll`, it waits on a connection only while few others do, and polls otherwise. With
+   * `split`, it soon rejects with the driver's error: a `StoreError` would fail its whole batch.
    */
   readonly onLock?: "waitOrPoll" | "split";
   /** True for a heartbeat, which must not queue behind other calls. */
