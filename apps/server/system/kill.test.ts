@@ -71,11 +71,15 @@ function dump(dataDir: string): Record<string, unknown[]> {
   return Object.fromEntries(tables) as Record<string, unknown[]>;
 }
 
-/** Changes all schedules as if they had been made an hour ago, and nothing were decided yet. */
-function makeOlder(dataDir: string): void {
+/** No occurrence of this expression can fall between a schedule's creation and `addBacklog`. */
+const LEAP_DAY = "0 0 29 2 *";
+
+/** Changes all schedules as if they had been due every minute for an hour, with no decision. */
+function addBacklog(dataDir: string): void {
   const hourAgo = Date.now() - 3_600_000;
   const db = new DatabaseSync(join(dataDir, "mesh.db"));
-  db.prepare(`update mesh_schedules set state = json_set(state, '$.createdAt', ?),
+  db.prepare(`update mesh_schedules
+    set state = json_set(state, '$.createdAt', ?, '$.spec.schedule', '* * * * *'),
     base_at = ?, wake_at = 0`).run(hourAgo, hourAgo);
   db.close();
 }
@@ -144,14 +148,13 @@ describe("a killed server (S1)", () => {
     await running.mesh.createCronJob("default", {
       kind: "CronJob",
       name: "often",
-      schedule: "* * * * *",
+      schedule: LEAP_DAY,
       jobTemplate: state,
       missedScheduleLimit: 3,
     });
     await settled(running.mesh);
     await end(running, "SIGKILL");
-    // A backlog to be worked off between the kills.
-    makeOlder(dataDir);
+    addBacklog(dataDir);
     for (let round = 0; round < 8; round += 1) {
       running = await launch(dataDir);
       await new Promise((resolve) => setTimeout(resolve, round * 7));
@@ -175,14 +178,14 @@ describe("a killed server (S1)", () => {
   it("asked to end while it works off a backlog, it ends at once", async () => {
     const dataDir = newFolder();
     const first = await launch(dataDir);
-    const minutely = { kind: "CronJob", schedule: "* * * * *" } as const;
+    const rare = { kind: "CronJob", schedule: LEAP_DAY } as const;
     const create = (name: string) =>
-      first.mesh.createCronJob("default", { ...minutely, name, jobTemplate: { image: IMAGE } });
+      first.mesh.createCronJob("default", { ...rare, name, jobTemplate: { image: IMAGE } });
     for (let i = 0; i < 1000; i += 50) {
       await Promise.all(Array.from({ length: 50 }, (_, j) => create(`s${i + j}`)));
     }
     await end(first, "SIGKILL");
-    makeOlder(dataDir);
+    addBacklog(dataDir);
     const second = await launch(dataDir);
     await expect.poll(() => second.mesh.runs({ limit: 1 })).toHaveLength(1);
     const asked = performance.now();
