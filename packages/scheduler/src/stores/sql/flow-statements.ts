@@ -81,9 +81,9 @@ export function flowStatements(dialect: Dialect) {
     where j.status in ('pending', 'running')`;
 
   return {
-    /** $1 is the handler, $2 now. */
+    /** $1 is the handler, $2 now. `limits` is null only if the handler has no row. */
     handler: `select
-      (select limits from ${table("handlers")} where work = $1) as limits,
+      (select coalesce(limits, '') from ${table("handlers")} where work = $1) as limits,
       (select last_group from ${table("handlers")} where work = $1) as last_group,
       exists (select 1 from ${table("work_pauses")}
         where work = $1 and until_at > $2) as has_pauses,

@@ -161,16 +161,26 @@ const groupRows = (keys: readonly string[]): Rows => ({
   items: keys.map((groupKey) => ({ groupKey })),
 });
 
-/** The operations of a `FlowTransaction` that concern claims. */
-export function claimOperations(send: Run, sql: FlowStatements, now: () => Instant) {
+/**
+ * The operations of a `FlowTransaction` that concern claims. `lastLimits` has the limits that were
+ * last read for each handler, which stay in force if an operator deletes its row.
+ */
+export function claimOperations(
+  send: Run,
+  sql: FlowStatements,
+  now: () => Instant,
+  lastLimits?: Map<string, unknown>,
+) {
   return {
     async handler(work) {
       const at = now();
       const [row = {}] = await send(sql.handler, [work, at]);
       const fifoAt = (row.fifo_at ?? Infinity) as Instant;
       const delayedAt = (row.delayed_at ?? Infinity) as Instant;
+      const limits = row.limits ?? lastLimits?.get(work);
+      lastLimits?.set(work, limits);
       return {
-        limits: (row.limits ?? undefined) as string | undefined,
+        limits: (limits || undefined) as string | undefined,
         lastGroup: (row.last_group ?? undefined) as string | undefined,
         hasPauses: Boolean(row.has_pauses),
         hasDebouncedJobs: Boolean(row.has_debounced),

@@ -91,8 +91,9 @@ export function sqliteExchange(database: Database): Exchange {
   const { update } = jobStatements(database);
   const ofFlow = flowStatements(database);
   const sql = turnStatements(database);
+  const lastLimits = new Map<string, unknown>();
   const operations = (send: Run): QueueTransaction => ({
-    ...claimOperations(send, ofFlow, now),
+    ...claimOperations(send, ofFlow, now, lastLimits),
     canReserve: true,
     take: takeOperation(send, ofFlow),
     async turns(work, { limit, hasUngroupedJobs, isFromBack }) {

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
 import { expectResumedAfter } from "../../contracts/deleted-run.ts";
+import { driverOf } from "../../support/exchange.ts";
 import { connectionTo, newFile, schedulerOn } from "../../support/sqlite.ts";
 
 const INDEXES =
@@ -37,3 +38,14 @@ it("duplicates that keep a unique index from being created are reported", async 
 
 it("deleting all Jobs resumes a schedule that waits for its run", () =>
   expectResumedAfter("delete from", (now) => sqliteStore(":memory:", { now })));
+
+it("a running worker keeps its limits when its handler's row is deleted", async () => {
+  const file = newFile();
+  const { enqueue, exchange } = await driverOf(sqliteStore(file), { a: { ordered: true } });
+  const next = async () => (await exchange(5)).jobs.map(({ record }) => record.id);
+  await enqueue(3, (i) => ({ work: "a", id: `old-${i}`, group: "g" }));
+  expect(await next()).toEqual(["old-0"]);
+  connectionTo(file).exec("delete from mesh_handlers; delete from mesh_jobs");
+  await enqueue(3, (i) => ({ work: "a", id: `new-${i}`, group: "g" }));
+  expect([await next(), await next()]).toEqual([["new-0"], ["new-1"]]);
+});
