@@ -10,7 +10,7 @@ import {
   transitionJob,
 } from "@mesh/jobs";
 import type { JobRecord, JobWrite } from "../stores/records.ts";
-import { factsOf, readJob, type WorkSpec, type WorkState } from "./record.ts";
+import { factsOf, readJob, storedState, type WorkSpec, type WorkState } from "./record.ts";
 import { PLACED, TO_STOP } from "./remote-assignment.ts";
 
 /** How long ended Jobs are kept. */
@@ -134,6 +134,23 @@ export function retryWrite(
     next,
     final: final && { ...final, finalStatus: "pending", finalExitCode: undefined },
   };
+}
+
+/**
+ * The write that starts a waiting Job's backoff or snooze again from `now`, if it began more than
+ * `skewMs` in the future, and so before the clock was set back.
+ */
+export function rewoundDelay(
+  before: JobRecord,
+  now: Instant,
+  skewMs: number,
+): JobWrite | undefined {
+  const { job, tasks } = storedState(before);
+  const notBefore = tasks?.at(-1)?.notBefore;
+  if (job === undefined || notBefore === undefined || job.updatedAt <= now + skewMs) return;
+  const dueAt = now + Math.max(0, notBefore - job.updatedAt);
+  if (dueAt >= (before.dueAt ?? -Infinity)) return;
+  return { before, next: { ...before, version: before.version + 1, dueAt } };
 }
 
 /** Adds the handler's result to a write that makes its Job succeed. */

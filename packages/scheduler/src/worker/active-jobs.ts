@@ -264,7 +264,9 @@ async function mustAwaitEnd({ runtime }: WorkerState, attempt: Running): Promise
 function watchDeadline(worker: WorkerState, attempt: Running): void {
   const { now } = worker.runtime.store;
   const first = readJob(attempt.record);
-  const { attemptDeadlineSeconds } = first.job.spec;
+  const { activeDeadlineSeconds, attemptDeadlineSeconds } = first.job.spec;
+  const maxMs =
+    Math.min(activeDeadlineSeconds || Infinity, attemptDeadlineSeconds ?? Infinity) * 1000;
   const started = currentTask(first).startedAt ?? now();
   const end = Math.min(
     deadlineOf(first.job) ?? Infinity,
@@ -272,7 +274,7 @@ function watchDeadline(worker: WorkerState, attempt: Running): void {
   );
   const wait = (): void => {
     // The start is in the future if the clock was set back since the Job's creation.
-    const left = Math.max(0, Math.min(end - now(), (attemptDeadlineSeconds ?? Infinity) * 1000));
+    const left = Math.max(0, Math.min(end - now(), maxMs));
     const next = left > MAX_TIMER_MS ? wait : expire;
     attempt.cancelDeadline = worker.clock.after(left, next);
   };

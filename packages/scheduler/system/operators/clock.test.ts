@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, type JobContext, type JobHandlers, type Store } from "../../src/index.ts";
 import { postgresStore } from "../../src/postgres.ts";
+import { clockContract } from "../../test/contracts/clock.ts";
 import { settled } from "../../test/contracts/jobs.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
@@ -27,6 +28,35 @@ async function steppedServer() {
     },
   };
 }
+
+clockContract("PostgreSQL", async () => {
+  const server = await steppedServer();
+  const { store } = await server.open();
+  let offset = 0;
+  return {
+    store,
+    async step(seconds) {
+      offset += seconds;
+      await server.step(offset);
+      // A claim reads the clock.
+      await store.claimJobs({ ...claim("a"), works: ["none"] });
+    },
+  };
+});
+
+it("a process that starts after a step back shortens a dead worker's lease", async () => {
+  const { open, step } = await steppedServer();
+  const before = await open();
+  await before.scheduler.enqueue({ work: "mail", id: "one" });
+  const seenAt = before.store.now();
+  const worker = { id: "a", host: "h", pid: 1, works: ["mail"], concurrency: 1, startedAt: seenAt };
+  await before.store.flow?.saveWorker({ ...worker, seenAt, expiresAt: seenAt + 30_000 });
+  await before.store.claimJobs(claim("a"));
+  await step(-3_600);
+  const { store } = await open();
+  await store.wakeAhead();
+  expect(await store.nextDueAt(["mail"], "claimed")).toBeLessThanOrEqual(store.now() + 40_000);
+});
 
 const claimedIds = async (store: Store) =>
   (await store.claimJobs(claim("a"))).map(({ id }) => id).sort();
@@ -118,9 +148,11 @@ it("a Job from before a step back keeps its backoff and snooze, and succeeds onc
   expect(calls).toBe(3);
 });
 
-it("a Job from before a step back keeps the timeout of its attempt", async () => {
+const TIMEOUTS = ["attemptDeadlineSeconds", "activeDeadlineSeconds"];
+
+it.each(TIMEOUTS)("a Job from before a step back runs no longer than its %s", async (field) => {
   const { open, step } = await steppedServer();
-  await (await open()).scheduler.enqueue({ work: "mail", id: "one", attemptDeadlineSeconds: 1 });
+  await (await open()).scheduler.enqueue({ work: "mail", id: "one", [field]: 1 });
   await step(-3_600);
   const { scheduler } = await open({
     mail: { handler: ({ signal }: JobContext) => once(signal, "abort") },

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { rewoundDelay } from "../../jobs/writes.ts";
 import { isHeldRun } from "../../schedules/held-runs.ts";
 import { claimMethods } from "../claims.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
@@ -268,8 +269,9 @@ function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (news: News
   for (const [key, job] of jobs) {
     const isOwn = job.run?.includes('"startAt"') ?? false;
     const isAhead = isFree(job) && !isOwn && Number(job.dueAt) > at && job.createdAt > at;
-    if (!isAhead) continue;
-    jobs.set(key, { ...job, dueAt: at });
+    const next = isAhead ? { ...job, dueAt: at } : isFree(job) && rewoundDelay(job, at, 0)?.next;
+    if (!next) continue;
+    jobs.set(key, next);
     notify("jobs");
   }
 }

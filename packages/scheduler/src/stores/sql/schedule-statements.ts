@@ -1,6 +1,5 @@
 // The statements that decide and edit schedules. `rows(…) i` is a batch of records passed as $1.
 
-import { INDEX_ORDER } from "../postgres/session.ts";
 import {
   type Columns,
   type Dialect,
@@ -42,7 +41,6 @@ export function scheduleStatements(dialect: Dialect) {
     ...readStatements(dialect),
     ...writeStatements(dialect),
     ...historyStatements(dialect),
-    ...clockRecoveryStatements(dialect),
     ofJobs: jobStatements(dialect),
   };
 }
@@ -191,42 +189,5 @@ function historyStatements({ table, rows }: Dialect) {
 
     deleteEvidence: `delete from ${decisions}
       where schedule_uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)`,
-  };
-}
-
-/** Resets times written by a clock that was ahead. $1 is now, $2 is now plus the allowed skew. */
-function clockRecoveryStatements({ table }: Dialect) {
-  const isAhead = (limit: string): string =>
-    `status = 'pending' and worker is null and due_at > ${limit} and created_at > ${limit}`;
-  // A delay that ends before the Job's creation was counted by the right clock.
-  const hasNoStart = `(run is null or run not like '%"startAt"%')
-    and (history is null or due_at >= created_at)`;
-  // Its new due time is before its creation, which shows that it has been moved.
-  const isDebounced = (limit: string): string => `debounce_key like 'debounce:%'
-    and history is null and due_at >= created_at and due_at - created_at < created_at - ${limit}`;
-  return {
-    /** Returns a row if a schedule or a new Job is beyond $1, which is now plus the skew. */
-    findAhead: `select 1 as found
-      where (select true from ${table("schedules")} where wake_at > $1 and base_at > $1
-          order by wake_at limit 1)
-        or (select true from ${table("jobs")}
-          where ${isAhead("$1")} and (history is null and ${hasNoStart} or ${isDebounced("$1")})
-          order by created_at desc limit 1)
-      ${INDEX_ORDER}`,
-
-    rewindSchedules: `update ${table("schedules")}
-      set wake_at = $1
-      where wake_at > $2 and base_at > $2`,
-
-    /** A start time that the caller chose stays, and a debounced Job keeps its delay. */
-    rewindJobs: `update ${table("jobs")}
-      set due_at = $1
-        + case when debounce_key like 'debounce:%' then due_at - created_at else 0 end
-      where ${isAhead("$2")} and (${hasNoStart} or ${isDebounced("$2")})`,
-
-    /** `since = until_at` marks a pause that was ended early. */
-    rewindPause: `update ${table("pauses")}
-      set since = $1, until_at = $1
-      where since = until_at and until_at > $2`,
   };
 }

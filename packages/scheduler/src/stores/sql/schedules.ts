@@ -36,9 +36,6 @@ import {
   scheduleStatements,
 } from "./schedule-statements.ts";
 
-/** The clocks of several machines are never exactly equal. */
-const CLOCK_SKEW_MS = 1_000;
-
 /** The store calls that decide and edit schedules. */
 export function scheduleMethods(database: Database) {
   const sql = scheduleStatements(database);
@@ -78,38 +75,7 @@ export function scheduleMethods(database: Database) {
       if (database.isPostgres) await checkOpen(send);
       return editLocked(database, send, sql, { key, edit, query: sql.lockScheduleForCaller });
     },
-    async wakeAhead() {
-      const at = now();
-      for (const text of [sql.rewindSchedules, sql.rewindJobs, sql.rewindPause])
-        await run(text, [at, at + CLOCK_SKEW_MS]);
-      await database.notify("jobs");
-    },
   } satisfies Partial<Store>;
-}
-
-const MIN_SEARCH_INTERVAL_MS = 5_000;
-/** The search gets one part in this many of the time. */
-const SEARCH_SHARE = 100;
-
-/**
- * Tells, every few seconds, whether `wakeAhead` has work. On PostgreSQL a process writes by the old
- * time until it notices a step of the clock, which can be after the others have recovered from it.
- */
-export function futureTimestampCheck(database: Database): () => Promise<boolean> {
-  const { findAhead } = scheduleStatements(database);
-  let notBefore = -Infinity;
-  return async () => {
-    const began = performance.now();
-    if (!database.isPostgres || began < notBefore) return false;
-    notBefore = began + MIN_SEARCH_INTERVAL_MS;
-    const rows = await database.run(findAhead, [database.now() + CLOCK_SKEW_MS]);
-    const waitMs = Math.min(
-      (performance.now() - began) * SEARCH_SHARE,
-      12 * MIN_SEARCH_INTERVAL_MS,
-    );
-    notBefore = Math.max(notBefore, began + waitMs);
-    return rows.length > 0;
-  };
 }
 
 /** A schedule, and the statement that selects it with the wanted lock. */

@@ -1,0 +1,31 @@
+import { expect, it } from "vitest";
+import { sqliteStore } from "../../src/sqlite.ts";
+import { memoryStore } from "../../src/stores/memory/store.ts";
+import { clockContract } from "../contracts/clock.ts";
+import { schedulerOn } from "../support/sqlite.ts";
+
+const START = Date.parse("2026-10-23T12:00Z");
+
+clockContract("SQLite", async () => {
+  let now = START;
+  const store = sqliteStore(":memory:", { now: () => now });
+  return {
+    store,
+    async step(seconds) {
+      now += seconds * 1000;
+    },
+  };
+});
+
+it("the memory store counts a backoff again after the clock was set back", async () => {
+  let now = START - 7_200_000;
+  const store = memoryStore(() => now);
+  const { scheduler } = schedulerOn(store, () => Promise.reject(new Error("not yet")));
+  const backoff = { kind: "Constant", delaySeconds: 60 } as const;
+  await scheduler.enqueue({ work: "a", id: "one", backoffLimit: 1, backoff });
+  now = START;
+  await scheduler.runDue();
+  now -= 3_600_000;
+  await store.wakeAhead();
+  expect(await store.nextDueAt(["a"], "waiting")).toBe(now + 60_000);
+});
