@@ -7,7 +7,7 @@ const running = require("./scripts/checks/running-packages.json");
 const arrows = {
   input: [],
   views: [],
-  page: ["input", "views", "cron"],
+  dashboard: ["input", "views", "cron"],
   cron: ["input"],
   jobs: ["input"],
   placement: [],
@@ -16,7 +16,7 @@ const arrows = {
   concurrency: ["input", "cron"],
   declaration: ["input", "cron", "jobs", "concurrency"],
   protocol: ["views", "jobs", "concurrency", "declaration"],
-  scheduler: ["input", "views", "page", "cron", "jobs", "concurrency"],
+  scheduler: ["input", "views", "dashboard", "cron", "jobs", "concurrency"],
   nestjs: ["scheduler"],
   kubernetes: ["declaration", "cron"],
   fleet: [
@@ -33,7 +33,7 @@ const testArrows = { concurrency: ["jobs"] };
 const libraries = {
   input: [],
   views: [],
-  page: ["preact"],
+  dashboard: ["preact"],
   cron: [],
   jobs: [],
   placement: [],

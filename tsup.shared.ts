@@ -3,7 +3,7 @@ import type { Options } from "tsup";
 
 /**
  * A published package: ESM, CJS and declarations for each entry. Dependencies stay external; what
- * is only a dependency of development, our own `@mesh/input`, `@mesh/views` and `@mesh/page`, is
+ * is only a dependency of development, our own `@mesh/input`, `@mesh/views` and `@mesh/dashboard`, is
  * bundled in, types too.
  */
 export function packageBuild(entry: string[]): Options {
@@ -16,7 +16,7 @@ export function packageBuild(entry: string[]): Options {
         paths: {
           "@mesh/input": [sourceOf("input")],
           "@mesh/views": [sourceOf("views")],
-          "@mesh/page": [sourceOf("page")],
+          "@mesh/dashboard": [sourceOf("dashboard")],
         },
         ignoreDeprecations: "5.0",
       },

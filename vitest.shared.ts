@@ -10,7 +10,7 @@ const alias = [
     replacement: at("./packages/$1/src/$2.ts"),
   },
   {
-    find: /^@mesh\/(input|views|page|cron|jobs|concurrency|declaration|scheduler|nestjs|placement|protocol|kubernetes|importers|zones|fleet|host)$/,
+    find: /^@mesh\/(input|views|dashboard|cron|jobs|concurrency|declaration|scheduler|nestjs|placement|protocol|kubernetes|importers|zones|fleet|host)$/,
     replacement: at("./packages/$1/src/index.ts"),
   },
 ];

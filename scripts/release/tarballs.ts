@@ -90,7 +90,7 @@ function bundledPackages({ folder, manifest }: Workspace): readonly string[] {
     .flatMap((source) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(source)?.[0] ?? [])
     .map((path) => resolve(dist, path));
   // The dashboard is embedded as a string, so no source map lists its framework.
-  const hasDashboard = ["@mesh/page", "@mesh/fleet"].some(
+  const hasDashboard = ["@mesh/dashboard", "@mesh/fleet"].some(
     (name) => manifest.devDependencies?.[name],
   );
   if (hasDashboard) found.push(join(root, "node_modules/preact"));

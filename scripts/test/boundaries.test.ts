@@ -74,7 +74,7 @@ it("a cycle of type imports is rejected", { timeout: 60_000 }, () => {
     "packages/scheduler",
     "packages/fleet",
     "packages/host",
-    "packages/page",
+    "packages/dashboard",
     "apps/cli",
   ];
   const files = workspaces.flatMap((workspace): [string, string][] => [

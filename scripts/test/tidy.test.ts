@@ -70,7 +70,7 @@ describe("forms", () => {
     [source, "const a = { b, ...({ c }) };", "no-op spread"],
     [test, "const a = [1, ...[2, 3]];", "no-op spread"],
     [test, 'run(...["--at", at]);', "no-op spread"],
-    ["packages/page/src/planted.tsx", "const a = <Row {...{ b, c }} />;", "no-op spread"],
+    ["packages/dashboard/src/planted.tsx", "const a = <Row {...{ b, c }} />;", "no-op spread"],
     [test, 'it.only("a", () => {});', "every test runs"],
     [test, 'describe.skip("a", () => {});', "every test runs"],
     [test, 'vi.mock("./a.ts");', "mock"],

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { compileFunction } from "node:vm";
-import * as page from "@mesh/page";
+import * as dashboard from "@mesh/dashboard";
 import { build, type Plugin } from "esbuild";
 import type { Defect } from "./defects.ts";
 import type { Task, Timeline } from "./timeline.ts";
@@ -46,7 +46,7 @@ export async function compileLibrary(defect?: Defect): Promise<Program> {
     platform: "node",
     format: "cjs",
     logLevel: "error",
-    external: ["@opentelemetry/api", "@mesh/page"],
+    external: ["@opentelemetry/api", "@mesh/dashboard"],
     supported: { "dynamic-import": false },
     define: {
       ...Object.fromEntries(GLOBALS.map((name) => [name, `simulated.${name}`])),
@@ -120,7 +120,7 @@ export function startProcess(program: Program, timeline: Timeline, now: () => nu
 
 /** Any other package would keep its state from one scenario to the next. */
 function requireShared(name: string): unknown {
-  if (name === "@mesh/page") return page;
+  if (name === "@mesh/dashboard") return dashboard;
   if (name.startsWith("node:")) return createRequire(import.meta.url)(name);
   throw new Error(`${name} is not installed in a simulated process`);
 }

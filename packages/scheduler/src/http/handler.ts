@@ -36,7 +36,7 @@ const POLICY = [
 
 /** The document or what it asks for; nothing where the path is none of theirs. */
 export async function pageFile(path: string): Promise<Response | undefined> {
-  const { document, script, style } = await import("@mesh/page");
+  const { document, script, style } = await import("@mesh/dashboard");
   const [type, text] = path.endsWith("/page.js")
     ? ["text/javascript", script]
     : path.endsWith("/page.css")

@@ -1,4 +1,4 @@
 import { defineConfig } from "vitest/config";
 import { testOptions } from "../../vitest.shared.ts";
 
-export default defineConfig(testOptions("page"));
+export default defineConfig(testOptions("dashboard"));
