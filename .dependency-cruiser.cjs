@@ -52,11 +52,51 @@ const libraries = {
 /** Everywhere else, a type import counts towards a cycle like any other. */
 const typeCyclesAllowed = "^packages/(cron|concurrency)/src/";
 
+/**
+ * The folders in `src`, from the top layer down; `.` is `src` itself. A folder imports only from
+ * the layers below it, so those that share a layer do not import each other.
+ */
+const layers = {
+  "packages/cron": [],
+
+  "packages/jobs": [],
+
+  "packages/concurrency": [],
+
+  "packages/declaration": [],
+
+  "packages/scheduler": [],
+
+  "packages/fleet": [],
+
+  "packages/host": [],
+
+  "packages/dashboard": [],
+
+  "apps/cli": [],
+};
+
+const layerRules = Object.entries(layers).flatMap(([workspace, order]) => {
+  const rows = order.map((layer) => layer.split(" "));
+  const filesOf = (folder) => `^${workspace}/src/${folder === "." ? "" : `${folder}/`}[^/]+$`;
+  return rows.flatMap((row, index) =>
+    row.map((folder) => ({
+      name: "imports-point-down",
+      severity: "error",
+      from: { path: filesOf(folder) },
+      to: {
+        path: `^${workspace}/src/`,
+        pathNot: [folder, ...rows.slice(index + 1).flat()].map(filesOf),
+      },
+    })),
+  );
+});
+
 const packageArrows = Object.entries(arrows).map(([name, uses]) => ({
   name: `${name}-uses-${uses.length === 0 ? "none-of-ours" : `only-${uses.join("-")}`}`,
   severity: "error",
   from: { path: `^packages/${name}/`, ...(testArrows[name] ? { pathNot: "/test/" } : {}) },
-  to: { path: "^packages/", pathNot: `^packages/(${[name, ...uses].join("|")})/` },
+  to: { path: "^packages/", pathNot: `^packages/(${[name, "config", ...uses].join("|")})/` },
 }));
 
 const packageTestArrows = Object.entries(testArrows).map(([name, uses]) => ({
@@ -82,6 +122,7 @@ const packageLibraries = Object.entries(libraries).map(([name, uses]) => ({
 module.exports = {
   forbidden: [
     ...packageArrows,
+    ...layerRules,
     ...packageTestArrows,
     ...packageLibraries,
     {
@@ -109,7 +150,7 @@ module.exports = {
       to: {
         path: "^packages/",
         pathNot:
-          "^packages/($2/|fleet/test/support/(harness|receiver)\\.ts$|[^/]+/(src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine|control-plane)\\.ts$|package\\.json$|schema/))",
+          "^packages/($2/|config/|fleet/test/support/(harness|receiver)\\.ts$|[^/]+/(src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine|control-plane)\\.ts$|package\\.json$|schema/))",
       },
     },
     {
@@ -122,7 +163,7 @@ module.exports = {
       name: "source-does-not-use-tests",
       severity: "error",
       from: { path: "^(packages|apps)/[^/]+/src/" },
-      to: { path: "^(packages|apps)/[^/]+/(test|system|bench)/" },
+      to: { path: "^(packages|apps)/[^/]+/(test|system|bench)/|^packages/config/" },
     },
     {
       name: "source-does-not-use-the-testing-entry",
@@ -161,7 +202,7 @@ module.exports = {
       path: "^(packages|apps|docs/examples)/[^/]+/(dist|test/fixtures|\\.turbo|\\.results|\\.stryker-tmp[^/]*)/",
     },
     tsPreCompilationDeps: true,
-    tsConfig: { fileName: "tsconfig.base.json" },
+    tsConfig: { fileName: `${__dirname}/packages/config/tsconfig.pure.json` },
     enhancedResolveOptions: {
       exportsFields: ["exports"],
       conditionNames: ["import", "types", "node", "default"],

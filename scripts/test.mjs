@@ -1,5 +1,5 @@
 // `npm test`: every check that needs no service. Exit code 0 only when all of them passed.
-// With `--slow`, only the test files that vitest.shared.ts lists as slow.
+// With `--slow`, only the test files that packages/config/vitest.ts lists as slow.
 import {
   addCounts,
   closingLine,

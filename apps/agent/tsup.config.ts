@@ -1,4 +1,4 @@
 import { defineConfig } from "tsup";
-import { programBuild } from "../../tsup.shared.ts";
+import { programBuild } from "../../packages/config/tsup.ts";
 
 export default defineConfig(programBuild(["src/main.ts"]));

@@ -1,4 +1,4 @@
 import { defineConfig } from "vitest/config";
-import { testOptions } from "../../vitest.shared.ts";
+import { testOptions } from "../../packages/config/vitest.ts";
 
 export default defineConfig(testOptions("agent"));

@@ -1,5 +1,5 @@
 import { defineConfig } from "tsup";
-import { programBuild } from "../../tsup.shared.ts";
+import { programBuild } from "../../packages/config/tsup.ts";
 
 /** Minified, because loading takes longer than most commands. Only `mesh dev` loads the server. */
 export default defineConfig({

@@ -1,6 +1,6 @@
 import { defineConfig, mergeConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
-import { systemTestOptions } from "../../vitest.shared.ts";
+import { systemTestOptions } from "../../packages/config/vitest.ts";
 
 /** Files that wait for two minutes or more. Started last, they would leave the machine idle. */
 const LONG_WAITS = ["recurring-module", "database-outage", "offline-host", "supersede"];

@@ -1,4 +1,4 @@
 import { defineConfig } from "tsup";
-import { appBuild } from "../../tsup.shared.ts";
+import { appBuild } from "../config/tsup.ts";
 
 export default defineConfig(appBuild(["src/index.ts"]));

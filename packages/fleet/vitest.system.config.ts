@@ -1,5 +1,5 @@
 import { defineConfig, mergeConfig } from "vitest/config";
-import { systemTestOptions } from "../../vitest.shared.ts";
+import { systemTestOptions } from "../config/vitest.ts";
 
 /** The unit tests run here once more, on PostgreSQL; some are about files, or about no database. */
 export default defineConfig(

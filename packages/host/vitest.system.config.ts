@@ -1,4 +1,4 @@
 import { defineConfig } from "vitest/config";
-import { systemTestOptions } from "../../vitest.shared.ts";
+import { systemTestOptions } from "../config/vitest.ts";
 
 export default defineConfig(systemTestOptions("host"));

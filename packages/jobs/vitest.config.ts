@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
-import { testOptions } from "../../vitest.shared.ts";
+import { testOptions } from "../config/vitest.ts";
 
 const shared = testOptions("jobs");
 const cutNetwork = fileURLToPath(new URL("./test/cut-network.ts", import.meta.url));

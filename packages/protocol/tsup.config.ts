@@ -1,4 +1,4 @@
 import { defineConfig } from "tsup";
-import { packageBuild } from "../../tsup.shared.ts";
+import { packageBuild } from "../config/tsup.ts";
 
 export default defineConfig(packageBuild(["src/index.ts"]));

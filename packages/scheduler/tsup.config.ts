@@ -1,5 +1,5 @@
 import { defineConfig } from "tsup";
-import { packageBuild } from "../../tsup.shared.ts";
+import { packageBuild } from "../config/tsup.ts";
 
 export default defineConfig({
   ...packageBuild([

@@ -1,6 +1,6 @@
 import { readdirSync } from "node:fs";
 import { defineConfig, mergeConfig } from "vitest/config";
-import { systemTestOptions } from "../../vitest.shared.ts";
+import { systemTestOptions } from "../config/vitest.ts";
 
 /** Files that run one at a time. All others run in parallel, each on its own database. */
 const SERIAL = [

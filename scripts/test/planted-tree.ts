@@ -22,8 +22,9 @@ export function plant(files: Readonly<Record<string, string>>): string {
 export function plantWithTools(files: Readonly<Record<string, string>>): string {
   const folder = plant(files);
   const configuration = [
-    "tsconfig.base.json",
-    "tsconfig.package.json",
+    "packages/config/tsconfig.base.json",
+    "packages/config/tsconfig.package.json",
+    "packages/config/tsconfig.pure.json",
     ".dependency-cruiser.cjs",
     "scripts/checks/running-packages.json",
   ];

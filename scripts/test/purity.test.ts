@@ -78,7 +78,7 @@ describe("purity of packages", () => {
   it("the compiler knows nothing of Node.js or a browser in a package's source", () => {
     const folder = plantWithTools({
       "packages/cron/tsconfig.src.json":
-        '{ "extends": "../../tsconfig.package.json", "include": ["src"] }',
+        '{ "extends": "../../packages/config/tsconfig.package.json", "include": ["src"] }',
       "packages/cron/src/index.ts": "console.log(process.pid);\nsetTimeout(() => 1, 1);\n",
     });
     const compile = (): string =>

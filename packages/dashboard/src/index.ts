@@ -16,4 +16,4 @@ export type {
   ScheduleRow,
   Strips,
 } from "@mesh/views";
-export { document, script, style } from "../../page/dist/texts.ts";
+export { document, script, style } from "../dist/texts.ts";

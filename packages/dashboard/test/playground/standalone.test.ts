@@ -8,8 +8,8 @@ describe("docs/try-an-expression.html", () => {
   const page = read("../../../../docs/try-an-expression.html");
 
   it("is what the build gives", () => {
-    const isBuilt = page === read("../../../page/dist/try-an-expression.html");
-    expect(isBuilt, "it is old: run `npm run docs` in packages/page").toBe(true);
+    const isBuilt = page === read("../../dist/try-an-expression.html");
+    expect(isBuilt, "it is old: run `npm run docs` in packages/dashboard").toBe(true);
   });
 
   it("asks for no other file", () => {

@@ -30,7 +30,10 @@ export function temporaryFolder(): string {
 
 /** What the compiler says of these files, each with the types that their user gets. */
 export function typeErrors(files: readonly string[]): readonly string[] {
-  const { config } = ts.readConfigFile(join(root, "tsconfig.app.json"), ts.sys.readFile);
+  const { config } = ts.readConfigFile(
+    join(root, "packages/config/tsconfig.app.json"),
+    ts.sys.readFile,
+  );
   const { options } = ts.parseJsonConfigFileContent(config, ts.sys, root);
   const program = ts.createProgram([...files], { ...options, noEmit: true });
   return ts.getPreEmitDiagnostics(program).map(({ messageText, file, start = 0 }) => {

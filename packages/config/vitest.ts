@@ -7,11 +7,11 @@ const at = (path: string): string => fileURLToPath(new URL(path, import.meta.url
 const alias = [
   {
     find: /^@mesh\/(cron|jobs|concurrency|declaration|scheduler)\/([a-z-]+)$/,
-    replacement: at("./packages/$1/src/$2.ts"),
+    replacement: at("../$1/src/$2.ts"),
   },
   {
-    find: /^@mesh\/(input|views|dashboard|cron|jobs|concurrency|declaration|scheduler|nestjs|placement|protocol|kubernetes|importers|zones|fleet|host)$/,
-    replacement: at("./packages/$1/src/index.ts"),
+    find: /^@mesh\/(?!cli$|server$|agent$|lab$)([a-z]+)$/,
+    replacement: at("../$1/src/index.ts"),
   },
 ];
 
@@ -46,17 +46,17 @@ function selection(name: string): NonNullable<ViteUserConfig["test"]> {
   };
 }
 
-/** What every workspace's unit and property tests share; results go where `npm run claims` reads. */
+/** The options of a workspace's unit and property tests; results go to `.results`. */
 export function testOptions(name: string): ViteUserConfig {
   return {
     resolve: { alias },
     test: {
       name,
       ...selection(name),
-      // A process per file would load the dependencies again each time; see vitest.setup.ts.
+      // A process per file would load the dependencies again each time; see vitest-setup.ts.
       // The scheduler needs one: its SQLite store adopts the driver that the process has loaded.
       isolate: name === "scheduler",
-      setupFiles: [at("./vitest.setup.ts")],
+      setupFiles: [at("./vitest-setup.ts")],
       reporters: ["default", "json"],
       testTimeout: 60_000,
     },

@@ -3,7 +3,7 @@ import type { Options } from "tsup";
 
 /**
  * A published package: ESM, CJS and declarations for each entry. Dependencies stay external; what
- * is only a dependency of development, our own `@mesh/input`, `@mesh/views` and `@mesh/dashboard`, is
+ * is only a development dependency (`@mesh/input`, `@mesh/views` and `@mesh/dashboard`) is
  * bundled in, types too.
  */
 export function packageBuild(entry: string[]): Options {
@@ -30,7 +30,7 @@ export function packageBuild(entry: string[]): Options {
 }
 
 const sourceOf = (name: string): string =>
-  fileURLToPath(new URL(`packages/${name}/src/index.ts`, import.meta.url));
+  fileURLToPath(new URL(`../${name}/src/index.ts`, import.meta.url));
 
 /** An app: ESM for Node.js, its dependencies resolved at run time. */
 export function appBuild(entry: string[]): Options {
