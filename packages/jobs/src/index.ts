@@ -1,22 +1,11 @@
 export type { Diagnostic, Instant, Position } from "@mesh/input";
-export { type ActiveRun, activeRun } from "./active-run.ts";
-export { decideApplication, type JobApplication } from "./apply.ts";
-export { archiveTasks } from "./archive.ts";
-export { assignableAt } from "./assignable-at.ts";
-export { type Creation, createJob } from "./create.ts";
-export { type Dependency, type DependencyDecision, decideDependencies } from "./dependencies.ts";
-export { type JobEffect, pendingEffects } from "./effect.ts";
-export { attemptEnvironment, type RunFacts, runEnvironment } from "./environment.ts";
-export {
-  type ErrorData,
-  isJobSpecError,
-  isStateError,
-  isTransitionError,
-  JobSpecError,
-  StateError,
-  TransitionError,
-} from "./errors.ts";
-export type { CancelEvent, SnoozeEvent, TransitionEvent } from "./event.ts";
+export { archiveTasks } from "./lifecycle/archive.ts";
+export { type Creation, createJob } from "./lifecycle/create.ts";
+export { type JobEffect, pendingEffects } from "./lifecycle/effect.ts";
+export type { Transition } from "./lifecycle/outcome.ts";
+export { transitionJob } from "./lifecycle/transition.ts";
+export { assignableAt } from "./model/assignable-at.ts";
+export type { CancelEvent, SnoozeEvent, TransitionEvent } from "./model/event.ts";
 export {
   type JobEvent,
   parseJobEvent,
@@ -24,8 +13,7 @@ export {
   type TaskBeginning,
   type TaskEnding,
   type TaskReport,
-} from "./event.ts";
-export { explainFailure, failureReasonOf } from "./failure.ts";
+} from "./model/event.ts";
 export {
   type ArchivedTasks,
   currentTask,
@@ -39,11 +27,8 @@ export {
   type RetryBudget,
   type Task,
   type TaskStatus,
-} from "./job.ts";
-export { crashIsolationMs, lateSuccess } from "./lost-attempts.ts";
-export type { Transition } from "./outcome.ts";
-export { explainJobReason, type IgnoredReason } from "./reason.ts";
-export { deadlineOf, retryDelaySeconds } from "./retry.ts";
+} from "./model/job.ts";
+export { explainJobReason, type IgnoredReason } from "./model/reason.ts";
 export type {
   Backoff,
   FailurePolicy,
@@ -56,7 +41,26 @@ export type {
   Resources,
   SecretReference,
   VolumeClaim,
-} from "./spec.ts";
-export { decideStart, type StartFacts } from "./start.ts";
-export { parseJobState } from "./state.ts";
-export { transitionJob } from "./transition.ts";
+} from "./model/spec.ts";
+export {
+  type ErrorData,
+  isJobSpecError,
+  isStateError,
+  isTransitionError,
+  JobSpecError,
+  StateError,
+  TransitionError,
+} from "./parse/errors.ts";
+export { parseJobState } from "./parse/state.ts";
+export { deadlineOf, retryDelaySeconds } from "./policy/retry.ts";
+export { type ActiveRun, activeRun } from "./queries/active-run.ts";
+export { decideApplication, type JobApplication } from "./queries/apply.ts";
+export {
+  type Dependency,
+  type DependencyDecision,
+  decideDependencies,
+} from "./queries/dependencies.ts";
+export { attemptEnvironment, type RunFacts, runEnvironment } from "./queries/environment.ts";
+export { explainFailure, failureReasonOf } from "./queries/failure.ts";
+export { crashIsolationMs, lateSuccess } from "./queries/lost-attempts.ts";
+export { decideStart, type StartFacts } from "./queries/start.ts";

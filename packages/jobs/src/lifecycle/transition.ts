@@ -1,9 +1,6 @@
 import { type Instant, problem } from "@mesh/input";
-import { startEffect } from "./effect.ts";
-import { cancel, passTime, remove } from "./ending.ts";
-import { StateError, TransitionError } from "./errors.ts";
-import type { CancelEvent, TransitionEvent } from "./event.ts";
-import { isJobEvent } from "./event.ts";
+import type { CancelEvent, TransitionEvent } from "../model/event.ts";
+import { isJobEvent } from "../model/event.ts";
 import {
   copyJob,
   copyLiveTask,
@@ -13,13 +10,16 @@ import {
   type JobState,
   withJob,
   withTask,
-} from "./job.ts";
+} from "../model/job.ts";
+import type { IgnoredReason } from "../model/reason.ts";
+import type { JobPolicy } from "../model/spec.ts";
+import { StateError, TransitionError } from "../parse/errors.ts";
+import { startEffect } from "./effect.ts";
+import { cancel, passTime, remove } from "./ending.ts";
 import { advanced, ignored, type Transition } from "./outcome.ts";
-import type { IgnoredReason } from "./reason.ts";
 import { reopen } from "./reopen.ts";
 import { receive } from "./report.ts";
 import { snooze } from "./snooze.ts";
-import type { JobPolicy } from "./spec.ts";
 
 /**
  * The state after an event, the effects to perform after you have stored it, and when to send

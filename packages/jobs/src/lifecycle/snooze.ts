@@ -1,11 +1,11 @@
 import type { Instant } from "@mesh/input";
+import type { SnoozeEvent } from "../model/event.ts";
+import { copyJob, currentTask, type JobState, withTask } from "../model/job.ts";
+import type { JobPolicy } from "../model/spec.ts";
 import { newTask } from "./create.ts";
 import { startEffect } from "./effect.ts";
-import type { SnoozeEvent } from "./event.ts";
-import { copyJob, currentTask, type JobState, withTask } from "./job.ts";
 import { advanced, ignored, type Transition } from "./outcome.ts";
 import { receive } from "./report.ts";
-import type { JobPolicy } from "./spec.ts";
 
 /** Makes the current task pending again. No task is added, so snoozes cost no attempt or space. */
 export function snooze<S extends JobPolicy>(

@@ -18,8 +18,8 @@ import {
   MAX_MESSAGE,
   MIN_CODE,
   message,
-} from "./bounds.ts";
-import { TransitionError } from "./errors.ts";
+} from "../parse/bounds.ts";
+import { TransitionError } from "../parse/errors.ts";
 import type { FailureReason } from "./job.ts";
 
 /** A report that a task has started. */

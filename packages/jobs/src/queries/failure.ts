@@ -1,6 +1,6 @@
-import type { FailureReason, JobState } from "./job.ts";
-import { explainJobReason } from "./reason.ts";
-import type { JobPolicy } from "./spec.ts";
+import type { FailureReason, JobState } from "../model/job.ts";
+import { explainJobReason } from "../model/reason.ts";
+import type { JobPolicy } from "../model/spec.ts";
 
 /**
  * Why the Job or its last finished attempt failed, unless the work exited by itself. Where there is

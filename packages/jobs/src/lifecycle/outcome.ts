@@ -1,9 +1,15 @@
 import type { Instant } from "@mesh/input";
+import {
+  currentTask,
+  isTerminalJob,
+  isTerminalTask,
+  type Job,
+  type JobState,
+} from "../model/job.ts";
+import type { IgnoredReason } from "../model/reason.ts";
+import type { JobPolicy, JobSpec } from "../model/spec.ts";
+import { attemptDeadlineOf, deadlineOf } from "../policy/retry.ts";
 import { type JobEffect, removalEffects } from "./effect.ts";
-import { currentTask, isTerminalJob, isTerminalTask, type Job, type JobState } from "./job.ts";
-import type { IgnoredReason } from "./reason.ts";
-import { attemptDeadlineOf, deadlineOf } from "./retry.ts";
-import type { JobPolicy, JobSpec } from "./spec.ts";
 
 /** The result of an event. First store `state`, then perform the `effects`. */
 export interface Transition<S extends JobPolicy = JobSpec> {

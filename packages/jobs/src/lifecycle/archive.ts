@@ -1,6 +1,6 @@
 import { argumentRangeError } from "@mesh/input";
-import type { ArchivedTasks, JobState, Task } from "./job.ts";
-import type { JobPolicy } from "./spec.ts";
+import type { ArchivedTasks, JobState, Task } from "../model/job.ts";
+import type { JobPolicy } from "../model/spec.ts";
 
 /** `crashIsolationMs` reads the current task and the two before it. */
 const MIN_KEPT = 3;

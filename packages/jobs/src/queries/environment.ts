@@ -1,6 +1,6 @@
 import { argumentRangeError, checkInstant, type Instant } from "@mesh/input";
-import type { JobState } from "./job.ts";
-import type { JobPolicy } from "./spec.ts";
+import type { JobState } from "../model/job.ts";
+import type { JobPolicy } from "../model/spec.ts";
 
 /** The metadata that a run can read from its environment. An absent field sets no variable. */
 export interface RunFacts {

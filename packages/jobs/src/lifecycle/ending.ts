@@ -1,6 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { stopEffect } from "./effect.ts";
-import type { TaskEnding } from "./event.ts";
+import type { TaskEnding } from "../model/event.ts";
 import {
   copyJob,
   copyLiveTask,
@@ -14,10 +13,11 @@ import {
   type Task,
   withJob,
   withTask,
-} from "./job.ts";
+} from "../model/job.ts";
+import type { JobPolicy } from "../model/spec.ts";
+import { deadlineOf } from "../policy/retry.ts";
+import { stopEffect } from "./effect.ts";
 import { advanced, ignored, removed, type Transition, wakeAt } from "./outcome.ts";
-import { deadlineOf } from "./retry.ts";
-import type { JobPolicy } from "./spec.ts";
 
 /** Cancels the Job. A cancelled Job is never retried. */
 export function cancel<S extends JobPolicy>(

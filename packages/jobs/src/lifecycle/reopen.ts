@@ -1,10 +1,16 @@
 import type { Instant } from "@mesh/input";
+import type { RetryEvent } from "../model/event.ts";
+import {
+  currentTask,
+  isTerminalJob,
+  isTerminalTask,
+  type Job,
+  type JobState,
+} from "../model/job.ts";
+import type { JobPolicy } from "../model/spec.ts";
 import { startEffect } from "./effect.ts";
-import type { RetryEvent } from "./event.ts";
-import { currentTask, isTerminalJob, isTerminalTask, type Job, type JobState } from "./job.ts";
 import { advanced, ignored, type Transition } from "./outcome.ts";
 import { retryTask } from "./report.ts";
-import type { JobPolicy } from "./spec.ts";
 
 /** Gives a failed Job a new task and a fresh retry budget. Its earlier tasks stay unchanged. */
 export function reopen<S extends JobPolicy>(

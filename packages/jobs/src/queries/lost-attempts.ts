@@ -1,8 +1,8 @@
 import type { Instant } from "@mesh/input";
-import type { JobEvent } from "./event.ts";
-import { currentTask, isTerminalJob, type JobState, type Task } from "./job.ts";
-import { decideRetry } from "./retry.ts";
-import type { JobPolicy } from "./spec.ts";
+import type { JobEvent } from "../model/event.ts";
+import { currentTask, isTerminalJob, type JobState, type Task } from "../model/job.ts";
+import type { JobPolicy } from "../model/spec.ts";
+import { decideRetry } from "../policy/retry.ts";
 
 /**
  * The event that completes a Job whose attempt `taskId` was declared lost and then succeeded after

@@ -1,4 +1,4 @@
-import { isTerminalJob, type JobStatus } from "./job.ts";
+import { isTerminalJob, type JobStatus } from "../model/job.ts";
 
 /**
  * The action needed to apply a Job manifest. `active` and `ended` mean that nothing may change: the

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
-import { currentTask, isTerminalTask, type JobState } from "./job.ts";
-import type { JobPolicy } from "./spec.ts";
+import { currentTask, isTerminalTask, type JobState } from "../model/job.ts";
+import type { JobPolicy } from "../model/spec.ts";
 
 /**
  * A run of a schedule that has not finished. Give it to `decideSchedule` of `@mesh/concurrency`.

@@ -1,6 +1,6 @@
 import { argumentRangeError, type Instant } from "@mesh/input";
-import { currentTask, type Job, type JobReason, type JobState, type Task } from "./job.ts";
-import type { Backoff, FailureRule, JobPolicy } from "./spec.ts";
+import { currentTask, type Job, type JobReason, type JobState, type Task } from "../model/job.ts";
+import type { Backoff, FailureRule, JobPolicy } from "../model/spec.ts";
 
 /** What to do after a failure: retry and count it, retry and ignore it, or end the Job. */
 export type RetryDecision =

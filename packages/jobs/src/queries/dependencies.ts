@@ -1,4 +1,4 @@
-import type { JobStatus } from "./job.ts";
+import type { JobStatus } from "../model/job.ts";
 
 /** A Job that must succeed before another starts. `expired` means removed without a success. */
 export interface Dependency {

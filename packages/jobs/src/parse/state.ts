@@ -11,10 +11,10 @@ import {
   versionOf,
   wholeNumber,
 } from "@mesh/input";
+import { isTerminalJob, isTerminalTask, type JobState, type Task } from "../model/job.ts";
+import { type JobPolicy, type JobSpec, specShape } from "../model/spec.ts";
 import { exitCode, failureReason, message } from "./bounds.ts";
 import { StateError } from "./errors.ts";
-import { isTerminalJob, isTerminalTask, type JobState, type Task } from "./job.ts";
-import { type JobPolicy, type JobSpec, specShape } from "./spec.ts";
 
 const stateShape: Check = /* @__PURE__ */ shapeOfState();
 

@@ -1,8 +1,8 @@
 import { checkInstant, checkText, type Instant } from "@mesh/input";
+import type { Job, JobState, Mutable, Task } from "../model/job.ts";
+import { fillSpec, type JobPolicy, type JobSpec } from "../model/spec.ts";
 import { startEffect } from "./effect.ts";
-import type { Job, JobState, Mutable, Task } from "./job.ts";
 import { advanced, type Transition } from "./outcome.ts";
-import { fillSpec, type JobPolicy, type JobSpec } from "./spec.ts";
 
 /** The result of `createJob`: a transition that always has a state. */
 export type Creation<S extends JobPolicy = JobSpec> = Transition<S> & {

@@ -16,8 +16,8 @@ import {
   variantOf,
   wholeNumber,
 } from "@mesh/input";
-import { exitCode } from "./bounds.ts";
-import { JobSpecError } from "./errors.ts";
+import { exitCode } from "../parse/bounds.ts";
+import { JobSpecError } from "../parse/errors.ts";
 
 /** How long to wait before a retry. Defaults to `None`: the retry may start immediately. */
 export type Backoff =

@@ -1,6 +1,6 @@
-import { assignableAt } from "./assignable-at.ts";
-import { currentTask, isTerminalTask, type JobState, type Task } from "./job.ts";
-import type { JobPolicy } from "./spec.ts";
+import { assignableAt } from "../model/assignable-at.ts";
+import { currentTask, isTerminalTask, type JobState, type Task } from "../model/job.ts";
+import type { JobPolicy } from "../model/spec.ts";
 
 /**
  * A side effect to perform after you have stored the new state, such as starting a task. After a

@@ -1,9 +1,5 @@
 import { checkText, type Instant, problem } from "@mesh/input";
-import { newTask } from "./create.ts";
-import { startEffect } from "./effect.ts";
-import { endedTask, finishAfterEnd } from "./ending.ts";
-import { TransitionError } from "./errors.ts";
-import type { TaskBeginning, TaskEnding, TaskReport } from "./event.ts";
+import type { TaskBeginning, TaskEnding, TaskReport } from "../model/event.ts";
 import {
   copyJob,
   copyLiveTask,
@@ -12,11 +8,15 @@ import {
   type JobState,
   type Task,
   withTask,
-} from "./job.ts";
+} from "../model/job.ts";
+import type { JobPolicy } from "../model/spec.ts";
+import { TransitionError } from "../parse/errors.ts";
+import type { RetryDecision } from "../policy/retry.ts";
+import { decideRetry, retryDelaySeconds } from "../policy/retry.ts";
+import { newTask } from "./create.ts";
+import { startEffect } from "./effect.ts";
+import { endedTask, finishAfterEnd } from "./ending.ts";
 import { advanced, ignored, type Transition } from "./outcome.ts";
-import type { RetryDecision } from "./retry.ts";
-import { decideRetry, retryDelaySeconds } from "./retry.ts";
-import type { JobPolicy } from "./spec.ts";
 
 /** The order of a live task's statuses. A report cannot move the task back. */
 const rank = { pending: 0, assigned: 1, running: 2, healthy: 3 } as const;
