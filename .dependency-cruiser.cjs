@@ -59,7 +59,7 @@ const typeCyclesAllowed = "^packages/(cron|concurrency)/src/";
 const layers = {
   "packages/cron": [],
 
-  "packages/jobs": [],
+  "packages/jobs": [".", "lifecycle queries", "policy parse", "model"],
 
   "packages/concurrency": [],
 

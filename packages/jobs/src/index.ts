@@ -1,21 +1,34 @@
+// A Job is a plain JSON state, and this package is the function that advances it:
+//
+//   createJob(spec, context)    -> { state, effects, wake }
+//   transitionJob(state, event) -> { state, effects, wake }
+//
+// The caller stores the state, performs the effects (start or stop a task), and sends the event
+// `timeReached` at `wake`. Each attempt is one task, and only the newest task can be live.
+// A late or repeated event is ignored, so it is safe to deliver an event more than once.
+//
+// Start with `model/job.ts` for the state, then `lifecycle/transition.ts` for the events.
+
 export type { Diagnostic, Instant, Position } from "@mesh/input";
 export { archiveTasks } from "./lifecycle/archive.ts";
 export { type Creation, createJob } from "./lifecycle/create.ts";
 export { type JobEffect, pendingEffects } from "./lifecycle/effect.ts";
 export type { Transition } from "./lifecycle/outcome.ts";
 export { transitionJob } from "./lifecycle/transition.ts";
-export { assignableAt } from "./model/assignable-at.ts";
-export type { CancelEvent, SnoozeEvent, TransitionEvent } from "./model/event.ts";
-export {
-  type JobEvent,
-  parseJobEvent,
-  type RetryEvent,
-  type TaskBeginning,
-  type TaskEnding,
-  type TaskReport,
+export type {
+  CancelEvent,
+  IgnoredReason,
+  JobEvent,
+  RetryEvent,
+  SnoozeEvent,
+  TaskBeginning,
+  TaskEnding,
+  TaskReport,
+  TransitionEvent,
 } from "./model/event.ts";
 export {
   type ArchivedTasks,
+  assignableAt,
   currentTask,
   type FailureReason,
   isTerminalJob,
@@ -28,7 +41,6 @@ export {
   type Task,
   type TaskStatus,
 } from "./model/job.ts";
-export { explainJobReason, type IgnoredReason } from "./model/reason.ts";
 export type {
   Backoff,
   FailurePolicy,
@@ -51,8 +63,10 @@ export {
   StateError,
   TransitionError,
 } from "./parse/errors.ts";
+export { parseJobEvent } from "./parse/event.ts";
 export { parseJobState } from "./parse/state.ts";
-export { deadlineOf, retryDelaySeconds } from "./policy/retry.ts";
+export { deadlineOf } from "./policy/deadlines.ts";
+export { retryDelaySeconds } from "./policy/retry.ts";
 export { type ActiveRun, activeRun } from "./queries/active-run.ts";
 export { decideApplication, type JobApplication } from "./queries/apply.ts";
 export {
@@ -61,6 +75,6 @@ export {
   decideDependencies,
 } from "./queries/dependencies.ts";
 export { attemptEnvironment, type RunFacts, runEnvironment } from "./queries/environment.ts";
-export { explainFailure, failureReasonOf } from "./queries/failure.ts";
+export { explainFailure, explainJobReason, failureReasonOf } from "./queries/failure.ts";
 export { crashIsolationMs, lateSuccess } from "./queries/lost-attempts.ts";
 export { decideStart, type StartFacts } from "./queries/start.ts";

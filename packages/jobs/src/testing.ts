@@ -75,7 +75,7 @@ export function failurePolicies(): fc.Arbitrary<FailurePolicy> {
 
 /** Policies with small limits and short times, so that a short history can reach all of them. */
 export function jobPolicies(): fc.Arbitrary<JobPolicy> {
-  return fc.record(policyMembers(), { requiredKeys: ["name"], noNullPrototype: true });
+  return fc.record(policyFields(), { requiredKeys: ["name"], noNullPrototype: true });
 }
 
 /** Whole specs. Every field except `name` and `image` may be absent. */
@@ -83,7 +83,7 @@ export function jobSpecs(): fc.Arbitrary<JobSpec> {
   const word = fc.stringMatching(/^[a-z]{1,8}$/);
   return fc.record(
     {
-      ...policyMembers(),
+      ...policyFields(),
       image: word,
       command: fc.array(fc.string(), { maxLength: 3 }),
       environment: fc.dictionary(fc.stringMatching(/^[A-Z_]{1,8}$/), fc.string(), {
@@ -126,7 +126,7 @@ export function jobSpecs(): fc.Arbitrary<JobSpec> {
 export function jobEvents(taskIds: readonly string[]): fc.Arbitrary<JobEvent> {
   return fc
     .tuple(step(), fc.constantFrom(...taskIds), fc.integer({ min: -3600, max: 86_400 }))
-    .map(([{ what }, taskId, seconds]) => eventOf(what, taskId, START + seconds * 1000));
+    .map(([{ action }, taskId, seconds]) => eventOf(action, taskId, START + seconds * 1000));
 }
 
 /**
@@ -158,7 +158,7 @@ export function jobStates(): fc.Arbitrary<JobState<JobPolicy>> {
   });
 }
 
-function policyMembers() {
+function policyFields() {
   return {
     name: jobNames(),
     backoffLimit: fc.nat(4),
@@ -170,7 +170,7 @@ function policyMembers() {
   };
 }
 
-type What =
+type Action =
   | { readonly type: Exclude<JobEvent["type"], "taskReported"> }
   | {
       readonly type: "taskReported";
@@ -181,7 +181,7 @@ type What =
     };
 
 interface Step {
-  readonly what: What;
+  readonly action: Action;
   /** 0 for the current task, 1 for the one before it; a larger number gives an unknown task. */
   readonly back: number;
   readonly gapSeconds: number;
@@ -210,9 +210,9 @@ function step(): fc.Arbitrary<Step> {
       "timeReached",
     ),
   });
-  const assignment = fc.constant<What>({ type: "taskAssigned" });
+  const assignment = fc.constant<Action>({ type: "taskAssigned" });
   return fc.record({
-    what: fc.oneof(
+    action: fc.oneof(
       { arbitrary: report, weight: 6 },
       { arbitrary: assignment, weight: 2 },
       { arbitrary: other, weight: 1 },
@@ -226,24 +226,24 @@ function step(): fc.Arbitrary<Step> {
 
 /** The events in the order in which they arrive. Some arrive later than they happen. */
 function unroll(created: JobState<JobPolicy>, steps: readonly Step[]): readonly JobEvent[] {
-  const arrivals: { readonly place: number; readonly event: JobEvent }[] = [];
+  const arrivals: { readonly position: number; readonly event: JobEvent }[] = [];
   let state = created;
   let at = START;
-  for (const [i, { what, back, gapSeconds, repeats, lateBy }] of steps.entries()) {
+  for (const [i, { action, back, gapSeconds, repeats, lateBy }] of steps.entries()) {
     at += gapSeconds * 1000;
     const taskId = state.job.taskIds.at(-1 - back) ?? "unknown";
-    const event = eventOf(what, taskId, at);
-    arrivals.push({ place: i + lateBy, event });
-    if (repeats) arrivals.push({ place: i + 2 * lateBy, event });
+    const event = eventOf(action, taskId, at);
+    arrivals.push({ position: i + lateBy, event });
+    if (repeats) arrivals.push({ position: i + 2 * lateBy, event });
     state = transitionJob(state, event).state ?? state;
   }
-  return arrivals.sort((a, b) => a.place - b.place).map(({ event }) => event);
+  return arrivals.sort((a, b) => a.position - b.position).map(({ event }) => event);
 }
 
-function eventOf(what: What, taskId: string, at: Instant): JobEvent {
-  if (what.type === "taskAssigned") return { type: what.type, at, taskId, nodeId: "node-a" };
-  if (what.type !== "taskReported") return { type: what.type, at };
-  const { type, status, exitCode, hasCode, reason } = what;
+function eventOf(action: Action, taskId: string, at: Instant): JobEvent {
+  if (action.type === "taskAssigned") return { type: action.type, at, taskId, nodeId: "node-a" };
+  if (action.type !== "taskReported") return { type: action.type, at };
+  const { type, status, exitCode, hasCode, reason } = action;
   switch (status) {
     case "running":
     case "healthy":

@@ -62,7 +62,9 @@ describe("docs/reference/errors/jobs.md", () => {
   it("has a row for each code that the sources know, and for no other", () => {
     const used = new Set<string>();
     const sources = ["src", "../input/src"].flatMap((folder) =>
-      readdirSync(new URL(`../${folder}/`, import.meta.url)).map((file) => `${folder}/${file}`),
+      readdirSync(new URL(`../${folder}/`, import.meta.url), { recursive: true, encoding: "utf8" })
+        .filter((file) => file.endsWith(".ts"))
+        .map((file) => `${folder}/${file}`),
     );
     for (const file of sources) {
       const found = read(file).matchAll(/"((?:shape|limit|name|job|version|state)\.[a-z-]+)"/g);

@@ -16,11 +16,12 @@ describe("the safe lab", () => {
   });
 
   it("[C31-139] the sources import nothing but one another and how input is checked (J11)", () => {
-    for (const file of readdirSync(sources)) {
+    const paths = readdirSync(sources, { recursive: true, encoding: "utf8" });
+    for (const file of paths.filter((path) => path.endsWith(".ts"))) {
       const text = readFileSync(new URL(file, sources), "utf8");
       for (const [, source] of text.matchAll(/(?:from|import) "([^"]+)"/g)) {
         if (file === "testing.ts" && source === "fast-check") continue;
-        expect(source).toMatch(/^(\.\/[a-z-]+\.ts|@mesh\/input)$/);
+        expect(source).toMatch(/^(\.\.?(\/[a-z-]+)+\.ts|@mesh\/input)$/);
       }
     }
   });

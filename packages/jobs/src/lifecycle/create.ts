@@ -1,6 +1,9 @@
-import { checkInstant, checkText, type Instant } from "@mesh/input";
-import type { Job, JobState, Mutable, Task } from "../model/job.ts";
-import { fillSpec, type JobPolicy, type JobSpec } from "../model/spec.ts";
+import { checkInstant, checkText, type Instant, problem } from "@mesh/input";
+import { currentTask, type Job, type JobState, type Mutable, type Task } from "../model/job.ts";
+import type { JobPolicy, JobSpec } from "../model/spec.ts";
+import { TransitionError } from "../parse/errors.ts";
+import { fillSpec } from "../parse/spec.ts";
+import { retryDelaySeconds } from "../policy/retry.ts";
 import { startEffect } from "./effect.ts";
 import { advanced, type Transition } from "./outcome.ts";
 
@@ -68,4 +71,35 @@ export function newTask(task: {
   };
   if (notBefore !== undefined) fresh.notBefore = notBefore;
   return fresh;
+}
+
+/** The task for the next attempt. It waits for the backoff only if the failure `isCounted`. */
+export function retryTask(
+  state: JobState<JobPolicy>,
+  isCounted: boolean,
+  at: Instant,
+  nextTaskId: string | undefined,
+): Task {
+  const { job } = state;
+  const restartCount = currentTask(state).restartCount + 1;
+  const id = nextTaskId ?? `${job.id}-${restartCount + 1}`;
+  checkText(id, "nextTaskId");
+  if (job.taskIds.includes(id)) {
+    throw new TransitionError([
+      problem("job.task-id-used", "/nextTaskId", "the Job already has a task with this id", {
+        found: JSON.stringify(id),
+        help: "use a new id for each attempt",
+      }),
+    ]);
+  }
+  const delaySeconds = isCounted
+    ? retryDelaySeconds(job.spec.backoff, { failures: job.attempts, jobId: job.id })
+    : 0;
+  return newTask({
+    id,
+    jobId: job.id,
+    restartCount,
+    now: at,
+    notBefore: delaySeconds > 0 ? at + Math.round(delaySeconds * 1000) : undefined,
+  });
 }

@@ -1,5 +1,10 @@
-import { assignableAt } from "../model/assignable-at.ts";
-import { currentTask, isTerminalTask, type JobState, type Task } from "../model/job.ts";
+import {
+  assignableAt,
+  currentTask,
+  isTerminalTask,
+  type JobState,
+  type Task,
+} from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 
 /**

@@ -15,9 +15,9 @@ import {
   withTask,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
-import { deadlineOf } from "../policy/retry.ts";
+import { deadlineOf, wakeAt } from "../policy/deadlines.ts";
 import { stopEffect } from "./effect.ts";
-import { advanced, ignored, removed, type Transition, wakeAt } from "./outcome.ts";
+import { advanced, ignored, removed, type Transition } from "./outcome.ts";
 
 /** Cancels the Job. A cancelled Job is never retried. */
 export function cancel<S extends JobPolicy>(
@@ -41,39 +41,21 @@ export function remove<S extends JobPolicy>(state: JobState<S>, at: Instant): Tr
 }
 
 /** Applies the deadline of the Job or of its attempt, or removes a record after its retention. */
-export function passTime<S extends JobPolicy>(state: JobState<S>, at: Instant): Transition<S> {
+export function applyTime<S extends JobPolicy>(state: JobState<S>, at: Instant): Transition<S> {
   const { job } = state;
   if (job.deletedAt !== undefined) return ignored(state, "alreadyDeleted");
   const due = wakeAt(state);
-  const isOver = isTerminalJob(job.status);
+  const hasEnded = isTerminalJob(job.status);
   if (due === undefined || at < due) {
-    const isKept = isOver && job.spec.ttlSecondsAfterFinished === undefined;
+    const isKept = hasEnded && job.spec.ttlSecondsAfterFinished === undefined;
     return ignored(state, isKept ? "jobEnded" : "tooEarly");
   }
-  if (isOver) return removed(job);
+  if (hasEnded) return removed(job);
   const deadline = deadlineOf(job);
   if (deadline === undefined || at < deadline) return stopAttempt(state, at);
   const ended = end(state, { status: "failed", reason: "deadlineExceeded", at });
   // If the record is kept for 0 seconds, remove it now: a repeated event must change nothing more.
   return ended.wake !== undefined && ended.wake.at <= at ? removed(job) : ended;
-}
-
-/**
- * Asks an attempt that has taken too long to stop. The retry waits until its end is reported, so
- * that two attempts never run at the same time.
- */
-function stopAttempt<S extends JobPolicy>(state: JobState<S>, at: Instant): Transition<S> {
-  const job = copyJob(state.job);
-  job.updatedAt = at;
-  const stopping = askToStop(currentTask(state), at);
-  return advanced(withTask(state, job, stopping), [stopEffect(stopping)]);
-}
-
-function askToStop(task: Task, at: Instant): Task {
-  const stopping = copyLiveTask(task);
-  stopping.desiredStatus = "removed";
-  stopping.updatedAt = at;
-  return stopping;
 }
 
 /**
@@ -90,6 +72,21 @@ export function finishAfterEnd<S extends JobPolicy>(
   const task = currentTask(state);
   const at = Math.max(acceptedAt, task.updatedAt);
   return advanced(withTask(state, job, endedTask(task, report, at)));
+}
+
+/** The task in its final state. A failure without an exit code gets exit code 1. */
+export function endedTask(task: Task, report: TaskEnding, at: Instant): Mutable<Task> {
+  const ended = copyLiveTask(task);
+  ended.actualStatus = report.status;
+  ended.updatedAt = at;
+  ended.finishedAt = at;
+  if (report.status === "removed") return ended;
+  ended.exitCode = (report.exitCode ?? 1) + 0;
+  if (report.message !== undefined) ended.message = report.message;
+  if (report.status === "failed" && report.reason !== undefined) {
+    ended.failureReason = report.reason;
+  }
+  return ended;
 }
 
 /** Ends the Job although its task is still live, and asks that task to stop. */
@@ -124,24 +121,27 @@ function end<S extends JobPolicy>(
   return advanced(withTask(state, job, stopping), [stopEffect(stopping)]);
 }
 
+/**
+ * Asks an attempt that has taken too long to stop. The retry waits until its end is reported, so
+ * that two attempts never run at the same time.
+ */
+function stopAttempt<S extends JobPolicy>(state: JobState<S>, at: Instant): Transition<S> {
+  const job = copyJob(state.job);
+  job.updatedAt = at;
+  const stopping = askToStop(currentTask(state), at);
+  return advanced(withTask(state, job, stopping), [stopEffect(stopping)]);
+}
+
+function askToStop(task: Task, at: Instant): Task {
+  const stopping = copyLiveTask(task);
+  stopping.desiredStatus = "removed";
+  stopping.updatedAt = at;
+  return stopping;
+}
+
 function deletedJob<S extends JobPolicy>(job: Job<S>, at: Instant): Job<S> {
   const deleted = copyJob(job);
   deleted.deletedAt = at;
   deleted.updatedAt = at;
   return deleted;
-}
-
-/** The task in its final state. A failure without an exit code gets exit code 1. */
-export function endedTask(task: Task, report: TaskEnding, at: Instant): Mutable<Task> {
-  const ended = copyLiveTask(task);
-  ended.actualStatus = report.status;
-  ended.updatedAt = at;
-  ended.finishedAt = at;
-  if (report.status === "removed") return ended;
-  ended.exitCode = (report.exitCode ?? 1) + 0;
-  if (report.message !== undefined) ended.message = report.message;
-  if (report.status === "failed" && report.reason !== undefined) {
-    ended.failureReason = report.reason;
-  }
-  return ended;
 }

@@ -1,5 +1,5 @@
-import { checkText, type Instant, problem } from "@mesh/input";
-import type { TaskBeginning, TaskEnding, TaskReport } from "../model/event.ts";
+import type { Instant } from "@mesh/input";
+import type { SnoozeEvent, TaskBeginning, TaskEnding, TaskReport } from "../model/event.ts";
 import {
   copyJob,
   copyLiveTask,
@@ -10,10 +10,8 @@ import {
   withTask,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
-import { TransitionError } from "../parse/errors.ts";
-import type { RetryDecision } from "../policy/retry.ts";
-import { decideRetry, retryDelaySeconds } from "../policy/retry.ts";
-import { newTask } from "./create.ts";
+import { decideRetry, type RetryDecision } from "../policy/retry.ts";
+import { newTask, retryTask } from "./create.ts";
 import { startEffect } from "./effect.ts";
 import { endedTask, finishAfterEnd } from "./ending.ts";
 import { advanced, ignored, type Transition } from "./outcome.ts";
@@ -22,7 +20,7 @@ import { advanced, ignored, type Transition } from "./outcome.ts";
 const rank = { pending: 0, assigned: 1, running: 2, healthy: 3 } as const;
 
 /** Applies a report about the current task to that task and to its Job. */
-export function receive<S extends JobPolicy>(
+export function applyReport<S extends JobPolicy>(
   state: JobState<S>,
   report: TaskReport,
   at: Instant,
@@ -39,6 +37,31 @@ export function receive<S extends JobPolicy>(
         ? finishAfterEnd(state, report, at)
         : finish(state, report, at, nextTaskId);
   }
+}
+
+/** Makes the current task pending again. No task is added, so snoozes cost no attempt or space. */
+export function snooze<S extends JobPolicy>(
+  state: JobState<S>,
+  { until }: SnoozeEvent,
+  at: Instant,
+  nextTaskId: string | undefined,
+): Transition<S> {
+  const { id, jobId, restartCount, createdAt, actualStatus, desiredStatus } = currentTask(state);
+  if (actualStatus === "pending") return ignored(state, "notForward");
+  // A task that was asked to stop cannot escape its cancellation or deadline.
+  if (desiredStatus === "removed") return applyReport(state, { status: "removed" }, at, nextTaskId);
+  const task = {
+    ...newTask({ id, jobId, restartCount, now: at, notBefore: Math.max(until, at) }),
+    createdAt,
+    snoozedAt: at,
+  };
+  const job = copyJob(state.job);
+  job.status = "pending";
+  job.updatedAt = at;
+  return advanced(
+    withTask(state, job, task),
+    job.suspendedAt === undefined ? [startEffect(task)] : undefined,
+  );
 }
 
 /** The task has started: the report says `running` or `healthy`. */
@@ -71,7 +94,7 @@ function finish<S extends JobPolicy>(
   nextTaskId: string | undefined,
 ): Transition<S> {
   const task = currentTask(state);
-  const ending = readEnding(task, report);
+  const ending = effectiveEnding(task, report);
   const ended = endedTask(task, ending, at);
   const job = copyJob(state.job);
   job.lastExitCode = ended.exitCode as number;
@@ -108,40 +131,12 @@ function finish<S extends JobPolicy>(
  * How the end of a task counts if its Job has not ended. A task that was asked to stop had reached
  * its deadline, so it has failed, whatever the report says. A removed task has failed too.
  */
-function readEnding(task: Task, report: TaskEnding): Exclude<TaskEnding, { status: "removed" }> {
+function effectiveEnding(
+  task: Task,
+  report: TaskEnding,
+): Exclude<TaskEnding, { status: "removed" }> {
   if (task.desiredStatus === "removed") {
     return { ...report, status: "failed", reason: "deadlineExceeded" };
   }
   return report.status === "removed" ? { status: "failed" } : report;
-}
-
-/** The task for the next attempt. */
-export function retryTask(
-  state: JobState<JobPolicy>,
-  isCounted: boolean,
-  at: Instant,
-  nextTaskId: string | undefined,
-): Task {
-  const { job } = state;
-  const restartCount = currentTask(state).restartCount + 1;
-  const id = nextTaskId ?? `${job.id}-${restartCount + 1}`;
-  checkText(id, "nextTaskId");
-  if (job.taskIds.includes(id)) {
-    throw new TransitionError([
-      problem("job.task-id-used", "/nextTaskId", "the Job already has a task with this id", {
-        found: JSON.stringify(id),
-        help: "use a new id for each attempt",
-      }),
-    ]);
-  }
-  const delaySeconds = isCounted
-    ? retryDelaySeconds(job.spec.backoff, { failures: job.attempts, jobId: job.id })
-    : 0;
-  return newTask({
-    id,
-    jobId: job.id,
-    restartCount,
-    now: at,
-    notBefore: delaySeconds > 0 ? at + Math.round(delaySeconds * 1000) : undefined,
-  });
 }

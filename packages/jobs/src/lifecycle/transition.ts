@@ -1,25 +1,24 @@
 import { type Instant, problem } from "@mesh/input";
-import type { CancelEvent, TransitionEvent } from "../model/event.ts";
-import { isJobEvent } from "../model/event.ts";
+import type { CancelEvent, RetryEvent, TransitionEvent } from "../model/event.ts";
 import {
   copyJob,
   copyLiveTask,
   currentTask,
   isTerminalJob,
   isTerminalTask,
+  type Job,
   type JobState,
   withJob,
   withTask,
 } from "../model/job.ts";
-import type { IgnoredReason } from "../model/reason.ts";
 import type { JobPolicy } from "../model/spec.ts";
 import { StateError, TransitionError } from "../parse/errors.ts";
+import { isJobEvent } from "../parse/event.ts";
+import { retryTask } from "./create.ts";
 import { startEffect } from "./effect.ts";
-import { cancel, passTime, remove } from "./ending.ts";
+import { applyTime, cancel, remove } from "./ending.ts";
 import { advanced, ignored, type Transition } from "./outcome.ts";
-import { reopen } from "./reopen.ts";
-import { receive } from "./report.ts";
-import { snooze } from "./snooze.ts";
+import { applyReport, snooze } from "./report.ts";
 
 /**
  * The state after an event, the effects to perform after you have stored it, and when to send
@@ -36,22 +35,18 @@ export function transitionJob<S extends JobPolicy>(
 ): Transition<S> {
   if (!isJobEvent(event)) throw notAnEvent();
   if (typeof state?.job !== "object") throw notAState();
-  const { job } = state;
-  // JSON has no minus zero; adding 0 turns it into an ordinary zero.
-  const at = Math.max(event.at, job.updatedAt) + 0;
+  // A Job's time never runs backwards. Adding 0 turns -0, which JSON cannot represent, into 0.
+  const at = Math.max(event.at, state.job.updatedAt) + 0;
+  const { nextTaskId } = options;
   switch (event.type) {
     case "taskAssigned":
+      return ignoreIfStale(state, event.taskId) ?? assign(state, event.nodeId, at);
+    case "taskReported":
+      return ignoreIfStale(state, event.taskId) ?? applyReport(state, event, at, nextTaskId);
     case "taskSnoozed":
-    case "taskReported": {
-      const reason = reasonToIgnore(state, event.taskId);
-      if (reason !== undefined) return ignored(state, reason);
-      if (event.type === "taskSnoozed") return snooze(state, event, at, options.nextTaskId);
-      return event.type === "taskAssigned"
-        ? assign(state, event.nodeId, at)
-        : receive(state, event, at, options.nextTaskId);
-    }
+      return ignoreIfStale(state, event.taskId) ?? snooze(state, event, at, nextTaskId);
     case "retryRequested":
-      return reopen(state, event, at, options.nextTaskId);
+      return reopen(state, event, at, nextTaskId);
     case "cancelRequested":
       return cancel(state, at, (event as CancelEvent).message);
     case "deleteRequested":
@@ -61,33 +56,22 @@ export function transitionJob<S extends JobPolicy>(
     case "resumeRequested":
       return resume(state, at);
     case "timeReached":
-      return passTime(state, at);
+      return applyTime(state, at);
   }
 }
 
-function notAnEvent(): TransitionError {
-  return new TransitionError([
-    problem("job.event", "", "this is not a job event", {
-      help: "read untyped data with parseJobEvent, which says what is wrong with it",
-    }),
-  ]);
-}
-
-function notAState(): StateError {
-  return new StateError([
-    problem("shape.type", "", "this is not the state of a Job", {
-      help: "read stored data with parseJobState",
-    }),
-  ]);
-}
-
-/** Why events about this task are ignored, if they are. Only the last task can still change. */
-function reasonToIgnore(state: JobState<JobPolicy>, taskId: string): IgnoredReason | undefined {
+/** Ignores an event about any task but the live one. `undefined` if the event is to be applied. */
+function ignoreIfStale<S extends JobPolicy>(
+  state: JobState<S>,
+  taskId: string,
+): Transition<S> | undefined {
   const task = currentTask(state);
-  if (task.id === taskId) return isTerminalTask(task.actualStatus) ? "taskOver" : undefined;
-  return state.job.taskIds.includes(taskId) ? "taskOver" : "unknownTask";
+  if (task.id === taskId && !isTerminalTask(task.actualStatus)) return undefined;
+  const isKnown = task.id === taskId || state.job.taskIds.includes(taskId);
+  return ignored(state, isKnown ? "taskOver" : "unknownTask");
 }
 
+/** Gives the pending task to a node, unless the Job is suspended or its backoff has not passed. */
 function assign<S extends JobPolicy>(
   state: JobState<S>,
   nodeId: string,
@@ -108,6 +92,41 @@ function assign<S extends JobPolicy>(
   return advanced(withTask(state, next, assigned));
 }
 
+/** Gives a failed Job a new task and a fresh retry budget. Its earlier tasks stay unchanged. */
+export function reopen<S extends JobPolicy>(
+  state: JobState<S>,
+  { deadlineSeconds }: RetryEvent,
+  acceptedAt: Instant,
+  nextTaskId: string | undefined,
+): Transition<S> {
+  const {
+    reason: _reason,
+    completedAt: _completedAt,
+    suspendedAt: _suspendedAt,
+    ...job
+  } = state.job;
+  const last = currentTask(state);
+  if (job.deletedAt !== undefined) return ignored(state, "alreadyDeleted");
+  if (!isTerminalJob(job.status)) return ignored(state, "notForward");
+  if (job.status !== "failed") return ignored(state, "jobEnded");
+  // A Job fails at its deadline while its attempt is still stopping. Attempts must not overlap.
+  if (!isTerminalTask(last.actualStatus)) return ignored(state, "tooEarly");
+  const at = Math.max(acceptedAt, last.updatedAt);
+  const task = retryTask(state, false, at, nextTaskId);
+  const budget = { startedAt: at, earlierTasks: task.restartCount };
+  const reopened: Job<S> = {
+    ...job,
+    status: "pending",
+    attempts: 1,
+    ignoredFailures: 0,
+    taskIds: [...job.taskIds, task.id],
+    budget: deadlineSeconds === undefined ? budget : { ...budget, deadlineSeconds },
+    updatedAt: at,
+  };
+  return advanced({ v: 1, job: reopened, tasks: [...state.tasks, task] }, [startEffect(task)]);
+}
+
+/** Keeps tasks from being assigned. A task that already runs is not stopped. */
 function suspend<S extends JobPolicy>(state: JobState<S>, at: Instant): Transition<S> {
   const { job } = state;
   if (isTerminalJob(job.status)) return ignored(state, "jobEnded");
@@ -118,6 +137,7 @@ function suspend<S extends JobPolicy>(state: JobState<S>, at: Instant): Transiti
   return advanced(withJob(state, next));
 }
 
+/** Ends a suspension, and requests the start of a pending task again. */
 function resume<S extends JobPolicy>(state: JobState<S>, at: Instant): Transition<S> {
   const { suspendedAt, ...job } = state.job;
   if (isTerminalJob(job.status)) return ignored(state, "jobEnded");
@@ -129,4 +149,20 @@ function resume<S extends JobPolicy>(state: JobState<S>, at: Instant): Transitio
   const startable = copyLiveTask(task);
   startable.updatedAt = at;
   return advanced(withTask(state, next, startable), [startEffect(startable)]);
+}
+
+function notAnEvent(): TransitionError {
+  return new TransitionError([
+    problem("job.event", "", "this is not a job event", {
+      help: "read untyped data with parseJobEvent, which says what is wrong with it",
+    }),
+  ]);
+}
+
+function notAState(): StateError {
+  return new StateError([
+    problem("shape.type", "", "this is not the state of a Job", {
+      help: "read stored data with parseJobState",
+    }),
+  ]);
 }

@@ -26,6 +26,14 @@ export type FailureReason =
   | "engineError"
   | "unknown";
 
+/** Everything that you store for a Job, as plain JSON. Read it back with `parseJobState`. */
+export interface JobState<S extends JobPolicy = JobSpec> {
+  readonly v: 1;
+  readonly job: Job<S>;
+  /** In the order of `job.taskIds`. Only the last one can be live. */
+  readonly tasks: readonly Task[];
+}
+
 /** A Job: its `spec`, which never changes, and what has happened to it so far. */
 export interface Job<S extends JobPolicy = JobSpec> {
   readonly id: string;
@@ -94,14 +102,6 @@ export interface Task {
   readonly finishedAt?: Instant;
 }
 
-/** Everything that you store for a Job, as plain JSON. Read it back with `parseJobState`. */
-export interface JobState<S extends JobPolicy = JobSpec> {
-  readonly v: 1;
-  readonly job: Job<S>;
-  /** In the order of `job.taskIds`. Only the last one can be live. */
-  readonly tasks: readonly Task[];
-}
-
 /** True if a Job with this status has ended. Only `retryRequested` can then change it. */
 export function isTerminalJob(status: JobStatus): boolean {
   return status === "succeeded" || status === "failed" || status === "cancelled";
@@ -117,11 +117,24 @@ export function currentTask(state: JobState<JobPolicy>): Task {
   return state.tasks[state.tasks.length - 1] as Task;
 }
 
+/**
+ * The instant from which the current task may be assigned to a node: its `notBefore`, or else the
+ * time of its creation. `undefined` if it may not be assigned, because it already was, or because
+ * the Job is suspended or has ended. The result depends on the state alone, so you can store it
+ * with the state and sort a queue by it.
+ */
+export function assignableAt(state: JobState<JobPolicy>): Instant | undefined {
+  const { actualStatus, notBefore, createdAt } = currentTask(state);
+  const { status, suspendedAt } = state.job;
+  if (actualStatus !== "pending" || suspendedAt !== undefined) return undefined;
+  return isTerminalJob(status) ? undefined : (notBefore ?? createdAt);
+}
+
 export type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 /**
- * A copy of the Job that can be changed. It is made member by member: adding a member to an object
- * that was made by spreading is about a hundred times slower.
+ * A mutable copy of the Job. It is built field by field, because adding a field to an object that
+ * was made by spreading is about a hundred times slower.
  */
 export function copyJob<S extends JobPolicy>(job: Job<S>): Mutable<Job<S>> {
   const copy: Mutable<Job<S>> = {
@@ -145,7 +158,7 @@ export function copyJob<S extends JobPolicy>(job: Job<S>): Mutable<Job<S>> {
   return copy;
 }
 
-/** A copy of a live task that can be changed. A live task has no exit code and no end to copy. */
+/** A mutable copy of a live task. A live task has no exit code and no end to copy. */
 export function copyLiveTask(task: Task): Mutable<Task> {
   const copy: Mutable<Task> = {
     id: task.id,

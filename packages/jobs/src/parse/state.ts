@@ -12,11 +12,23 @@ import {
   wholeNumber,
 } from "@mesh/input";
 import { isTerminalJob, isTerminalTask, type JobState, type Task } from "../model/job.ts";
-import { type JobPolicy, type JobSpec, specShape } from "../model/spec.ts";
+import type { JobPolicy, JobSpec } from "../model/spec.ts";
 import { exitCode, failureReason, message } from "./bounds.ts";
 import { StateError } from "./errors.ts";
+import { specShape } from "./spec.ts";
 
 const stateShape: Check = /* @__PURE__ */ shapeOfState();
+
+/**
+ * Parses a stored Job state. Each field is checked, as is consistency between fields. Of the spec,
+ * only the fields that this package reads are checked. Throws a `StateError` that lists every
+ * problem. For an unknown version `v` it names the known versions.
+ */
+export function parseJobState<S extends JobPolicy = JobSpec>(value: unknown): JobState<S> {
+  const { copy, problems } = readPlain(value, stateShape);
+  if (problems.length > 0) throw new StateError(problems);
+  return copy as JobState<S>;
+}
 
 function shapeOfState(): Check {
   const whole = mapOf({ v: any, job: shapeOfJob(), tasks: listOf(shapeOfTask(), 1) });
@@ -26,7 +38,7 @@ function shapeOfState(): Check {
   });
 }
 
-/** Accepts any value: `versionOf` has checked this member before. */
+/** Accepts any value: `versionOf` has checked this field before. */
 function any(): void {}
 
 function shapeOfJob(): Check {
@@ -90,26 +102,15 @@ function shapeOfTask(): Check {
   );
 }
 
-/**
- * Parses a stored Job state. Each field is checked, as is consistency between fields. Of the spec,
- * only the fields that this package reads are checked. Throws a `StateError` that lists every
- * problem. For an unknown version `v` it names the known versions.
- */
-export function parseJobState<S extends JobPolicy = JobSpec>(value: unknown): JobState<S> {
-  const { copy, problems } = readPlain(value, stateShape);
-  if (problems.length > 0) throw new StateError(problems);
-  return copy as JobState<S>;
-}
-
-/** Finds contradictions between members that are valid by themselves. */
+/** Finds contradictions between fields that are valid by themselves. */
 function checkInvariants({ job, tasks }: JobState<JobPolicy>, problems: Diagnostic[]): void {
   const check = (holds: boolean, pointer: string, message: string): void => {
     if (!holds) problems.push(problem("state.invariant", pointer, message));
   };
   const current = tasks[tasks.length - 1] as Task;
-  const isOver = isTerminalJob(job.status);
+  const hasEnded = isTerminalJob(job.status);
   const isLive = !isTerminalTask(current.actualStatus);
-  const hasBegun = current.actualStatus === "running" || current.actualStatus === "healthy";
+  const hasStarted = current.actualStatus === "running" || current.actualStatus === "healthy";
   const limit = (job.spec.backoffLimit ?? 0) + 1;
   const maxIgnored = job.spec.failurePolicy?.maxIgnored ?? 10;
   const archived = job.archived?.count ?? 0;
@@ -137,14 +138,14 @@ function checkInvariants({ job, tasks }: JobState<JobPolicy>, problems: Diagnost
     "/tasks",
     "only the last task may be live",
   );
-  check(isOver || isLive, "/tasks", "a Job that has not ended must have a live task");
+  check(hasEnded || isLive, "/tasks", "a Job that has not ended must have a live task");
   check(
-    isOver || (job.status === "running") === hasBegun,
+    hasEnded || (job.status === "running") === hasStarted,
     "/job/status",
     "must be running if its task is running, and only then",
   );
   check(
-    (job.completedAt !== undefined) === isOver,
+    (job.completedAt !== undefined) === hasEnded,
     "/job/completedAt",
     "must be set if the Job has ended, and only then",
   );
@@ -159,7 +160,7 @@ function checkInvariants({ job, tasks }: JobState<JobPolicy>, problems: Diagnost
     "must not be succeeded unless the last task stopped with exit code 0",
   );
   check(
-    job.deletedAt === undefined || (isOver && isLive),
+    job.deletedAt === undefined || (hasEnded && isLive),
     "/job/deletedAt",
     "must not be set unless the Job has ended and has a live task",
   );

@@ -1,11 +1,28 @@
 import { argumentRangeError, type Instant } from "@mesh/input";
-import { currentTask, type Job, type JobReason, type JobState, type Task } from "../model/job.ts";
+import type { Job, JobReason, Task } from "../model/job.ts";
 import type { Backoff, FailureRule, JobPolicy } from "../model/spec.ts";
+import { deadlineOf } from "./deadlines.ts";
 
 /** What to do after a failure: retry and count it, retry and ignore it, or end the Job. */
 export type RetryDecision =
   | { readonly retry: "counted" | "ignored" }
   | { readonly retry: false; readonly reason: JobReason };
+
+/** What follows a failed attempt. Checks the deadline, the failure rules, then the retry limit. */
+export function decideRetry(job: Job<JobPolicy>, failed: Task, at: Instant): RetryDecision {
+  const deadline = deadlineOf(job);
+  if (deadline !== undefined && at >= deadline) {
+    return { retry: false, reason: "deadlineExceeded" };
+  }
+  const policy = job.spec.failurePolicy;
+  const rule = policy?.rules.find((candidate) => matchesRule(candidate, failed));
+  if (rule?.action === "Fail") return { retry: false, reason: "failurePolicy" };
+  if (rule?.action === "Ignore" && job.ignoredFailures < (policy?.maxIgnored ?? 10)) {
+    return { retry: "ignored" };
+  }
+  if (job.attempts > (job.spec.backoffLimit ?? 0)) return { retry: false, reason: "backoffLimit" };
+  return { retry: "counted" };
+}
 
 /**
  * How many seconds to wait before the next attempt, rounded to milliseconds. `failures` is the
@@ -35,42 +52,6 @@ export function retryDelaySeconds(
   return Math.round(seconds * (1 - shortening) * 1000) / 1000;
 }
 
-/** The instant of the Job's deadline, if it has one. Each retry budget has its own. */
-export function deadlineOf(job: Job<JobPolicy>): Instant | undefined {
-  const seconds = job.budget?.deadlineSeconds ?? job.spec.activeDeadlineSeconds;
-  return seconds === undefined
-    ? undefined
-    : (job.budget?.startedAt ?? job.createdAt) + seconds * 1000;
-}
-
-/**
- * The instant of the current attempt's deadline. `undefined` if it has none, has not started yet,
- * or was asked to stop before.
- */
-export function attemptDeadlineOf(state: JobState<JobPolicy>): Instant | undefined {
-  const seconds = state.job.spec.attemptDeadlineSeconds;
-  if (seconds === undefined) return undefined;
-  const { startedAt, desiredStatus } = currentTask(state);
-  if (startedAt === undefined || desiredStatus === "removed") return undefined;
-  return startedAt + seconds * 1000;
-}
-
-/** Looks first at the deadline, then at the failure rules, then at the retry limit. */
-export function decideRetry(job: Job<JobPolicy>, failed: Task, at: Instant): RetryDecision {
-  const deadline = deadlineOf(job);
-  if (deadline !== undefined && at >= deadline) {
-    return { retry: false, reason: "deadlineExceeded" };
-  }
-  const policy = job.spec.failurePolicy;
-  const rule = policy?.rules.find((candidate) => matchesRule(candidate, failed));
-  if (rule?.action === "Fail") return { retry: false, reason: "failurePolicy" };
-  if (rule?.action === "Ignore" && job.ignoredFailures < (policy?.maxIgnored ?? 10)) {
-    return { retry: "ignored" };
-  }
-  if (job.attempts > (job.spec.backoffLimit ?? 0)) return { retry: false, reason: "backoffLimit" };
-  return { retry: "counted" };
-}
-
 /** All conditions of the rule must hold. A condition on exit codes never holds for 0. */
 function matchesRule(rule: FailureRule, { exitCode = 1, failureReason }: Task): boolean {
   const { onExitCodes, onReasons } = rule;
@@ -83,13 +64,13 @@ function matchesRule(rule: FailureRule, { exitCode = 1, failureReason }: Task): 
 }
 
 /**
- * A number from 0 up to but not including 1, which looks random but depends on the text alone. It
+ * A number from 0 up to but not including 1, which looks random but depends only on `seed`. It
  * is the FNV-1a hash of the UTF-16 units, mixed by the last step of MurmurHash3.
  */
-function fractionOf(text: string): number {
+function fractionOf(seed: string): number {
   let hash = 0x811c9dc5;
-  for (let i = 0; i < text.length; i += 1) {
-    hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
+  for (let i = 0; i < seed.length; i += 1) {
+    hash = Math.imul(hash ^ seed.charCodeAt(i), 0x01000193);
   }
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);

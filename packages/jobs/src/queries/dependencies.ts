@@ -14,17 +14,20 @@ export type DependencyDecision =
 
 /**
  * Starts a Job once all its dependencies have succeeded, and cancels it once one of them never can.
- * A failed one keeps it waiting, because a retry can still free it.
+ * A failed one keeps it waiting, because a retry can still succeed.
  *
  * @example
  * decideDependencies([{ id: "a", status: "failed" }]).action; // "wait"
  */
 export function decideDependencies(dependencies: readonly Dependency[]): DependencyDecision {
   const blockedBy = dependencies.filter(({ status }) => status !== "succeeded");
-  const lost = blockedBy.find(({ status }) => status === "cancelled" || status === "expired");
-  if (lost !== undefined) {
-    const fate = lost.status === "cancelled" ? "was cancelled" : "expired without succeeding";
-    return { action: "cancel", message: `its dependency ${lost.id} ${fate}` };
+  const unsatisfiable = blockedBy.find(
+    ({ status }) => status === "cancelled" || status === "expired",
+  );
+  if (unsatisfiable !== undefined) {
+    const cause =
+      unsatisfiable.status === "cancelled" ? "was cancelled" : "expired without succeeding";
+    return { action: "cancel", message: `its dependency ${unsatisfiable.id} ${cause}` };
   }
   return blockedBy.length === 0 ? { action: "start" } : { action: "wait", blockedBy };
 }

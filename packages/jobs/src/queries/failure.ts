@@ -1,6 +1,26 @@
-import type { FailureReason, JobState } from "../model/job.ts";
-import { explainJobReason } from "../model/reason.ts";
+import type { IgnoredReason } from "../model/event.ts";
+import type { FailureReason, JobReason, JobState } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
+
+const explanations: Readonly<Record<JobReason | FailureReason | IgnoredReason, string>> = {
+  backoffLimit: "the retry limit was reached",
+  failurePolicy: "a failure rule says not to retry",
+  deadlineExceeded: "the deadline has passed",
+  nodeLost: "the node was lost",
+  outOfMemory: "the memory limit was exceeded",
+  neverStarted: "the task never started",
+  engineError: "the container engine failed",
+  unknown: "the task's outcome is unknown",
+  unknownTask: "the Job has no such task",
+  taskOver: "the task has already ended",
+  jobEnded: "the Job has already ended",
+  notForward: "the task already has this status or a later one",
+  tooEarly: "it is too early",
+  suspended: "the Job is suspended",
+  alreadySuspended: "the Job is already suspended",
+  notSuspended: "the Job is not suspended",
+  alreadyDeleted: "the Job is already being deleted",
+};
 
 /**
  * Why the Job or its last finished attempt failed, unless the work exited by itself. Where there is
@@ -20,4 +40,9 @@ export function explainFailure(failure: {
   const { reason, message, exitCode } = failure;
   const parts = [reason && explainJobReason(reason), message?.split("\n")[0]];
   return parts.filter(Boolean).join(": ") || (exitCode ? `exit code ${exitCode}` : "");
+}
+
+/** A reason as readable text: why a Job or a task failed, or why an event was ignored. */
+export function explainJobReason(reason: JobReason | FailureReason | IgnoredReason): string {
+  return explanations[reason];
 }

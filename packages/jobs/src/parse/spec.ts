@@ -1,0 +1,131 @@
+import {
+  type Check,
+  type Diagnostic,
+  isLabel,
+  isPlainMap,
+  listOf,
+  mapOf,
+  nearestName,
+  numberFrom,
+  oneOf,
+  problem,
+  readPlain,
+  someOf,
+  text,
+  unknownName,
+  variantOf,
+  wholeNumber,
+} from "@mesh/input";
+import { exitCode } from "./bounds.ts";
+import { JobSpecError } from "./errors.ts";
+
+const MAX_SECONDS = 1_000_000_000;
+
+const policyFields = /* @__PURE__ */ shapesOfPolicy();
+const policyNames = /* @__PURE__ */ Object.keys(policyFields);
+
+/** Checks the fields of `JobPolicy`, and the `resources` of a spec that has an image. */
+export const specShape: Check = /* @__PURE__ */ shapeOfSpec();
+
+/** Caches the names that are not misspellings, because a program repeats the same custom fields. */
+const customFields = /* @__PURE__ */ new Set<string>();
+
+/**
+ * A copy of the spec with its defaults filled in: `backoffLimit`, and `resources` if it has an
+ * image. Throws a `JobSpecError` that lists every problem.
+ */
+export function fillSpec(spec: unknown, { nameInUse }: { nameInUse: boolean }): object {
+  const { copy, problems } = readPlain(spec, specShape);
+  if (isPlainMap(copy)) findMisspelled(copy, problems);
+  if (nameInUse) {
+    problems.push(
+      problem("job.name-in-use", "/name", "an active Job of this namespace has this name", {
+        help: "choose another name, or wait until that Job has ended",
+      }),
+    );
+  }
+  if (problems.length > 0) throw new JobSpecError(problems);
+  const filled = { backoffLimit: 0, ...(copy as object) };
+  if (!hasImage(filled)) return filled;
+  return { ...filled, resources: { cpu: "100m", memory: "128Mi", ...filled.resources } };
+}
+
+function shapesOfPolicy(): Readonly<Record<string, Check>> {
+  const retries = wholeNumber(0, 10_000);
+  return {
+    backoffLimit: retries,
+    backoff: shapeOfBackoff(),
+    activeDeadlineSeconds: wholeNumber(1, MAX_SECONDS),
+    attemptDeadlineSeconds: wholeNumber(1, MAX_SECONDS),
+    ttlSecondsAfterFinished: wholeNumber(0, MAX_SECONDS),
+    failurePolicy: mapOf({ rules: listOf(shapeOfRule()) }, { maxIgnored: retries }),
+  };
+}
+
+function shapeOfSpec(): Check {
+  const open = { open: true };
+  const amounts = { cpu: text, memory: text };
+  const resources = mapOf({}, { ...amounts, limits: mapOf({}, amounts) });
+  const quantities = mapOf({}, { resources }, open);
+  const policy = mapOf({ name: jobName }, policyFields, open);
+  return (value, pointer, problems) => {
+    policy(value, pointer, problems);
+    if (hasImage(value)) quantities(value, pointer, problems);
+  };
+}
+
+function shapeOfBackoff(): Check {
+  const delaySeconds = numberFrom(0, MAX_SECONDS);
+  const jitter = numberFrom(0, 1);
+  const factor = numberFrom(1, 100);
+  return variantOf("kind", {
+    None: mapOf({ kind: text }),
+    Constant: mapOf({ kind: text, delaySeconds }, { jitter }),
+    Exponential: mapOf({ kind: text, delaySeconds }, { factor, maxSeconds: delaySeconds, jitter }),
+  });
+}
+
+function shapeOfRule(): Check {
+  const codes = listOf(exitCode);
+  return someOf(
+    mapOf(
+      { action: oneOf(["Fail", "Ignore", "Count"]) },
+      {
+        onExitCodes: someOf(mapOf({}, { in: codes, notIn: codes }), ["in", "notIn"], 1),
+        onReasons: listOf(oneOf(["nodeLost", "outOfMemory", "neverStarted"]), 1),
+      },
+    ),
+    ["onExitCodes", "onReasons"],
+    2,
+  );
+}
+
+function jobName(value: unknown, pointer: string, problems: Diagnostic[]): void {
+  const before = problems.length;
+  text(value, pointer, problems);
+  if (problems.length > before || isLabel(value as string)) return;
+  problems.push(
+    problem("name.invalid", pointer, "must be a DNS-1123 label", {
+      found: JSON.stringify(value),
+      help: "use 1 to 63 characters from a-z, 0-9 and -, with no - at the start or end",
+    }),
+  );
+}
+
+/**
+ * Finds fields that are misspelled, such as `backofLimit`, or that have another name here, such
+ * as `retries`. If they were ignored, the Job would not be retried. All other unknown fields are
+ * the caller's own.
+ */
+function findMisspelled(spec: object, problems: Diagnostic[]): void {
+  for (const name of Object.keys(spec)) {
+    if (Object.hasOwn(policyFields, name) || customFields.has(name)) continue;
+    const suggestion = nearestName(name, policyNames, { sure: true });
+    if (suggestion !== undefined) problems.push(unknownName(name, "", policyNames, suggestion));
+    else if (customFields.size < 100) customFields.add(name);
+  }
+}
+
+function hasImage(value: unknown): value is { image: unknown; resources?: object } {
+  return typeof value === "object" && value !== null && "image" in value;
+}
