@@ -22,12 +22,12 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   "sibling-step-repeats": inScheduler("handlers/tools", "await steps.close()", "false"),
   "wrapped-snooze-fails": inScheduler("handlers/tools", " && !steps.hasSnoozed()"),
   "run-due-holds-dependents": inScheduler(
-    "worker/run-due",
+    "service/run-due",
     "await idle();",
     "await resolver.stop(); await worker.idle();",
   ),
   "after-extends-deadline": inScheduler(
-    "schedules/held-runs",
+    "jobs/blocked-runs",
     "now - delaySecondsOf(before) * 1000",
     "now",
   ),
@@ -51,9 +51,9 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     "stores/sql/flow-statements",
     "where p.until_at <= excluded.until_at",
   ),
-  "ended-schedule-blocks-sync": inScheduler("schedules/sync", ", { allowEnded: true }"),
+  "ended-schedule-blocks-sync": inScheduler("api/sync", ", { allowEnded: true }"),
   "history-limit-exceeded": inScheduler(
-    "stores/run-reads",
+    "stores/optional",
     "if (store.listOldRuns !== undefined) return store.listOldRuns(filter);",
   ),
   "resume-drops-spread-run": inScheduleState("isKept ? after : now", "now"),

@@ -1,5 +1,5 @@
 import type { EnqueuedJob } from "../src/index.ts";
-import { groupBy } from "../src/runtime/lists.ts";
+import { groupBy } from "../src/model/collections.ts";
 import type { Attempt, Call, Fault, Journal, Request } from "./journal.ts";
 import type { Definition, Method } from "./scenario.ts";
 

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { isCallError, isStoreError, type PauseOptions, type RunDueOptions } from "../src/index.ts";
-import { groupBy } from "../src/runtime/lists.ts";
+import { groupBy } from "../src/model/collections.ts";
 import {
   definitionsOf,
   delayOf,

@@ -32,11 +32,17 @@ export type {
 } from "./control-plane/monitoring.ts";
 export type { ScheduleOperations, ScheduleSummary, StoredRun } from "./control-plane/schedules.ts";
 export { isActive, isDue, newStoredJob, type StoredJob } from "./control-plane/stored-job.ts";
-export { factsOf, type RunFacts, readJob, type WorkSpec, type WorkState } from "./jobs/record.ts";
-export type { Naming } from "./queries/jobs.ts";
+export type { Naming } from "./inspect/job-page.ts";
+export {
+  factsOf,
+  type RunFacts,
+  readJob,
+  type WorkSpec,
+  type WorkState,
+} from "./model/job-state.ts";
+export { type JobKey, keyText, type LedgerRecord, type ScheduleRecord } from "./model/records.ts";
 export { randomId } from "./runtime/ids.ts";
-export type { Edited } from "./schedules/manage.ts";
+export type { Edited } from "./schedules/edit.ts";
+export type { Run } from "./stores/database.ts";
 export type { JobFilter } from "./stores/filters.ts";
-export { type JobKey, keyText, type LedgerRecord, type ScheduleRecord } from "./stores/records.ts";
 export type { Columns, Row } from "./stores/sql/builder.ts";
-export type { Run } from "./stores/sql/database.ts";

@@ -5,7 +5,7 @@
  * @packageDocumentation
  */
 
-export type { SchedulerEvent } from "./events.ts";
+export { scheduleCalls } from "./api/schedules.ts";
 export { liveStreams, pageFile } from "./http/handler.ts";
 export {
   type ApiParts,
@@ -13,8 +13,11 @@ export {
   ROUTES as pageRoutes,
   type Route as PageRoute,
 } from "./http/routes.ts";
+export type { Naming } from "./inspect/job-page.ts";
 export { type EnqueuedJob, recordOfJob } from "./jobs/enqueue.ts";
 export { passTime, readJobs } from "./jobs/maintenance.ts";
+export { type Sending, type Sent, sendEvents } from "./jobs/transitions.ts";
+export type { SchedulerEvent } from "./model/events.ts";
 export {
   factsOf,
   newRecord,
@@ -22,15 +25,13 @@ export {
   readJob,
   type WorkSpec,
   type WorkState,
-} from "./jobs/record.ts";
-export { type Sending, type Sent, sendEvents } from "./jobs/transitions.ts";
-export { runtimeOf } from "./open-runtime.ts";
-export type { Naming } from "./queries/jobs.ts";
+} from "./model/job-state.ts";
+export type { JobKey, JobRecord, ScheduleRecord } from "./model/records.ts";
+export { keyText } from "./model/records.ts";
 export { gather } from "./runtime/batcher.ts";
 export type { Runtime } from "./runtime/context.ts";
 export { type Loop, startLoop } from "./runtime/engine-loop.ts";
 export { randomId } from "./runtime/ids.ts";
-export { scheduleCalls } from "./schedules/client.ts";
 export { type JobTemplate, stateOf } from "./schedules/decide.ts";
 export {
   type Applied,
@@ -43,13 +44,13 @@ export {
   resumeAll,
   suspend,
   suspendAll,
-} from "./schedules/manage.ts";
+} from "./schedules/edit.ts";
 export { trigger } from "./schedules/manual-runs.ts";
 export { scheduleDecider } from "./schedules/tick.ts";
+export { runtimeOf } from "./service/runtime.ts";
+export type { Database, Run } from "./stores/database.ts";
 export type { JobFilter, ListedRun, Trouble } from "./stores/filters.ts";
 export type { News } from "./stores/notifications.ts";
-export type { JobKey, JobRecord, ScheduleRecord } from "./stores/records.ts";
-export { keyText } from "./stores/records.ts";
 export {
   type Columns,
   changes,
@@ -59,7 +60,6 @@ export {
   type Row,
   recordOf,
 } from "./stores/sql/builder.ts";
-export type { Database, Run } from "./stores/sql/database.ts";
 export { where } from "./stores/sql/lists.ts";
 export type { Store } from "./stores/store.ts";
 export { checkSize } from "./validation/input.ts";

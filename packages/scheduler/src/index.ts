@@ -1,35 +1,23 @@
 export type { Debounce, FlowLimits, WaitReason } from "@mesh/concurrency";
 export type { Diagnostic, Instant } from "@mesh/input";
-export { type CallError, type CallErrorCode, isCallError } from "./errors.ts";
-export type { SchedulerEvent } from "./events.ts";
-export type { FlowCalls, PauseOptions, WorkerView, WorkScope } from "./flow/client.ts";
-export { PermanentError } from "./handlers/permanent-error.ts";
-export type { InputSchema } from "./handlers/schema.ts";
-export type { Stored } from "./handlers/values.ts";
+export type { InNamespace, ScheduleScope } from "./api/arguments.ts";
+export type { FlowCalls, PauseOptions, WorkerView, WorkScope } from "./api/flow.ts";
+export type { BatchCalls, Handlers, JobCalls, JobFor, TypedJobView } from "./api/jobs.ts";
+export type { ManageCalls } from "./api/manage.ts";
+export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts";
+export type { SyncCalls, Synced, SyncOptions } from "./api/sync.ts";
+export type { FinishedJob, JobId, WaitCalls, WaitOptions } from "./api/wait-for.ts";
 export { toExpress } from "./http/handler.ts";
 export type { Authorize, Permission } from "./http/routes.ts";
-export type { BatchCalls, Handlers, JobCalls, JobFor, TypedJobView } from "./jobs/client.ts";
+export type { JobsFilter } from "./inspect/filter.ts";
+export type { JobReports } from "./inspect/job-data.ts";
+export type { JobCounts, JobsPage, JobsQuery } from "./inspect/list.ts";
+export type { JobWait } from "./inspect/why-job.ts";
+export type { JobDetails, RunView, ScheduleView } from "./inspect/why-schedule.ts";
 export type { EnqueuedJob, JobView } from "./jobs/enqueue.ts";
-export type { FinishedJob, JobId, WaitCalls, WaitOptions } from "./jobs/wait-for.ts";
 export type { BulkFilter } from "./manage/bulk.ts";
-export type { ManageCalls } from "./manage/client.ts";
-export type { JobsFilter } from "./manage/filter.ts";
-export type { JobCounts, JobsPage, JobsQuery } from "./manage/list.ts";
-export type { SchedulerOptions } from "./options.ts";
-export type { JobReports } from "./queries/job-data.ts";
-export type { JobDetails, RunView, ScheduleView } from "./queries/why.ts";
-export type { JobWait } from "./queries/why-job.ts";
-export { createScheduler, type Scheduler } from "./scheduler.ts";
-export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./schedules/client.ts";
-export type { JobTemplate } from "./schedules/decide.ts";
-export type { Applied, CronJob, CronJobInput, SuspendAll } from "./schedules/manage.ts";
-export type { SyncCalls, Synced, SyncOptions } from "./schedules/sync.ts";
-export { isStoreError, StoreError, type StoreErrorCode } from "./stores/errors.ts";
-export type { Trouble } from "./stores/filters.ts";
-export type { Store } from "./stores/store.ts";
-export type { InNamespace, ScheduleScope } from "./validation/call-options.ts";
-export type { When } from "./validation/input.ts";
-export type { StopOptions } from "./validation/stop-options.ts";
+export { type CallError, type CallErrorCode, isCallError } from "./model/errors.ts";
+export type { SchedulerEvent } from "./model/events.ts";
 export type {
   CompleteOptions,
   Handler,
@@ -38,6 +26,18 @@ export type {
   Middleware,
   Snoozed,
   WorkContext,
-} from "./worker/handler.ts";
-export { defineWork, type JobDefaults, type WorkDefinition } from "./worker/handler.ts";
-export type { RunDueOptions, RunDueResult } from "./worker/run-due.ts";
+} from "./model/handler.ts";
+export { defineWork, type JobDefaults, type WorkDefinition } from "./model/handler.ts";
+export { PermanentError } from "./model/permanent-error.ts";
+export type { Stored } from "./model/values.ts";
+export type { JobTemplate } from "./schedules/decide.ts";
+export type { Applied, CronJob, CronJobInput, SuspendAll } from "./schedules/edit.ts";
+export type { SchedulerOptions } from "./service/options.ts";
+export type { RunDueOptions, RunDueResult } from "./service/run-due.ts";
+export { createScheduler, type Scheduler } from "./service/scheduler.ts";
+export type { StopOptions } from "./service/stop-options.ts";
+export { isStoreError, StoreError, type StoreErrorCode } from "./stores/errors.ts";
+export type { Trouble } from "./stores/filters.ts";
+export type { Store } from "./stores/store.ts";
+export type { When } from "./validation/input.ts";
+export type { InputSchema } from "./validation/schema.ts";

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { typeError } from "./errors.ts";
+import { typeError } from "./model/errors.ts";
 import type { StoreWarning } from "./stores/notifications.ts";
 import { batchWrites } from "./stores/postgres/batch-writes.ts";
 import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
@@ -15,9 +15,13 @@ import {
 } from "./stores/postgres/exchange.ts";
 import { postgresExpiry } from "./stores/postgres/expiry.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
-import { grantStatements, lockTable, migrationStatement } from "./stores/postgres/migration-sql.ts";
 import { dropPreviousRelease } from "./stores/postgres/migrations/004-queue.ts";
-import { schedulerMigrations } from "./stores/postgres/migrations.ts";
+import { schedulerMigrations } from "./stores/postgres/migrations/list.ts";
+import {
+  grantStatements,
+  lockTable,
+  migrationStatement,
+} from "./stores/postgres/migrations/script.ts";
 import { checkRole, checkSchema, quote } from "./stores/postgres/names.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
 import { checkOpen } from "./stores/postgres/transaction.ts";

@@ -7,9 +7,9 @@ import {
   problem,
   quote,
 } from "@mesh/input";
-import { typeError } from "./errors.ts";
+import { typeError } from "./model/errors.ts";
+import type { Statement } from "./stores/database.ts";
 import { worksOf } from "./stores/notifications.ts";
-import type { Statement } from "./stores/sql/database.ts";
 import { jobStatements } from "./stores/sql/job-statements.ts";
 import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";

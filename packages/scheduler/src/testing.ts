@@ -1,10 +1,11 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob } from "@mesh/jobs";
-import { rangeError } from "./errors.ts";
-import type { SchedulerEvent } from "./events.ts";
-import { type FlowCalls, flowCalls } from "./flow/client.ts";
-import { definitionsOf } from "./flow/definitions.ts";
-import { type BatchCalls, type JobCalls, jobCalls } from "./jobs/client.ts";
+import { jobKey } from "./api/arguments.ts";
+import { type FlowCalls, flowCalls } from "./api/flow.ts";
+import { type BatchCalls, type JobCalls, jobCalls } from "./api/jobs.ts";
+import { type ManageCalls, manageCalls } from "./api/manage.ts";
+import { type ScheduleCalls, scheduleCalls } from "./api/schedules.ts";
+import { type SyncCalls, syncCalls } from "./api/sync.ts";
 import {
   DEFAULT_WAIT_SECONDS,
   type FinishedJob,
@@ -12,22 +13,21 @@ import {
   type WaitCalls,
   type WaitOptions,
   waitTimeout,
-} from "./jobs/wait-for.ts";
-import { type ManageCalls, manageCalls } from "./manage/client.ts";
-import { runtimeOf } from "./open-runtime.ts";
-import type { SchedulerOptions } from "./options.ts";
-import { type JobDetails, jobDetails } from "./queries/why.ts";
+} from "./api/wait-for.ts";
+import { definitionsOf } from "./handlers/definitions.ts";
+import { type JobDetails, jobDetails } from "./inspect/why-schedule.ts";
+import { rangeError } from "./model/errors.ts";
+import type { SchedulerEvent } from "./model/events.ts";
+import type { JobHandlers } from "./model/handler.ts";
 import type { Runtime } from "./runtime/context.ts";
-import { type ScheduleCalls, scheduleCalls } from "./schedules/client.ts";
-import { type SyncCalls, syncCalls } from "./schedules/sync.ts";
+import type { SchedulerOptions } from "./service/options.ts";
+import type { RunDueOptions, RunDueResult } from "./service/run-due.ts";
+import { passOnce } from "./service/run-once.ts";
+import { runtimeOf } from "./service/runtime.ts";
 import { memoryStore } from "./stores/memory/store.ts";
-import { jobKey } from "./validation/call-options.ts";
 import { checkNames, checkOptions, checkRunDue } from "./validation/input.ts";
 import { clockStartOf, instantOf, type When } from "./validation/instants.ts";
-import type { JobHandlers } from "./worker/handler.ts";
 import { presenceOf } from "./worker/presence.ts";
-import type { RunDueOptions, RunDueResult } from "./worker/run-due.ts";
-import { passOnce } from "./worker/run-once.ts";
 
 export { memoryStore } from "./stores/memory/store.ts";
 

@@ -1,12 +1,12 @@
 import type { Instant } from "@mesh/input";
 import { readJobs, wakeJobs } from "../jobs/maintenance.ts";
-import type { PlacedWork } from "../jobs/remote-assignment.ts";
+import type { PlacedWork } from "../model/phase.ts";
+import type { JobKey, JobRecord, WaitingWork } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobKey, JobRecord, WaitingWork } from "../stores/records.ts";
-import { type ControlPlaneSql, valueRows } from "../stores/sql/control-plane.ts";
-import type { Run } from "../stores/sql/database.ts";
+import type { Run } from "../stores/database.ts";
 import { givenBack } from "../worker/report.ts";
 import type { JobTransition } from "./jobs.ts";
+import { type ControlPlaneSql, valueRows } from "./statements.ts";
 import type { StoredJob } from "./stored-job.ts";
 
 /** Assigns Jobs to remote workers. An assignment has no lease: the server watches its workers. */

@@ -1,11 +1,10 @@
 import type { ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
-import type { SchedulerEvent } from "../events.ts";
-import { runtimeOf } from "../open-runtime.ts";
-import type { SchedulerOptions } from "../options.ts";
+import type { SchedulerEvent } from "../model/events.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
-import { controlPlaneSql } from "../stores/sql/control-plane.ts";
+import type { SchedulerOptions } from "../service/options.ts";
+import { runtimeOf } from "../service/runtime.ts";
 import { type AssignmentOperations, assignmentOperations } from "./assignments.ts";
 import { type Connection, connectionOf, type Topic } from "./connection.ts";
 import { type DashboardOperations, dashboardOperations } from "./dashboard.ts";
@@ -13,6 +12,7 @@ import { type ImportOperations, importOperations } from "./import.ts";
 import { batchedInsert, type JobOperations, jobOperations } from "./jobs.ts";
 import { type MonitoringOperations, monitoringOperations } from "./monitoring.ts";
 import { type ScheduleOperations, scheduleOperations } from "./schedules.ts";
+import { controlPlaneSql } from "./statements.ts";
 
 /** These options mean the same as in `createScheduler`. The store is PostgreSQL or SQLite. */
 export type ControlPlaneOptions = Pick<

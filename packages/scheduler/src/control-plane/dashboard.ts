@@ -1,12 +1,12 @@
 import type { Attention } from "@mesh/views";
+import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
 import { liveStreams, pageFile } from "../http/handler.ts";
 import { LIST_ROUTES } from "../http/list-routes.ts";
 import type { ApiRequest } from "../http/request.ts";
 import { type ApiParts, answerApi, type Permission, ROUTES, type Route } from "../http/routes.ts";
-import { attentionOf } from "../queries/attention.ts";
-import type { Naming } from "../queries/jobs.ts";
+import { attentionOf } from "../inspect/attention.ts";
+import type { Naming } from "../inspect/job-page.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { type ScheduleCalls, scheduleCalls } from "../schedules/client.ts";
 
 /** Serves the dashboard and its API. */
 export interface DashboardOperations {

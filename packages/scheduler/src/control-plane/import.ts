@@ -1,12 +1,12 @@
 import type { Instant } from "@mesh/input";
 import { assignableAt, currentTask, isTerminalTask, type JobState } from "@mesh/jobs";
-import type { RunFacts } from "../jobs/record.ts";
-import { PLACED, TO_STOP } from "../jobs/remote-assignment.ts";
+import type { RunFacts } from "../model/job-state.ts";
+import { PLACED, TO_STOP } from "../model/phase.ts";
+import type { JobRecord, LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { JobTemplate } from "../schedules/decide.ts";
-import type { JobRecord, LedgerRecord, ScheduleRecord } from "../stores/records.ts";
 import { EVIDENCE, LEDGER, SCHEDULE } from "../stores/sql/builder.ts";
-import type { ControlPlaneSql } from "../stores/sql/control-plane.ts";
 import type { Store } from "../stores/store.ts";
+import type { ControlPlaneSql } from "./statements.ts";
 
 /** Fills a new store with existing data, without validation or events. Each call is one commit. */
 export interface ImportOperations {

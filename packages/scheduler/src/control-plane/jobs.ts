@@ -1,14 +1,14 @@
 import type { Instant } from "@mesh/input";
 import type { JobEvent } from "@mesh/jobs";
 import { applyDeadlines, applyRetention } from "../jobs/maintenance.ts";
-import type { WorkState } from "../jobs/record.ts";
 import { sendEvents } from "../jobs/transitions.ts";
+import type { WorkState } from "../model/job-state.ts";
+import { type JobKey, keyText } from "../model/records.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobFilter } from "../stores/filters.ts";
-import { type JobKey, keyText } from "../stores/records.ts";
-import type { ControlPlaneSql } from "../stores/sql/control-plane.ts";
 import type { Store } from "../stores/store.ts";
+import type { ControlPlaneSql } from "./statements.ts";
 import type { StoredJob } from "./stored-job.ts";
 
 /** Creates, reads and changes Jobs. */

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
-import type { LedgerRecord, ScheduleRecord } from "../stores/records.ts";
-import type { ControlPlaneSql } from "../stores/sql/control-plane.ts";
+import type { LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { ScheduleSummary } from "./schedules.ts";
+import type { ControlPlaneSql } from "./statements.ts";
 
 /** Finds schedules that need attention. */
 export interface MonitoringOperations {

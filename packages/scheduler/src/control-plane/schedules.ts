@@ -1,5 +1,6 @@
 import type { Interval } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
+import type { ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import {
   applySchedule,
@@ -9,13 +10,12 @@ import {
   restoreSchedules,
   resume,
   suspend,
-} from "../schedules/manage.ts";
+} from "../schedules/edit.ts";
 import { trigger } from "../schedules/manual-runs.ts";
 import { scheduleDecider } from "../schedules/tick.ts";
 import type { ListedRun, RunFilter, ScheduleFilter } from "../stores/filters.ts";
-import type { ScheduleKey, ScheduleRecord } from "../stores/records.ts";
-import { type ControlPlaneSql, valueRows } from "../stores/sql/control-plane.ts";
 import type { NameSearch } from "./jobs.ts";
+import { type ControlPlaneSql, valueRows } from "./statements.ts";
 import type { StoredJob } from "./stored-job.ts";
 
 /** Edits, evaluates and reads schedules. */

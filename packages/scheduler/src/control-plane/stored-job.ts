@@ -1,8 +1,8 @@
 import type { Instant } from "@mesh/input";
 import type { Transition } from "@mesh/jobs";
-import { newRecord, type WorkSpec, type WorkState } from "../jobs/record.ts";
+import { newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
 import { randomId } from "../runtime/ids.ts";
-import type { JobRecord } from "../stores/records.ts";
 import { checkSize } from "../validation/input.ts";
 
 /** A snapshot of a Job. It also carries private fields, so pass it back unchanged. */

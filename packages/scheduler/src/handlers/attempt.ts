@@ -1,7 +1,7 @@
-import { typeError } from "../errors.ts";
+import { typeError } from "../model/errors.ts";
+import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobDataStore } from "../stores/job-data.ts";
-import type { JobRecord } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
 
 /** The running attempt that steps, progress, logs and `complete` write for. */

@@ -1,13 +1,13 @@
 import { mapOf } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
-import { readJob } from "../jobs/record.ts";
-import { advanceJob, withResult } from "../jobs/writes.ts";
-import type { JobWrite } from "../stores/records.ts";
+import type { CompleteOptions } from "../model/handler.ts";
+import { readJob } from "../model/job-state.ts";
+import type { JobWrite } from "../model/records.ts";
+import { encodeOutcome } from "../model/values.ts";
+import { advanceJob, withResult } from "../model/writes.ts";
 import { check, whatever } from "../validation/input.ts";
-import type { CompleteOptions } from "../worker/handler.ts";
 import type { AttemptHandle } from "./attempt.ts";
 import { leaseLost, requireJobData } from "./attempt.ts";
-import { encodeOutcome } from "./values.ts";
 
 /**
  * Writes the Job's success in the handler's transaction, and returns that write. The version guard

@@ -4,9 +4,9 @@ import type {
   JobContext,
   Middleware,
   WorkDefinition,
-} from "../worker/handler.ts";
-import { PermanentError } from "./permanent-error.ts";
-import { parseInput } from "./schema.ts";
+} from "../model/handler.ts";
+import { PermanentError } from "../model/permanent-error.ts";
+import { parseInput } from "../validation/schema.ts";
 
 const ofDefinitions = /* @__PURE__ */ new WeakSet<Handler>();
 

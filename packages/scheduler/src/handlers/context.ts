@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import { currentTask } from "@mesh/jobs";
-import type { WorkSpec } from "../jobs/record.ts";
-import { factsOf, readJob } from "../jobs/record.ts";
-import type { JobRecord } from "../stores/records.ts";
-import { DEFAULT_NAMESPACE } from "../stores/records.ts";
-import type { JobContext } from "../worker/handler.ts";
+import type { JobContext } from "../model/handler.ts";
+import type { WorkSpec } from "../model/job-state.ts";
+import { factsOf, readJob } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import { DEFAULT_NAMESPACE } from "../model/records.ts";
 import type { AttemptHandle } from "./attempt.ts";
 import type { Tools } from "./tools.ts";
 import { toolsOf } from "./tools.ts";

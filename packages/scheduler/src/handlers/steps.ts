@@ -2,15 +2,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Diagnostic } from "@mesh/input";
 import { describeProblems, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
-import { readJob } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
+import { readJob } from "../model/job-state.ts";
+import { isPermanentError, PermanentError } from "../model/permanent-error.ts";
+import { decodeOutcome, encodeOutcome } from "../model/values.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
 import { isStoreError, StoreError } from "../stores/errors.ts";
 import { keyName } from "../validation/input.ts";
 import type { AttemptHandle } from "./attempt.ts";
 import { leaseLost, requireJobData, SNOOZE } from "./attempt.ts";
-import { isPermanentError, PermanentError } from "./permanent-error.ts";
-import { decodeOutcome, encodeOutcome } from "./values.ts";
 
 const MAX_STEPS = 1_000;
 const MAX_STEP_BYTES = 64 * 1024;

@@ -1,9 +1,9 @@
 import type { Instant } from "@mesh/input";
 import { mapOf, numberFrom } from "@mesh/input";
 import type { TaskEnding } from "@mesh/jobs";
-import type { JobWrite } from "../stores/records.ts";
+import type { JobContext, Snoozed } from "../model/handler.ts";
+import type { JobWrite } from "../model/records.ts";
 import { check } from "../validation/input.ts";
-import type { JobContext, Snoozed } from "../worker/handler.ts";
 import type { AttemptHandle } from "./attempt.ts";
 import { SNOOZE } from "./attempt.ts";
 import { completeWithin } from "./complete.ts";

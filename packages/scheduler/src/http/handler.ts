@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import { Readable } from "node:stream";
-import { clearCache } from "../queries/cache.ts";
+import { clearCache } from "../inspect/cache.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { NOT_FOR_ROUTES } from "./request.ts";
 import {

@@ -1,8 +1,8 @@
 import { mapOf } from "@mesh/input";
-import { DASHBOARD_FIELDS } from "../manage/filter.ts";
-import { cached } from "../queries/cache.ts";
-import { readFailureGroups, readJobList, readTotals } from "../queries/job-list.ts";
-import type { Naming } from "../queries/jobs.ts";
+import { cached } from "../inspect/cache.ts";
+import { DASHBOARD_FIELDS } from "../inspect/filter.ts";
+import { readFailureGroups, readJobList, readTotals } from "../inspect/job-list.ts";
+import type { Naming } from "../inspect/job-page.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { check, whatever } from "../validation/input.ts";
 import type { Query } from "./request.ts";

@@ -1,17 +1,17 @@
 import { mapOf, oneOf } from "@mesh/input";
 import type { ChartRange } from "@mesh/views";
-import type { FlowCalls } from "../flow/client.ts";
+import type { FlowCalls } from "../api/flow.ts";
+import type { ManageCalls } from "../api/manage.ts";
+import { cached } from "../inspect/cache.ts";
+import { DASHBOARD_FIELDS, FILTER_FIELDS } from "../inspect/filter.ts";
+import { readQueueJob } from "../inspect/queue-job.ts";
 import { type BulkFilter, bulkStep } from "../manage/bulk.ts";
-import type { ManageCalls } from "../manage/client.ts";
-import { DASHBOARD_FIELDS, FILTER_FIELDS } from "../manage/filter.ts";
+import type { JobHandlers } from "../model/handler.ts";
 import { RANGES, readSeries } from "../monitor/activity.ts";
 import { formatPrometheus, readGauges } from "../monitor/gauges.ts";
 import { readOverview } from "../monitor/overview.ts";
-import { cached } from "../queries/cache.ts";
-import { readQueueJob } from "../queries/queue-job.ts";
 import { check, namespaceOf, whatever, workName } from "../validation/input.ts";
 import { optionalInstantOf } from "../validation/instants.ts";
-import type { JobHandlers } from "../worker/handler.ts";
 import type { Query } from "./request.ts";
 import { type ApiParts, flagOf, get, limitOf, post, type Route } from "./routes.ts";
 

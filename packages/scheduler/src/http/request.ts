@@ -1,5 +1,5 @@
 import { describeProblems, quote, unknownName } from "@mesh/input";
-import { typeError } from "../errors.ts";
+import { typeError } from "../model/errors.ts";
 
 export type Query = Readonly<Record<string, string>>;
 

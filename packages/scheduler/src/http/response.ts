@@ -1,4 +1,4 @@
-import { isCallError } from "../errors.ts";
+import { isCallError } from "../model/errors.ts";
 import { isStoreError } from "../stores/errors.ts";
 
 const CODE_OF_STATUS: Readonly<Record<number, string>> = {

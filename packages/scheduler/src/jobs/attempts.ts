@@ -1,10 +1,10 @@
 import type { Instant } from "@mesh/input";
 import { archiveTasks, type Task } from "@mesh/jobs";
-import type { JobRecord, JobWrite } from "../stores/records.ts";
+import { readJob, type WorkState } from "../model/job-state.ts";
+import { TO_STOP } from "../model/phase.ts";
+import type { JobRecord, JobWrite } from "../model/records.ts";
+import { historyText, KEPT_MESSAGES } from "../model/writes.ts";
 import type { Store } from "../stores/store.ts";
-import { readJob, type WorkState } from "./record.ts";
-import { TO_STOP } from "./remote-assignment.ts";
-import { historyText, KEPT_MESSAGES } from "./writes.ts";
 
 // Each attempt reads and writes its Job's history. So that this costs the same however many came
 // before, the older ones move to entries of `JobDataStore`, which are written once.

@@ -1,18 +1,18 @@
 import type { Dependency, DependencyDecision } from "@mesh/jobs";
 import { decideDependencies } from "@mesh/jobs";
-import { rangeError } from "../errors.ts";
 import { requireJobData } from "../handlers/attempt.ts";
+import { groupBy } from "../model/collections.ts";
+import { rangeError } from "../model/errors.ts";
+import { factsOf, readJob } from "../model/job-state.ts";
+import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
+import { keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { groupBy } from "../runtime/lists.ts";
 import type { Loop } from "../runtime/loop.ts";
 import { startLoop } from "../runtime/loop.ts";
-import { isHeldRun, releaseHeld } from "../schedules/held-runs.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { Edge, EdgeState } from "../stores/job-data.ts";
-import type { JobKey, JobRecord, JobWrite } from "../stores/records.ts";
-import { keyText } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
-import { factsOf, readJob } from "./record.ts";
+import { isHeldRun, releaseHeld } from "./blocked-runs.ts";
 import type { Sending } from "./transitions.ts";
 import { sendEvents } from "./transitions.ts";
 

@@ -2,12 +2,12 @@ import type { Debounce } from "@mesh/concurrency";
 import { debouncedDueAt } from "@mesh/concurrency";
 import { type Instant, quote } from "@mesh/input";
 import { createJob, type JobPolicy } from "@mesh/jobs";
-import { rangeError, typeError } from "../errors.ts";
+import { rangeError, typeError } from "../model/errors.ts";
+import { newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobRecord } from "../stores/records.ts";
 import { checkJob, checkSize } from "../validation/input.ts";
 import { optionalInstantOf, type When } from "../validation/instants.ts";
-import { newRecord, type WorkSpec, type WorkState } from "./record.ts";
 import { checkIdIsFree } from "./reserved-ids.ts";
 
 type JobPolicyInput = Pick<JobPolicy, "activeDeadlineSeconds">;

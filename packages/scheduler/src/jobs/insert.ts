@@ -2,15 +2,15 @@ import type { Debounce } from "@mesh/concurrency";
 import { debouncedDueAt } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { requireFlow } from "../flow/definitions.ts";
+import { requireFlow } from "../handlers/definitions.ts";
+import { factsOf, flowOf, readJob } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import { keyText } from "../model/records.ts";
+import { expiryOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { StoreError } from "../stores/errors.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
-import type { JobRecord } from "../stores/records.ts";
-import { keyText } from "../stores/records.ts";
 import { edgesOf, findUnknownDependencies, unknownDependency } from "./dependencies.ts";
-import { factsOf, flowOf, readJob } from "./record.ts";
-import { expiryOf, removal } from "./writes.ts";
 
 // Stores new Jobs. A request whose id or key is taken gets the Job that has it.
 

@@ -1,10 +1,10 @@
 import type { Instant } from "@mesh/input";
+import { replayJob } from "../model/job-state.ts";
+import type { JobRecord, JobWrite } from "../model/records.ts";
+import { advanceJob, expiryOf, isOver, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobRecord, JobWrite } from "../stores/records.ts";
-import { replayJob } from "./record.ts";
 import { type RetentionProgress, sweepRetention } from "./retention.ts";
 import { type Sending, sendEvents } from "./transitions.ts";
-import { advanceJob, expiryOf, isOver, removal } from "./writes.ts";
 
 const PROBLEM_MS = 60_000;
 

@@ -1,7 +1,7 @@
 import { scheduleOfRun } from "@mesh/concurrency";
 import { isLabel, parseInstant } from "@mesh/input";
-import { typeError } from "../errors.ts";
-import type { JobKey, ScheduleRecord } from "../stores/records.ts";
+import { typeError } from "../model/errors.ts";
+import type { JobKey, ScheduleRecord } from "../model/records.ts";
 import type { Store } from "../stores/store.ts";
 
 // Runs and enqueued Jobs share one id space, so a Job with the id of a run would displace that run.

@@ -1,8 +1,8 @@
 import type { Instant } from "@mesh/input";
+import { readJob } from "../model/job-state.ts";
+import type { JobRecord, JobWrite } from "../model/records.ts";
+import { expiryOf } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobRecord, JobWrite } from "../stores/records.ts";
-import { readJob } from "./record.ts";
-import { expiryOf } from "./writes.ts";
 
 const PAGE = 500;
 const MIN_INTERVAL_MS = 5_000;

@@ -2,19 +2,19 @@ import { setTimeout } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
 import type { TransitionEvent } from "@mesh/jobs";
 import { currentTask } from "@mesh/jobs";
-import { jobEvents, withError } from "../events.ts";
-import { errorOf } from "../handlers/values.ts";
+import { groupBy } from "../model/collections.ts";
+import { jobEvents, withError } from "../model/events.ts";
+import { factsOf, readJob, type WorkState } from "../model/job-state.ts";
+import { TO_STOP } from "../model/phase.ts";
+import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
+import { keyText } from "../model/records.ts";
+import { errorOf } from "../model/values.ts";
+import { type Advance, advanceByAll, type Retention, withResult } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { groupBy } from "../runtime/lists.ts";
-import { releaseDuringPause } from "../schedules/held-runs.ts";
-import { keepHistories } from "../schedules/history-limits.ts";
-import type { JobKey, JobRecord, JobWrite } from "../stores/records.ts";
-import { keyText } from "../stores/records.ts";
 import type { Store } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory, taskAt } from "./attempts.ts";
-import { factsOf, readJob, type WorkState } from "./record.ts";
-import { TO_STOP } from "./remote-assignment.ts";
-import { type Advance, advanceByAll, type Retention, withResult } from "./writes.ts";
+import { releaseDuringPause } from "./blocked-runs.ts";
+import { keepHistories } from "./history-limits.ts";
 
 /** A Job with the event that is to be sent to it. */
 export interface Sending {

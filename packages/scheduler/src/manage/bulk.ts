@@ -1,20 +1,20 @@
 import type { Instant } from "@mesh/input";
 import { isStateError } from "@mesh/jobs";
 import type { BulkStep } from "@mesh/views";
-import { readJob } from "../jobs/record.ts";
-import { type Sending, sendEvents } from "../jobs/transitions.ts";
-import type { Runtime } from "../runtime/context.ts";
-import { sumOf } from "../runtime/lists.ts";
-import type { JobPosition, JobScan } from "../stores/manage.ts";
-import type { JobRecord } from "../stores/records.ts";
 import {
   type DashboardFilter,
   formatCursor,
   type JobsFilter,
   parseCursor,
   selectionOf,
-} from "./filter.ts";
-import { findJobs, requireManage } from "./list.ts";
+} from "../inspect/filter.ts";
+import { findJobs, requireManage } from "../inspect/list.ts";
+import { type Sending, sendEvents } from "../jobs/transitions.ts";
+import { sumOf } from "../model/collections.ts";
+import { readJob } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { JobPosition, JobScan } from "../stores/manage.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 
 /** The argument of `retryMany` and `cancelMany`. */

@@ -1,19 +1,19 @@
 import { isStateError, type RetryEvent } from "@mesh/jobs";
-import { deadlineWithoutDelay, factsOf, flowOf } from "../jobs/record.ts";
+import { holdRuns } from "../jobs/blocked-runs.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
-import { retryWrite } from "../jobs/writes.ts";
-import type { Runtime } from "../runtime/context.ts";
-import { stateOf } from "../schedules/decide.ts";
-import { holdRuns } from "../schedules/held-runs.ts";
-import { isStoreError } from "../stores/errors.ts";
-import type { FlowTransaction } from "../stores/flow.ts";
+import { deadlineWithoutDelay, factsOf, flowOf } from "../model/job-state.ts";
 import {
   type JobKey,
   type JobRecord,
   type JobWrite,
   keyText,
   type ScheduleRecord,
-} from "../stores/records.ts";
+} from "../model/records.ts";
+import { retryWrite } from "../model/writes.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { stateOf } from "../schedules/decide.ts";
+import { isStoreError } from "../stores/errors.ts";
+import type { FlowTransaction } from "../stores/flow.ts";
 import type { Store } from "../stores/store.ts";
 
 /** A failed Job that can be reopened. */

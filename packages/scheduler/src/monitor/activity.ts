@@ -1,10 +1,10 @@
 import type { Instant } from "@mesh/input";
 import type { Activity, ActivitySeries, ChartRange } from "@mesh/views";
-import { typeError } from "../errors.ts";
-import { groupBy } from "../runtime/lists.ts";
+import { groupBy } from "../model/collections.ts";
+import { typeError } from "../model/errors.ts";
+import { activityOf, type Tally } from "../model/tally.ts";
 import type { MonitorStore, Rollup, RollupSpan } from "../stores/monitor.ts";
 import type { Store } from "../stores/store.ts";
-import { activityOf, type Tally } from "./tally.ts";
 
 /** The `work` of the roll-ups that sum all handlers, so that a chart reads one series. */
 export const ALL_HANDLERS = "";

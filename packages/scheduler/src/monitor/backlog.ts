@@ -1,7 +1,7 @@
 import type { WaitReason } from "@mesh/concurrency";
 import { type Backlog, type BacklogCause, formatCount } from "@mesh/views";
-import { groupOfKey, NO_GROUP } from "../flow/keys.ts";
-import { groupBy, sumOf } from "../runtime/lists.ts";
+import { groupBy, sumOf } from "../model/collections.ts";
+import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import type { Scope } from "../stores/flow.ts";
 
 /** Queued Jobs with one reason. `groupKey` is empty unless the cause lies in their group. */

@@ -1,4 +1,4 @@
-import { groupBy, sumOf } from "../runtime/lists.ts";
+import { groupBy, sumOf } from "../model/collections.ts";
 import type { MonitorStore, QueuedCount } from "../stores/monitor.ts";
 
 /** A handler's queued Jobs by group and state. */

@@ -1,11 +1,11 @@
 import type { Activity, HandlerOverview } from "@mesh/views";
-import { cached } from "../queries/cache.ts";
+import { cached } from "../inspect/cache.ts";
+import { sumOf } from "../model/collections.ts";
+import { activityOf } from "../model/tally.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { sumOf } from "../runtime/lists.ts";
 import { readRecent } from "./activity.ts";
 import { WAIT_REASONS } from "./backlog.ts";
 import { readOverview } from "./overview.ts";
-import { activityOf } from "./tally.ts";
 
 const add = (a: number, b: number): number => a + b;
 const total = (description: string) => ({ unit: "", description, combine: add });

@@ -1,9 +1,9 @@
 import { decideBacklog, type FlowLimits, type FlowUsage, type WaitFacts } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { GroupLoad, LimitUse } from "@mesh/views";
-import { requireFlow } from "../flow/definitions.ts";
-import { groupOfKey, NO_GROUP } from "../flow/keys.ts";
-import { groupBy, sumOf } from "../runtime/lists.ts";
+import { requireFlow } from "../handlers/definitions.ts";
+import { groupBy, sumOf } from "../model/collections.ts";
+import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import type { LeasedJob, RateStarts } from "../stores/flow.ts";
 import type { Store } from "../stores/store.ts";
 import type { Waiting } from "./backlog.ts";

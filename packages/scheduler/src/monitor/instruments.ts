@@ -1,6 +1,6 @@
 import type { BatchObservableResult, Meter, ObservableGauge } from "@opentelemetry/api";
+import { groupBy } from "../model/collections.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { groupBy } from "../runtime/lists.ts";
 import { GAUGES, readGauges, type Sample } from "./gauges.ts";
 import { type Labels, seriesBudget, seriesKey } from "./series.ts";
 

@@ -1,17 +1,17 @@
 import { FOREVER, type HandlerOverview, type HandlerPause, type Overview } from "@mesh/views";
-import { requireFlow } from "../flow/definitions.ts";
-import { groupOfKey, NO_GROUP } from "../flow/keys.ts";
-import { countJobs, NO_JOBS, sumCounts } from "../manage/list.ts";
-import { isoText } from "../queries/jobs.ts";
-import { slotsFor } from "../queries/why-job.ts";
-import { groupBy } from "../runtime/lists.ts";
+import { requireFlow } from "../handlers/definitions.ts";
+import { isoText } from "../inspect/job-page.ts";
+import { countJobs, NO_JOBS, sumCounts } from "../inspect/list.ts";
+import { slotsFor } from "../inspect/why-job.ts";
+import { groupBy } from "../model/collections.ts";
+import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
+import { activityOf } from "../model/tally.ts";
 import type { Scope, WorkPause } from "../stores/flow.ts";
 import type { Store } from "../stores/store.ts";
 import { RANGES, readRecent, requireMonitor } from "./activity.ts";
 import { backlogOf, type Waiting } from "./backlog.ts";
 import { type Census, takeCensus } from "./census.ts";
 import { readLoad } from "./handler-load.ts";
-import { activityOf } from "./tally.ts";
 
 const NOTHING_QUEUED: Census = { rows: [], unexamined: 0, isEstimate: false };
 

@@ -1,6 +1,6 @@
+import { groupBy } from "../model/collections.ts";
 import { isStoreError } from "../stores/errors.ts";
 import { waitAtMost } from "./clock.ts";
-import { groupBy } from "./lists.ts";
 import { inNeutralContext } from "./neutral-context.ts";
 
 const MAX_BATCH = 1000;

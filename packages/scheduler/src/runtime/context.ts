@@ -1,11 +1,11 @@
 import type { ZoneSource } from "@mesh/cron";
-import type { SchedulerEvent } from "../events.ts";
-import type { Definitions } from "../flow/definitions.ts";
-import type { Retention } from "../jobs/writes.ts";
-import type { Redactor } from "../redact/redactor.ts";
-import type { JobRecord, KeptRecords } from "../stores/records.ts";
+import type { Definitions } from "../handlers/definitions.ts";
+import type { Redactor } from "../inspect/redactor.ts";
+import type { SchedulerEvent } from "../model/events.ts";
+import type { Around } from "../model/handler.ts";
+import type { JobRecord, KeptRecords } from "../model/records.ts";
+import type { Retention } from "../model/writes.ts";
 import type { Store } from "../stores/store.ts";
-import type { Around } from "../worker/handler.ts";
 
 /** What all parts of a scheduler share. */
 export interface Runtime {

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { withError } from "../events.ts";
+import { withError } from "../model/events.ts";
 import { isStoreError } from "../stores/errors.ts";
 import { type Cancel, type Clock, systemClock } from "./clock.ts";
 import type { Runtime } from "./context.ts";

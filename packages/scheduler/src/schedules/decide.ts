@@ -11,7 +11,19 @@ import {
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { activeRun, createJob } from "@mesh/jobs";
-import { jobEvents, outcomesOf, type RecordedOutcome, type SchedulerEvent } from "../events.ts";
+import { endOf, LOST } from "../handlers/execute.ts";
+import {
+  decideBesideRequestedRun,
+  isActiveRequestedRun,
+  isHeldRun,
+  releaseRuns,
+} from "../jobs/blocked-runs.ts";
+import {
+  jobEvents,
+  outcomesOf,
+  type RecordedOutcome,
+  type SchedulerEvent,
+} from "../model/events.ts";
 import {
   factsOf,
   historyOf,
@@ -19,10 +31,7 @@ import {
   readJob,
   type WorkSpec,
   type WorkState,
-} from "../jobs/record.ts";
-import { advanceJob } from "../jobs/writes.ts";
-import type { Runtime } from "../runtime/context.ts";
-import { isRecovering } from "../runtime/loop.ts";
+} from "../model/job-state.ts";
 import type {
   JobRecord,
   JobWrite,
@@ -30,15 +39,11 @@ import type {
   ScheduleChange,
   ScheduleFacts,
   ScheduleRecord,
-} from "../stores/records.ts";
-import { isFree, KEPT_RUNS } from "../stores/records.ts";
-import { endOf, LOST } from "../worker/execute.ts";
-import {
-  decideBesideRequestedRun,
-  isActiveRequestedRun,
-  isHeldRun,
-  releaseRuns,
-} from "./held-runs.ts";
+} from "../model/records.ts";
+import { isFree, KEPT_RUNS } from "../model/records.ts";
+import { advanceJob } from "../model/writes.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { isRecovering } from "../runtime/loop.ts";
 
 /** The Job that each run of a schedule creates. The schedule supplies its name. */
 export type JobTemplate = Omit<WorkSpec, "name">;

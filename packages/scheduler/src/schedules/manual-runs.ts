@@ -9,9 +9,10 @@ import {
 import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
-import { rangeError } from "../errors.ts";
 import { startsOf } from "../jobs/attempts.ts";
+import { holdRuns } from "../jobs/blocked-runs.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
+import { rangeError } from "../model/errors.ts";
 import {
   deadlineWithoutDelay,
   factsOf,
@@ -20,10 +21,7 @@ import {
   newRecord,
   readJob,
   type WorkSpec,
-} from "../jobs/record.ts";
-import type { Runtime } from "../runtime/context.ts";
-import { randomId } from "../runtime/ids.ts";
-import type { RunFilter } from "../stores/filters.ts";
+} from "../model/job-state.ts";
 import type {
   JobKey,
   JobRecord,
@@ -32,10 +30,12 @@ import type {
   ScheduleFacts,
   ScheduleKey,
   ScheduleRecord,
-} from "../stores/records.ts";
+} from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { randomId } from "../runtime/ids.ts";
+import type { RunFilter } from "../stores/filters.ts";
 import { stateOf, templateOf } from "./decide.ts";
-import { holdRuns } from "./held-runs.ts";
-import { editSchedule, unknownSchedule } from "./manage.ts";
+import { editSchedule, unknownSchedule } from "./edit.ts";
 
 // Runs that somebody asks for: each has a row of its own in the ledger, beside its occurrence's.
 

@@ -1,11 +1,11 @@
 import type { Instant } from "@mesh/input";
-import { decisionEvents, type SchedulerEvent } from "../events.ts";
+import { isHeldRun, releaseUndecided } from "../jobs/blocked-runs.ts";
+import { keepHistoriesOfDecided } from "../jobs/history-limits.ts";
+import { decisionEvents, type SchedulerEvent } from "../model/events.ts";
+import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
+import { scheduleFields, scheduleLabel } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../stores/records.ts";
 import { decideFacts, LOOK_AGAIN_MS } from "./decide.ts";
-import { isHeldRun, releaseUndecided } from "./held-runs.ts";
-import { keepHistoriesOfDecided } from "./history-limits.ts";
-import { scheduleFields, scheduleLabel } from "./identity.ts";
 
 /** The most schedules that one transaction decides, and after how many runs it decides no more. */
 const PAGE = 200;

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
-import { groupBy } from "../runtime/lists.ts";
+import { groupBy } from "../model/collections.ts";
+import type { JobRecord } from "../model/records.ts";
 import {
   type Exchange,
   type ExchangeResult,
@@ -8,7 +9,6 @@ import {
   type ReservedJob,
   storedFlags,
 } from "./exchange.ts";
-import type { JobRecord } from "./records.ts";
 import type { ClaimRequest, Store } from "./store.ts";
 
 // Adapters between the exchange and the released methods of a store, in both directions.

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
+import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import type { Scope } from "./flow.ts";
-import { type JobKey, type JobRecord, type JobWrite, keyText } from "./records.ts";
 
 // The part of a store that a worker's cycle runs on: "these attempts ended, and there is room for
 // so many more" goes in, and Jobs come back. Limits belong to a queue, which is named after its

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import type { JobRecord, LedgerRecord, ScheduleKey } from "./records.ts";
+import type { JobRecord, LedgerRecord, ScheduleKey } from "../model/records.ts";
 
 // What a store can be asked for, and what it lists.
 

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
+import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import type { Edge } from "./job-data.ts";
-import type { JobKey, JobRecord, JobWrite } from "./records.ts";
 
 // The part of a store that flow control needs. It only reads and writes: `flow/` decides.
 

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { Dependency } from "@mesh/jobs";
-import type { JobKey, JobRecord, JobWrite } from "./records.ts";
+import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 
 // The part of a store that keeps what belongs to a Job beside its row. It is deleted with the Job.
 

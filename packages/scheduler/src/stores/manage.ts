@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
-import { groupKeyOf } from "../flow/keys.ts";
-import type { JobRecord } from "./records.ts";
+import { groupKeyOf } from "../model/flow-keys.ts";
+import type { JobRecord } from "../model/records.ts";
 
 /** The part of a store that lists and counts Jobs. */
 export interface ManageStore {

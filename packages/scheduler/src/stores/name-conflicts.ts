@@ -1,4 +1,4 @@
-import type { JobKey, ScheduleFacts } from "./records.ts";
+import type { JobKey, ScheduleFacts } from "../model/records.ts";
 
 /** The facts again where other Jobs have the names of new runs; nothing where none have. */
 export function withNames(

@@ -1,6 +1,6 @@
-import { PLACED } from "../jobs/remote-assignment.ts";
-import type { JobRecord, JobWrite } from "./records.ts";
-import { isFree } from "./records.ts";
+import { PLACED } from "../model/phase.ts";
+import type { JobRecord, JobWrite } from "../model/records.ts";
+import { isFree } from "../model/records.ts";
 
 /** What may concern those who wait: due Jobs, due schedules, or a change of a claimed Job. */
 export type News = "jobs" | "schedules" | "changes" | "events" | "output";

@@ -1,5 +1,20 @@
 import type { Instant } from "@mesh/input";
-import type { PlacedWork, Placement } from "../jobs/remote-assignment.ts";
+import type { PlacedWork, Placement } from "../model/phase.ts";
+import type {
+  EditResult,
+  JobKey,
+  JobRecord,
+  JobWrite,
+  KeptRecords,
+  LedgerRecord,
+  Pause,
+  ScheduleChange,
+  ScheduleFacts,
+  ScheduleKey,
+  ScheduleRecord,
+  WaitingWork,
+} from "../model/records.ts";
+import type { Database } from "./database.ts";
 import type { QueueStore, ReservedJob } from "./exchange.ts";
 import type {
   JobFilter,
@@ -16,21 +31,6 @@ import type { JobDataStore } from "./job-data.ts";
 import type { ManageStore } from "./manage.ts";
 import type { MonitorStore } from "./monitor.ts";
 import type { NewsListener, StoreWarning } from "./notifications.ts";
-import type {
-  EditResult,
-  JobKey,
-  JobRecord,
-  JobWrite,
-  KeptRecords,
-  LedgerRecord,
-  Pause,
-  ScheduleChange,
-  ScheduleFacts,
-  ScheduleKey,
-  ScheduleRecord,
-  WaitingWork,
-} from "./records.ts";
-import type { Database } from "./sql/database.ts";
 
 /**
  * Durable state. Calls about Jobs take many at once, and need a constant number of statements. A

@@ -16,10 +16,10 @@ import {
   wholeNumber,
 } from "@mesh/input";
 import { createJob, type JobSpecError } from "@mesh/jobs";
-import { rangeError, typeError } from "../errors.ts";
-import type { WorkSpec } from "../jobs/record.ts";
-import { DEFAULT_NAMESPACE } from "../stores/records.ts";
-import type { WorkDefinition } from "../worker/handler.ts";
+import { rangeError, typeError } from "../model/errors.ts";
+import type { WorkDefinition } from "../model/handler.ts";
+import type { WorkSpec } from "../model/job-state.ts";
+import { DEFAULT_NAMESPACE } from "../model/records.ts";
 
 export type { When } from "./instants.ts";
 

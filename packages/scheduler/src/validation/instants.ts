@@ -1,5 +1,5 @@
 import { type Instant, isInstant, parseInstant, quote } from "@mesh/input";
-import { rangeError } from "../errors.ts";
+import { rangeError } from "../model/errors.ts";
 
 /** A `Date`, epoch milliseconds, or a string with its UTC offset such as `2026-12-17T01:00Z`. */
 export type When = Date | Instant | string;

@@ -1,5 +1,5 @@
+import { groupBy } from "../model/collections.ts";
 import type { Cancel } from "../runtime/clock.ts";
-import { groupBy } from "../runtime/lists.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { inNeutralContext } from "../runtime/neutral-context.ts";
 import { exchangeOfMethods, ownExchange } from "../stores/claims.ts";

@@ -1,14 +1,14 @@
 import type { Instant } from "@mesh/input";
 import { currentTask, isTerminalTask } from "@mesh/jobs";
+import { endOf, LOST } from "../handlers/execute.ts";
 import { readJobs } from "../jobs/maintenance.ts";
-import { readJob } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
-import type { JobRecord } from "../stores/records.ts";
-import { keyText } from "../stores/records.ts";
+import { readJob } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import { keyText } from "../model/records.ts";
 import { abort, isSameAttempt } from "./active-jobs.ts";
-import { endOf, LOST } from "./execute.ts";
-import { releaseOf } from "./held-jobs.ts";
 import { givenBack } from "./report.ts";
+import { releaseOf } from "./reserved-jobs.ts";
 import type { Running, WorkerState } from "./state.ts";
 
 /** A suspended machine looks like a blocked event loop, and must not get leases of hours. */

@@ -1,9 +1,9 @@
 import { currentTask } from "@mesh/jobs";
 import { NOT_COMMITTED } from "../handlers/tools.ts";
-import { readJob } from "../jobs/record.ts";
+import { readJob } from "../model/job-state.ts";
+import { messageOf, summaryOf } from "../model/thrown.ts";
 import type { AttemptResult } from "../runtime/context.ts";
 import type { Running } from "./state.ts";
-import { messageOf, summaryOf } from "./thrown.ts";
 
 type Facts = Pick<Running, "ending" | "stored" | "abortReason" | "isInterrupted">;
 

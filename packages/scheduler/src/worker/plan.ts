@@ -1,8 +1,8 @@
 import { ownExchange } from "../stores/claims.ts";
-import { hasTooManyUnstored } from "./held-jobs.ts";
 import { isShort } from "./pace.ts";
 import type { Prefetch } from "./prefetch.ts";
 import { dueQueues, type Queue } from "./queues.ts";
+import { hasTooManyUnstored } from "./reserved-jobs.ts";
 import type { PendingWrite, WorkerState } from "./state.ts";
 import { missingSuccessors, releaseSuccessors } from "./successors.ts";
 

@@ -1,18 +1,18 @@
 import type { Instant } from "@mesh/input";
+import { sumOf } from "../model/collections.ts";
+import type { JobRecord } from "../model/records.ts";
 import type { Cancel } from "../runtime/clock.ts";
-import { sumOf } from "../runtime/lists.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
-import type { JobRecord } from "../stores/records.ts";
 import { startAttempt } from "./active-jobs.ts";
+import { prefetchCount, waitLimitMs } from "./pace.ts";
+import type { Queue } from "./queues.ts";
 import {
   checkStart,
   claimedRecord,
   hasTooManyUnstored,
   releaseOf,
   unrecordedStart,
-} from "./held-jobs.ts";
-import { prefetchCount, waitLimitMs } from "./pace.ts";
-import type { Queue } from "./queues.ts";
+} from "./reserved-jobs.ts";
 import { startLeased } from "./start.ts";
 import type { WorkerState } from "./state.ts";
 import { releaseSuccessors } from "./successors.ts";

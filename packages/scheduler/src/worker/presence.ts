@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
-import { decideOwnership } from "../flow/definitions.ts";
+import { decideOwnership } from "../handlers/definitions.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
 import type { WorkerOptions, WorkerState } from "./state.ts";

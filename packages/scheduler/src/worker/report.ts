@@ -1,14 +1,14 @@
 import { currentTask, lateSuccess } from "@mesh/jobs";
+import { endOf } from "../handlers/execute.ts";
 import type { AttemptEnding } from "../handlers/tools.ts";
 import { taskAt } from "../jobs/attempts.ts";
-import { flowOf, readJob } from "../jobs/record.ts";
 import { isSameJob, isStartedAnew, prepareEvent, type Sent } from "../jobs/transitions.ts";
+import { flowOf, readJob } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
 import { sleep } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { isStoreError } from "../stores/errors.ts";
 import { isSimpleUpdate } from "../stores/exchange.ts";
-import type { JobRecord } from "../stores/records.ts";
-import { endOf } from "./execute.ts";
 import type { Running, WorkerState } from "./state.ts";
 
 /** How long a result is kept for a database that is down or locked. */

@@ -1,16 +1,16 @@
 import type { Instant } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
+import { endOf } from "../handlers/execute.ts";
 import { readJobs } from "../jobs/maintenance.ts";
-import { readJob } from "../jobs/record.ts";
 import type { Sending } from "../jobs/transitions.ts";
 import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
+import { readJob } from "../model/job-state.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { type JobRecord, keyText } from "../stores/records.ts";
 import { startAttempt } from "./active-jobs.ts";
 import { deferSuspects } from "./crash-isolation.ts";
-import { endOf } from "./execute.ts";
-import { checkStart } from "./held-jobs.ts";
 import { giveBack, givenBack } from "./report.ts";
+import { checkStart } from "./reserved-jobs.ts";
 import type { WorkerState } from "./state.ts";
 
 /** The event that fails a claimed Job at its deadline. The claim does not count as an attempt. */

@@ -1,11 +1,11 @@
 import type { Instant } from "@mesh/input";
 import type { AttemptEnding } from "../handlers/tools.ts";
-import type { WorkSpec } from "../jobs/record.ts";
 import type { Sending, Sent } from "../jobs/transitions.ts";
+import type { Handler } from "../model/handler.ts";
+import type { WorkSpec } from "../model/job-state.ts";
+import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { Cancel, Clock } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobRecord, JobWrite } from "../stores/records.ts";
-import type { Handler } from "./handler.ts";
 import type { Pace } from "./pace.ts";
 import type { Queue, Queues } from "./queues.ts";
 

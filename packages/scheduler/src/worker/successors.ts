@@ -1,9 +1,9 @@
 import type { Instant } from "@mesh/input";
 import type { AttemptEnding } from "../handlers/tools.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
-import { checkStart, hasTooManyUnstored, releaseOf, unrecordedStart } from "./held-jobs.ts";
 import { isShort, prefetchCount, waitLimitMs } from "./pace.ts";
 import { type Queue, rewind } from "./queues.ts";
+import { checkStart, hasTooManyUnstored, releaseOf, unrecordedStart } from "./reserved-jobs.ts";
 import type { Running, StartingJob, WorkerState } from "./state.ts";
 
 // Under a global limit, a slot would be empty for a round trip after each attempt. So the worker

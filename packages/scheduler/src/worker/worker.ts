@@ -1,6 +1,5 @@
 import type { Instant } from "@mesh/input";
 import { sendEvents } from "../jobs/transitions.ts";
-import { startFlushing } from "../monitor/recorder.ts";
 import { batched } from "../runtime/batcher.ts";
 import { every, sleep, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -19,6 +18,7 @@ import { newPace } from "./pace.ts";
 import { createPrefetch } from "./prefetch.ts";
 import { presenceOf } from "./presence.ts";
 import { hasLockedJobs, newQueues, notify, rewind } from "./queues.ts";
+import { startFlushing } from "./recorder.ts";
 import { stallWatcher } from "./stalls.ts";
 import type { WorkerOptions, WorkerState } from "./state.ts";
 

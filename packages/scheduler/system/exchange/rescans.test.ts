@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { firstSuccess } from "../../src/jobs/writes.ts";
+import { firstSuccess } from "../../src/model/writes.ts";
 import { postgresStore } from "../../src/postgres.ts";
 import type { QueueStore } from "../../src/stores/exchange.ts";
 import type { Cursor } from "../../src/stores/postgres/cursors.ts";
-import { releaseOf } from "../../src/worker/held-jobs.ts";
+import { releaseOf } from "../../src/worker/reserved-jobs.ts";
 import { driverOf, HOUR_MS, type NewJob, START } from "../../test/support/exchange.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 

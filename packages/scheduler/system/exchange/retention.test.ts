@@ -1,9 +1,9 @@
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { applyDeadlines, applyRetention, passTime } from "../../src/jobs/maintenance.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
 import { postgresStore } from "../../src/postgres.ts";
 import type { Runtime } from "../../src/runtime/context.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Store } from "../../src/stores/store.ts";
 import {
   deleteExpiredContract,

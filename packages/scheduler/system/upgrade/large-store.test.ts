@@ -4,7 +4,7 @@ import { join } from "node:path";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import type { Store } from "../../src/index.ts";
-import { PLACED, TO_STOP } from "../../src/jobs/remote-assignment.ts";
+import { PLACED, TO_STOP } from "../../src/model/phase.ts";
 import { defaultDriver } from "../../src/stores/sqlite/driver.ts";
 import { query } from "../../src/stores/sqlite/statement.ts";
 import { fixture } from "../../test/contracts/released-store.ts";

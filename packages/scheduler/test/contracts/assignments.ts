@@ -1,10 +1,10 @@
 import { currentTask } from "@mesh/jobs";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
-import { readJob } from "../../src/jobs/record.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
-import type { JobRecord } from "../../src/stores/records.ts";
+import { readJob } from "../../src/model/job-state.ts";
+import type { JobRecord } from "../../src/model/records.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import type { StoreUnderTest } from "./jobs.ts";
 
 /** What every store has to keep of Jobs that are done elsewhere. */

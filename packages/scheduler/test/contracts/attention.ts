@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { attentionOf, stripsOf } from "../../src/inspect/attention.ts";
+import { clearCache } from "../../src/inspect/cache.ts";
+import { jobPage, jobRows, PLAIN } from "../../src/inspect/job-page.ts";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
-import { attentionOf, stripsOf } from "../../src/queries/attention.ts";
-import { clearCache } from "../../src/queries/cache.ts";
-import { jobPage, jobRows, PLAIN } from "../../src/queries/jobs.ts";
-import { applySchedule, resume, suspend } from "../../src/schedules/manage.ts";
+import type { Handler } from "../../src/model/handler.ts";
+import type { JobRecord } from "../../src/model/records.ts";
+import { applySchedule, resume, suspend } from "../../src/schedules/edit.ts";
 import { backfill, doAgain, repeatJob, withoutRun } from "../../src/schedules/manual-runs.ts";
+import { passOnce } from "../../src/service/run-once.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Trouble } from "../../src/stores/filters.ts";
-import type { JobRecord } from "../../src/stores/records.ts";
-import type { Handler } from "../../src/worker/handler.ts";
-import { passOnce } from "../../src/worker/run-once.ts";
 import type { StoreUnderTest } from "./jobs.ts";
 
 const MINUTE = 60_000;

@@ -1,7 +1,7 @@
 import { expect, onTestFinished } from "vitest";
 import { createScheduler, type Store } from "../../src/index.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
 import { scheduleDecider } from "../../src/schedules/tick.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import type { StoreAt } from "./flow.ts";
 
 /** Checks that a schedule that waits for its run goes on after `command` has removed all Jobs. */

@@ -1,14 +1,14 @@
 import { compareQueued, decideStarts, type FlowUsage } from "@mesh/concurrency";
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
+import { endOf } from "../../src/handlers/execute.ts";
 import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
-import { flowOf } from "../../src/jobs/record.ts";
 import { prepareEvent } from "../../src/jobs/transitions.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
-import { groupBy, sumOf } from "../../src/runtime/lists.ts";
+import { groupBy, sumOf } from "../../src/model/collections.ts";
+import { flowOf } from "../../src/model/job-state.ts";
+import type { JobRecord, JobWrite } from "../../src/model/records.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import type { QueueStore } from "../../src/stores/exchange.ts";
-import type { JobRecord, JobWrite } from "../../src/stores/records.ts";
-import { endOf } from "../../src/worker/execute.ts";
 import { declare, driverOf, type NewJob, START } from "../support/exchange.ts";
 import type { StoreAt } from "./flow.ts";
 

@@ -1,6 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { startBackground, workerOptions } from "../../src/background.ts";
-import { definitionsOf } from "../../src/flow/definitions.ts";
+import { definitionsOf } from "../../src/handlers/definitions.ts";
 import {
   createScheduler,
   type JobContext,
@@ -8,11 +7,12 @@ import {
   type SchedulerEvent,
   type Store,
 } from "../../src/index.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
 import { type Clock, systemClock } from "../../src/runtime/clock.ts";
+import { startBackground, workerOptions } from "../../src/service/background.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
+import type { Database } from "../../src/stores/database.ts";
 import { StoreError } from "../../src/stores/errors.ts";
 import type { Exchange, QueueStore } from "../../src/stores/exchange.ts";
-import type { Database } from "../../src/stores/sql/database.ts";
 import { declare, driverOf, START, WAIT } from "../support/exchange.ts";
 import { gate } from "../support/started.ts";
 import type { StoreAt } from "./flow.ts";

@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
-import { definitionsOf } from "../../src/flow/definitions.ts";
+import { definitionsOf } from "../../src/handlers/definitions.ts";
+import { endOf, LOST } from "../../src/handlers/execute.ts";
 import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
-import type { JobRecord } from "../../src/stores/records.ts";
-import { endOf, LOST } from "../../src/worker/execute.ts";
+import type { JobRecord } from "../../src/model/records.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import type { StoreAt } from "./flow.ts";
 
 const optional = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined, freq: 2 });

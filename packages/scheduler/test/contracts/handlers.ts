@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
 import { describe, expect, expectTypeOf, it, onTestFinished } from "vitest";
 import { z } from "zod";
+import { endOf, LOST } from "../../src/handlers/execute.ts";
 import {
   createScheduler,
   defineWork,
@@ -13,8 +14,7 @@ import {
 } from "../../src/index.ts";
 import { passTime } from "../../src/jobs/maintenance.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
-import { endOf, LOST } from "../../src/worker/execute.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import { gate, started } from "../support/started.ts";
 import { type StoreUnderTest, settled } from "./jobs.ts";
 

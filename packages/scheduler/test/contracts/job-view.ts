@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Store, type WorkContext } from "../../src/index.ts";
-import { factsOf, readJob } from "../../src/jobs/record.ts";
-import { summaryOf } from "../../src/queries/jobs.ts";
+import { summaryOf } from "../../src/inspect/job-page.ts";
+import { factsOf, readJob } from "../../src/model/job-state.ts";
 import { WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
 import { settled } from "./jobs.ts";
 import type { TestDatabase } from "./released-store.ts";

@@ -1,16 +1,16 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { endOf } from "../../src/handlers/execute.ts";
 import {
   createScheduler,
   type Handlers,
   type Scheduler,
   type SchedulerEvent,
 } from "../../src/index.ts";
-import { readJob } from "../../src/jobs/record.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
-import type { JobRecord } from "../../src/stores/records.ts";
+import { readJob } from "../../src/model/job-state.ts";
+import type { JobRecord } from "../../src/model/records.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Store } from "../../src/stores/store.ts";
-import { endOf } from "../../src/worker/execute.ts";
 
 /** One kind of store, as the tests below need it. */
 export interface StoreUnderTest {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type EnqueuedJob } from "../../src/index.ts";
-import { firstSuccess } from "../../src/jobs/writes.ts";
+import { firstSuccess } from "../../src/model/writes.ts";
 import { readOverview } from "../../src/monitor/overview.ts";
 import type { Exchange, QueueStore } from "../../src/stores/exchange.ts";
 import type { Store } from "../../src/stores/store.ts";

@@ -1,20 +1,20 @@
 import { currentTask } from "@mesh/jobs";
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { controlPlaneSql } from "../../src/control-plane/statements.ts";
+import { endOf } from "../../src/handlers/execute.ts";
 import { createScheduler, type SchedulerEvent } from "../../src/index.ts";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import { passTime } from "../../src/jobs/maintenance.ts";
-import { readJob } from "../../src/jobs/record.ts";
-import { placementOf } from "../../src/jobs/remote-assignment.ts";
-import { advanceJob, firstSuccess } from "../../src/jobs/writes.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
+import { readJob } from "../../src/model/job-state.ts";
+import { placementOf } from "../../src/model/phase.ts";
+import type { JobRecord } from "../../src/model/records.ts";
+import { advanceJob, firstSuccess } from "../../src/model/writes.ts";
 import type { Runtime } from "../../src/runtime/context.ts";
-import type { JobRecord } from "../../src/stores/records.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
+import type { Database } from "../../src/stores/database.ts";
 import { LEDGER } from "../../src/stores/sql/builder.ts";
-import { controlPlaneSql } from "../../src/stores/sql/control-plane.ts";
-import type { Database } from "../../src/stores/sql/database.ts";
 import type { Store } from "../../src/stores/store.ts";
-import { endOf } from "../../src/worker/execute.ts";
 
 export const DAY = 86_400_000;
 const START = Date.parse("2026-10-13T00:00Z");

@@ -1,14 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { CronJob, SchedulerEvent } from "../../src/index.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
-import { explainWhy } from "../../src/queries/why.ts";
-import {
-  applySchedule,
-  removeSchedule,
-  resumeAll,
-  suspendAll,
-} from "../../src/schedules/manage.ts";
+import { explainWhy } from "../../src/inspect/why-schedule.ts";
+import { applySchedule, removeSchedule, resumeAll, suspendAll } from "../../src/schedules/edit.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Store } from "../../src/stores/store.ts";
 import { type StoreUnderTest, settled, starterOf } from "./jobs.ts";
 

@@ -1,15 +1,15 @@
 import { describe, expect, it, onTestFinished } from "vitest";
+import { jobCalls } from "../../src/api/jobs.ts";
+import { scheduleCalls } from "../../src/api/schedules.ts";
+import { endOf } from "../../src/handlers/execute.ts";
 import type { JobContext, SchedulerOptions } from "../../src/index.ts";
-import { jobCalls } from "../../src/jobs/client.ts";
 import { passTime } from "../../src/jobs/maintenance.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
-import { scheduleCalls } from "../../src/schedules/client.ts";
+import type { JobRecord } from "../../src/model/records.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
-import type { JobRecord } from "../../src/stores/records.ts";
+import { passOnce } from "../../src/service/run-once.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Store } from "../../src/stores/store.ts";
-import { endOf } from "../../src/worker/execute.ts";
-import { passOnce } from "../../src/worker/run-once.ts";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;

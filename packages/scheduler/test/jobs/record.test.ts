@@ -1,7 +1,7 @@
 import { createJob } from "@mesh/jobs";
 import { expect, it } from "vitest";
-import { newRecord, readJob } from "../../src/jobs/record.ts";
-import { advanceByAll } from "../../src/jobs/writes.ts";
+import { newRecord, readJob } from "../../src/model/job-state.ts";
+import { advanceByAll } from "../../src/model/writes.ts";
 
 it("a Job is read from its columns as it was created", () => {
   const spec = { name: "a", work: "a", backoffLimit: 2 };

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { lastErrorOf } from "../../src/manage/error-pattern.ts";
-import { messageOf } from "../../src/worker/thrown.ts";
+import { lastErrorOf } from "../../src/inspect/error-pattern.ts";
+import { messageOf } from "../../src/model/thrown.ts";
 
 it.each([
   ["Error: customer 404 not found", "Error: customer * not found"],

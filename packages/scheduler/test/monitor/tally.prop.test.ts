@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { activityOf, addDuration, emptyTally } from "../../src/monitor/tally.ts";
+import { activityOf, addDuration, emptyTally } from "../../src/model/tally.ts";
 
 it("a percentile is within 5% of the true one, however processes share the attempts", () => {
   const durations = fc.array(fc.integer({ min: 1, max: 1e9 }), { minLength: 1, maxLength: 40 });

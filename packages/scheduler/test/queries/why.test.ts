@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import type { CronJob, SchedulerEvent } from "../../src/index.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
-import { applySchedule } from "../../src/schedules/manage.ts";
+import { applySchedule } from "../../src/schedules/edit.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";
 
 const work = { report: () => undefined };

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { createScheduler } from "../../src/index.ts";
-import { createRedactor } from "../../src/redact/redactor.ts";
+import { createRedactor } from "../../src/inspect/redactor.ts";
 import { memoryStore } from "../../src/testing.ts";
 
 const X = "[redacted]";

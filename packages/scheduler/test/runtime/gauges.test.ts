@@ -1,7 +1,7 @@
 import { AggregationTemporality } from "@opentelemetry/sdk-metrics";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, type Handlers, type Scheduler } from "../../src/index.ts";
-import { groupBy, sumOf } from "../../src/runtime/lists.ts";
+import { groupBy, sumOf } from "../../src/model/collections.ts";
 import type { Store } from "../../src/stores/store.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { installSdk } from "../support/opentelemetry.ts";

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type SchedulerEvent } from "../../src/index.ts";
 import { passTime, unknownWork } from "../../src/jobs/maintenance.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
-import { applySchedule, resumeAll, suspendAll } from "../../src/schedules/manage.ts";
+import { applySchedule, resumeAll, suspendAll } from "../../src/schedules/edit.ts";
 import { decideDue, scheduleDecider } from "../../src/schedules/tick.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";
 

@@ -14,8 +14,8 @@ import {
 } from "@opentelemetry/sdk-trace-base";
 import { afterAll, afterEach, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Handlers, type SchedulerEvent } from "../../src/index.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
-import { withTelemetry } from "../../src/runtime/telemetry.ts";
+import { withTelemetry } from "../../src/monitor/telemetry.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { settled } from "../contracts/jobs.ts";
 

@@ -3,12 +3,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it, onTestFinished } from "vitest";
-import { runtimeOf } from "../../src/open-runtime.ts";
-import { applySchedule } from "../../src/schedules/manage.ts";
+import { applySchedule } from "../../src/schedules/edit.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
+import { passOnce } from "../../src/service/run-once.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { memoryStore } from "../../src/stores/memory/store.ts";
-import { passOnce } from "../../src/worker/run-once.ts";
 
 const START = Date.parse("2026-10-13T00:00:30Z");
 const minutely = (i: number) => ({

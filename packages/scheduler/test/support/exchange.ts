@@ -1,9 +1,9 @@
 import { onTestFinished } from "vitest";
-import { definitionsOf } from "../../src/flow/definitions.ts";
+import { definitionsOf } from "../../src/handlers/definitions.ts";
 import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
-import { firstSuccess } from "../../src/jobs/writes.ts";
+import type { JobRecord } from "../../src/model/records.ts";
+import { firstSuccess } from "../../src/model/writes.ts";
 import type { ExchangeResult, QueueStore } from "../../src/stores/exchange.ts";
-import type { JobRecord } from "../../src/stores/records.ts";
 
 export const START = Date.UTC(2026, 9, 13, 12);
 export const HOUR_MS = 3_600_000;

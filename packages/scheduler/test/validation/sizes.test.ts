@@ -1,5 +1,5 @@
 import { expect, it, vi } from "vitest";
-import { decodeOutcome, encodeOutcome } from "../../src/handlers/values.ts";
+import { decodeOutcome, encodeOutcome } from "../../src/model/values.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 
 const MAX = 1_024;

@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { firstSuccessEvent, jobEvents } from "../../src/events.ts";
+import { endOf } from "../../src/handlers/execute.ts";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
-import { advanceJob, firstSuccess } from "../../src/jobs/writes.ts";
-import { runtimeOf } from "../../src/open-runtime.ts";
+import { firstSuccessEvent, jobEvents } from "../../src/model/events.ts";
+import { advanceJob, firstSuccess } from "../../src/model/writes.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
 import { memoryStore } from "../../src/testing.ts";
-import { endOf } from "../../src/worker/execute.ts";
 
 const optional = (min: number) => fc.option(fc.integer({ min, max: 5 }), { nil: undefined });
 const policy = fc.record({

@@ -1,9 +1,9 @@
 import type { Instant } from "@mesh/input";
-import { placementOf, successorOf, TO_STOP } from "../../jobs/remote-assignment.ts";
+import { placementOf, successorOf, TO_STOP } from "../../model/phase.ts";
+import type { JobRecord } from "../../model/records.ts";
+import { isFree, keyText } from "../../model/records.ts";
 import { failureGroupOf } from "../filters.ts";
 import type { News } from "../notifications.ts";
-import type { JobRecord } from "../records.ts";
-import { isFree, keyText } from "../records.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
 

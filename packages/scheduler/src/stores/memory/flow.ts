@@ -1,10 +1,9 @@
 import { carryStarts, compareQueued } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { claimQueues, type QueueTransaction } from "../../flow/claim.ts";
-import { NO_GROUP } from "../../flow/keys.ts";
-import { rateChanges } from "../../flow/rate-changes.ts";
-import { TO_STOP } from "../../jobs/remote-assignment.ts";
-import { groupBy } from "../../runtime/lists.ts";
+import { groupBy } from "../../model/collections.ts";
+import { NO_GROUP } from "../../model/flow-keys.ts";
+import { TO_STOP } from "../../model/phase.ts";
+import { isFree, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { ExchangeRequest, ExchangeResult } from "../exchange.ts";
 import type {
   FlowStore,
@@ -16,8 +15,9 @@ import type {
   WorkerRecord,
   WorkPause,
 } from "../flow.ts";
+import { claimQueues, type QueueTransaction } from "../local-claim.ts";
 import type { News } from "../notifications.ts";
-import { isFree, type JobKey, type JobRecord, keyText } from "../records.ts";
+import { rateChanges } from "../rate-changes.ts";
 import type { Store } from "../store.ts";
 import { edgeKey } from "./job-data.ts";
 import type { Tables } from "./tables.ts";

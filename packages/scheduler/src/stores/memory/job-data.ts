@@ -1,3 +1,4 @@
+import { type JobRecord, keyText } from "../../model/records.ts";
 import {
   type Edge,
   type EdgeState,
@@ -5,7 +6,6 @@ import {
   type JobDataStore,
   statusAfterRemoval,
 } from "../job-data.ts";
-import { type JobRecord, keyText } from "../records.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
 

@@ -1,7 +1,7 @@
+import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../../model/records.ts";
+import { keyText } from "../../model/records.ts";
 import type { RunCount, RunFilter, Steps, Trouble } from "../filters.ts";
-import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../records.ts";
-import { keyText } from "../records.ts";
-import { selectOldRuns } from "../run-reads.ts";
+import { selectOldRuns } from "../optional.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
 

@@ -1,7 +1,7 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { groupBy } from "../../runtime/lists.ts";
+import { groupBy } from "../../model/collections.ts";
+import type { JobRecord } from "../../model/records.ts";
 import { isInScan, type JobPosition, type ManageStore, type StatusCount } from "../manage.ts";
-import type { JobRecord } from "../records.ts";
 import type { Tables } from "./tables.ts";
 
 export function memoryManage({ jobs }: Tables): ManageStore {

@@ -1,10 +1,10 @@
 import type { Instant } from "@mesh/input";
-import { flowOf } from "../../jobs/record.ts";
-import { queuedStateOf } from "../../manage/job-state.ts";
-import { groupBy } from "../../runtime/lists.ts";
+import { queuedStateOf } from "../../inspect/job-state.ts";
+import { groupBy } from "../../model/collections.ts";
+import { flowOf } from "../../model/job-state.ts";
+import type { JobRecord } from "../../model/records.ts";
 import type { FlowStore } from "../flow.ts";
 import { type MonitorStore, type QueuedCount, type Rollup, rollupKey } from "../monitor.ts";
-import type { JobRecord } from "../records.ts";
 import type { Tables } from "./tables.ts";
 
 export function memoryMonitor(

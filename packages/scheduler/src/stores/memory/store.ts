@@ -1,11 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { rewoundDelay } from "../../jobs/writes.ts";
-import { isHeldRun } from "../../schedules/held-runs.ts";
-import { claimMethods } from "../claims.ts";
-import { type Exchange, storedFlags } from "../exchange.ts";
-import { withNames } from "../name-conflicts.ts";
-import { type News, notificationsOf } from "../notifications.ts";
+import { isHeldRun } from "../../jobs/blocked-runs.ts";
 import {
   isFree,
   type JobRecord,
@@ -18,7 +13,12 @@ import {
   type ScheduleChange,
   type ScheduleFacts,
   type ScheduleRecord,
-} from "../records.ts";
+} from "../../model/records.ts";
+import { rewoundDelay } from "../../model/writes.ts";
+import { claimMethods } from "../claims.ts";
+import { type Exchange, storedFlags } from "../exchange.ts";
+import { withNames } from "../name-conflicts.ts";
+import { type News, notificationsOf } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods, dueBy } from "./assignments.ts";
 import { memoryFlow } from "./flow.ts";

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
+import type { JobRecord, LedgerRecord, ScheduleRecord } from "../../model/records.ts";
 import type { Edge, EdgeState, JobDataEntry } from "../job-data.ts";
-import type { JobRecord, LedgerRecord, ScheduleRecord } from "../records.ts";
 
 export interface Tables {
   readonly jobs: Map<string, JobRecord>;

@@ -1,6 +1,6 @@
-import type { JobKey, JobRecord } from "../records.ts";
+import type { JobKey, JobRecord } from "../../model/records.ts";
+import type { Database, Statement } from "../database.ts";
 import type { Row } from "../sql/builder.ts";
-import type { Database, Statement } from "../sql/database.ts";
 import type { JobDriver } from "../sql/jobs.ts";
 import { INDEX_ORDER } from "./session.ts";
 

@@ -1,9 +1,9 @@
 import { performance } from "node:perf_hooks";
+import type { JobRecord } from "../../model/records.ts";
 import { inNeutralContext } from "../../runtime/neutral-context.ts";
+import type { Database } from "../database.ts";
 import { worksOf } from "../notifications.ts";
-import type { JobRecord } from "../records.ts";
 import type { Row } from "../sql/builder.ts";
-import type { Database } from "../sql/database.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { insertRows, type JobDriver } from "../sql/jobs.ts";
 import { isFresh } from "./batch-writes.ts";

@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
+import type { Run } from "../database.ts";
 import { isStoreError, LostRaceError } from "../errors.ts";
-import type { Run } from "../sql/database.ts";
 import {
   LOCK_TIMEOUT,
   lockError,

@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
-import type { Run } from "../sql/database.ts";
+import type { Run } from "../database.ts";
 import type { Store } from "../store.ts";
 import type { Calls } from "./calls.ts";
 

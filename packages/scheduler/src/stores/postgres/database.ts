@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
+import type { Database, Run, Statement } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { fewRows } from "../sql/builder.ts";
-import type { Database, Run, Statement } from "../sql/database.ts";
 import { type Calls, lockRetryMs, pooledCalls } from "./calls.ts";
 import { type DatabaseClock, databaseClock } from "./clock.ts";
 import { inAscii } from "./encoding.ts";

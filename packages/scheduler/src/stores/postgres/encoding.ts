@@ -2,7 +2,7 @@
 // must be stored all the same, or its Job would run again. So a refused statement is sent once more
 // with those values in ASCII. Anything else, such as an id or an input, is the caller's error.
 
-import { isCallError, typeError } from "../../errors.ts";
+import { isCallError, typeError } from "../../model/errors.ts";
 import type { JobDataStore } from "../job-data.ts";
 import { isRows } from "../sql/builder.ts";
 import { sqlStateOf } from "./errors.ts";

@@ -1,5 +1,7 @@
 import type { Instant } from "@mesh/input";
-import { groupBy, interleave } from "../../runtime/lists.ts";
+import { groupBy, interleave } from "../../model/collections.ts";
+import type { JobRecord, JobWrite } from "../../model/records.ts";
+import type { Database, Statement } from "../database.ts";
 import {
   type Exchange,
   type ExchangeRequest,
@@ -8,9 +10,7 @@ import {
   type ReservedJob,
   storedFlags,
 } from "../exchange.ts";
-import type { JobRecord, JobWrite } from "../records.ts";
 import type { Row } from "../sql/builder.ts";
-import type { Database, Statement } from "../sql/database.ts";
 import { takenJob } from "../sql/job-rows.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { byKey, updateRows, writeRows } from "../sql/jobs.ts";

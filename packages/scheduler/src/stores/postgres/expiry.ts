@@ -1,5 +1,5 @@
+import type { Database } from "../database.ts";
 import type { Dialect } from "../sql/builder.ts";
-import type { Database } from "../sql/database.ts";
 import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import type { ExpiryDriver } from "../sql/retention.ts";
 import { START } from "./cursors.ts";
@@ -42,7 +42,7 @@ export function postgresExpiry(database: Database, isClockReal: boolean): Expiry
 
 /**
  * $1 is now, $2 the retention, $3 the limit, $4 the name of the lock, $5 the cursor. It has the
- * effect of `expiryOf` and `removal` in jobs/writes.ts. Related rows are looked up for each deleted
+ * effect of `expiryOf` and `removal` in model/writes.ts. Related rows are looked up for each deleted
  * Job, in an order that only the intended index has, so that stale statistics cannot change the
  * plan.
  */

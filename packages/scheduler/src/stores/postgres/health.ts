@@ -1,9 +1,9 @@
 // What a store checks when it opens, because operators change databases: its indexes, sequences and
 // counts, and the encoding. A healthy store needs no privilege beyond reading.
 
+import type { Run } from "../database.ts";
 import { StoreError } from "../errors.ts";
 import type { StoreWarning } from "../notifications.ts";
-import type { Run } from "../sql/database.ts";
 import type { Index } from "../sql/migrate.ts";
 import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "./indexes.ts";
 import { advanceSequences } from "./migrations/011-maintenance.ts";

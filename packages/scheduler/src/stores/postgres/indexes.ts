@@ -1,7 +1,7 @@
 import { StoreError } from "../errors.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { type Index, indexesOf } from "../sql/migrate.ts";
-import { schedulerMigrations } from "./migrations.ts";
+import { schedulerMigrations } from "./migrations/list.ts";
 import { quote } from "./names.ts";
 
 /** The error for missing indexes of which one or more is unique. */

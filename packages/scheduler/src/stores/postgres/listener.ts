@@ -1,5 +1,5 @@
+import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
-import type { Run } from "../sql/database.ts";
 import { connect, ignore, type PostgresPool, sharedOn } from "./pool.ts";
 import { type Reserved, reserve } from "./reserved.ts";
 import { clearTimer, setTimer } from "./waiting.ts";

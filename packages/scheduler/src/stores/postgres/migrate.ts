@@ -1,12 +1,12 @@
 import { performance } from "node:perf_hooks";
+import type { Run } from "../database.ts";
 import { isStoreError, migrationError, StoreError } from "../errors.ts";
 import type { StoreWarning } from "../notifications.ts";
-import type { Run } from "../sql/database.ts";
 import { migrate, needsMigration } from "../sql/migrate.ts";
 import type { Calls } from "./calls.ts";
 import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
-import { postgresTarget } from "./migration-sql.ts";
-import { schedulerMigrations } from "./migrations.ts";
+import { schedulerMigrations } from "./migrations/list.ts";
+import { postgresTarget } from "./migrations/script.ts";
 import type { Timeouts } from "./pool.ts";
 import type { Session } from "./session.ts";
 import { sleep, UNLIMITED_MS } from "./waiting.ts";

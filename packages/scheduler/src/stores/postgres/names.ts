@@ -1,4 +1,4 @@
-import { rangeError } from "../../errors.ts";
+import { rangeError } from "../../model/errors.ts";
 
 /** The key words that cannot name a schema without quotes, as of PostgreSQL 18. */
 const RESERVED = `all analyse analyze and any array as asc asymmetric authorization binary both

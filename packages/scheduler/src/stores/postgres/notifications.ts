@@ -1,6 +1,6 @@
-import { rangeError } from "../../errors.ts";
+import { rangeError } from "../../model/errors.ts";
+import type { Run, Statement } from "../database.ts";
 import type { News, NewsListener, StoreWarning } from "../notifications.ts";
-import type { Run, Statement } from "../sql/database.ts";
 import { listenerOf } from "./listener.ts";
 import { ignore, type PostgresPool, sizeOf } from "./pool.ts";
 import { nextTick, setTimer } from "./waiting.ts";

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import type { Run } from "../sql/database.ts";
+import type { Run } from "../database.ts";
 import { noResponse } from "./errors.ts";
 import { type PostgresClient, type PostgresPool, timeoutsOf } from "./pool.ts";
 import { sessionOn } from "./session.ts";

@@ -1,6 +1,6 @@
+import type { Run, Statement } from "../database.ts";
 import { StoreError } from "../errors.ts";
 import type { Row } from "../sql/builder.ts";
-import type { Run, Statement } from "../sql/database.ts";
 import { type Encode, withAsciiFallback } from "./encoding.ts";
 import { noResponse, READ_ONLY, sqlStateOf } from "./errors.ts";
 import { type Pipeline, type Result, sendPipeline } from "./pipeline.ts";

@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import type { Run } from "../sql/database.ts";
+import type { Run } from "../database.ts";
 
 /** Keeps the planner's statistics in step with tables that grow faster than autovacuum notices. */
 export interface Statistics {

@@ -1,8 +1,9 @@
 import { compareQueued, type QueuePosition } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import type { QueueTransaction } from "../../flow/claim.ts";
-import { NO_GROUP } from "../../flow/keys.ts";
-import { groupBy } from "../../runtime/lists.ts";
+import { groupBy } from "../../model/collections.ts";
+import { NO_GROUP } from "../../model/flow-keys.ts";
+import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
+import type { Database, Run } from "../database.ts";
 import type {
   FlowStore,
   FlowTransaction,
@@ -13,9 +14,8 @@ import type {
   WorkerRecord,
   WorkPause,
 } from "../flow.ts";
-import { type JobKey, type JobRecord, keyText } from "../records.ts";
+import type { QueueTransaction } from "../local-claim.ts";
 import { type Row, type Rows, recordOf } from "./builder.ts";
-import type { Database, Run } from "./database.ts";
 import { flowStatements, GROUP, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements.ts";
 import { EDGE } from "./job-data-statements.ts";
 import { JOB_KEY, jobOf, takenJob } from "./job-rows.ts";

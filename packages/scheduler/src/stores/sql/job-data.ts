@@ -1,8 +1,8 @@
-import { groupBy } from "../../runtime/lists.ts";
+import { groupBy } from "../../model/collections.ts";
+import type { JobKey, JobRecord } from "../../model/records.ts";
+import type { Database, Run } from "../database.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
-import type { JobKey, JobRecord } from "../records.ts";
 import type { Row } from "./builder.ts";
-import type { Database, Run } from "./database.ts";
 import { EDGE } from "./job-data-statements.ts";
 import { JOB_KEY } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";

@@ -1,8 +1,8 @@
 import type { Instant } from "@mesh/input";
-import { isSorted } from "../../flow/keys.ts";
-import { PLACED, TO_STOP } from "../../jobs/remote-assignment.ts";
+import { isSorted } from "../../model/flow-keys.ts";
+import { PLACED, TO_STOP } from "../../model/phase.ts";
+import type { JobRecord } from "../../model/records.ts";
 import type { ReservedJob } from "../exchange.ts";
-import type { JobRecord } from "../records.ts";
 import type { Columns, Row } from "./builder.ts";
 
 // `JobRecord` is a released type whose `dueAt` is a due time, a lease end or a remote state. The

@@ -1,8 +1,3 @@
-import { claimMethods } from "../claims.ts";
-import type { Exchange } from "../exchange.ts";
-import type { Scope } from "../flow.ts";
-import { statusAfterRemoval } from "../job-data.ts";
-import { notificationsOf, worksOf } from "../notifications.ts";
 import {
   isFree,
   type JobKey,
@@ -10,7 +5,13 @@ import {
   type JobWrite,
   keyText,
   type WaitingWork,
-} from "../records.ts";
+} from "../../model/records.ts";
+import { claimMethods } from "../claims.ts";
+import type { Database, Run } from "../database.ts";
+import type { Exchange } from "../exchange.ts";
+import type { Scope } from "../flow.ts";
+import { statusAfterRemoval } from "../job-data.ts";
+import { notificationsOf, worksOf } from "../notifications.ts";
 import type { InsertOptions, Store } from "../store.ts";
 import {
   firstInstant,
@@ -21,7 +22,6 @@ import {
   RUN_RESULT,
   SCHEDULE_KEY,
 } from "./builder.ts";
-import type { Database, Run } from "./database.ts";
 import { JOB_STATUS } from "./job-data-statements.ts";
 import {
   insertOf,

@@ -1,6 +1,7 @@
+import type { LedgerRecord, ScheduleRecord } from "../../model/records.ts";
+import type { Database, Statement } from "../database.ts";
 import type { ListedRun, RunCount, RunFilter, ScheduleFilter, Trouble } from "../filters.ts";
 import { INDEX_ORDER } from "../postgres/session.ts";
-import type { LedgerRecord, ScheduleRecord } from "../records.ts";
 import type { Store } from "../store.ts";
 import {
   type Columns,
@@ -11,7 +12,6 @@ import {
   SCHEDULE,
   SCHEDULE_KEY,
 } from "./builder.ts";
-import type { Database, Statement } from "./database.ts";
 import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { LEDGER_FIELDS, SCHEDULE_FIELDS } from "./schedule-statements.ts";
 

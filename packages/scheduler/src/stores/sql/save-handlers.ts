@@ -1,9 +1,9 @@
 import { carryStarts } from "@mesh/concurrency";
-import { rateChanges } from "../../flow/rate-changes.ts";
-import { groupBy } from "../../runtime/lists.ts";
+import { groupBy } from "../../model/collections.ts";
+import type { Database } from "../database.ts";
 import type { FlowStore, HandlerRecord, RateStarts, Scope } from "../flow.ts";
+import { rateChanges } from "../rate-changes.ts";
 import { type Columns, insert, members, recordOf } from "./builder.ts";
-import type { Database } from "./database.ts";
 import { flowStatements, GROUP, HANDLER } from "./flow-statements.ts";
 import type { JobDriver } from "./jobs.ts";
 

@@ -1,8 +1,8 @@
+import type { ScheduleRecord } from "../../model/records.ts";
+import type { Database } from "../database.ts";
 import { LostRaceError } from "../errors.ts";
-import type { ScheduleRecord } from "../records.ts";
 import type { Store } from "../store.ts";
 import { type Dialect, type Row, recordOf, SCHEDULE } from "./builder.ts";
-import type { Database } from "./database.ts";
 import { SCHEDULE_FIELDS, scheduleStatements } from "./schedule-statements.ts";
 import { loadFacts, withAllRuns, writeChanges } from "./schedules.ts";
 

@@ -1,9 +1,4 @@
 import type { Instant } from "@mesh/input";
-import { LostRaceError } from "../errors.ts";
-import { withNames } from "../name-conflicts.ts";
-import type { News } from "../notifications.ts";
-import { notificationsOf } from "../notifications.ts";
-import { checkOpen } from "../postgres/transaction.ts";
 import type {
   EditResult,
   JobKey,
@@ -13,8 +8,14 @@ import type {
   ScheduleFacts,
   ScheduleKey,
   ScheduleRecord,
-} from "../records.ts";
-import { KEPT_RUNS, keyText } from "../records.ts";
+} from "../../model/records.ts";
+import { KEPT_RUNS, keyText } from "../../model/records.ts";
+import type { Database, Run, Statement } from "../database.ts";
+import { LostRaceError } from "../errors.ts";
+import { withNames } from "../name-conflicts.ts";
+import type { News } from "../notifications.ts";
+import { notificationsOf } from "../notifications.ts";
+import { checkOpen } from "../postgres/transaction.ts";
 import type { Store } from "../store.ts";
 import {
   type Columns,
@@ -26,7 +27,6 @@ import {
   SCHEDULE,
   SCHEDULE_KEY,
 } from "./builder.ts";
-import type { Database, Run, Statement } from "./database.ts";
 import { insertOf, JOB_INSERT, JOB_KEY } from "./job-rows.ts";
 import { loadJobs, writeJobs } from "./jobs.ts";
 import {

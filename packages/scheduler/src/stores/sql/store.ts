@@ -1,7 +1,7 @@
+import type { Database } from "../database.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods } from "./assignments.ts";
 import { clockRecovery, watchedClock } from "./clock-recovery.ts";
-import type { Database } from "./database.ts";
 import { sqlFlow } from "./flow.ts";
 import { sqlJobData } from "./job-data.ts";
 import { type JobDriver, jobMethods } from "./jobs.ts";

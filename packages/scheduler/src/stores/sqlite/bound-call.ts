@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { typeError } from "../../errors.ts";
+import { typeError } from "../../model/errors.ts";
 import type { SqliteDatabase } from "./statement.ts";
 import { connectionOf, isInTransaction } from "./transaction.ts";
 

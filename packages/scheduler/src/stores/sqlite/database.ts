@@ -1,9 +1,9 @@
 import type { Instant } from "@mesh/input";
+import type { Database, Run } from "../database.ts";
 import { LostRaceError, StoreError } from "../errors.ts";
 import type { News, NewsListener, StoreWarning } from "../notifications.ts";
 import type { Dialect, Row } from "../sql/builder.ts";
 import { isRows } from "../sql/builder.ts";
-import type { Database, Run } from "../sql/database.ts";
 import type { Store } from "../store.ts";
 import { bindCall, checkStillOpen, unbound } from "./bound-call.ts";
 import { realTimers } from "./commits.ts";

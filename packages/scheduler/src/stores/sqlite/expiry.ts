@@ -1,8 +1,8 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
-import type { JobKey, JobRecord } from "../records.ts";
+import type { JobKey, JobRecord } from "../../model/records.ts";
+import type { Database, Statement } from "../database.ts";
 import type { Row } from "../sql/builder.ts";
-import type { Database, Statement } from "../sql/database.ts";
 import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import type { ExpiryDriver } from "../sql/retention.ts";
 
@@ -50,7 +50,7 @@ export function deleteIfExpired(
   if (expired.length > 0) for (const text of DELETE) send(text, [rowids(expired)]);
 }
 
-/** `expiryOf` in jobs/writes.ts, or null. $2 is the retention. */
+/** `expiryOf` in model/writes.ts, or null. $2 is the retention. */
 const EXPIRES_AT = `case when not ${IS_HELD} and json_valid(spec)
       and (history is null or json_valid(history)) and (run is null or json_valid(run))
     then coalesce(ended_at, json_extract(history, '$.job.completedAt'))
@@ -76,7 +76,7 @@ const JOBS = "json_each($1) page cross join mesh_jobs j on j.rowid = page.value"
 
 const LOAD = `select ${JOB_COLUMNS} from ${JOBS}`;
 
-/** Together they have the effect of `removal` in jobs/writes.ts. */
+/** Together they have the effect of `removal` in model/writes.ts. */
 const DELETE = [
   `delete from mesh_job_data where rowid in (
     select d.rowid from ${JOBS}

@@ -1,6 +1,6 @@
+import type { Run } from "../database.ts";
 import { StoreError } from "../errors.ts";
 import type { NewsListener, StoreWarning } from "../notifications.ts";
-import type { Run } from "../sql/database.ts";
 import { type Commits, groupCommits, realTimers, untilFree } from "./commits.ts";
 import { type Connection, connect, logStillInUse } from "./connection.ts";
 import type { SqliteDriver } from "./driver.ts";

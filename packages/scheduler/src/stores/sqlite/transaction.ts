@@ -1,4 +1,4 @@
-import { typeError } from "../../errors.ts";
+import { typeError } from "../../model/errors.ts";
 import { isSameCopy, type SqliteDriver } from "./driver.ts";
 import { realPath } from "./inodes.ts";
 import { query, type SqliteDatabase } from "./statement.ts";

@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
 import { expect, it, onTestFinished } from "vitest";
+import type { JobRecord } from "../../../src/model/records.ts";
 import { postgresStore } from "../../../src/postgres.ts";
 import { pooledCalls } from "../../../src/stores/postgres/calls.ts";
 import { databaseClock } from "../../../src/stores/postgres/clock.ts";
@@ -8,7 +9,6 @@ import {
   type PostgresClient,
   type PostgresPool,
 } from "../../../src/stores/postgres/pool.ts";
-import type { JobRecord } from "../../../src/stores/records.ts";
 
 const HOUR = 3_600_000;
 

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../migration-sql.ts";
+import type { PostgresMigration } from "./script.ts";
 
 /** Records a failure in the ledger while its Job is still stored, and indexes such runs. */
 export const failedRuns = (schema: string): PostgresMigration => ({

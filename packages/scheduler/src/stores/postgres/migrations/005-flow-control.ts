@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../migration-sql.ts";
+import type { PostgresMigration } from "./script.ts";
 
 /** Adds the keys, indexes and tables of flow control. A Job that uses none is in no new index. */
 export const flowControl = (schema: string): PostgresMigration => ({

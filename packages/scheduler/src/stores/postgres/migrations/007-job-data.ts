@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../migration-sql.ts";
+import type { PostgresMigration } from "./script.ts";
 
 /** Adds results, steps, progress, logs and dependencies. */
 export const jobData = (schema: string): PostgresMigration => ({

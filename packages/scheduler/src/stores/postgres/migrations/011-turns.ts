@@ -1,4 +1,3 @@
-import type { PostgresMigration } from "../migration-sql.ts";
 import { createJobView } from "./004-job-view.ts";
 import { CLAIM_FUNCTIONS, CLAIM_STEP, claimFunctions, claimTypes } from "./011-claim.ts";
 import {
@@ -11,6 +10,7 @@ import {
   trigger,
   triggerFunction,
 } from "./011-maintenance.ts";
+import type { PostgresMigration } from "./script.ts";
 
 // A claim reads only the groups that may start a Job. They are the ready rows of `turns`, in the
 // order of their turns. Triggers append a row whenever a group may have become able to start one,

@@ -1,0 +1,148 @@
+import {
+  type Check,
+  flag,
+  isLabel,
+  isPlainMap,
+  mapOf,
+  numberFrom,
+  oneOf,
+  quote,
+} from "@mesh/input";
+import { typeError } from "../model/errors.ts";
+import type { JobKey, ScheduleKey } from "../model/records.ts";
+import { identityOf } from "../model/schedule.ts";
+import { being, check, keyName, namespaceOf, nameUpTo, whatever } from "../validation/input.ts";
+
+/** PostgreSQL cannot store or compare a NUL character. */
+const isString = (value: unknown): boolean => typeof value === "string" && !value.includes("\0");
+const string = being(isString, "a string without NUL characters");
+
+const namespace: Check = (value) => void namespaceOf({ namespace: value });
+const span = { namespace, key: keyName, from: whatever, to: whatever, only: whatever };
+
+/** The options of each call. The call itself checks the values that are marked `whatever`. */
+const OPTIONS = {
+  apply: { namespace, transaction: whatever },
+  enqueue: { namespace, transaction: whatever },
+  enqueueMany: { namespace, transaction: whatever },
+  why: { namespace, key: keyName, at: whatever },
+  sync: { namespace, owner: keyName },
+  schedules: { namespace, name: string, key: keyName, after: string, limit: whatever },
+  runs: {
+    namespace,
+    schedule: string,
+    key: keyName,
+    outcome: oneOf(["create", "skip", "supersede", "expire"]),
+    only: whatever,
+    since: whatever,
+    until: whatever,
+    limit: whatever,
+  },
+  trigger: { namespace, key: keyName },
+  rerun: { namespace },
+  withoutRun: span,
+  backfill: span,
+  suspend: { namespace, key: keyName },
+  resume: { namespace, key: keyName, catchUp: flag },
+  suspendAll: { until: whatever, reason: string, because: string },
+  remove: { namespace, key: keyName },
+  pauseWork: { namespace, group: keyName, until: whatever, reason: nameUpTo(200) },
+  resumeWork: { namespace, group: keyName },
+  waitFor: {
+    namespace,
+    timeoutSeconds: numberFrom(0.001, 1_000_000),
+    signal: being((value) => typeof Object(value).throwIfAborted === "function", "an AbortSignal"),
+  },
+  whyJob: { namespace },
+  job: { namespace },
+  retry: { namespace },
+  cancel: { namespace },
+} satisfies Record<string, Record<string, Check>>;
+
+export type Call = keyof typeof OPTIONS;
+
+/** Fields that identify what the scheduler hands out: a Job, schedule, run, event or context. */
+const RESULT_FIELDS = [
+  ["id", "work", "status"],
+  ["uid", "name", "spec"],
+  ["schedule", "outcome", "decidedAt"],
+  ["type", "at", "message"],
+  ["runId", "attempt", "signal"],
+];
+
+const KEY_FIELDS = ["id", "jobId", "runId", "name", "schedule"];
+
+/** Throws for an option that the call would ignore or misread. */
+export function checkCallOptions(call: Call, options: unknown): void {
+  if (options === undefined) return;
+  const { transaction } = Object(options);
+  if (transaction !== undefined && !("transaction" in OPTIONS[call])) {
+    const fix = "only enqueue, enqueueMany and apply do; call it after the commit";
+    throw typeError("invalidArgument", `${call} does not support a transaction: ${fix}`);
+  }
+  check(options, mapOf({}, OPTIONS[call]), `${call} received invalid options`);
+}
+
+/**
+ * The same for a call about one Job or schedule. Its options may also be a value that the scheduler
+ * returned, a key such as `{ namespace, id }`, or the index that `ids.map(scheduler.job)` passes.
+ */
+export function checkTargetOptions(call: Call, target: unknown, options: unknown): void {
+  if (typeof options === "number") return;
+  const isObject = typeof options === "object" && options !== null && !Array.isArray(options);
+  checkCallOptions(call, isObject ? optionsIn(options, call, target) : options);
+}
+
+function optionsIn(given: object, call: Call, target: unknown): object {
+  const isResult = RESULT_FIELDS.some((fields) => fields.every((field) => field in given));
+  if (!isResult && !isPlainMap(given) && !("namespace" in given)) return given;
+  const values = given as Readonly<Record<string, unknown>>;
+  const namesTarget = (name: string) => KEY_FIELDS.includes(name) && values[name] === target;
+  const others = isResult ? [] : Object.keys(given).filter((name) => !namesTarget(name));
+  const names = [...Object.keys(OPTIONS[call]), "transaction", ...others];
+  return Object.fromEntries(names.map((name) => [name, values[name]]));
+}
+
+/** Throws unless the first argument of a call is a name or an id. */
+export function checkTarget(call: Call, target: unknown, wanted: string): void {
+  if (isString(target)) return;
+  throw typeError(
+    "invalidArgument",
+    `${call} takes ${wanted} as a string without NUL characters, found ${quote(target)}`,
+  );
+}
+
+/** Throws for options or a schedule name. What a timer or a signal passes to a callback is fine. */
+export function checkResumeAll(given: unknown): void {
+  const hasOptions = isPlainMap(given) && Object.values(given).some((one) => one !== undefined);
+  if (!hasOptions && !(typeof given === "string" && isLabel(given))) return;
+  throw typeError("invalidArgument", "resumeAll takes no arguments: use resume for one schedule");
+}
+
+/**
+ * The namespace of a call, `default` if omitted. Lists cover all namespaces unless a namespace
+ * or a schedule is given.
+ */
+export interface InNamespace {
+  readonly namespace?: string | undefined;
+}
+
+/** Selects one of the schedules with a name. */
+export interface ScheduleScope extends InNamespace {
+  /** The schedule's key. If omitted, the call is about the schedule that has none. */
+  readonly key?: string | undefined;
+}
+
+/** The schedule that a call is about, once its arguments are checked. */
+export function scheduleKey(call: Call, name: string, options?: ScheduleScope): ScheduleKey {
+  checkTarget(call, name, "the name of a schedule");
+  checkTargetOptions(call, name, options);
+  return identityOf(namespaceOf(options), name, options?.key);
+}
+
+/** The Job that a call is about, once its arguments are checked. */
+export function jobKey(call: Call, id: string, options?: InNamespace): JobKey {
+  checkTarget(call, id, "the id of a Job");
+  checkTargetOptions(call, id, options);
+  return { namespace: namespaceOf(options), id };
+}

@@ -1,0 +1,118 @@
+import { FOREVER } from "@mesh/views";
+import { requireFlow } from "../handlers/definitions.ts";
+import type { JobWait } from "../inspect/why-job.ts";
+import { explainJobWait } from "../inspect/why-job.ts";
+import { groupBy } from "../model/collections.ts";
+import { rangeError, typeError } from "../model/errors.ts";
+import { groupKeyOf } from "../model/flow-keys.ts";
+import type { JobHandlers } from "../model/handler.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { Scope } from "../stores/flow.ts";
+import { check, checkNames, namespaceOf, workName } from "../validation/input.ts";
+import type { When } from "../validation/instants.ts";
+import { optionalInstantOf } from "../validation/instants.ts";
+import type { InNamespace } from "./arguments.ts";
+import { checkCallOptions, jobKey } from "./arguments.ts";
+
+/** A group of a handler, in its namespace; without `group`, the handler in all namespaces. */
+export interface WorkScope extends InNamespace {
+  readonly group?: string | undefined;
+}
+
+/** The options of `pauseWork`. */
+export interface PauseOptions extends WorkScope {
+  /** Until `resumeWork` by default. */
+  readonly until?: When | undefined;
+  /** Shown by `whyJob`. */
+  readonly reason?: string | undefined;
+}
+
+/** A started scheduler with a recent heartbeat. */
+export interface WorkerView {
+  readonly id: string;
+  readonly host: string;
+  readonly pid: number;
+  readonly handlers: readonly string[];
+  readonly concurrency: number;
+  /** Its attempts that hold a lease. */
+  readonly running: number;
+  readonly startedAt: Date;
+  readonly lastHeartbeatAt: Date;
+}
+
+/** The scheduler's methods for flow control. */
+export interface FlowCalls<W extends JobHandlers> {
+  /** Keeps all processes from starting Jobs of a handler or group. Running Jobs finish. */
+  pauseWork(name: keyof W & string, options?: PauseOptions): Promise<void>;
+  /** Ends the pause of exactly this handler or group. */
+  resumeWork(name: keyof W & string, options?: WorkScope): Promise<void>;
+  /** Why a Job has not started; `undefined` if it is running or has finished. */
+  whyJob(jobId: string, options?: InNamespace): Promise<JobWait | undefined>;
+  /** Lists the live workers, the oldest first. */
+  workers(): Promise<readonly WorkerView[]>;
+}
+
+export function flowCalls<W extends JobHandlers>(ready: () => Promise<Runtime>): FlowCalls<W> {
+  return {
+    async pauseWork(name, options = {}) {
+      const scope = scopeOf("pauseWork", name, options);
+      const runtime = await ready();
+      const now = runtime.store.now();
+      const until = optionalInstantOf(options.until, "until", now) ?? FOREVER;
+      if (until <= now) throw rangeError("invalidArgument", "until must be in the future");
+      await requireFlow(runtime.store).setPause(scope, { until, reason: options.reason });
+      announce(runtime, "paused", name, options);
+    },
+    async resumeWork(name, options = {}) {
+      const scope = scopeOf("resumeWork", name, options);
+      const runtime = await ready();
+      await requireFlow(runtime.store).setPause(scope, undefined);
+      announce(runtime, "resumed", name, options);
+    },
+    async whyJob(id, options) {
+      const key = jobKey("whyJob", id, options);
+      const { store } = await ready();
+      const [record] = await store.loadJobs([key]);
+      if (record === undefined)
+        throw rangeError("notFound", `there is no Job ${id} in ${key.namespace}`);
+      return explainJobWait(store, record);
+    },
+    async workers(unexpected?: unknown) {
+      checkNames("workers", unexpected, []);
+      const flow = requireFlow((await ready()).store);
+      const leases = groupBy(await flow.leases(), ({ worker }) => worker);
+      return (await flow.workers()).map(
+        ({ id, host, pid, works, concurrency, startedAt, seenAt }) => ({
+          id,
+          host,
+          pid,
+          handlers: works,
+          concurrency,
+          running: leases.get(id)?.length ?? 0,
+          startedAt: new Date(startedAt),
+          lastHeartbeatAt: new Date(seenAt),
+        }),
+      );
+    },
+  };
+}
+
+function scopeOf(call: "pauseWork" | "resumeWork", work: string, options: WorkScope): Scope {
+  check(work, workName, `${call} takes the name of a handler`);
+  checkCallOptions(call, options);
+  if (options.namespace !== undefined && options.group === undefined) {
+    const rule = "a handler is paused in all namespaces";
+    throw typeError("invalidArgument", `${rule}: remove namespace, or add a group`);
+  }
+  return { work, groupKey: groupKeyOf(namespaceOf(options), options.group) };
+}
+
+function announce(
+  { store, emit }: Runtime,
+  verb: "paused" | "resumed",
+  work: string,
+  { group, reason }: PauseOptions,
+): void {
+  const message = `${work} was ${verb}${group === undefined ? "" : ` for the group ${group}`}`;
+  emit({ type: `work.${verb}`, at: store.now(), work, reason, message });
+}

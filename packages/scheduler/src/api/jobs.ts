@@ -1,0 +1,170 @@
+import { requireFlow } from "../handlers/definitions.ts";
+import type { JobReports } from "../inspect/job-data.ts";
+import { jobReports } from "../inspect/job-data.ts";
+import { type JobDetails, jobDetails } from "../inspect/why-schedule.ts";
+import { type EnqueuedJob, type JobView, recordOfJob, recordsOfJobs } from "../jobs/enqueue.ts";
+import { type Enqueued, insertJobs, lockOf } from "../jobs/insert.ts";
+import { checkNoOwner, possibleOwner } from "../jobs/reserved-ids.ts";
+import { loadUnreserved, sendEvents } from "../jobs/transitions.ts";
+import { rangeError } from "../model/errors.ts";
+import type { Handler, JobHandlers, Snoozed } from "../model/handler.ts";
+import { readJob } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import type { Stored } from "../model/values.ts";
+import { batched } from "../runtime/batcher.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { namespaceOf } from "../validation/input.ts";
+import type { InputSchema } from "../validation/schema.ts";
+import type { Worker } from "../worker/worker.ts";
+import type { InNamespace } from "./arguments.ts";
+import { checkCallOptions, jobKey } from "./arguments.ts";
+import type { JobId } from "./wait-for.ts";
+
+// biome-ignore lint/suspicious/noExplicitAny: what a handler takes is its own to say
+export type Handlers = Readonly<Record<string, Handler<any>>>;
+
+/**
+ * What a handler or a definition takes as its input. `Required` also makes the compiler compare
+ * schedulers by their methods instead of by `W`, so that each is assignable to `Scheduler`.
+ */
+type InputOf<H> = H extends (context: infer C) => unknown
+  ? C extends { readonly input: infer I }
+    ? I
+    : unknown
+  : Required<H> extends { readonly input: infer Schema }
+    ? NonNullable<Schema> extends InputSchema<infer Given, unknown>
+      ? Given
+      : never
+    : H extends { readonly handler: infer F }
+      ? InputOf<F>
+      : never;
+
+/** What is stored of a handler's return value. */
+type ResultOf<H> = H extends { readonly handler: (context: never) => infer R }
+  ? Stored<Exclude<Awaited<R>, Snoozed>>
+  : unknown;
+
+/** The result of `enqueue`, whose id tells `waitFor` the type of the Job's result. */
+export interface TypedJobView<Result> extends JobView {
+  readonly id: JobId<Result>;
+}
+
+/** `input` must be there where the handler reads one. */
+type InputMember<I> = undefined extends I ? { readonly input?: I } : { readonly input: I };
+
+/** A Job for one of the handlers `W`, with the input that this handler takes. */
+export type JobFor<W extends JobHandlers, Name extends keyof W & string = keyof W & string> = {
+  [K in Name]: Omit<EnqueuedJob, "input"> & { readonly work: K } & InputMember<InputOf<W[K]>>;
+}[Name];
+
+/** The scheduler's methods for Jobs. */
+export interface JobCalls<W extends JobHandlers> {
+  /**
+   * Enqueues a Job. With a `transaction`, the Job exists only if that transaction commits. If a
+   * Job with the same `id` is still retained, returns that Job and changes nothing.
+   */
+  enqueue<K extends keyof W & string>(
+    job: Omit<EnqueuedJob, "input"> & { readonly work: K } & InputMember<InputOf<W[K]>>,
+    options?: InNamespace & { readonly transaction?: unknown },
+  ): Promise<TypedJobView<ResultOf<W[K]>>>;
+  /** Returns a Job's status, or `undefined` if it does not exist or is no longer retained. */
+  job(jobId: string, options?: InNamespace): Promise<(JobDetails & JobReports) | undefined>;
+  /** Cancels a Job. Returns false if it had already finished. */
+  cancel(jobId: string, options?: InNamespace): Promise<boolean>;
+}
+
+/** The scheduler's methods for many Jobs at once. */
+export interface BatchCalls<W extends JobHandlers> {
+  /**
+   * Enqueues up to 10 000 Jobs, all or none, and returns their results in the same order. An
+   * existing `id` is not an error: as in `enqueue`, that Job is returned with `isNew: false`.
+   */
+  enqueueMany<K extends keyof W & string>(
+    jobs: readonly JobFor<W, K>[],
+    options?: InNamespace & { readonly transaction?: unknown },
+  ): Promise<readonly JobView[]>;
+}
+
+/**
+ * `worker` runs Jobs in this process, once it has started. With `readyNow`, an enqueue awaits
+ * nothing before its insert unless it has to, because a synchronous transaction would be over.
+ */
+export function jobCalls<W extends JobHandlers>(
+  ready: (transaction?: unknown) => Promise<Runtime>,
+  worker: () => Worker | undefined,
+  readyNow?: (transaction: unknown) => Runtime | undefined,
+): JobCalls<W> & BatchCalls<W> {
+  let insertShared: ((record: JobRecord) => Promise<Enqueued | Promise<Enqueued>>) | undefined;
+  return {
+    async enqueue(job, options) {
+      checkCallOptions("enqueue", options);
+      const transaction = options?.transaction;
+      const runtime = readyNow?.(transaction) ?? (await ready(transaction));
+      const { store } = runtime;
+      const refreshing = runtime.definitions?.refresh([job?.work], transaction);
+      if (refreshing) await refreshing;
+      const record = newJob(runtime, job, namespaceOf(options));
+      const checking = runtime.definitions?.checkInput(job);
+      if (checking) await checking;
+      if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
+      if (transaction !== undefined) {
+        const [result] = await insertJobs(runtime, [record], { transaction });
+        return viewOf((await result) as Enqueued);
+      }
+      insertShared ??= batched(
+        (records, isMixed) => insertJobs(runtime, records, { batch: isMixed ? "mixed" : "shared" }),
+        lockOf,
+      );
+      return viewOf(await insertShared(record));
+    },
+    async enqueueMany(jobs, options) {
+      checkCallOptions("enqueueMany", options);
+      const transaction = options?.transaction;
+      const namespace = namespaceOf(options);
+      const runtime = readyNow?.(transaction) ?? (await ready(transaction));
+      const works = Array.isArray(jobs) ? new Set(jobs.map((job) => job?.work)) : [];
+      const refreshing = runtime.definitions?.refresh([...works], transaction);
+      if (refreshing) await refreshing;
+      const records = recordsOfJobs(jobs, (job) => newJob(runtime, job, namespace));
+      for (const [index, record] of records.entries()) {
+        const checking = runtime.definitions?.checkInput(jobs[index] as EnqueuedJob, index);
+        if (checking) await checking;
+        if (possibleOwner(record.id)) await checkNoOwner(runtime.store, record, transaction);
+      }
+      return (await Promise.all(await insertJobs(runtime, records, { transaction }))).map(viewOf);
+    },
+    async job(id, options) {
+      const key = jobKey("job", id, options);
+      const { store } = await ready();
+      const [record] = await store.loadJobs([key]);
+      return record && { ...jobDetails(record), ...(await jobReports(store, record)) };
+    },
+    async cancel(id, options) {
+      const { namespace } = jobKey("cancel", id, options);
+      const runtime = await ready();
+      const [record] = await loadUnreserved(runtime.store, [{ namespace, id }]);
+      if (record === undefined)
+        throw rangeError("notFound", `there is no Job ${id} in ${namespace}`);
+      const event = { type: "cancelRequested", at: runtime.store.now() } as const;
+      const [sent] = await sendEvents(runtime, [{ record, state: readJob(record), event }]);
+      worker()?.renewSoon();
+      return sent !== undefined && !sent.wasIgnored;
+    },
+  };
+}
+
+/** A caller's id can be reused once its Job is removed, so such a Job also gets a uid. */
+function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecord {
+  const record = recordOfJob(
+    runtime,
+    job,
+    namespace,
+    job?.id === undefined ? undefined : runtime.newId(),
+  );
+  if (record.flow !== undefined) requireFlow(runtime.store);
+  return record;
+}
+
+function viewOf({ record: { id, namespace, work, status }, isNew }: Enqueued): JobView {
+  return { id, namespace, work, status: status as JobView["status"], isNew };
+}

@@ -1,0 +1,269 @@
+import type { Interval } from "@mesh/concurrency";
+import type { Diagnostic, Instant } from "@mesh/input";
+import { nearestName, problem, quote } from "@mesh/input";
+import type { RunView, ScheduleView } from "../inspect/why-schedule.ts";
+import { explainWhy, runView, scheduleView } from "../inspect/why-schedule.ts";
+import { typeError } from "../model/errors.ts";
+import type { ScheduleKey } from "../model/records.ts";
+import { identityOf } from "../model/schedule.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { randomId } from "../runtime/ids.ts";
+import type { Applied, CronJobInput, Edited, SuspendAll } from "../schedules/edit.ts";
+import {
+  applySchedule,
+  removeSchedule,
+  resume,
+  resumeAll,
+  suspend,
+  suspendAll,
+} from "../schedules/edit.ts";
+import { backfill, doAgain, trigger, withoutRun } from "../schedules/manual-runs.ts";
+import type { RunFilter, Trouble } from "../stores/filters.ts";
+import { checkLimit, checkOnly, namespaceOf } from "../validation/input.ts";
+import type { When } from "../validation/instants.ts";
+import { checkOrder, instantOf, optionalInstantOf } from "../validation/instants.ts";
+import type { InNamespace, ScheduleScope } from "./arguments.ts";
+import {
+  checkCallOptions,
+  checkResumeAll,
+  checkTargetOptions,
+  jobKey,
+  scheduleKey,
+} from "./arguments.ts";
+/** Filters for `runs`. */
+export interface RunsQuery extends ScheduleScope {
+  readonly schedule?: string | undefined;
+  readonly outcome?: RunView["outcome"] | undefined;
+  /** Only failed runs, missed occurrences, or both. */
+  readonly only?: readonly Trouble[] | undefined;
+  /** Only occurrences from `since` on, and up to `until`, both included. */
+  readonly since?: When | undefined;
+  readonly until?: When | undefined;
+  /** The maximum number of rows; 100 by default. */
+  readonly limit?: number | undefined;
+}
+
+/** The range of occurrences to backfill. */
+export interface BackfillQuery extends ScheduleScope {
+  readonly from: When;
+  readonly to: When;
+  /** Only missed occurrences, not those skipped by a policy, a suspension or an edit. */
+  readonly only?: "missed" | undefined;
+}
+
+/** The scheduler's methods for schedules. */
+export interface ScheduleCalls {
+  /**
+   * Creates or updates a schedule, idempotently. With a `transaction`, the change takes effect
+   * when that transaction commits.
+   */
+  apply(
+    cronJob: CronJobInput,
+    options?: InNamespace & { readonly transaction?: unknown },
+  ): Promise<Applied>;
+  /** Explains the outcome of an occurrence; without `at`, what the schedule would do now. */
+  why(
+    schedule: string,
+    options?: ScheduleScope & { readonly at?: When | undefined },
+  ): Promise<string>;
+  /**
+   * Lists schedules by namespace and name, at most `limit` (100). `after` gives the next page: the
+   * last name of a namespace, or the last `namespace/name` of all. For a schedule with a key, use
+   * its `id` as the name there.
+   */
+  schedules(
+    options?: InNamespace & {
+      /** Only schedules with this name: all of them, or the one with `key`. */
+      readonly name?: string | undefined;
+      readonly key?: string | undefined;
+      readonly after?: string | undefined;
+      readonly limit?: number | undefined;
+    },
+  ): Promise<readonly ScheduleView[]>;
+  /** Lists the outcomes of occurrences, newest first. */
+  runs(query?: RunsQuery): Promise<readonly RunView[]>;
+  /** Starts a run now. Returns the id of its Job. */
+  trigger(schedule: string, options?: ScheduleScope): Promise<string>;
+  /** Repeats a run or any other Job as a new Job, and returns its id. */
+  rerun(runId: string, options?: InNamespace): Promise<string>;
+  /** The occurrences for which `backfill` would start a run, oldest first. */
+  withoutRun(schedule: string, options: BackfillQuery): Promise<readonly Date[]>;
+  /**
+   * Starts a run for each occurrence between two instants, both included, that has none. Returns
+   * the ids of their Jobs.
+   */
+  backfill(schedule: string, options: BackfillQuery): Promise<readonly string[]>;
+  /** Suspends a schedule until `resume`. Existing runs continue. */
+  suspend(schedule: string, options?: ScheduleScope): Promise<void>;
+  /** Resumes a schedule. Returns the skipped occurrences, unless `catchUp` keeps them due. */
+  resume(
+    schedule: string,
+    options?: ScheduleScope & { readonly catchUp?: boolean | undefined },
+  ): Promise<Interval | undefined>;
+  /**
+   * Suspends all schedules, including those created meanwhile, for example during a database
+   * upgrade. Occurrences that come due are handled afterwards as after an outage.
+   */
+  suspendAll(options?: SuspendAll): Promise<void>;
+  resumeAll(): Promise<void>;
+  /** Removes a schedule. Existing runs continue. */
+  remove(schedule: string, options?: ScheduleScope): Promise<void>;
+}
+
+const appliedOf = ({ before: _, after: __, ...applied }: Edited): Applied => applied;
+
+/** `ready` opens the store at the first call; `works` are those that this process does itself. */
+export function scheduleCalls(
+  ready: (transaction?: unknown) => Promise<Runtime>,
+  works?: readonly string[],
+): ScheduleCalls {
+  const withDefaults = async (): Promise<Runtime> => {
+    const runtime = await ready();
+    await runtime.definitions?.refresh();
+    return runtime;
+  };
+  return {
+    ...listCalls(ready),
+    async apply(cronJob, options) {
+      checkTargetOptions("apply", cronJob?.name, options);
+      const transaction = options?.transaction;
+      const runtime = await ready(transaction);
+      const mode = { mustBeNew: false, dryRun: false, transaction };
+      const edited = await applySchedule(runtime, cronJob, namespaceOf(options), mode);
+      const applied = appliedOf(edited as Edited);
+      const { work } = cronJob.jobTemplate;
+      await runtime.definitions?.refresh([work], transaction);
+      const unknown = unknownHandler(work, runtime.definitions?.names() ?? []);
+      return { ...applied, warnings: [...applied.warnings, ...unknown] };
+    },
+    async why(schedule, options) {
+      const key = scheduleKey("why", schedule, options);
+      const runtime = await ready();
+      const at = optionalInstantOf(options?.at, "at", runtime.store.now());
+      return explainWhy(runtime, key, { at, works });
+    },
+    async trigger(schedule, options) {
+      const key = scheduleKey("trigger", schedule, options);
+      return trigger(await withDefaults(), key, randomId(8));
+    },
+    async rerun(runId, options) {
+      const key = jobKey("rerun", runId, options);
+      return doAgain(await withDefaults(), key);
+    },
+    async withoutRun(schedule, options) {
+      const key = scheduleKey("withoutRun", schedule, options);
+      const runtime = await ready();
+      const found = await withoutRun(runtime, key, spanOf(options, runtime.store.now()));
+      return found.map((at) => new Date(at));
+    },
+    async backfill(schedule, options) {
+      const key = scheduleKey("backfill", schedule, options);
+      const runtime = await withDefaults();
+      return backfill(runtime, key, spanOf(options, runtime.store.now()), randomId(8));
+    },
+    async suspend(schedule, options) {
+      const key = scheduleKey("suspend", schedule, options);
+      return suspend(await ready(), key);
+    },
+    async resume(schedule, options) {
+      const key = scheduleKey("resume", schedule, options);
+      return resume(await ready(), key, options?.catchUp ?? false);
+    },
+    async suspendAll(options = {}) {
+      checkCallOptions("suspendAll", options);
+      return suspendAll(await ready(), options);
+    },
+    async resumeAll(unexpected?: unknown) {
+      checkResumeAll(unexpected);
+      return resumeAll(await ready());
+    },
+    async remove(schedule, options) {
+      const key = scheduleKey("remove", schedule, options);
+      return removeSchedule(await ready(), key);
+    },
+  };
+}
+
+/** A warning unless some process has the handler, or no handler is known at all. */
+export function unknownHandler(work: string, known: readonly string[]): readonly Diagnostic[] {
+  if (known.length === 0 || known.includes(work)) return [];
+  const nearest = nearestName(work, known);
+  const help =
+    nearest === undefined ? "start a worker that has it" : `did you mean ${quote(nearest)}?`;
+  const message = `no worker has declared the handler ${quote(work)}`;
+  return [
+    { ...problem("work.unknown", "/jobTemplate/work", message, { help }), severity: "warning" },
+  ];
+}
+
+function spanOf(query: BackfillQuery | undefined, now: Instant) {
+  if (query === undefined) throw typeError("invalidArgument", "pass the span as { from, to }");
+  const { from, to, only } = query;
+  checkOnly(only === undefined ? undefined : [only], ["missed"]);
+  const span = { from: instantOf(from, "from", now), to: instantOf(to, "to", now) };
+  checkOrder(span, "from", "to");
+  return { ...span, only };
+}
+
+/** The calls that list schedules and their runs. */
+function listCalls(ready: () => Promise<Runtime>): Pick<ScheduleCalls, "schedules" | "runs"> {
+  return {
+    async schedules(options = {}) {
+      checkCallOptions("schedules", options);
+      const { namespace, name: declaredName, key, after, limit = 100 } = options;
+      checkKeyHasName(key, declaredName, "name");
+      checkLimit(limit);
+      const { store } = await ready();
+      const from = after === undefined ? undefined : keyAfter(after, namespace);
+      const name = key && declaredName && identityOf(namespaceOf(options), declaredName, key).name;
+      const filter = { namespace, name, declaredName, after: from, limit };
+      return (await store.listSchedules(filter)).map(scheduleView);
+    },
+    async runs(options = {}) {
+      checkCallOptions("runs", options);
+      const { schedule, key, since, until, limit = 100, ...filter } = options;
+      checkKeyHasName(key, schedule, "schedule");
+      checkLimit(limit);
+      checkOnly(filter.only);
+      const { store } = await ready();
+      const span = {
+        since: optionalInstantOf(since, "since", store.now()),
+        until: optionalInstantOf(until, "until", store.now()),
+      };
+      checkOrder(span, "since", "until");
+      const query: RunFilter = { ...filter, ...span, limit };
+      if (schedule === undefined) {
+        // A namespace that never had a schedule has no runs, and no index that would say so.
+        const { namespace } = filter;
+        const one = { namespace, limit: 1 };
+        const isEmpty =
+          namespace !== undefined &&
+          (await store.listSchedules(one)).length === 0 &&
+          (await store.listSchedules({ ...one, isRemoved: true })).length === 0;
+        return isEmpty ? [] : (await store.listRuns(query)).map(runView);
+      }
+      const identity = identityOf(namespaceOf(filter), schedule, key);
+      const [found] = await store.listSchedules({ ...identity, limit: 1 });
+      if (found === undefined) return [];
+      return (await store.listRuns({ ...query, scheduleUid: found.uid })).map(runView);
+    },
+  };
+}
+
+function checkKeyHasName(key: string | undefined, name: string | undefined, option: string): void {
+  if (key === undefined || name !== undefined) return;
+  throw typeError("invalidArgument", `a key needs the name of its schedule: also pass ${option}`);
+}
+
+function keyAfter(after: string, namespace?: string): ScheduleKey {
+  const [first = "", name] = after.split("/", 2);
+  if (namespace !== undefined && name !== undefined && first !== namespace) {
+    throw typeError(
+      "invalidArgument",
+      `after must name a schedule in ${namespace}, found ${after}`,
+    );
+  }
+  if (namespace !== undefined) return { namespace, name: name ?? first };
+  if (name !== undefined) return { namespace: first, name };
+  throw typeError("invalidArgument", "after must be namespace/name where no namespace is given");
+}

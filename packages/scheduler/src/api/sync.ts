@@ -1,0 +1,184 @@
+import { type Diagnostic, quote } from "@mesh/input";
+import { typeError } from "../model/errors.ts";
+import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
+import { scheduleLabel } from "../model/schedule.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { CronJobInput, PlannedEdit, PreparedSchedule } from "../schedules/edit.ts";
+import {
+  planEdit,
+  prepareSchedule,
+  removalOf,
+  tellPassedOver,
+  warningsOf,
+} from "../schedules/edit.ts";
+import { namespaceOf } from "../validation/input.ts";
+import { checkCallOptions, type InNamespace } from "./arguments.ts";
+import { unknownHandler } from "./schedules.ts";
+
+/** The options of `sync`. */
+export interface SyncOptions extends InNamespace {
+  /** Who declares the list, such as the name of a service; at most 200 characters. */
+  readonly owner: string;
+}
+
+/** The number of schedules with each outcome of a `sync`. */
+export interface Synced {
+  readonly created: number;
+  readonly updated: number;
+  readonly restored: number;
+  readonly removed: number;
+  readonly unchanged: number;
+  /** Warnings about the schedules that changed. Each pointer starts with an index of the list. */
+  readonly warnings: readonly Diagnostic[];
+}
+
+/** The scheduler's method for declaring a whole list of schedules. */
+export interface SyncCalls {
+  /**
+   * Applies the list and removes the owner's other schedules in the namespace, all or nothing.
+   * A schedule that an earlier `sync` removed is restored with its history and checkpoint.
+   */
+  sync(schedules: readonly CronJobInput[], options: SyncOptions): Promise<Synced>;
+}
+
+export function syncCalls(ready: () => Promise<Runtime>): SyncCalls {
+  return {
+    async sync(schedules, options) {
+      checkArguments(schedules, options);
+      const runtime = await ready();
+      const { store } = runtime;
+      if (store.editSchedules === undefined) {
+        const fix = "use postgresStore, sqliteStore or memoryStore";
+        throw typeError("invalidArgument", `this store does not support sync: ${fix}`);
+      }
+      const { owner } = options;
+      const namespace = namespaceOf(options);
+      const list = await prepareAll(runtime, schedules, namespace);
+      await runtime.definitions?.refresh();
+      const names = list.map(({ identity }) => identity.name);
+      const { steps, removed } = await store.editSchedules({ namespace, owner, names }, (stored) =>
+        planSync(runtime, list, stored, owner),
+      );
+      const counts = { created: 0, updated: 0, restored: 0, removed, unchanged: 0 };
+      for (const { outcome, schedule, passedOver } of steps) {
+        counts[outcome] += 1;
+        tellPassedOver(runtime, schedule.identity, passedOver);
+      }
+      return { ...counts, warnings: warningsOfChanged(runtime, steps) };
+    },
+  };
+}
+
+function checkArguments(schedules: unknown, options: SyncOptions | undefined): void {
+  if (!Array.isArray(schedules)) {
+    throw typeError("invalidArgument", `sync takes a list of schedules, found ${quote(schedules)}`);
+  }
+  checkCallOptions("sync", options);
+  if (options?.owner !== undefined) return;
+  throw typeError("invalidArgument", 'sync needs an owner: pass { owner: "my-service" }');
+}
+
+async function prepareAll(
+  runtime: Runtime,
+  schedules: readonly CronJobInput[],
+  namespace: string,
+): Promise<readonly PreparedSchedule[]> {
+  const list: PreparedSchedule[] = [];
+  const indexes = new Map<string, number>();
+  for (const [index, cronJob] of schedules.entries()) {
+    try {
+      const schedule = prepareSchedule(runtime, cronJob, namespace);
+      await runtime.definitions?.checkInput(cronJob.jobTemplate);
+      const first = indexes.get(schedule.identity.name);
+      if (first !== undefined) {
+        const fix = "give each its own name or key";
+        throw typeError("invalidArgument", `it repeats schedules[${first}]: ${fix}`);
+      }
+      indexes.set(schedule.identity.name, index);
+      list.push(schedule);
+    } catch (error) {
+      throw withPosition(error, index, cronJob?.name);
+    }
+  }
+  return list;
+}
+
+function withPosition(error: unknown, index: number, name: unknown): unknown {
+  const where = `schedules[${index}], named ${quote(name)}`;
+  if (error instanceof Error) error.message = `${where}: ${error.message}`;
+  return error;
+}
+
+/** What happens to one schedule of the list. */
+interface Step extends Pick<PlannedEdit, "passedOver" | "warnings" | "change"> {
+  readonly schedule: PreparedSchedule;
+  readonly outcome: PlannedEdit["outcome"] | "restored";
+}
+
+function planSync(
+  runtime: Runtime,
+  list: readonly PreparedSchedule[],
+  stored: readonly ScheduleFacts[],
+  owner: string,
+) {
+  const oldestFirst = stored.toSorted((a, b) => compareAge(a.record, b.record));
+  const latest = new Map(oldestFirst.map((facts) => [facts.record.name, facts]));
+  const steps = list.map((one, index) => {
+    const { name, declaredName = name } = one.identity;
+    try {
+      return planStep(runtime, one, latest.get(name), owner);
+    } catch (error) {
+      throw withPosition(error, index, declaredName);
+    }
+  });
+  const listed = new Set(list.map(({ identity }) => identity.name));
+  const removals = stored
+    .filter(({ record }) => !listed.has(record.name))
+    .map((facts): ScheduleChange => ({ record: removalOf(runtime, facts) }));
+  const changes = [...steps.flatMap(({ change }) => change ?? []), ...removals];
+  return { answer: { steps, removed: removals.length }, changes };
+}
+
+/** Only the last holder of a name may continue: an earlier checkpoint would repeat its runs. */
+function compareAge(a: ScheduleRecord, b: ScheduleRecord): number {
+  return (a.deletedAt ?? Infinity) - (b.deletedAt ?? Infinity) || a.baseAt - b.baseAt;
+}
+
+function planStep(
+  runtime: Runtime,
+  schedule: PreparedSchedule,
+  latest: ScheduleFacts | undefined,
+  owner: string,
+): Step {
+  const isRemoved = latest?.record.deletedAt !== undefined;
+  const previousOwner = latest?.record.owner;
+  if (!isRemoved && (previousOwner ?? owner) !== owner) {
+    const what = `${scheduleLabel(schedule.identity)} belongs to the owner ${quote(previousOwner)}`;
+    throw typeError("invalidArgument", `${what}: rename it, or sync that owner without it first`);
+  }
+  // `remove` clears the owner, so only a removal by `sync` is undone.
+  const facts = isRemoved && previousOwner === undefined ? undefined : latest;
+  // A list that was valid once must stay valid, also on an empty database.
+  const { change, passedOver, warnings } = planEdit(runtime, schedule, facts, { allowEnded: true });
+  const edited = change?.record ?? (isRemoved || !previousOwner ? facts?.record : undefined);
+  if (edited === undefined) return { schedule, outcome: "unchanged" };
+  const record = { ...edited, owner, deletedAt: undefined, wakeAt: runtime.store.now() };
+  const outcome = facts === undefined ? "created" : isRemoved ? "restored" : "updated";
+  return { schedule, outcome, passedOver, warnings, change: { ...change, record } };
+}
+
+function warningsOfChanged(runtime: Runtime, steps: readonly Step[]): readonly Diagnostic[] {
+  const handlers = runtime.definitions?.names() ?? [];
+  // Searching for clock changes is slow, and many schedules differ only in name or key.
+  const bySpec = new Map<string, readonly Diagnostic[]>();
+  return steps.flatMap(({ outcome, schedule: { spec, work }, warnings: ofEdit = [] }, index) => {
+    if (outcome === "unchanged") return [];
+    const text = JSON.stringify({ ...spec, name: undefined });
+    const warnings = bySpec.get(text) ?? warningsOf(runtime, spec);
+    bySpec.set(text, warnings);
+    return [...ofEdit, ...warnings, ...unknownHandler(work, handlers)].map((warning) => ({
+      ...warning,
+      pointer: `/${index}${warning.pointer ?? ""}`,
+    }));
+  });
+}

@@ -1,0 +1,119 @@
+import type { Instant } from "@mesh/input";
+import type { JobStatus } from "@mesh/jobs";
+import { isTerminalJob } from "@mesh/jobs";
+import { requireJobData } from "../handlers/attempt.ts";
+import type { JobDetails } from "../inspect/why-schedule.ts";
+import { jobDetails } from "../inspect/why-schedule.ts";
+import { groupBy } from "../model/collections.ts";
+import { rangeError } from "../model/errors.ts";
+import type { JobKey } from "../model/records.ts";
+import { keyText } from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { Loop } from "../runtime/loop.ts";
+import { startLoop } from "../runtime/loop.ts";
+import { StoreError } from "../stores/errors.ts";
+import type { InNamespace } from "./arguments.ts";
+import { jobKey } from "./arguments.ts";
+
+declare const RESULT: unique symbol;
+
+/** The id of a Job. To the compiler it also carries the type of the result, for `waitFor`. */
+export type JobId<Result = unknown> = string & { readonly [RESULT]?: Result };
+
+/** The options of `waitFor`. */
+export interface WaitOptions extends InNamespace {
+  /** 60 by default. */
+  readonly timeoutSeconds?: number | undefined;
+  /** Ends the wait, but not the Job. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A Job that has succeeded, failed or been cancelled. */
+export interface FinishedJob<Result = unknown> extends JobDetails {
+  readonly result?: Result | undefined;
+}
+
+export interface WaitCalls {
+  /** Resolves when the Job has finished in any way and in any process; rejects at the timeout. */
+  waitFor<Result = unknown>(
+    jobId: JobId<Result>,
+    options?: WaitOptions,
+  ): Promise<FinishedJob<Result>>;
+}
+
+export const DEFAULT_WAIT_SECONDS = 60;
+const POLL_MS = { first: 10, last: 200 };
+
+interface Waiter {
+  readonly key: JobKey;
+  readonly since: number;
+  settle(outcome: Promise<JobDetails>): void;
+}
+
+/** All waits of a scheduler share one poll, which slows down as the youngest of them ages. */
+export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close(): void } {
+  const waiters = new Set<Waiter>();
+  let loop: Loop | undefined;
+  const poll = async ({ store }: Runtime): Promise<Instant> => {
+    const asked = [...waiters];
+    const keys = [...new Map(asked.map(({ key }) => [keyText(key), key])).values()];
+    const open = new Set((await requireJobData(store).unfinished(keys)).map(keyText));
+    const ended = keys.filter((key) => !open.has(keyText(key)));
+    const records = groupBy(ended.length === 0 ? [] : await store.loadJobs(ended), keyText);
+    for (const { key, settle } of asked.filter((waiter) => !open.has(keyText(waiter.key)))) {
+      const [record] = records.get(keyText(key)) ?? [];
+      if (record === undefined) settle(Promise.reject(unknownJob(key)));
+      else if (isTerminalJob(record.status as JobStatus))
+        settle(Promise.resolve(record).then(jobDetails));
+    }
+    const ageMs = performance.now() - ([...waiters].at(-1)?.since ?? 0);
+    return (
+      store.now() + Math.min(POLL_MS.first + Math.max(ageMs / 5, waiters.size / 10), POLL_MS.last)
+    );
+  };
+  return {
+    async waitFor<Result>(id: string, options?: WaitOptions): Promise<FinishedJob<Result>> {
+      const key = jobKey("waitFor", id, options);
+      const { timeoutSeconds = DEFAULT_WAIT_SECONDS, signal } = options ?? {};
+      const runtime = await ready();
+      requireJobData(runtime.store);
+      signal?.throwIfAborted();
+      return new Promise((resolve) => {
+        const settle: Waiter["settle"] = (outcome) => {
+          if (!waiters.delete(waiter)) return void outcome.catch(() => undefined);
+          clearTimeout(timer);
+          signal?.removeEventListener("abort", abort);
+          resolve(outcome as Promise<FinishedJob<Result>>);
+          if (waiters.size > 0) return;
+          void loop?.stop();
+          loop = undefined;
+        };
+        const waiter = { key, since: performance.now(), settle };
+        const abort = (): void => settle(Promise.reject(signal?.reason));
+        const timer = setTimeout(
+          () => settle(Promise.reject(waitTimeout(id, timeoutSeconds))),
+          timeoutSeconds * 1000,
+        );
+        signal?.addEventListener("abort", abort);
+        waiters.add(waiter);
+        loop ??= startLoop(runtime, () => poll(runtime));
+      });
+    },
+    close() {
+      for (const { key, settle } of waiters) {
+        const reason = `the scheduler stopped while waiting for ${key.id}`;
+        settle(
+          Promise.reject(
+            new StoreError("notOpen", reason, "call waitFor again; the Job is unaffected"),
+          ),
+        );
+      }
+    },
+  };
+}
+
+export const unknownJob = ({ id, namespace }: JobKey): Error =>
+  rangeError("notFound", `there is no Job ${id} in ${namespace}`);
+
+export const waitTimeout = (id: string, seconds: number): Error =>
+  rangeError("timeout", `${id} has not finished after ${seconds} s: wait again, or ask whyJob`);

@@ -1,0 +1,184 @@
+import type { Database, Run } from "../stores/database.ts";
+import {
+  type Columns,
+  EVIDENCE,
+  indexedBy,
+  insert,
+  LEDGER,
+  SCHEDULE,
+} from "../stores/sql/builder.ts";
+
+// The statements of `@mesh/scheduler/control-plane` that `Store` does not cover.
+
+const VALUE: Columns = [["value", "value", "text"]];
+
+/** A list of strings as parameter `$1`; a statement reads each as `i."value"`. */
+export const valueRows = (values: readonly string[]) => ({
+  columns: VALUE,
+  items: values.map((value) => ({ value })),
+});
+
+export type ControlPlaneSql = ReturnType<typeof controlPlaneSql>;
+
+export function controlPlaneSql(database: Database) {
+  return {
+    ...jobStatements(database),
+    ...scheduleStatements(database),
+    ...historyStatements(database),
+    /** Runs a statement whose columns are named after the fields of `T`. */
+    async query<T>(text: string, values: readonly unknown[], run: Run = database.run) {
+      return (await run(text, values)) as readonly T[];
+    },
+  };
+}
+
+function jobStatements({ table, rows, isPostgres }: Database) {
+  const jobs = table("jobs");
+  // PostgreSQL's default collation may ignore punctuation.
+  const bytewise = isPostgres ? `collate "C"` : "";
+  return {
+    /** $1 namespace, $2 id, $3 limit. */
+    jobIdsFrom: `select id from ${jobs}
+      where namespace = $1 and id >= $2
+      order by id limit $3`,
+
+    /** $1 namespace, $2 id, $3 limit. */
+    jobIdsBefore: `select id from ${jobs}
+      where namespace = $1 and id < $2
+      order by id desc limit $3`,
+
+    /** $1 namespace, $2 and $3 exclusive bounds. The pattern matches a partial index. */
+    renamedJobKeys: `select namespace, id from ${jobs}
+      where namespace = $1 and id like '%.%' and id ${bytewise} > $2 and id ${bytewise} < $3`,
+
+    /** $1 workers. */
+    anyJobOfWorkers: `select i."value" as worker,
+        (select j.id from ${jobs} j
+          where j.worker = i."value" and j.remote_state is not null limit 1) as id
+      from ${rows(VALUE)} i`,
+
+    /** $1 work, $2 due by, $3 limit. */
+    dueJobs: `select j.namespace, j.id, j.due_at as since, s.name as schedule
+      from ${jobs} j
+      left join ${table("schedules")} s on s.uid = j.schedule_uid and s.deleted_at is null
+      where j.work = $1 and j.lane = 'fifo' and j.due_at <= $2 and j.worker is null
+      order by j.due_at limit $3`,
+
+    /** $1 works, $2 due by, $3 limit for each work. */
+    countDueJobs: `select i."value" as work,
+        (select count(*) from (
+          select 1 from ${jobs} j
+          where j.work = i."value" and j.lane = 'fifo' and j.due_at <= $2 and j.worker is null
+          limit $3) w) as count
+      from ${rows(VALUE)} i`,
+  };
+}
+
+function scheduleStatements(database: Database) {
+  const { table, rows } = database;
+  const schedules = table("schedules");
+  return {
+    scheduleKeys: `select uid, namespace, name from ${schedules} where deleted_at is null`,
+
+    /** $1 uids. */
+    schedulesByUid: `select s.uid, s.namespace, s.name, s.state, s.wake_at as "wakeAt", s.problem
+      from ${rows(VALUE)} i
+      join ${schedules} s on s.uid = i."value"`,
+
+    /** $1 namespace, $2 name, $3 limit. */
+    scheduleNames: {
+      from: `select name from ${schedules}
+        where namespace = $1 and name >= $2 and deleted_at is null
+        order by name limit $3`,
+      before: `select name from ${schedules}
+        where namespace = $1 and name < $2 and deleted_at is null
+        order by name desc limit $3`,
+      like: `select name from ${schedules}
+        where namespace = $1 and replace(name, '-', '') like $2 and deleted_at is null
+        order by name limit $3`,
+    },
+
+    /** $1 namespaces, $2 name. */
+    namespacesWithSchedule: `select s.namespace
+      from ${rows(VALUE)} i
+      join ${schedules} s on s.namespace = i."value" and s.name = $2 and s.deleted_at is null`,
+
+    earliestWake: `select min(wake_at) as at from ${schedules} where wake_at is not null`,
+
+    /** $1 due by, $2 limit. */
+    overdueSchedules: `select uid, namespace, name, wake_at as "wakeAt" from ${schedules}
+      where wake_at <= $1 and deleted_at is null and problem is null
+        and not exists (select 1 from ${table("pauses")} where until_at > $1)
+      order by wake_at limit $2`,
+
+    /** $1 due by, $2 limit for each half. */
+    stalledSchedules: (except: string) => `select * from (
+        select uid, wake_at as "wakeAt", problem from ${schedules} s
+        where wake_at <= $1 and deleted_at is null
+          and not exists (select 1 from ${table("pauses")} where until_at > $1)
+          and not exists (select 1 from (${except}) a where a.schedule_uid = s.uid)
+        order by wake_at limit $2) w
+      union
+      select * from (
+        select uid, wake_at as "wakeAt", problem from ${schedules} s
+        where problem is not null and deleted_at is null
+          and not exists (select 1 from (${except}) a where a.schedule_uid = s.uid)
+        order by uid limit $2) p`,
+
+    /** $1 limit. Patterns, because parsing one damaged state would fail the whole query. */
+    blockedSchedules: `select uid, namespace, name, state, runs, base_at as "baseAt",
+        waits_for_run as "waitsForRun"
+      from ${schedules} s
+      where deleted_at is null and problem is null and state not like '%"suspended":true%'
+        and (state like '%"concurrencyPolicy":"Forbid"%'
+          or state like '%"concurrencyPolicy":"Queue"%'
+          or state like '%"concurrencyPolicy":"Skip"%'
+          or state like '%"concurrencyPolicy":"Supersede"%')
+        and (waits_for_run or exists (
+          select 1 from ${table("ledger")} l
+          where l.schedule_uid = s.uid and l.last_at = s.base_at and l.outcome <> 'create'))
+      order by base_at limit $1`,
+
+    importSchedules: insert(database, schedules, SCHEDULE),
+  };
+}
+
+function historyStatements(database: Database) {
+  const { isPostgres, table } = database;
+  const ledger = table("ledger");
+  return {
+    /** $1 schedule uid, $2 after, $3 limit. */
+    missedOccurrences: `select first_at as "firstAt", count, outcome from ${ledger}
+      where schedule_uid = $1 and last_at > $2 and reason <> 'excluded'
+        and (outcome in ('skip', 'supersede') or reason in ('missed', 'deadline'))
+      order by last_at limit $3`,
+
+    /** $1 since, $2 limit, $3 offset of the oldest failed Job that the dashboard lists. */
+    unlistedFailures: (lastSuccesses: string) => `select s.uid as "scheduleUid", s.namespace,
+        s.name as schedule, l.job_id as "jobId", l.last_at as at, l.final_exit_code as "exitCode"
+      from ${table("schedules")} s cross join ${ledger} l
+      where s.deleted_at is null and l.schedule_uid = s.uid and l.final_status = 'failed'
+        and l.last_at = (
+          select max(f.last_at) from ${ledger} f
+          where f.schedule_uid = s.uid and f.final_status = 'failed' and f.last_at >= $1)
+        and not exists (
+          select 1 from ${table("jobs")} j
+          where j.namespace = s.namespace and j.id = l.job_id and j.created_at >= coalesce((
+            select created_at from ${table("jobs")} ${indexedBy(isPostgres, "jobs_failed")}
+            where status = 'failed'
+            order by created_at desc limit 1 offset $3), 0))
+        and not exists (
+          select 1 from (${lastSuccesses}) ok
+          where ok.schedule_uid = s.uid and ok.at > l.decided_at)
+      order by l.decided_at limit $2`,
+
+    /** $1 schedule uid, $2 through, $3 limit. */
+    newestEvidence: `select at, evidence from ${table("decisions")}
+      where schedule_uid = $1 and at <= $2
+      order by at desc limit $3`,
+
+    importLedger: `${insert(database, ledger, LEDGER)} on conflict do nothing returning origin`,
+
+    importEvidence: insert(database, table("decisions"), EVIDENCE),
+  };
+}

@@ -1,0 +1,188 @@
+import { performance } from "node:perf_hooks";
+import type { Instant } from "@mesh/input";
+import { typeError } from "../model/errors.ts";
+import type { SchedulerEvent } from "../model/events.ts";
+import type {
+  AnyHandler,
+  Handler,
+  JobDefaults,
+  JobHandlers,
+  Middleware,
+  WorkDefinition,
+} from "../model/handler.ts";
+import { inNeutralContext } from "../runtime/neutral-context.ts";
+import type { FlowStore, HandlerRecord, WorkerRecord } from "../stores/flow.ts";
+import type { Store } from "../stores/store.ts";
+import { checkInput } from "../validation/schema.ts";
+import { composeHandler } from "./compose.ts";
+
+/** How long a process relies on the defaults that workers stored. */
+const CACHE_MS = 1_000;
+/** The same for a handler that no worker has declared yet. */
+const UNKNOWN_CACHE_MS = 100;
+/** A heartbeat further in the future is left over from before the clock was set back. */
+const MAX_CLOCK_SKEW_MS = 60_000;
+
+/** The handlers of this process, and what workers have stored about the others. */
+export interface Definitions {
+  readonly handlers: ReadonlyMap<string, Handler>;
+  /** Reads the stored handlers, unless these works are given and known well enough. */
+  refresh(works?: readonly string[], transaction?: unknown): Promise<void> | undefined;
+  /** The Job or template with its handler's defaults in the fields that it leaves out. */
+  withDefaults<T extends { readonly work: string }>(job: T): T;
+  /** Rejects for an input that its schema refuses. Undefined if this process knows no schema. */
+  checkInput(
+    job: { readonly work: string; readonly input?: unknown },
+    index?: number,
+  ): Promise<unknown> | undefined;
+  names(): readonly string[];
+  /**
+   * Stores the limits and defaults of this process, and reports those that change. If any stored
+   * ones differ, `select` is given the names of their handlers and returns those to overwrite.
+   */
+  declare(
+    emit: (event: SchedulerEvent) => void,
+    select?: (works: readonly string[]) => Promise<readonly string[]>,
+  ): Promise<void>;
+}
+
+export function definitionsOf(
+  { flow, now }: Store,
+  work: JobHandlers = {},
+  middleware: readonly Middleware[] = [],
+): Definitions {
+  const entries = Object.entries(work) as [string, AnyHandler][];
+  const definitions = entries.map(
+    ([name, given]) =>
+      [name, typeof given === "function" ? { handler: given, input: undefined } : given] as const,
+  );
+  const records = definitions.map(([name, definition]) => handlerRecord(name, definition));
+  if (records.some(({ limits }) => limits)) requireFlow({ flow });
+  const schemas = new Map(definitions.map(([name, { input }]) => [name, input]));
+  const own = defaultsByWork(records);
+  let stored: typeof own = new Map();
+  let readAt = -Infinity;
+  let reading: Promise<void> | undefined;
+  const keep = (records: readonly HandlerRecord[]): undefined => {
+    stored = defaultsByWork(records);
+    readAt = performance.now();
+  };
+  const read = async (transaction?: unknown): Promise<void> =>
+    keep((await flow?.handlers(transaction)) ?? []);
+  const isKnown = (name: string): boolean =>
+    own.has(name) || performance.now() - readAt < (stored.has(name) ? CACHE_MS : UNKNOWN_CACHE_MS);
+  return {
+    handlers: new Map(entries.map(([name, given]) => [name, composeHandler(given, middleware)])),
+    checkInput(job, index) {
+      const schema = schemas.get(job.work);
+      if (schema === undefined) return undefined;
+      const prefix = index === undefined ? "" : `jobs[${index}]: `;
+      return checkInput(schema, job, (message) => typeError("invalidArgument", prefix + message));
+    },
+    refresh(works, transaction) {
+      if (works?.every(isKnown)) return undefined;
+      // A caller's transaction may hold the last connection, so it waits for no other read.
+      if (transaction !== undefined) {
+        const records = flow?.handlersSync?.(transaction);
+        return records === undefined ? read(transaction) : keep(records);
+      }
+      reading ??= inNeutralContext(read).finally(() => {
+        reading = undefined;
+      });
+      return reading;
+    },
+    withDefaults(job) {
+      const defaults = (own.has(job.work) ? own : stored).get(job.work);
+      if (defaults === undefined) return job;
+      const missing = Object.entries(defaults).filter(
+        ([field]) => Reflect.get(job, field) === undefined,
+      );
+      return Object.assign({}, job, Object.fromEntries(missing));
+    },
+    names: () => [...new Set([...own.keys(), ...stored.keys()])],
+    async declare(emit, select = async (works) => works) {
+      if (flow === undefined || records.length === 0) return;
+      const before = new Map(
+        (await flow.handlers()).map((record) => [record.work, describe(record)]),
+      );
+      const differing = records.filter((record) => before.get(record.work) !== describe(record));
+      if (differing.length === 0) return;
+      const selected = new Set(await select(differing.map(({ work }) => work)));
+      const changed = differing.filter(({ work }) => selected.has(work));
+      if (changed.length > 0) await flow.saveHandlers(changed);
+      for (const record of changed.filter(({ work }) => before.has(work))) {
+        const { work } = record;
+        const message = `${work} changed from ${before.get(work)} to ${describe(record)}`;
+        emit({ type: "work.changed", at: now(), work, message });
+      }
+    },
+  };
+}
+
+type Contender = Pick<WorkerRecord, "id" | "startedAt" | "works">;
+
+interface OwnershipFacts {
+  readonly self: Contender;
+  readonly workers: readonly (Contender & Pick<WorkerRecord, "seenAt" | "expiresAt">)[];
+  /** `self` has yet to claim its first Job. */
+  readonly isStarting: boolean;
+  readonly now: Instant;
+}
+
+/**
+ * The handlers of `self` whose limits and defaults it stores: those for which it is the live worker
+ * that started last, with ties going to the greater id. Unless a worker leaves, it gains no others
+ * before `until`.
+ *
+ * A starting worker must not claim before anybody has declared, so it ignores a later one that is
+ * still starting too, which shows in the lack of a second heartbeat.
+ */
+export function decideOwnership({ self, workers, isStarting, now }: OwnershipFacts): {
+  readonly owned: readonly string[];
+  readonly until: Instant;
+} {
+  const live = workers.filter(
+    ({ seenAt, expiresAt }) => expiresAt > now && seenAt <= now + MAX_CLOCK_SKEW_MS,
+  );
+  // The others take an unlisted worker for dead, and would revert what it stores.
+  if (!isStarting && !live.some(({ id }) => id === self.id)) return { owned: [], until: Infinity };
+  const own = new Set(self.works);
+  const later = live
+    .filter(({ id, startedAt }) =>
+      startedAt === self.startedAt ? id > self.id : startedAt > self.startedAt,
+    )
+    .filter(({ startedAt, seenAt }) => !isStarting || seenAt > startedAt)
+    .filter(({ works }) => works.some((work) => own.has(work)));
+  const taken = new Set(later.flatMap(({ works }) => works));
+  return {
+    owned: self.works.filter((work) => !taken.has(work)),
+    until: Math.min(...later.map(({ expiresAt }) => expiresAt)),
+  };
+}
+
+/** Throws for a store of the caller's own that has no flow control. */
+export function requireFlow({ flow }: Pick<Store, "flow">): FlowStore {
+  if (flow !== undefined) return flow;
+  const fix = "use postgresStore, sqliteStore or memoryStore";
+  throw typeError("invalidArgument", `this store does not support flow control: ${fix}`);
+}
+
+function handlerRecord(
+  work: string,
+  definition: Omit<WorkDefinition, "handler" | "input">,
+): HandlerRecord {
+  const { concurrency, rateLimit, ordered, defaults = {} } = definition;
+  const json = (value: object): string | undefined =>
+    JSON.stringify(value).replace(/^\{\}$/, "") || undefined;
+  const limits = json({ concurrency, rateLimit, ordered: ordered || undefined });
+  return { work, limits, defaults: json(defaults) };
+}
+
+const describe = ({ limits = "{}", defaults = "{}" }: HandlerRecord): string =>
+  `limits ${limits} and defaults ${defaults}`;
+
+function defaultsByWork(
+  records: readonly HandlerRecord[],
+): ReadonlyMap<string, JobDefaults | undefined> {
+  return new Map(records.map(({ work, defaults }) => [work, defaults && JSON.parse(defaults)]));
+}

@@ -1,0 +1,162 @@
+import { explainReason, type OutcomeReason } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import type { JobStatus } from "@mesh/jobs";
+import type { Attention, Mark, Strips } from "@mesh/views";
+import { groupBy } from "../model/collections.ts";
+import { type JobKey, keyText } from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { ListedRun, RunCount, Steps } from "../stores/filters.ts";
+import { loadSchedules } from "../stores/optional.ts";
+import { cached } from "./cache.ts";
+import { isoText, type Naming, summaryOf } from "./job-page.ts";
+import { type FailureGroup, findOpenFailures } from "./open-failures.ts";
+
+// What the page shows that no single call of a scheduler answers.
+
+const DAY = 86_400_000;
+
+/** The most schedules whose problems are shown. */
+const SHOWN = 1_000;
+
+/** What a person has to look at: last runs that failed, occurrences that nobody started. */
+export const attentionOf = (runtime: Runtime, naming: Naming): Promise<readonly Attention[]> =>
+  cached(runtime, "attention", () => findAttention(runtime, naming));
+
+async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly Attention[]> {
+  const { store } = runtime;
+  const now = store.now();
+  const [failed, missed, troubled] = await Promise.all([
+    findOpenFailures(store, now - 7 * DAY),
+    store.listRuns({ only: ["missed"], since: now - DAY, limit: SHOWN }),
+    store.listSchedules({ hasProblem: true, limit: SHOWN }),
+  ]);
+  // One at a time: after a bad night there are hundreds, and workers need connections too.
+  const found: (Attention | undefined)[] = [];
+  for (const group of failed) found.push(await failureOf(group, naming));
+  const missedBy = groupBy(missed, ({ row }) => row.scheduleUid);
+  // Nothing of a removed schedule can be run again, so its problems end with it.
+  const current = new Set((await loadSchedules(store, [...missedBy.keys()])).map(({ uid }) => uid));
+  for (const [uid, runs] of missedBy) {
+    if (current.has(uid)) found.push(await missedOf(runtime, runs));
+  }
+  const problems = troubled.map(({ namespace, name, problem = "" }): Attention => {
+    const at = isoText(now);
+    const when = { firstAt: at, lastAt: at, count: 1, countIsExact: true };
+    return { kind: "problem", namespace, schedule: name, work: "", ...when, message: problem };
+  });
+  const all = [...problems, ...found.flatMap((one) => one ?? [])];
+  return all.sort((a, b) => (a.lastAt < b.lastAt ? 1 : -1));
+}
+
+/** How many runs are named that are to be done again. */
+const NAMED = 10;
+
+async function failureOf(
+  { schedule, failures, isComplete }: FailureGroup,
+  naming: Naming,
+): Promise<Attention | undefined> {
+  const failed = [...failures.values()].sort((a, b) => a.at - b.at);
+  const [first, last] = [failed[0], failed.at(-1)];
+  if (first === undefined || last === undefined) return undefined;
+  const { attempts, message, silent, exitCode } = summaryOf(last.job);
+  const printed = silent && (await naming.lastLine?.(naming.attemptId(last.job, silent)));
+  const said = [message, printed].filter(Boolean).join(": ");
+  return {
+    kind: "failed",
+    namespace: last.job.namespace,
+    work: naming.workOf(last.job),
+    ...(schedule === undefined ? {} : { schedule }),
+    firstAt: isoText(first.at),
+    lastAt: isoText(last.at),
+    count: failed.length,
+    countIsExact: isComplete,
+    jobId: last.job.id,
+    jobIds: failed.slice(-NAMED).map(({ job }) => job.id),
+    attempts,
+    exitCode,
+    message: said,
+  };
+}
+
+/** Occurrences that nobody started, and that nobody has done since. */
+async function missedOf(
+  { store }: Runtime,
+  runs: readonly ListedRun[],
+): Promise<Attention | undefined> {
+  const [newest, oldest] = [runs[0], runs.at(-1)];
+  if (newest === undefined || oldest === undefined) return undefined;
+  const { scheduleUid, lastAt } = newest.row;
+  const span = { since: oldest.row.firstAt, until: lastAt };
+  const later = await store.listRuns({ scheduleUid, outcome: "create", ...span, limit: 10_000 });
+  const done = new Set(later.map(({ row }) => row.lastAt));
+  const count = runs.reduce((sum, { row }) => sum + row.count, 0);
+  const isIn = (at: Instant): boolean =>
+    runs.some(({ row }) => row.firstAt <= at && at <= row.lastAt);
+  const left = count - [...done].filter(isIn).length;
+  if (left <= 0) return undefined;
+  return {
+    kind: "missed",
+    namespace: newest.namespace,
+    schedule: newest.schedule,
+    work: "",
+    firstAt: isoText(oldest.row.firstAt),
+    lastAt: isoText(lastAt),
+    count: left,
+    countIsExact: runs.every(({ row }) => row.countIsExact),
+    message: explainReason(newest.row.reason as OutcomeReason),
+  };
+}
+
+/** A schedule with more marks than this has no room to show how long its runs took. */
+const DRAWN = 60;
+
+/** What became of the occurrences of some schedules, as marks on a strip of time. */
+export const stripsOf = (
+  runtime: Runtime,
+  uids: readonly string[],
+  steps: Steps,
+): Promise<Strips> =>
+  cached(runtime, JSON.stringify([uids, steps]), () => findStrips(runtime, uids, steps));
+
+/** How many schedules are counted at a time: others get their turn in between. */
+const TOGETHER = 4;
+
+async function findStrips(
+  { store }: Runtime,
+  uids: readonly string[],
+  steps: Steps,
+): Promise<Strips> {
+  const counts = new Map<string, RunCount[]>(uids.map((uid) => [uid, []]));
+  for (let i = 0; i < uids.length; i += TOGETHER) {
+    for (const count of await store.countRuns(uids.slice(i, i + TOGETHER), steps)) {
+      counts.get(count.scheduleUid)?.push(count);
+    }
+  }
+  // Most say it in their columns; of others the whole record has to be read.
+  const keys = [...counts.values()].flatMap((marks): readonly JobKey[] =>
+    marks.length > DRAWN
+      ? []
+      : marks.flatMap(({ namespace, jobId: id, count, endedAt }) =>
+          id === undefined || count > 1 || endedAt !== undefined ? [] : [{ namespace, id }],
+        ),
+  );
+  const jobs = keys.length === 0 ? [] : await store.loadJobs(keys);
+  const known = new Map(jobs.map((job) => [keyText(job), summaryOf(job)]));
+  const markOf = ({ namespace, jobId, count, ...mark }: RunCount): Mark => {
+    const { outcome, status, reason, firstAt, lastAt } = mark;
+    const kind = outcome === "create" ? ((status ?? "succeeded") as JobStatus) : outcome;
+    const why = outcome === "create" ? {} : { why: explainReason(reason as OutcomeReason) };
+    const { startedAt, endedAt } = known.get(keyText({ namespace, id: jobId ?? "" })) ?? mark;
+    const times = count > 1 || startedAt === undefined ? {} : { startedAt, endedAt };
+    return {
+      kind,
+      firstAt,
+      lastAt,
+      count,
+      ...why,
+      ...times,
+      ...(jobId === undefined || count > 1 ? {} : { jobId }),
+    };
+  };
+  return Object.fromEntries([...counts].map(([uid, marks]) => [uid, marks.map(markOf)]));
+}

@@ -1,0 +1,75 @@
+import { explainJobReason } from "@mesh/jobs";
+import type { WorkState } from "../model/job-state.ts";
+
+const MAX_LENGTH = 300;
+
+/** What a Job last failed with. */
+export interface ErrorSummary {
+  /** The message and its root cause on one line. */
+  readonly line: string;
+  /** The same with `*` for what varies between failures with one cause. */
+  readonly pattern: string;
+}
+
+/** `spec` is the Job's JSON, which tells quoted data from quoted names in the code. */
+export function lastErrorOf(
+  { job, tasks = [] }: Partial<WorkState>,
+  spec: string,
+  redact: (text: string) => string = String,
+): ErrorSummary {
+  const task = job?.status === "failed" ? tasks.at(-1) : tasks.findLast(({ message }) => message);
+  if (task?.message?.trim()) return summarizeError(redact(task.message.replace(FRAMES, "")), spec);
+  const reason = task?.failureReason ?? (task?.exitCode ? undefined : job?.reason);
+  const line = reason ? explainJobReason(reason) : `exit code ${task?.exitCode ?? "unknown"}`;
+  return { line, pattern: line };
+}
+
+// These parse the text that `messageOf` writes.
+const FRAMES = /\n[ \t]+at .*/g;
+const NESTED = /\n *(?:Caused by|errors\[.*?\]): /;
+
+function summarizeError(message: string, spec: string): ErrorSummary {
+  const [own = "", ...nested] = message.split(NESTED);
+  const parts = [own, ...nested.slice(-1)].map(oneLine);
+  const join = (texts: readonly string[]): string => {
+    const [head = "", cause] = texts.map((text) =>
+      text.slice(0, MAX_LENGTH).replace(/[\0\p{Cs}]/gu, ""),
+    );
+    return cause ? `${head} (caused by ${cause})` : head || "no error message";
+  };
+  return { line: join(parts), pattern: join(parts.map((part) => patternOf(part, spec))) };
+}
+
+/** The first line, unless it says nothing: validators print JSON, and ORMs end with the cause. */
+function oneLine(text: string): string {
+  const [first = "", ...rest] = text
+    .replace(/\n +code: .*/, "")
+    .trim()
+    .split(/\s*\n\s*/);
+  if (/[[{]$/.test(first)) return [first, ...rest].join(" ");
+  return first.endsWith(":") ? [first, ...rest.slice(-1)].join(" ").replace(/:$/, "") : first;
+}
+
+const QUOTED = /(?<![\p{L}\d])(["'])(.+?)\1(?![\p{L}\d])/gu;
+const PROPER_NAME = /^\p{Lu}\S*(?: \p{Lu}\S*)+$/u;
+const WORD = /[\p{L}\d_]+(?:[-.:+@][\p{L}\d_]+)*/gu;
+const FIXED_WORD = /^(?:S3|EC2|IPv[46]|(?:utf|UTF)-?8|\w+Error|ORA-\d+)$/;
+const CODE = /^(?:[A-Z\d]{1,5}|\d\.\d\.\d+)$/;
+const BEFORE_CODE =
+  /(?:error|https?|smtp|status|code|errno|sqlstate|returned|responded|with)\W{1,3}$/i;
+
+/** Replaces quoted data, e-mail addresses and words with a digit, but no status code. */
+function patternOf(line: string, spec: string): string {
+  const isData = (text: string): boolean =>
+    PROPER_NAME.test(text) || spec.includes(`:${JSON.stringify(text)}`);
+  return line
+    .replace(QUOTED, (all, quote: string, text: string) =>
+      isData(text) ? `${quote}*${quote}` : all,
+    )
+    .replace(WORD, (word, at: number, text: string) => {
+      if (!/[\d@]/.test(word) || FIXED_WORD.test(word)) return word;
+      if (CODE.test(word) && BEFORE_CODE.test(text.slice(Math.max(0, at - 20), at))) return word;
+      // As in `503 Service Unavailable`.
+      return /^[45]\d\d [A-Z][a-z]/.test(text.slice(at)) ? word : "*";
+    });
+}

@@ -1,0 +1,168 @@
+import {
+  type Check,
+  flag,
+  type Instant,
+  isInstant,
+  mapOf,
+  oneOf,
+  quote,
+  wholeNumber,
+} from "@mesh/input";
+import type { JobStatus } from "@mesh/jobs";
+import { typeError } from "../model/errors.ts";
+import { groupKeyOf } from "../model/flow-keys.ts";
+import { storedState } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { JobPosition, JobScan } from "../stores/manage.ts";
+import { being, check, namespaceOf, whatever } from "../validation/input.ts";
+import { checkOrder, optionalInstantOf, type When } from "../validation/instants.ts";
+import { lastErrorOf } from "./error-pattern.ts";
+import { hadStatusAt, queuedStateOf } from "./job-state.ts";
+
+/** Selects the Jobs that match every given field. */
+export interface JobsFilter {
+  /** All namespaces if omitted, or `default` with a `group`. */
+  readonly namespace?: string | undefined;
+  readonly work?: string | undefined;
+  readonly status?: JobStatus | undefined;
+  readonly group?: string | undefined;
+  /** Inclusive bounds on the creation time, or on the failure time if the status is `failed`. */
+  readonly since?: When | undefined;
+  readonly until?: When | undefined;
+  /** A substring of the id, the input or an attempt's error, in any letter case. */
+  readonly search?: string | undefined;
+}
+
+/** The dashboard's routes take more fields. */
+export interface DashboardFilter extends JobsFilter {
+  /** The pattern of the Job's last error. */
+  readonly error?: string | undefined;
+  /** A result of `queuedStateOf`. */
+  readonly waiting?: string | undefined;
+  /** Excludes Jobs that did not exist then, or had another status. */
+  readonly asOf?: Instant | undefined;
+}
+
+/** A filter, split into what a store's indexes answer and a test for the rest. */
+export interface Selection {
+  readonly scan: Omit<JobScan, "order" | "after" | "limit">;
+  readonly matches: (record: JobRecord) => boolean;
+}
+
+const text = being(
+  (value) => typeof value === "string" && /^[^\0\p{Cs}]{1,1000}$/u.test(value),
+  "a string of 1 to 1000 characters, without NUL characters",
+);
+const namespace: Check = (value) => void namespaceOf({ namespace: value });
+const anyStatus = oneOf(["pending", "running", "succeeded", "failed", "cancelled"]);
+const FILTER = {
+  namespace,
+  work: text,
+  group: text,
+  since: whatever,
+  until: whatever,
+  search: text,
+};
+
+/** The fields that each call accepts. */
+export const FILTER_FIELDS: Readonly<Record<FilterCall, Readonly<Record<string, Check>>>> = {
+  jobs: {
+    ...FILTER,
+    status: anyStatus,
+    cursor: whatever,
+    limit: wholeNumber(1, 1000),
+  },
+  counts: { namespace },
+  retryMany: { ...FILTER, status: oneOf(["failed"]), dryRun: flag },
+  cancelMany: { ...FILTER, status: oneOf(["pending", "running"]), dryRun: flag },
+};
+
+export const DASHBOARD_FIELDS: Readonly<Record<string, Check>> = {
+  ...FILTER,
+  status: anyStatus,
+  error: text,
+  waiting: oneOf(["due", "delayed", "backoff", "snoozed", "debounced", "dependency"]),
+  cursor: whatever,
+};
+
+type FilterCall = "jobs" | "counts" | "retryMany" | "cancelMany";
+
+/** `extra` is a second argument: ignoring a `dryRun` there would change Jobs. */
+export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown): void {
+  if (filter === undefined) {
+    throw typeError("invalidArgument", `${call} needs a filter: pass {} to select all Jobs`);
+  }
+  if (extra !== undefined) {
+    throw typeError("invalidArgument", `${call} takes one argument: put dryRun in the filter`);
+  }
+  check(filter, mapOf({}, FILTER_FIELDS[call]), `${call} received an invalid filter`);
+}
+
+export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilter): Selection {
+  const { work, status, group, error, waiting, asOf } = filter;
+  if (waiting !== undefined && status !== "pending") {
+    throw typeError("invalidArgument", "waiting applies to queued Jobs: add status=pending");
+  }
+  const now = asOf ?? store.now();
+  const since = optionalInstantOf(filter.since, "since", now);
+  const until = optionalInstantOf(filter.until, "until", now);
+  checkOrder({ since, until }, "since", "until");
+  const search = filter.search?.toLowerCase();
+  const usesFailureTime = status === "failed" && (since ?? until) !== undefined;
+  const isInSpan = (at: Instant): boolean => at >= (since ?? at) && at <= (until ?? at);
+  // Redacting is slower than searching, so it comes second.
+  const showsText = (record: JobRecord): boolean =>
+    search === undefined ||
+    (contains(record, search) && (!redactor || contains(redactor.job(record), search)));
+  const hasError = (record: JobRecord): boolean =>
+    error === undefined ||
+    lastErrorOf(storedState(record), record.spec, redactor?.textOf(record)).pattern === error;
+  return {
+    scan: {
+      // A group's key contains its namespace.
+      namespace: group === undefined ? filter.namespace : undefined,
+      groupKey: group && groupKeyOf(namespaceOf(filter), group),
+      work,
+      status,
+      createdSince: usesFailureTime ? undefined : since,
+      createdUntil: asOf === undefined ? until : Math.min(asOf, until ?? asOf),
+      // The store matches hidden fields too, which would show in how far a search gets.
+      hint: redactor ? undefined : filter.search && hintOf(filter.search),
+    },
+    matches: (record) =>
+      (!usesFailureTime || isInSpan(storedState(record).job?.completedAt ?? record.createdAt)) &&
+      (asOf === undefined || hadStatusAt(record, asOf)) &&
+      (waiting === undefined || queuedStateOf(record, now) === waiting) &&
+      showsText(record) &&
+      hasError(record),
+  };
+}
+
+/** The longest part that JSON does not escape and that every database lowercases alike. */
+function hintOf(search: string): string | undefined {
+  const parts = search.replaceAll('": ', '"').match(/[\w .:@/-]+/g) ?? [];
+  return parts.sort((a, b) => b.length - a.length)[0]?.toLowerCase();
+}
+
+function contains(record: JobRecord, search: string): boolean {
+  const input = JSON.stringify(JSON.parse(record.spec).input)?.toLowerCase() ?? "";
+  // Text may be copied from indented JSON, or need escaping in it.
+  const spellings = [search, search.replaceAll('": ', '":'), JSON.stringify(search).slice(1, -1)];
+  if (spellings.some((text) => input.includes(text))) return true;
+  const errors = storedState(record).tasks?.map(({ message }) => message) ?? [];
+  return [record.id, ...errors].some((value) => value?.toLowerCase().includes(search));
+}
+
+export function formatCursor({ createdAt, namespace, id }: JobPosition): string {
+  return Buffer.from(`${createdAt}/${namespace}/${id}`).toString("base64url");
+}
+
+export function parseCursor(cursor: unknown): JobPosition {
+  const decoded = typeof cursor === "string" ? Buffer.from(cursor, "base64url").toString() : "";
+  const [, at, namespace = "", id = ""] = /^(-?\d+)\/([^/\0]+)\/([^\0]+)$/.exec(decoded) ?? [];
+  const position = { createdAt: Number(at), namespace, id };
+  if (isInstant(position.createdAt) && formatCursor(position) === cursor) return position;
+  const fix = "pass the cursor of the previous page, or omit it";
+  throw typeError("invalidArgument", `cursor ${quote(cursor)} is not valid: ${fix}`);
+}

@@ -1,0 +1,121 @@
+import type { FailureGroup, FailureGroups, JobList, JobStatus, JobTotals } from "@mesh/views";
+import { groupBy, sumOf } from "../model/collections.ts";
+import { storedState } from "../model/job-state.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { isInScan, type ScannedJobs } from "../stores/manage.ts";
+import { namespaceOf } from "../validation/input.ts";
+import { cached } from "./cache.ts";
+import { lastErrorOf } from "./error-pattern.ts";
+import { type DashboardFilter, formatCursor, selectionOf } from "./filter.ts";
+import { isoText, jobRow, type Naming, PLAIN } from "./job-page.ts";
+import { countJobs, findJobs, NO_JOBS, requireManage, sumCounts } from "./list.ts";
+
+// The dashboard's Job list: a page, the counts on its tabs, and the failures by error.
+
+const PREVIEW_LENGTH = 200;
+const MAX_GROUPS = 50;
+
+export async function readJobList(
+  runtime: Runtime,
+  naming: Naming,
+  query: DashboardFilter & { readonly cursor?: string | undefined; readonly limit: number },
+): Promise<JobList> {
+  const { records, next } = await findJobs(runtime, query);
+  const byId = await findById(runtime, query);
+  const others = records.filter((job) => !byId.some((one) => keyText(one) === keyText(job)));
+  const items = [...(query.cursor === undefined ? byId : []), ...others].map((stored) => {
+    const record = runtime.redactor?.job(stored) ?? stored;
+    return {
+      ...jobRow(record, naming),
+      inputPreview: naming === PLAIN ? previewOf(record) : undefined,
+    };
+  });
+  return {
+    items,
+    cursor: next && formatCursor(next),
+    searchedBackTo: next && records.length < query.limit ? isoText(next.createdAt) : undefined,
+  };
+}
+
+/** A search for a whole id finds its Job at any age. */
+async function findById(runtime: Runtime, filter: DashboardFilter): Promise<readonly JobRecord[]> {
+  if (filter.search === undefined) return [];
+  const key = { namespace: namespaceOf(filter), id: filter.search };
+  const { scan, matches } = selectionOf(runtime, filter);
+  return (await runtime.store.loadJobs([key])).filter((job) => isInScan(job, scan) && matches(job));
+}
+
+function previewOf({ spec }: JobRecord): string | undefined {
+  const json: string | undefined = JSON.stringify(JSON.parse(spec).input);
+  return json && json.length > PREVIEW_LENGTH ? `${json.slice(0, PREVIEW_LENGTH)}…` : json;
+}
+
+/** Exact by handler and namespace; bounded with a group or a time. */
+export async function readTotals(runtime: Runtime, filter: DashboardFilter): Promise<JobTotals> {
+  const { store } = runtime;
+  const countAll = async (namespace?: string) =>
+    Object.entries(
+      await cached(runtime, `counts ${namespace ?? ""}`, () => countJobs(store, namespace)),
+    );
+  const handlers = (await countAll()).map(([work]) => work);
+  const hasTime = (filter.since ?? filter.until) !== undefined;
+  if (filter.group === undefined && !hasTime) {
+    const own = (await countAll(filter.namespace)).filter(
+      ([work]) => work === (filter.work ?? work),
+    );
+    return { counts: sumCounts(own.map(([, counts]) => counts)), capped: [], handlers };
+  }
+  const { scan } = selectionOf(runtime, filter);
+  const tally = await requireManage(store).tally({ ...scan, order: "desc" });
+  const counts = { ...NO_JOBS, ...tally.counts };
+  const capped = new Set(tally.next ? (Object.keys(counts) as JobStatus[]) : []);
+  if (hasTime) {
+    // A failed Job is selected by its failure time, which no index has.
+    const failed = await newestFailures(runtime, filter);
+    counts.failed = failed.records.length;
+    capped[failed.next ? "add" : "delete"]("failed");
+  }
+  return { counts, capped: [...capped], handlers };
+}
+
+export async function readFailureGroups(
+  runtime: Runtime,
+  naming: Naming,
+  filter: DashboardFilter,
+): Promise<FailureGroups> {
+  const { records, next } = await newestFailures(runtime, filter);
+  const failures = records
+    .map((record) => {
+      const state = storedState(record);
+      const at = state.job?.completedAt ?? record.createdAt;
+      return {
+        error: lastErrorOf(state, record.spec, runtime.redactor?.textOf(record)),
+        at,
+        work: naming.workOf(record),
+      };
+    })
+    .sort((a, b) => b.at - a.at);
+  const groups = [...groupBy(failures, ({ error }) => error.pattern)]
+    .map(([error, own]): FailureGroup => {
+      const newest = own[0] as (typeof own)[number];
+      const handlers = [...new Set(own.map(({ work }) => work))].sort();
+      return {
+        error,
+        example: newest.error.line,
+        count: own.length,
+        handlers,
+        lastAt: isoText(newest.at),
+      };
+    })
+    .sort((a, b) => b.count - a.count);
+  return {
+    groups: groups.slice(0, MAX_GROUPS),
+    others: sumOf(groups.slice(MAX_GROUPS), ({ count }) => count),
+    searchedBackTo: next && isoText(next.createdAt),
+  };
+}
+
+/** Reads up to 1500 Jobs. A failure has a long history, which makes it slow to read. */
+const newestFailures = (runtime: Runtime, filter: DashboardFilter): Promise<ScannedJobs> =>
+  findJobs(runtime, { ...filter, status: "failed", limit: Infinity }, { extra: 1_400 });

@@ -1,0 +1,132 @@
+import type { JobStatus } from "@mesh/jobs";
+import { sumOf } from "../model/collections.ts";
+import { typeError } from "../model/errors.ts";
+import type { JobRecord } from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { JobScan, ManageStore, ScannedJobs } from "../stores/manage.ts";
+import type { Store } from "../stores/store.ts";
+import {
+  type DashboardFilter,
+  formatCursor,
+  type JobsFilter,
+  parseCursor,
+  selectionOf,
+} from "./filter.ts";
+import { type JobDetails, jobDetails } from "./why-schedule.ts";
+
+/** The argument of `jobs`. */
+export interface JobsQuery extends JobsFilter {
+  /** The `cursor` of the previous page. */
+  readonly cursor?: string | undefined;
+  /** From 1 to 1000; 100 by default. */
+  readonly limit?: number | undefined;
+}
+
+/** A page of Jobs, the newest first. */
+export interface JobsPage {
+  readonly items: readonly JobDetails[];
+  /** Absent on the last page. */
+  readonly cursor?: string;
+  /** The search reached its bound before the page was full. Continue with `cursor`. */
+  readonly isPartial?: true;
+}
+
+/** The number of stored Jobs by handler name and status. Handlers without Jobs are absent. */
+export type JobCounts = Readonly<Record<string, Readonly<Record<JobStatus, number>>>>;
+
+/** How much more is read if the store's first candidates do not fill the page. */
+const EXTRA_CANDIDATES = 3_000;
+const MAX_BYTES = 8_000_000;
+const SCAN_SIZE = 750;
+
+export const NO_JOBS: JobCounts[string] = {
+  pending: 0,
+  running: 0,
+  succeeded: 0,
+  failed: 0,
+  cancelled: 0,
+};
+
+export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<JobsPage> {
+  const { limit = 100 } = query;
+  const { records, next } = await findJobs(runtime, { ...query, limit });
+  const items = records.map((record) => listedJob(runtime.redactor?.job(record) ?? record));
+  if (next === undefined) return { items };
+  return { items, cursor: formatCursor(next), ...(items.length < limit && { isPartial: true }) };
+}
+
+/** Matching Jobs, unredacted, from a bounded read. A `limit` of `Infinity` returns all it finds. */
+export async function findJobs(
+  runtime: Runtime,
+  query: DashboardFilter & { readonly cursor?: string | undefined; readonly limit: number },
+  {
+    order = "desc",
+    extra = EXTRA_CANDIDATES,
+  }: { readonly order?: JobScan["order"]; readonly extra?: number } = {},
+): Promise<ScannedJobs> {
+  const { cursor, limit } = query;
+  const { scan, matches } = selectionOf(runtime, query);
+  const found: JobRecord[] = [];
+  let after = cursor === undefined ? undefined : parseCursor(cursor);
+  let size = Number.isFinite(limit) ? limit + 1 : 100;
+  let jobsLeft = size + extra;
+  let bytesLeft = MAX_BYTES;
+  while (size > 0) {
+    const page = await requireManage(runtime.store).scan({ ...scan, order, after, limit: size });
+    await runtime.redactor?.prepare(page.records);
+    found.push(...page.records.filter(matches));
+    after = found.length > limit ? found[limit - 1] : page.next;
+    if (found.length > limit || page.records.length < size) break;
+    const bytes = sumOf(page.records, bytesOf);
+    jobsLeft -= size;
+    bytesLeft -= bytes;
+    // Each scan with a hint may read many more Jobs than it returns.
+    const most = scan.hint === undefined ? SCAN_SIZE : Infinity;
+    size = Math.min(most, jobsLeft, Math.floor((bytesLeft * size) / bytes));
+  }
+  return { records: found.slice(0, limit), next: after };
+}
+
+const bytesOf = ({ spec, history = "", result = "" }: JobRecord): number =>
+  spec.length + history.length + result.length;
+
+export function sumCounts(all: readonly JobCounts[string][]): JobCounts[string] {
+  const sum = { ...NO_JOBS };
+  for (const status of Object.keys(sum) as JobStatus[])
+    sum[status] = sumOf(all, (one) => one[status]);
+  return sum;
+}
+
+export async function countJobs(store: Store, namespace: string | undefined): Promise<JobCounts> {
+  const counts = new Map<string, JobCounts[string]>();
+  for (const { work, status, count } of await requireManage(store).count(namespace)) {
+    counts.set(work, { ...(counts.get(work) ?? NO_JOBS), [status]: count });
+  }
+  return Object.fromEntries([...counts].sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+export function requireManage({ manage }: Store): ManageStore {
+  if (manage !== undefined) return manage;
+  const fix = "use postgresStore, sqliteStore or memoryStore";
+  throw typeError("invalidArgument", `this store cannot list or count Jobs: ${fix}`);
+}
+
+/** A Job that a newer release wrote must not hide the rest of its page. */
+function listedJob(record: JobRecord): JobDetails {
+  try {
+    return jobDetails(record);
+  } catch (error) {
+    const { namespace, id, work } = record;
+    const status = record.status as JobStatus;
+    const { message } = error as Error;
+    return {
+      namespace,
+      id,
+      work,
+      status,
+      attempts: 0,
+      createdAt: new Date(record.createdAt),
+      message,
+    };
+  }
+}

@@ -1,0 +1,152 @@
+import type { Instant } from "@mesh/input";
+import { groupBy } from "../model/collections.ts";
+import { factsOf } from "../model/job-state.ts";
+import { type JobKey, type JobRecord, keyText, type LedgerRecord } from "../model/records.ts";
+import { repeatNames } from "../schedules/manual-runs.ts";
+import { failureGroupOf } from "../stores/filters.ts";
+import { listSuccesses, loadSchedules } from "../stores/optional.ts";
+import type { Store } from "../stores/store.ts";
+
+// Finds the failed Jobs whose work has not been done since. They are read in pages, newest first,
+// with a constant number of queries for each page. Later pages leave out the groups of which
+// enough is known, so a group with many failures neither hides another nor is read to its end.
+
+const PAGE = 1_000;
+const MAX_GROUPS = 1_000;
+/** A group is not counted further once it has this many failures, or all groups together do. */
+const MAX_IN_GROUP = 1_000;
+const MAX_IN_ALL = 10_000;
+
+/** A failed Job, and the occurrence that it was for, or else its creation time. */
+export interface Failure {
+  readonly job: JobRecord;
+  readonly at: Instant;
+}
+
+/** The failures of one schedule, or of one handler's other Jobs in one namespace. */
+export interface FailureGroup {
+  /** The stored name of the schedule. */
+  readonly schedule: string | undefined;
+  /** Newest first. Work that failed again is one failure. */
+  readonly failures: Map<unknown, Failure>;
+  isComplete: boolean;
+}
+
+/** The groups with unresolved failures among the Jobs created since an instant, newest first. */
+export async function findOpenFailures(
+  store: Store,
+  since: Instant,
+): Promise<readonly FailureGroup[]> {
+  const groups = new Map<string, FailureGroup>();
+  const except = new Set<string>();
+  let total = 0;
+  let after: JobRecord | undefined;
+  do {
+    const filter = { only: "failed", since, after, except: [...except], limit: PAGE + 1 } as const;
+    const page = pageOf(await store.listJobs(filter));
+    after = page.after;
+    const failures = page.jobs
+      .filter((job) => !except.has(failureGroupOf(job)))
+      .map((job) => ({ job, at: factsOf(job).scheduledAt ?? job.createdAt }));
+    const ofSchedules = await findUnresolvedRuns(store, failures);
+    const open = new Set([...ofSchedules.open, ...(await withoutRerun(store, failures))]);
+    for (const failure of failures.filter((one) => open.has(one))) {
+      addFailure(groups, failure, ofSchedules.names);
+    }
+    total += open.size;
+    for (const uid of ofSchedules.settled) except.add(uid);
+    const isLast = groups.size >= MAX_GROUPS;
+    for (const [key, group] of after === undefined ? [] : groups) {
+      const isFull = isLast || total >= MAX_IN_ALL || group.failures.size >= MAX_IN_GROUP;
+      if (!isFull || except.has(key)) continue;
+      group.isComplete = false;
+      except.add(key);
+    }
+  } while (after !== undefined && groups.size < MAX_GROUPS);
+  return [...groups.values()].slice(0, MAX_GROUPS);
+}
+
+/** A page, and the cursor of the next if `read` has one Job more than that. */
+function pageOf(read: readonly JobRecord[]) {
+  const next = read[PAGE];
+  if (next === undefined) return { jobs: read, after: undefined };
+  // The cursor has no namespace, so it must not fall between Jobs that differ only in that.
+  const whole = read.filter(({ id, createdAt }) => id !== next.id || createdAt !== next.createdAt);
+  const jobs = whole.length > 0 ? whole : read;
+  return { jobs, after: jobs.at(-1) };
+}
+
+function addFailure(
+  groups: Map<string, FailureGroup>,
+  failure: Failure,
+  names: ReadonlyMap<string, string>,
+): void {
+  const { job, at } = failure;
+  const key = failureGroupOf(job);
+  const schedule = names.get(key);
+  const group = groups.get(key) ?? { schedule, failures: new Map(), isComplete: true };
+  groups.set(key, group);
+  const work = schedule === undefined ? repeatNames(job.id, 1)[0] : at;
+  if (!group.failures.has(work)) group.failures.set(work, failure);
+}
+
+/**
+ * The open failures of schedules' runs, the names of those schedules, and the uids of the schedules
+ * that have no open failure older than these.
+ */
+async function findUnresolvedRuns(store: Store, failures: readonly Failure[]) {
+  const runs = failures.filter(({ job }) => job.scheduleUid !== undefined);
+  const bySchedule = groupBy(runs, ({ job }) => job.scheduleUid as string);
+  const schedules = await loadSchedules(store, [...bySchedule.keys()]);
+  const names = new Map(schedules.map(({ uid, name }) => [uid, name]));
+  const occurrences = schedules.flatMap(({ uid, namespace }) =>
+    (bySchedule.get(uid) ?? []).map(({ at }) => ({ scheduleUid: uid, namespace, lastAt: at })),
+  );
+  const successes = groupBy(await listSuccesses(store, occurrences), (row) => row.scheduleUid);
+  const open: Failure[] = [];
+  const settled: string[] = [];
+  for (const [uid, own] of bySchedule) {
+    const rows = successes.get(uid) ?? [];
+    const oldestAt = (own.at(-1) as Failure).job.createdAt;
+    // Nothing of a removed schedule can be run again, so its problems end with it.
+    const isRemoved = !names.has(uid);
+    if (!isRemoved) open.push(...own.filter((one) => !rows.some((row) => resolves(row, one))));
+    if (isRemoved || rows.some((row) => isRegular(row) && row.lastAt >= oldestAt))
+      settled.push(uid);
+  }
+  return { open, names, settled };
+}
+
+const isRegular = ({ origin }: LedgerRecord): boolean => !/^(rerun|backfill):/.test(origin);
+
+/** A successful run resolves all failures before it; a rerun or a backfill only its occurrence. */
+function resolves(row: LedgerRecord, { job, at }: Failure): boolean {
+  if (row.decidedAt < job.createdAt) return false;
+  return row.lastAt === at || (row.lastAt > at && isRegular(row));
+}
+
+/** How many times a Job may be rerun before its success is overlooked here. */
+const TRIES = 5;
+const MANY = 100;
+
+/** The failures of Jobs without a schedule, except those with a rerun that has succeeded. */
+async function withoutRerun(store: Store, all: readonly Failure[]): Promise<readonly Failure[]> {
+  const failures = all.filter(({ job }) => job.scheduleUid === undefined);
+  const loadReruns = async (jobs: readonly JobKey[], count: number) => {
+    const keys = jobs.flatMap(({ namespace, id }) =>
+      repeatNames(id, count).map((again) => ({ namespace, id: again })),
+    );
+    return keys.length === 0 ? [] : store.loadJobs(keys);
+  };
+  const jobs = failures.map(({ job }) => job);
+  // Among many failures few were rerun, and those have a first rerun unless it was deleted.
+  const found = await loadReruns(jobs.length > MANY ? await loadReruns(jobs, 1) : jobs, TRIES);
+  const succeeded = found.filter(({ status }) => status === "succeeded");
+  const doneAt = new Map(succeeded.map((job) => [keyText(job), job.createdAt] as const));
+  return failures.filter(
+    ({ job: { namespace, id, createdAt } }) =>
+      !repeatNames(id, TRIES).some(
+        (again) => (doneAt.get(keyText({ namespace, id: again })) ?? -1) >= createdAt,
+      ),
+  );
+}

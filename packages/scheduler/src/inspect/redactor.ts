@@ -1,0 +1,91 @@
+import { groupBy } from "../model/collections.ts";
+import { storedState } from "../model/job-state.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
+import { decodeOutcome } from "../model/values.ts";
+import type { JobDataEntry } from "../stores/job-data.ts";
+import type { Store } from "../stores/store.ts";
+import { type Mask, maskFactory } from "./mask.ts";
+import type { Scrub } from "./mask-text.ts";
+
+/** Makes copies for display and search without the fields of the `redact` option. */
+export interface Redactor {
+  /** Loads the Jobs' steps and progress, whose hidden values an error or a result may repeat. */
+  prepare(records: readonly JobRecord[]): Promise<void>;
+  /** Redacts when the copy's text is first read, because most listed Jobs are only counted. */
+  job(record: JobRecord): JobRecord;
+  /** Returns a function that redacts an error of this Job. */
+  textOf(record: JobRecord): Scrub;
+  entries(record: JobRecord, entries: readonly JobDataEntry[]): readonly JobDataEntry[];
+  /** Takes and returns the JSON of a schedule's Job template. */
+  template(json: string): string;
+}
+
+type Texts = Pick<JobRecord, "spec" | "result" | "history">;
+
+export function createRedactor(
+  fields: readonly string[],
+  { jobData }: Pick<Store, "jobData">,
+): Redactor {
+  const maskFor = maskFactory(fields);
+  const reports = new WeakMap<JobRecord, readonly Pick<JobDataEntry, "value">[]>();
+  const maskOf = (record: JobRecord, entries = reports.get(record) ?? []): Mask => {
+    const outcomes = [record.result, ...entries.map(({ value }) => value)];
+    return maskFor([
+      JSON.parse(record.spec).input,
+      ...outcomes.map((json) => decodeOutcome(json).value),
+    ]);
+  };
+  return {
+    async prepare(records) {
+      const ended = records.filter(({ history, result }) => history ?? result);
+      if (ended.length === 0 || jobData === undefined) return;
+      const byJob = groupBy(await jobData.values(ended), keyText);
+      for (const record of ended) reports.set(record, byJob.get(keyText(record)) ?? []);
+    },
+    job(record) {
+      let texts: Texts | undefined;
+      const read = (): Texts => {
+        texts ??= maskTexts(record, maskOf(record));
+        return texts;
+      };
+      return {
+        ...record,
+        get spec() {
+          return read().spec;
+        },
+        get result() {
+          return read().result;
+        },
+        get history() {
+          return read().history;
+        },
+      };
+    },
+    textOf: (record) => maskOf(record) as Scrub,
+    entries(record, entries) {
+      const mask = maskOf(record, entries);
+      return entries.map((entry) => {
+        const stored = JSON.parse(entry.value);
+        for (const line of stored.lines ?? []) line.text = mask(line.text);
+        const value = JSON.stringify({ ...stored, value: mask(stored.value) });
+        return { ...entry, name: mask(entry.name) as string, value };
+      });
+    },
+    template(json) {
+      const { input, ...template } = JSON.parse(json);
+      return JSON.stringify({ ...template, input: maskFor([input])(input) });
+    },
+  };
+}
+
+function maskTexts(record: JobRecord, mask: Mask): Texts {
+  const spec = JSON.parse(record.spec);
+  const { value, error } = decodeOutcome(record.result);
+  const state = storedState(record);
+  const tasks = state.tasks?.map((task) => ({ ...task, message: mask(task.message) }));
+  return {
+    spec: JSON.stringify({ ...spec, input: mask(spec.input) }),
+    result: record.result && JSON.stringify({ value: mask(value), error: mask(error) }),
+    history: record.history && JSON.stringify({ ...state, tasks }),
+  };
+}

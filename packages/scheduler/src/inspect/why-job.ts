@@ -1,0 +1,200 @@
+import { decideWait, type FlowLimits, type WaitFacts, type WaitReason } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import { requireFlow } from "../handlers/definitions.ts";
+import { decideForJob } from "../jobs/dependencies.ts";
+import { groupBy } from "../model/collections.ts";
+import { NO_GROUP } from "../model/flow-keys.ts";
+import { factsOf, flowOf, readJob } from "../model/job-state.ts";
+import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
+import type { Store } from "../stores/store.ts";
+import { readUsage } from "../stores/usage.ts";
+
+/** The result of `whyJob`. */
+export interface JobWait {
+  readonly reason: WaitReason;
+  readonly message: string;
+  /** When this reason ends by itself. Another may follow. */
+  readonly until?: Date;
+  /** Up to 20 Jobs that must finish first: ids, or `namespace/id` for another namespace. */
+  readonly blockedBy?: readonly string[];
+}
+
+const MAX_BLOCKERS = 20;
+
+/** Reads what a claim would read, and asks the same rules. Undefined unless the Job waits. */
+export async function explainJobWait(
+  store: Store,
+  record: JobRecord,
+): Promise<JobWait | undefined> {
+  const { id, work, dueAt } = record;
+  if (record.status !== "pending" || record.worker !== undefined) return undefined;
+  if (dueAt === undefined && factsOf(record).after) return explainDependencies(store, record);
+  if (dueAt === undefined) {
+    return { reason: "ordered", message: `${id} waits for an earlier run of its schedule` };
+  }
+  const flow = requireFlow(store);
+  const { groupKey, debounceKey } = flowOf(record);
+  const now = store.now();
+  const { limits, handler, group, ahead, pauses } = await flow.transact(async (tx) => {
+    const usage = await readUsage(tx, work, await tx.handler(work), now);
+    const [group] = await usage.groups([groupKey]);
+    const pauses = await tx.pauses(work, [NO_GROUP, groupKey]);
+    return { ...usage, group, pauses, ahead: await tx.predecessors(record) };
+  });
+  const leases = await flow.leases();
+  const workers = (await flow.workers()).filter(({ works }) => works.includes(work));
+  const byWorker = groupBy(leases, ({ worker }) => worker);
+  const slots = slotsFor(work, workers, byWorker);
+  const { tasks, job } = readJob(record);
+  const { reason, until } = decideWait({
+    limits,
+    handler,
+    group,
+    now,
+    dueAt,
+    delay:
+      tasks.at(-1)?.snoozedAt !== undefined
+        ? "snoozed"
+        : tasks.length > 1
+          ? "backoff"
+          : debounceKey === undefined
+            ? "delayed"
+            : "debounced",
+    isBehindInGroup: ahead.inGroup !== undefined,
+    isBehindSameKey: ahead.sameKey !== undefined,
+    workers: slots,
+  });
+  if (reason !== "paused" && (record.reservedUntil ?? now) > now) {
+    // Its own reservation counts against the limits of its group, so they are not the reason.
+    if (workers.length === 0) return { reason: "noWorker", message: `${id} ${noWorkerFor(work)}` };
+    const message = `${id} was prefetched; if that worker has died, it waits for the lease to end`;
+    return { reason: "workersBusy", message, until: new Date(record.reservedUntil as Instant) };
+  }
+
+  const idsOf = (jobs: readonly JobKey[]): readonly string[] =>
+    jobs.map((other) => (other.namespace === record.namespace ? other.id : keyText(other))).sort();
+  const ofHandler = leases.filter((lease) => lease.work === work);
+  const ofGroup = idsOf(ofHandler.filter((lease) => lease.groupKey === groupKey));
+  const perProcess = limits.concurrency?.perProcess ?? Infinity;
+  const isAtProcessLimit = slots.every(({ running }) => running >= perProcess);
+  const blockers: Partial<Record<WaitReason, readonly (string | undefined)[]>> = {
+    globalLimit: idsOf(ofHandler),
+    groupLimit: ofGroup,
+    ordered: ofGroup.length > 0 ? ofGroup : [ahead.inGroup],
+    debounced: [ahead.sameKey],
+    workersBusy: idsOf(
+      isAtProcessLimit ? ofHandler : workers.flatMap((worker) => byWorker.get(worker.id) ?? []),
+    ),
+  };
+  const blockedBy = (blockers[reason] ?? [])
+    .filter((other) => other !== undefined)
+    .slice(0, MAX_BLOCKERS);
+  const cause = describeWait(reason, {
+    work,
+    group: job.spec.group,
+    limits,
+    pauses,
+    isDue: dueAt <= now,
+    isAtProcessLimit,
+  });
+  const end = until === undefined ? "" : `, until ${new Date(until).toISOString()}`;
+  return {
+    reason,
+    message: `${id} ${cause}${end}`,
+    ...(until !== undefined && { until: new Date(until) }),
+    ...(blockedBy.length > 0 && { blockedBy }),
+  };
+}
+
+/** The free slots of each worker that has the handler, and how many of its attempts it runs. */
+export function slotsFor(
+  work: string,
+  workers: readonly WorkerRecord[],
+  leasesByWorker: ReadonlyMap<string, readonly LeasedJob[]>,
+): WaitFacts["workers"] {
+  return workers
+    .filter(({ works }) => works.includes(work))
+    .map(({ id, concurrency }) => {
+      const held = leasesByWorker.get(id) ?? [];
+      const running = held.filter((lease) => lease.work === work).length;
+      return { freeSlots: concurrency - held.length, running };
+    });
+}
+
+async function explainDependencies(store: Store, record: JobRecord): Promise<JobWait> {
+  const decision = await decideForJob(store, record);
+  if (decision.action !== "wait") {
+    const fate = decision.action === "start" ? "its dependencies have succeeded" : decision.message;
+    return {
+      reason: "dependency",
+      message: `${record.id} waits for a worker to notice that ${fate}`,
+    };
+  }
+  const { blockedBy } = decision;
+  const failed = blockedBy.find(({ status }) => status === "failed");
+  const others = blockedBy.length > 1 ? ` and ${blockedBy.length - 1} more` : "";
+  const cause = failed
+    ? `${failed.id}, which has failed: retry it, or cancel this Job`
+    : `${blockedBy[0]?.id}${others}`;
+  const ids = blockedBy
+    .map(({ id }) => id)
+    .sort()
+    .slice(0, MAX_BLOCKERS);
+  return { reason: "dependency", message: `${record.id} waits for ${cause}`, blockedBy: ids };
+}
+
+interface Circumstances {
+  readonly work: string;
+  readonly group: string | undefined;
+  readonly limits: FlowLimits;
+  readonly pauses: ReadonlyMap<string, WorkPause>;
+  readonly isDue: boolean;
+  readonly isAtProcessLimit: boolean;
+}
+
+function describeWait(
+  reason: WaitReason,
+  { work, group, limits, pauses, isDue, isAtProcessLimit }: Circumstances,
+): string {
+  const { concurrency, rateLimit } = limits;
+  const inGroup = `${work} in the group ${group}`;
+  switch (reason) {
+    case "delayed":
+      return "is delayed";
+    case "backoff":
+      return "waits for its next attempt";
+    case "snoozed":
+      return "was snoozed by its handler";
+    case "dependency":
+      return "waits for another Job";
+    case "debounced":
+      return isDue ? "waits for the previous Job with its key" : "is debounced";
+    case "paused": {
+      const note = (pauses.get(NO_GROUP) ?? [...pauses.values()][0])?.reason;
+      const scope = pauses.has(NO_GROUP) ? work : inGroup;
+      return `waits because ${scope} is paused${note ? ` (${note})` : ""}`;
+    }
+    case "ordered":
+      return `waits for an earlier Job of ${inGroup}`;
+    case "groupLimit":
+      return `waits because ${inGroup} is at its limit of ${concurrency?.perGroup} at a time`;
+    case "globalLimit":
+      return `waits because ${work} is at its limit of ${concurrency?.global} at a time`;
+    case "rateLimit": {
+      const rate = `${rateLimit?.starts} per ${rateLimit?.perSeconds} s`;
+      return `waits because ${rateLimit?.perGroup ? inGroup : work} is limited to ${rate}`;
+    }
+    case "noWorker":
+      return noWorkerFor(work);
+    case "workersBusy":
+      return isAtProcessLimit
+        ? `waits because ${work} is at its limit of ${concurrency?.perProcess} in every process`
+        : `waits because no worker has a free slot for ${work}`;
+    case "ready":
+      return "is ready, and starts when it is its turn";
+  }
+}
+
+const noWorkerFor = (work: string): string =>
+  `waits because no running worker has the handler ${work}`;

@@ -1,0 +1,212 @@
+import { type Decision, explainReason, type Interval, type Outcome } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import {
+  currentTask,
+  explainJobReason,
+  isTerminalJob,
+  isTerminalTask,
+  type Transition,
+} from "@mesh/jobs";
+import { startsOf } from "../jobs/attempts.ts";
+import type { WorkSpec, WorkState } from "./job-state.ts";
+import { factsOf } from "./job-state.ts";
+import type { JobRecord, ScheduleKey, ScheduleRecord } from "./records.ts";
+import { scheduleFields, scheduleLabel } from "./schedule.ts";
+
+/** A structured event with a human-readable message. */
+export interface SchedulerEvent {
+  readonly type:
+    | "job.succeeded"
+    | "job.retried"
+    | "job.reopened"
+    | "job.snoozed"
+    | "job.failed"
+    | "job.cancelled"
+    | "job.notStopping"
+    | "job.problem"
+    | "run.created"
+    | "run.held"
+    | "run.skipped"
+    | "run.superseded"
+    | "run.expired"
+    | "schedule.clockAhead"
+    | "schedule.problem"
+    | "schedules.suspended"
+    | "schedules.resumed"
+    | "work.changed"
+    | "work.paused"
+    | "work.resumed"
+    | "work.unknown"
+    | "worker.blocked"
+    | "worker.stalled"
+    | "store.warning"
+    | "store.unreachable"
+    | "store.reachable";
+  readonly at: Instant;
+  readonly message: string;
+  /** The stable name of the cause, on `store.warning` and `store.unreachable`. */
+  readonly code?: string | undefined;
+  /** What a handler in this process threw, or the error of the store. Not enumerable. */
+  readonly error?: unknown;
+  readonly namespace?: string | undefined;
+  readonly schedule?: string | undefined;
+  /** The key of the schedule. */
+  readonly key?: string | undefined;
+  readonly jobId?: string | undefined;
+  /** Distinguishes Jobs that reused an id. */
+  readonly uid?: string | undefined;
+  readonly work?: string | undefined;
+  /** The affected occurrences. */
+  readonly occurrences?: Interval | undefined;
+  /** The number of the attempt that ended, counted from 1. */
+  readonly attempt?: number | undefined;
+  readonly exitCode?: number | undefined;
+  /** The handler's error, or the reason for the Job's status or the occurrence's outcome. */
+  readonly reason?: string | undefined;
+}
+
+/** Sets `error` as a non-enumerable field: it may be circular, and events are logged as JSON. */
+export function withError(event: SchedulerEvent, error: unknown): SchedulerEvent {
+  return error === undefined ? event : Object.defineProperty(event, "error", { value: error });
+}
+
+/** All of them count here, also those that its retry limit forgives. */
+export function countAttempts(state: WorkState): string {
+  const { count } = startsOf(state);
+  return `${count} attempt${count === 1 ? "" : "s"}`;
+}
+
+/** What a Job's step says to those who watch: its end, or another attempt. */
+export function jobEvents(
+  before: WorkState,
+  { state, outcome }: Transition<WorkSpec>,
+  at: Instant,
+): readonly SchedulerEvent[] {
+  if (outcome === "ignored") return [];
+  if (state === undefined)
+    return isTerminalJob(before.job.status) ? [] : [deletedEvent(before, at)];
+  const { job, tasks } = state;
+  const { id, namespace, spec } = job;
+  const isRetry = tasks.length > before.tasks.length;
+  if (job.status === before.job.status && !isRetry) return [];
+  const ended = isRetry ? tasks[tasks.length - 2] : currentTask(state);
+  const reason = ended?.message ?? (ended?.failureReason && explainJobReason(ended.failureReason));
+  const attempt = currentTask(state).restartCount + (isRetry ? 0 : 1);
+  const exitCode = ended?.exitCode || undefined;
+  const facts = { attempt, ...(exitCode ? { exitCode } : {}), ...(reason ? { reason } : {}) };
+  const base = { at, namespace, jobId: id, work: spec.work, ...facts };
+  const said = reason?.split("\n")[0] ?? (exitCode && `exit code ${exitCode}`);
+  const cause = said === undefined ? "" : `: ${said}`;
+  const attempts = countAttempts(state);
+  if (isRetry) {
+    const next = `attempt ${attempt + 1} follows`;
+    return [{ ...base, type: "job.retried", message: `${id} did not finish, ${next}${cause}` }];
+  }
+  switch (job.status) {
+    case "succeeded":
+      return [{ type: "job.succeeded", message: `${id} succeeded after ${attempts}`, ...base }];
+    case "failed": {
+      const why = job.reason && explainJobReason(job.reason);
+      return [{ ...base, type: "job.failed", message: `${id} failed, because ${why}${cause}` }];
+    }
+    case "cancelled":
+      return [
+        {
+          ...base,
+          type: "job.cancelled",
+          message: `${id} was cancelled${stillRuns(state)}${cause}`,
+        },
+      ];
+    case "pending": {
+      const { snoozedAt, notBefore = at } = currentTask(state);
+      const message = `${id} is snoozed until ${new Date(notBefore).toISOString()}`;
+      return snoozedAt === undefined ? [] : [{ ...base, type: "job.snoozed", message }];
+    }
+    default:
+      return [];
+  }
+}
+
+/** The event of `jobEvents` for the success of a first attempt, without the state. */
+export function firstSuccessEvent(record: JobRecord, at: Instant): SchedulerEvent {
+  const { namespace, id: jobId, work } = record;
+  const { uid } = factsOf(record);
+  const message = `${jobId} succeeded after 1 attempt`;
+  const event = { type: "job.succeeded", message, at, namespace, jobId, work, attempt: 1 } as const;
+  return uid === undefined ? event : Object.assign(event, { uid });
+}
+
+/** Nobody can say that work has stopped before whoever does it has said so. */
+const stillRuns = (state: WorkState): string =>
+  isTerminalTask(currentTask(state).actualStatus)
+    ? ""
+    : ", and its running attempt was asked to stop";
+
+/** A Job that is deleted before it has ended, as Replace does, leaves nothing else behind. */
+function deletedEvent({ job: { id, namespace, spec } }: WorkState, at: Instant): SchedulerEvent {
+  const message = `${id} was cancelled and deleted`;
+  return { type: "job.cancelled", at, namespace, jobId: id, work: spec.work, message };
+}
+
+/** What an edit passes over is told, too. */
+export function passedOverEvent(
+  identity: ScheduleKey,
+  { at, by, passedOver }: { readonly at: Instant; by: string; readonly passedOver: Interval },
+): SchedulerEvent {
+  const { count, lastAt } = passedOver;
+  const schedule = scheduleLabel(identity);
+  const subject = { namespace: identity.namespace, ...scheduleFields(identity) };
+  const last = new Date(lastAt).toISOString();
+  const what = count === 1 ? `the occurrence of ${last}` : `${count} occurrences up to ${last}`;
+  const message = `${schedule}: ${by} skips ${what}`;
+  return { type: "run.expired", at, ...subject, occurrences: passedOver, message };
+}
+
+const VERBS = {
+  hold: "held",
+  skip: "skipped",
+  supersede: "superseded",
+  expire: "expired",
+} as const;
+
+export type RecordedOutcome =
+  | Outcome
+  | (Interval & { readonly outcome: "skip"; readonly reason: "excluded" });
+
+/** The outcomes of a decision, with its excluded dates as skips. */
+export function outcomesOf({ outcomes, excluded }: Decision): readonly RecordedOutcome[] {
+  const skip = { outcome: "skip", reason: "excluded" } as const;
+  return excluded ? [...excluded.map((date) => ({ ...date, ...skip })), ...outcomes] : outcomes;
+}
+
+/** One event for each outcome of a decision, with its reason in words. */
+export function decisionEvents(
+  identity: ScheduleRecord,
+  decision: Decision,
+): readonly SchedulerEvent[] {
+  const { evidence } = decision;
+  const at = evidence.now;
+  const schedule = scheduleLabel(identity);
+  const subject = { namespace: identity.namespace, ...scheduleFields(identity) };
+  return outcomesOf(decision).map((outcome) => {
+    const why = explainReason(outcome.reason, evidence.schedule.spec);
+    if (outcome.outcome === "create") {
+      const { at: occurrence, runName: jobId } = outcome;
+      const occurrences = { firstAt: occurrence, lastAt: occurrence, count: 1, countIsExact: true };
+      const message = `${schedule} starts ${jobId}, because ${why}`;
+      const run = { type: "run.created", at, ...subject, jobId } as const;
+      return { ...run, occurrences, message, reason: why };
+    }
+    const { outcome: verb, firstAt, lastAt, count, countIsExact } = outcome;
+    const many =
+      count === 1 ? "an occurrence" : `${countIsExact ? "" : "more than "}${count} occurrences`;
+    return {
+      type: `run.${VERBS[verb]}`,
+      at,
+      ...subject,
+      occurrences: { firstAt, lastAt, count, countIsExact },
+      message: `${schedule}: ${many} ${VERBS[verb]}, because ${why}`,
+      reason: why,
+    };
+  });
+}

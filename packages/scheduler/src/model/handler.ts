@@ -1,0 +1,114 @@
+import type { FlowLimits } from "@mesh/concurrency";
+import type { InputSchema } from "../validation/schema.ts";
+import type { WorkSpec } from "./job-state.ts";
+import type { JobRecord } from "./records.ts";
+import type { Stored } from "./values.ts";
+
+/** The argument of a handler. */
+export interface WorkContext<Input = unknown> {
+  readonly input: Input;
+  /** The id of the Job, with its namespace unless that is `default`. A later Job can reuse it. */
+  readonly runId: string;
+  /** Always set by the scheduler, see {@link JobContext}; optional in a context built by a test. */
+  readonly idempotencyKey?: string;
+  readonly namespace: string;
+  /** Counted from 1. */
+  readonly attempt: number;
+  /**
+   * Aborted with `signal.reason.code` set to `cancelled` or `deadline` when the attempt must end,
+   * or to `stopping` or `leaseLost` when another worker will retry it.
+   */
+  readonly signal: AbortSignal;
+  /** The occurrence or trigger time of a schedule's run; absent for other Jobs. */
+  readonly scheduledAt?: Date | undefined;
+  /** The missed occurrences that this run replaces. */
+  readonly missed?: { readonly since: Date; readonly count: number } | undefined;
+}
+
+/** The context that the scheduler passes to a handler. */
+export interface JobContext<Input = unknown> extends WorkContext<Input> {
+  /** A UUID that all attempts of this Job share and no other Job has, even if its id is reused. */
+  readonly idempotencyKey: string;
+  /** The name of the handler. */
+  readonly work: string;
+  /**
+   * Runs `run` and stores its result as JSON. Later attempts get that result without running it.
+   */
+  readonly step: <T>(name: string, run: () => T) => Promise<Stored<Exclude<Awaited<T>, Snoozed>>>;
+  /** Publishes a JSON value of at most 4 KiB, which `job(id)` returns as `progress`. */
+  readonly progress: (value: unknown) => void;
+  /** Appends a line to the Job's log. */
+  readonly log: (text: string) => void;
+  /** Return this to free the slot and start again later, without using an attempt. */
+  readonly snooze: (options: { readonly seconds: number }) => Snoozed;
+  /**
+   * Makes the Job succeed if and only if `transaction` commits, and resolves to `result`. It
+   * rejects if the attempt no longer has the Job: then roll back.
+   */
+  readonly complete: <T = undefined>(options: CompleteOptions<T>) => Promise<T>;
+}
+
+/** The argument of `complete`. */
+export interface CompleteOptions<Result = unknown> {
+  /** An open transaction on the store's database, as for `enqueue`. */
+  readonly transaction: unknown;
+  readonly result?: Result;
+}
+
+declare const SNOOZED: unique symbol;
+
+/** What `snooze` returns. It is no part of the type of a Job's result. */
+export interface Snoozed {
+  readonly [SNOOZED]: true;
+}
+
+/** Wraps each attempt. `next` runs the rest, and resolves to the handler's result. */
+export type Middleware = (context: JobContext, next: () => Promise<unknown>) => unknown;
+
+/** Values for the fields that a Job or a schedule's template leaves out. */
+export type JobDefaults = Omit<WorkSpec, "name" | "work" | "input" | "group">;
+
+/** A handler with its limits and the defaults of its Jobs. */
+export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input>
+  extends FlowLimits {
+  /** Checks what `enqueue` is given. The handler gets its output. */
+  readonly input?: InputSchema<Given, Input> | undefined;
+  /** Its return value is stored as the Job's result. */
+  readonly handler: (context: JobContext<Input>) => Result;
+  readonly defaults?: JobDefaults | undefined;
+  /** Runs inside the scheduler's own middleware. */
+  readonly middleware?: readonly Middleware[] | undefined;
+}
+
+/** Returns its argument, with the types of the input and the result inferred. */
+export function defineWork<Input = unknown, Result = unknown, Given = Input>(
+  definition: WorkDefinition<Input, Result, Given>,
+): WorkDefinition<NoInfer<Input>, NoInfer<Result>, NoInfer<Given>> {
+  return definition;
+}
+
+// biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
+type AnyDefinition = WorkDefinition<any, unknown, unknown>;
+
+/** A handler as a function or a definition. */
+export type AnyHandler = AnyDefinition["handler"] | AnyDefinition;
+
+/**
+ * Where a definition is allowed, the compiler infers an inline `vi.fn()` as a function or a
+ * constructor of `any`. This accepts that constructor, and no class.
+ */
+type InlineMock = new () => Snoozed;
+
+/** Handlers by name, as functions or definitions. */
+export type JobHandlers = Readonly<Record<string, AnyHandler | InlineMock>>;
+
+/** Runs one kind of Job. The Job succeeds when the promise resolves; its value is discarded. */
+export type Handler<Input = never> = (context: WorkContext<Input>) => unknown;
+
+/** Wraps each attempt, for traces. `attempt` identifies it when it ends. */
+export type Around = (
+  context: WorkContext,
+  record: JobRecord,
+  run: () => unknown,
+  attempt?: object,
+) => unknown;

@@ -1,0 +1,227 @@
+import type { Debounce, Interval, ScheduleState } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import {
+  currentTask,
+  type FailurePolicy,
+  type JobEvent,
+  type JobPolicy,
+  type JobState,
+  parseJobState,
+  type Transition,
+  transitionJob,
+} from "@mesh/jobs";
+import { flowColumns, NO_GROUP } from "./flow-keys.ts";
+import type { FlowColumns, JobRecord } from "./records.ts";
+
+/** A Job's spec: how it is tried, what is to be done, and with what. */
+export interface WorkSpec extends JobPolicy {
+  readonly work: string;
+  readonly input?: unknown;
+  /** An attempt that is lost with its worker counts against `backoffLimit`. */
+  readonly countsLost?: boolean | undefined;
+  /** Higher starts first, among the due Jobs of its handler and group. 0 by default. */
+  readonly priority?: number | undefined;
+  /** Typically a tenant. The groups of a handler take turns, and can have limits. */
+  readonly group?: string | undefined;
+}
+
+export type WorkState = JobState<WorkSpec>;
+
+/** What a run knows of where it comes from. */
+export interface RunFacts {
+  /** `schedule`, `trigger:<id>` or `rerun:<id>`. */
+  readonly origin?: string | undefined;
+  readonly scheduledAt?: Instant | undefined;
+  readonly standsFor?: Interval | undefined;
+  /** Not to be started before this instant. */
+  readonly startAt?: Instant | undefined;
+  /** The `traceparent` of the enqueuing span. */
+  readonly trace?: string | undefined;
+  /** Tells Jobs apart that had the same id one after the other. */
+  readonly uid?: string | undefined;
+  /** How many ended runs of its schedule are kept. */
+  readonly history?: RunHistory | undefined;
+  /** The ids of the Jobs that must succeed first. */
+  readonly after?: readonly string[] | undefined;
+  readonly unique?: string | undefined;
+  readonly debounce?: Debounce | undefined;
+}
+
+export interface RunHistory {
+  readonly succeeded?: number | undefined;
+  readonly failed?: number | undefined;
+}
+
+/** How many ended runs the schedule wants to keep, where it says so. */
+export function historyOf({ spec }: ScheduleState): RunHistory | undefined {
+  const { successfulJobsHistoryLimit: succeeded, failedJobsHistoryLimit: failed } = spec;
+  return succeeded === undefined && failed === undefined ? undefined : { succeeded, failed };
+}
+
+/** A process that dies costs its work no attempt, unless a rule of the spec says so. */
+const FORGIVE_LOST = { action: "Ignore", onReasons: ["nodeLost"] } as const;
+
+const DEFAULT_POLICY: FailurePolicy = { rules: [FORGIVE_LOST] };
+
+const forgiving = (policy?: FailurePolicy): FailurePolicy =>
+  policy === undefined ? DEFAULT_POLICY : { ...policy, rules: [...policy.rules, FORGIVE_LOST] };
+
+/** Memoizes `read` by record; records are immutable. */
+function once<Given extends object, T>(read: (given: Given) => T): (given: Given) => T {
+  const known = new WeakMap<Given, T>();
+  return (given) => {
+    const found = known.get(given);
+    if (found !== undefined) return found;
+    const answer = read(given);
+    known.set(given, answer);
+    return answer;
+  };
+}
+
+const parseFacts = once(({ run }: Pick<JobRecord, "run">): RunFacts => JSON.parse(run as string));
+
+export const factsOf = (given: Pick<JobRecord, "run">): RunFacts =>
+  given.run === undefined ? {} : parseFacts(given);
+
+/** A new Job as a store keeps it. */
+export function newRecord(
+  { state, wake }: Transition<WorkSpec> & { readonly state: WorkState },
+  facts: RunFacts,
+  scheduleUid?: string,
+): JobRecord {
+  const { id, namespace, spec, status, createdAt } = state.job;
+  const run = JSON.stringify(facts);
+  return {
+    namespace,
+    id,
+    version: 1,
+    work: spec.work,
+    status,
+    spec: JSON.stringify(spec),
+    createdAt,
+    dueAt: Math.max(createdAt, facts.startAt ?? createdAt),
+    wakeAt: wake?.at,
+    // Present from the start: a copy that adds a field is several times slower.
+    worker: undefined,
+    claimedAt: undefined,
+    endedAt: undefined,
+    scheduleUid,
+    run: run === "{}" ? undefined : run,
+    result: undefined,
+    flow: flowColumns(namespace, spec, facts),
+  };
+}
+
+/** The flow-control columns with which the Job was enqueued. */
+export function flowOf(record: JobRecord): FlowColumns {
+  const flow =
+    record.flow ?? flowColumns(record.namespace, JSON.parse(record.spec), factsOf(record));
+  return flow ?? { groupKey: NO_GROUP, priority: 0 };
+}
+
+/** How long a claimed Job waited after its enqueue, its start time or the end of its backoff. */
+export function waitMsOf(record: JobRecord): number {
+  const { createdAt, notBefore = createdAt } =
+    record.history === undefined ? { createdAt: record.createdAt } : currentTask(readJob(record));
+  const startAt = record.run?.includes('"startAt"') ? factsOf(record).startAt : undefined;
+  const dueAt = Math.max(notBefore, startAt ?? notBefore);
+  return Math.max(0, (record.claimedAt ?? dueAt) - dueAt);
+}
+
+/** The whole seconds that `enqueue` has added to the Job's deadline for its delay. */
+export function delaySecondsOf(record: JobRecord): number {
+  const { startAt = record.createdAt } = factsOf(record);
+  return Math.max(0, Math.ceil((startAt - record.createdAt) / 1000));
+}
+
+/** The requested deadline, for a start without the delay. Undefined if it is the spec's. */
+export function deadlineWithoutDelay(record: JobRecord): number | undefined {
+  const { activeDeadlineSeconds = 0 } = readJob(record).job.spec;
+  const delaySeconds = delaySecondsOf(record);
+  const seconds = Math.ceil(activeDeadlineSeconds) - delaySeconds;
+  return delaySeconds > 0 && seconds > 0 ? seconds : undefined;
+}
+
+/** The state of a record, computed once. */
+export const readJob = once(replayJob);
+
+/**
+ * The state of a record. A claim and a first-attempt success are stored as columns only, so their
+ * events are replayed here.
+ */
+export function replayJob(record: JobRecord): WorkState {
+  const state = record.history === undefined ? freshState(record) : pastState(record);
+  const { claimedAt, endedAt, worker: nodeId = "" } = record;
+  if (claimedAt === undefined) return state;
+  const { id: taskId, notBefore = claimedAt } = currentTask(state);
+  // After the clock was set back, a Job is due before the time that its state has.
+  const at = Math.max(claimedAt, notBefore);
+  const assigned = play(state, { type: "taskAssigned", taskId, nodeId, at });
+  // A remote worker reports the start itself.
+  if (record.status === "pending") return assigned;
+  const started = play(assigned, {
+    type: "taskReported",
+    taskId,
+    status: "running",
+    at: claimedAt,
+  });
+  if (endedAt === undefined) return started;
+  return play(started, {
+    type: "taskReported",
+    taskId,
+    at: endedAt,
+    status: "stopped",
+    exitCode: 0,
+  });
+}
+
+const play = (state: WorkState, event: JobEvent): WorkState =>
+  transitionJob(state, event).state ?? state;
+
+/** The state that `createJob` made. The spec is not checked again: the rules may have changed. */
+function freshState({ namespace, id, spec, createdAt }: JobRecord): WorkState {
+  const taskId = `${id}-1`;
+  const job: WorkState["job"] = {
+    id,
+    namespace,
+    spec: specOf(spec),
+    status: "pending",
+    attempts: 1,
+    ignoredFailures: 0,
+    taskIds: [taskId],
+    createdAt,
+    updatedAt: createdAt,
+  };
+  const task: WorkState["tasks"][number] = {
+    id: taskId,
+    jobId: id,
+    restartCount: 0,
+    actualStatus: "pending",
+    desiredStatus: "running",
+    createdAt,
+    updatedAt: createdAt,
+  };
+  return { v: 1, job, tasks: [task] };
+}
+
+function pastState({ history, spec }: JobRecord): WorkState {
+  const { job, tasks } = JSON.parse(history as string) as Pick<WorkState, "job" | "tasks">;
+  return parseJobState<WorkSpec>({ v: 1, job: { ...job, spec: specOf(spec) }, tasks });
+}
+
+function specOf(text: string): WorkSpec {
+  const spec = JSON.parse(text) as WorkSpec;
+  if (spec.countsLost) return spec;
+  return Object.assign(spec, { failurePolicy: forgiving(spec.failurePolicy) });
+}
+
+/** The history without validation, which is faster than `readJob`. Empty if it is unreadable. */
+export function storedState({ history }: JobRecord): Partial<WorkState> {
+  if (history === undefined) return {};
+  try {
+    const state = JSON.parse(history) as WorkState;
+    return state.tasks.every(({ message = "" }) => typeof message === "string") ? state : {};
+  } catch {
+    return {};
+  }
+}

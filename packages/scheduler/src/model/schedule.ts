@@ -1,0 +1,33 @@
+import { createHash } from "node:crypto";
+import type { ScheduleKey } from "./records.ts";
+
+/** With the separator, these fill the 40 characters that a name may have. */
+const PREFIX_LENGTH = 22;
+const HASH_LENGTH = 16;
+
+/**
+ * The stored identity of a schedule. With a key, the stored name is a valid schedule name that ends
+ * in a hash, so run ids are distinct and an older release can decide the schedule. The derivation
+ * is part of the storage format.
+ */
+export function identityOf(namespace: string, name: string, key?: string): ScheduleKey {
+  if (key === undefined) return { namespace, name };
+  const hash = createHash("sha256").update(`${name}\0${key}`).digest("hex");
+  const stored = `${name.slice(0, PREFIX_LENGTH)}-k${hash.slice(0, HASH_LENGTH)}`;
+  return { namespace, name: stored, declaredName: name, key };
+}
+
+type Names = Omit<ScheduleKey, "namespace">;
+
+/** The fields by which events and runs refer to their schedule. */
+export function scheduleFields({ name, declaredName = name, key }: Names): {
+  readonly schedule: string;
+  readonly key?: string;
+} {
+  return key === undefined ? { schedule: name } : { schedule: declaredName, key };
+}
+
+/** A schedule's name and key, for messages. */
+export function scheduleLabel({ name, declaredName = name, key }: Names): string {
+  return key === undefined ? name : `${declaredName} (${key})`;
+}

@@ -1,0 +1,79 @@
+import { summaryOf } from "./thrown.ts";
+
+/** `T` after a round trip through JSON: a `Date` becomes a string. */
+export type Stored<T> = 0 extends 1 & T
+  ? T
+  : T extends { toJSON(): infer Json }
+    ? Json
+    : T extends object
+      ? { [K in keyof T]: Stored<T[K]> }
+      : T;
+
+/** A result as it is stored: its value, or why that could not be stored. */
+export interface Outcome {
+  readonly value?: unknown;
+  readonly error?: string;
+}
+
+const MAX_RESULT_BYTES = 256 * 1024;
+/** A value of up to this many times the limit is serialized, so that the error has its size. */
+const MEASURED = 2;
+const TOO_LARGE = /* @__PURE__ */ Symbol("tooLarge");
+
+/** The JSON of an `Outcome`. It never throws, because the work behind the value is done. */
+export function encodeOutcome(value: unknown, maxBytes = MAX_RESULT_BYTES): string {
+  const tooLarge = (size: string): string => {
+    const sizes = `${size} KiB, at most ${maxBytes / 1024} are allowed`;
+    return JSON.stringify({ error: `it has ${sizes}: store it elsewhere and use its key` });
+  };
+  try {
+    const json = JSON.stringify({ value }, boundedReplacer(MEASURED * maxBytes));
+    const bytes = Buffer.byteLength(json) - '{"value":}'.length;
+    return bytes <= maxBytes ? json : tooLarge(`${Math.ceil(bytes / 1024)}`);
+  } catch (error) {
+    if (error === TOO_LARGE) return tooLarge(`more than ${(MEASURED * maxBytes) / 1024}`);
+    return JSON.stringify({ error: `it is not JSON: ${summaryOf(error).message.slice(0, 500)}` });
+  }
+}
+
+export const decodeOutcome = (json: string | undefined): Outcome => JSON.parse(json ?? "{}");
+
+/** Why the value could not be stored, without parsing one that was. */
+export const errorOf = (json: string | undefined): string | undefined =>
+  json?.startsWith('{"error"') ? decodeOutcome(json).error : undefined;
+
+/** Throws `TOO_LARGE` as soon as the JSON is known to have more than `maxBytes`. */
+function boundedReplacer(maxBytes: number) {
+  let bytes = 0;
+  return function (this: unknown, key: string, value: unknown): unknown {
+    // JSON would silently turn these into `{}`.
+    if (value instanceof Map || value instanceof Set)
+      throw new TypeError("convert a Map or Set to an array");
+    const isOmitted =
+      value === undefined || typeof value === "function" || typeof value === "symbol";
+    if (!isOmitted) bytes += leastBytesOf(value) + (Array.isArray(this) ? 0 : key.length);
+    if (bytes > maxBytes || holdsBufferOver(value, maxBytes - bytes)) throw TOO_LARGE;
+    return value;
+  };
+}
+
+/** The least size of a value as JSON, with its commas and without its members. */
+function leastBytesOf(value: unknown): number {
+  const isSized =
+    typeof value === "string" ||
+    value instanceof String ||
+    Array.isArray(value) ||
+    ArrayBuffer.isView(value);
+  return 1 + (isSized ? ((value as ArrayLike<unknown>).length ?? 0) : 0);
+}
+
+/** A replacer sees a Buffer only after its `toJSON` has copied every byte into an array. */
+function holdsBufferOver(value: unknown, maxBytes: number): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  const isOver = (member: unknown): boolean => Buffer.isBuffer(member) && member.length > maxBytes;
+  if (Array.isArray(value)) return value.some(isOver);
+  // A getter must run only once.
+  return Object.keys(value).some((key) =>
+    isOver(Object.getOwnPropertyDescriptor(value, key)?.value),
+  );
+}

@@ -1,0 +1,248 @@
+import type { Instant } from "@mesh/input";
+import type { TransitionEvent } from "@mesh/jobs";
+import {
+  assignableAt,
+  currentTask,
+  isTerminalJob,
+  isTerminalTask,
+  type RetryEvent,
+  type Transition,
+  transitionJob,
+} from "@mesh/jobs";
+import { factsOf, readJob, storedState, type WorkSpec, type WorkState } from "./job-state.ts";
+import { PLACED, TO_STOP } from "./phase.ts";
+import type { JobRecord, JobWrite } from "./records.ts";
+
+/** How long ended Jobs are kept. */
+export interface Retention {
+  readonly jobSeconds: number;
+  /** Whether this process may shorten the stored retention of a handler's Jobs; true if absent. */
+  readonly mayShorten?: ((work: string) => boolean) | undefined;
+}
+
+/** When a finished Job is deleted. Its own TTL wins over the scheduler's retention. */
+export function expiryOf({ job }: WorkState, { jobSeconds }: Retention): Instant {
+  return (job.completedAt ?? 0) + (job.spec.ttlSecondsAfterFinished ?? jobSeconds) * 1000;
+}
+
+/** What an event makes of a Job; there is nothing to write where it was ignored. */
+export interface Advance {
+  readonly step: Transition<WorkSpec>;
+  readonly write?: JobWrite;
+}
+
+/** Sends an event to the Job of a record, whose state is `state`, and says what to store. */
+export function advanceJob(
+  record: JobRecord,
+  state: WorkState,
+  event: TransitionEvent,
+  retention: Retention,
+): Advance {
+  const { steps, write } = advanceByAll(record, state, [event], retention);
+  return { step: steps[0] as Transition<WorkSpec>, ...(write === undefined ? {} : { write }) };
+}
+
+/** The same with several events, each sent to what the one before has made; one write for all. */
+export function advanceByAll(
+  record: JobRecord,
+  first: WorkState,
+  events: readonly TransitionEvent[],
+  retention: Retention,
+): { readonly steps: readonly Transition<WorkSpec>[]; readonly write?: JobWrite } {
+  const steps: Transition<WorkSpec>[] = [];
+  let state = first;
+  let last: Transition<WorkSpec> | undefined;
+  for (const event of events) {
+    // Of a Job that is gone nothing can be said.
+    const isGone = last !== undefined && last.state === undefined;
+    const step = isGone
+      ? ({ outcome: "ignored", effects: [] } as const)
+      : transitionKeepingFailure(state, event);
+    steps.push(step);
+    if (step.outcome === "ignored") continue;
+    last = step;
+    state = step.state ?? state;
+  }
+  if (last === undefined) return { steps };
+  if (last.state === undefined) {
+    return { steps, write: { before: record, ...finalOf(record, state) } };
+  }
+  const [only, ...more] = events;
+  const isAlone = only !== undefined && more.length === 0;
+  const isPlain = isAlone && record.history === undefined && isPlainSuccess(only);
+  const event = events.at(-1);
+  const until = event?.type === "taskSnoozed" ? event.until : undefined;
+  const now = event?.at ?? 0;
+  const next = nextRecord(record, last.state, { step: last, isPlain, retention, now, until });
+  // Failures are looked for, so the ledger has them at once; others when the record goes.
+  const failed = next.status === "failed" && record.status !== "failed";
+  const final = failed ? finalOf(record, last.state) : {};
+  return { steps, write: { before: record, next, endsRun: isOver(last.state), ...final } };
+}
+
+/**
+ * With a TTL of 0, one transition both fails a waiting Job at its deadline and removes it. The
+ * failure is stored first here, so that events and the ledger report it.
+ */
+function transitionKeepingFailure(state: WorkState, event: TransitionEvent): Transition<WorkSpec> {
+  const step = transitionJob(state, event);
+  const { job } = state;
+  if (step.state !== undefined || event.type !== "timeReached" || isTerminalJob(job.status))
+    return step;
+  const spec = { ...job.spec, ttlSecondsAfterFinished: undefined };
+  const kept = transitionJob<WorkSpec>({ ...state, job: { ...job, spec } }, event);
+  const failed = kept.state ?? state;
+  return { ...kept, state: { ...failed, job: { ...failed.job, spec: job.spec } } };
+}
+
+/** The write that `advanceJob` returns for the success of a first attempt, without the state. */
+export function firstSuccess(
+  before: JobRecord,
+  {
+    at,
+    keepSeconds,
+    result,
+  }: { readonly result?: string | undefined; readonly at: Instant; readonly keepSeconds: number },
+): JobWrite {
+  const endedAt = Math.max(at, before.claimedAt ?? at, before.createdAt);
+  const wakeAt = endedAt + keepSeconds * 1000;
+  const version = before.version + 1;
+  const next = {
+    ...before,
+    version,
+    status: "succeeded",
+    dueAt: undefined,
+    endedAt,
+    wakeAt,
+    result,
+  };
+  return { before, next, endsRun: true };
+}
+
+/** The write that reopens a failed Job and replaces its result in the ledger, if it may reopen. */
+export function retryWrite(
+  before: JobRecord,
+  event: RetryEvent,
+  retention: Retention,
+): JobWrite | undefined {
+  const step = transitionJob(readJob(before), event);
+  if (step.outcome === "ignored" || step.state === undefined) return undefined;
+  const next = nextRecord(before, step.state, { step, isPlain: false, retention, now: event.at });
+  const { final } = finalOf(before, step.state);
+  return {
+    before,
+    next,
+    final: final && { ...final, finalStatus: "pending", finalExitCode: undefined },
+  };
+}
+
+/**
+ * The write that starts a waiting Job's backoff or snooze again from `now`, if it began more than
+ * `skewMs` in the future, and so before the clock was set back.
+ */
+export function rewoundDelay(
+  before: JobRecord,
+  now: Instant,
+  skewMs: number,
+): JobWrite | undefined {
+  const { job, tasks } = storedState(before);
+  const notBefore = tasks?.at(-1)?.notBefore;
+  if (job === undefined || notBefore === undefined || job.updatedAt <= now + skewMs) return;
+  const dueAt = now + Math.max(0, notBefore - job.updatedAt);
+  if (dueAt >= (before.dueAt ?? -Infinity)) return;
+  return { before, next: { ...before, version: before.version + 1, dueAt } };
+}
+
+/** Adds the handler's result to a write that makes its Job succeed. */
+export function withResult(
+  write: JobWrite | undefined,
+  result: string | undefined,
+): JobWrite | undefined {
+  if (result === undefined || write?.next?.status !== "succeeded") return write;
+  return { ...write, next: { ...write.next, result } };
+}
+
+/** The removal of a Job that is no longer kept. */
+export function removal(record: JobRecord): JobWrite {
+  return { before: record, ...finalOf(record, readJob(record)) };
+}
+
+function finalOf(record: JobRecord, { job }: WorkState): Pick<JobWrite, "final"> {
+  const { origin, scheduledAt } = factsOf(record);
+  const { scheduleUid } = record;
+  if (scheduleUid === undefined || origin === undefined) return {};
+  const { status, lastExitCode: finalExitCode, createdAt } = job;
+  // Deleting a Job that has not ended cancels it.
+  const finalStatus = isTerminalJob(status) ? status : "cancelled";
+  const lastAt = scheduledAt ?? createdAt;
+  return { final: { scheduleUid, origin, lastAt, finalStatus, finalExitCode } };
+}
+
+function isPlainSuccess(event: TransitionEvent): boolean {
+  return (
+    event.type === "taskReported" &&
+    event.status === "stopped" &&
+    event.exitCode === 0 &&
+    event.message === undefined
+  );
+}
+
+function nextRecord(
+  record: JobRecord,
+  state: WorkState,
+  options: {
+    readonly step: Transition<WorkSpec>;
+    readonly isPlain: boolean;
+    readonly retention: Retention;
+    readonly now: Instant;
+    /** The end of a snooze. */
+    readonly until?: Instant | undefined;
+  },
+): JobRecord {
+  const { job } = state;
+  const { step, isPlain, retention, now, until } = options;
+  const hasEnded = isTerminalJob(job.status);
+  const wakeAt = hasEnded ? expiryOf(state, retention) : step.wake?.at;
+  const base = { ...record, version: record.version + 1, status: job.status, wakeAt };
+  if (isPlain) return { ...base, dueAt: undefined, endedAt: job.completedAt };
+  const { actualStatus, desiredStatus, notBefore } = currentTask(state);
+  const isHeld = !isTerminalTask(actualStatus) && actualStatus !== "pending";
+  const assignable = assignableAt(state);
+  // A Job's times never go back. If the clock did, its delay is counted from now.
+  const delayedTo = until ?? now + Math.max(0, (notBefore ?? -Infinity) - job.updatedAt);
+  const startable = assignable && Math.min(assignable, Math.max(delayedTo, now));
+  const { startAt = 0 } = factsOf(record);
+  return {
+    ...base,
+    // The worker keeps its lease until it reports the end.
+    dueAt: isHeld ? leaseOf(record, desiredStatus) : startable && Math.max(startable, startAt),
+    worker: isHeld ? record.worker : undefined,
+    claimedAt: undefined,
+    endedAt: undefined,
+    history: historyText(state),
+  };
+}
+
+/** The state without its spec, as the `history` column stores it. */
+export function historyText({ job: { spec: _, ...job }, tasks }: WorkState): string {
+  return JSON.stringify({ job, tasks: withoutOldMessages(tasks) });
+}
+
+function leaseOf({ dueAt }: JobRecord, desired: "running" | "removed"): Instant | undefined {
+  return dueAt === PLACED && desired === "removed" ? TO_STOP : dueAt;
+}
+
+/** Of a Job that is tried thousands of times, each attempt would write all messages again. */
+export const KEPT_MESSAGES = 20;
+
+const withoutOldMessages = (tasks: WorkState["tasks"]): WorkState["tasks"] =>
+  tasks.map((task, i) => {
+    if (i >= tasks.length - KEPT_MESSAGES || task.message === undefined) return task;
+    const { message: _, ...rest } = task;
+    return rest;
+  });
+
+/** Whether both the Job and its last attempt have ended. */
+export function isOver(state: WorkState): boolean {
+  return isTerminalJob(state.job.status) && isTerminalTask(currentTask(state).actualStatus);
+}

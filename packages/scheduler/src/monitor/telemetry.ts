@@ -1,0 +1,153 @@
+import type { Attributes, Link, Meter, MeterProvider, Span } from "@opentelemetry/api";
+import type { SchedulerEvent } from "../model/events.ts";
+import type { WorkContext } from "../model/handler.ts";
+import { factsOf, waitMsOf } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import type { Runtime, Telemetry } from "../runtime/context.ts";
+import { createInstruments, type Instruments } from "./instruments.ts";
+
+type Api = typeof import("@opentelemetry/api");
+
+/** The same runtime, observed where the package `@opentelemetry/api` is installed. */
+export async function withTelemetry(
+  runtime: Runtime,
+  load: () => Promise<Api | undefined> = loadApi,
+): Promise<Runtime> {
+  const telemetry = await load().then(
+    (api) => api && telemetryOf(api),
+    () => undefined,
+  );
+  if (telemetry === undefined) return runtime;
+  const emit = (event: SchedulerEvent): void => {
+    telemetry.count(event);
+    runtime.emit(event);
+  };
+  return { ...runtime, telemetry, emit };
+}
+
+/** Bundlers accept a missing package only if its import stands directly in a `try` block. */
+async function loadApi(): Promise<Api | undefined> {
+  try {
+    const api = await import("@opentelemetry/api");
+    // As a chunk of a split bundle, a CommonJS package has only a default export.
+    return [api, api.default as unknown as Api].find((one) => one?.trace !== undefined);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Where every 1.x version of the API registers the providers of an SDK. */
+const REGISTRY = Symbol.for("opentelemetry.js.api.1");
+const NAME = "@mesh/scheduler";
+/** The conventions name a span after its operation and its destination. */
+const OPERATION = "work";
+
+// An SDK limits and merges series by instrument, whichever scheduler of the process reports them.
+const startedRuntimes = /* @__PURE__ */ new Set<Runtime>();
+const byProvider = /* @__PURE__ */ new WeakMap<MeterProvider, Instruments & { meter: Meter }>();
+
+function telemetryOf({
+  trace,
+  metrics,
+  SpanKind,
+  SpanStatusCode,
+  createNoopMeter,
+}: Api): Telemetry {
+  const meters = () => instrumentsOf(metrics.getMeterProvider());
+  const hasMetrics = (): boolean => meters().meter !== createNoopMeter();
+  const hasTraces = (): boolean => Reflect.get(globalThis, REGISTRY)?.trace !== undefined;
+  const spans = new WeakMap<object, { span: Span; work: string; startedAt: number }>();
+  return {
+    trace() {
+      const span = trace.getActiveSpan()?.spanContext();
+      if (span === undefined || !trace.isSpanContextValid(span)) return undefined;
+      const flags = span.traceFlags.toString(16).padStart(2, "0");
+      return `00-${span.traceId}-${span.spanId}-${flags}`;
+    },
+    around(context, record, run, attempt = context) {
+      if (!hasTraces() && !hasMetrics()) return run();
+      const { work } = record;
+      const options = {
+        kind: SpanKind.CONSUMER,
+        // The active span only woke the worker: this work is no part of it.
+        root: true,
+        links: linksOf(record),
+        attributes: attributesOf(context, record),
+      };
+      return trace.getTracer(NAME).startActiveSpan(`${OPERATION} ${work}`, options, (span) => {
+        meters().recordWait(waitMsOf(record) / 1000, { "mesh.work": work });
+        spans.set(attempt, { span, work, startedAt: performance.now() });
+        // A lazy thenable, such as an ORM query, must start inside the span.
+        return Promise.resolve(run());
+      });
+    },
+    end(attempt, read) {
+      const found = spans.get(attempt);
+      if (found === undefined) return;
+      spans.delete(attempt);
+      const { span, work, startedAt } = found;
+      const { outcome, error, exception, agoMs } = read();
+      const endedAt = Math.max(startedAt, performance.now() - agoMs);
+      const failure = error && { "error.type": error.type };
+      span.setAttributes({ "mesh.outcome": outcome, ...failure });
+      if (exception) span.recordException(exception, endedAt);
+      if (error) span.setStatus({ code: SpanStatusCode.ERROR, message: error.message });
+      span.end(endedAt);
+      const seconds = (endedAt - startedAt) / 1000;
+      meters().recordAttempt(seconds, { "mesh.work": work, "mesh.outcome": outcome });
+      meters().recordProcess(seconds, { ...messagingOf(work), ...failure });
+    },
+    observe(runtime) {
+      startedRuntimes.add(runtime);
+      meters();
+      // An SDK may be set up later, while no Job runs.
+      const timer = setInterval(meters, 1_000).unref();
+      return () => {
+        clearInterval(timer);
+        startedRuntimes.delete(runtime);
+      };
+    },
+    count({ type, work }) {
+      if (!hasMetrics()) return;
+      meters().countEvent(1, { "mesh.event": type, ...(work && { "mesh.work": work }) });
+    },
+  };
+}
+
+/** An SDK may be set up after the scheduler; meters of before would stay silent. */
+function instrumentsOf(provider: MeterProvider): Instruments & { meter: Meter } {
+  let known = byProvider.get(provider);
+  if (known === undefined) {
+    const meter = provider.getMeter(NAME);
+    known = { meter, ...createInstruments(meter, startedRuntimes) };
+    byProvider.set(provider, known);
+  }
+  return known;
+}
+
+/** The names are those that OpenTelemetry gives to messages, where it has one. */
+function attributesOf(context: WorkContext, { id, work, namespace }: JobRecord): Attributes {
+  const { attempt, scheduledAt } = context;
+  return {
+    ...messagingOf(work),
+    "messaging.message.id": id,
+    "mesh.namespace": namespace,
+    "mesh.attempt": attempt,
+    ...(scheduledAt && { "mesh.scheduled_at": scheduledAt.toISOString() }),
+  };
+}
+
+const messagingOf = (work: string): Record<string, string> => ({
+  "messaging.system": "mesh",
+  "messaging.operation.name": OPERATION,
+  "messaging.operation.type": "process",
+  "messaging.destination.name": work,
+});
+
+/** The span in which the Job was enqueued, perhaps in another process and long ago. */
+function linksOf(record: JobRecord): Link[] {
+  const [, traceId, spanId, flags] =
+    /^00-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/.exec(factsOf(record).trace ?? "") ?? [];
+  if (traceId === undefined || spanId === undefined) return [];
+  return [{ context: { traceId, spanId, traceFlags: Number(`0x${flags}`), isRemote: true } }];
+}

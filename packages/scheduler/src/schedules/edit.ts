@@ -1,0 +1,346 @@
+import {
+  baseOf,
+  checkSchedule,
+  createSchedule,
+  type Interval,
+  restoreSchedule,
+  resumeSchedule,
+  type ScheduleEdit,
+  type ScheduleInput,
+  type ScheduleSpec,
+  ScheduleSpecError,
+  type ScheduleState,
+  suspendSchedule,
+  updateSchedule,
+} from "@mesh/concurrency";
+import type { Diagnostic, Instant } from "@mesh/input";
+import { createJob } from "@mesh/jobs";
+import { FOREVER } from "@mesh/views";
+import { isHeldRun } from "../jobs/blocked-runs.ts";
+import { rangeError } from "../model/errors.ts";
+import { passedOverEvent } from "../model/events.ts";
+import type { WorkSpec } from "../model/job-state.ts";
+import type {
+  LedgerRecord,
+  Pause,
+  ScheduleChange,
+  ScheduleFacts,
+  ScheduleKey,
+  ScheduleRecord,
+} from "../model/records.ts";
+import { identityOf, scheduleLabel } from "../model/schedule.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { checkCronJob, checkSize } from "../validation/input.ts";
+import { instantOf, optionalInstantOf, type When } from "../validation/instants.ts";
+import { type JobTemplate, stateOf } from "./decide.ts";
+
+/** A schedule and what each of its runs does: the fields of a CronJob manifest. */
+export interface CronJob extends ScheduleSpec {
+  readonly kind?: "CronJob" | undefined;
+  /** Distinguishes schedules of one name, such as a customer id; at most 200 characters. */
+  readonly key?: string | undefined;
+  readonly jobTemplate: JobTemplate;
+}
+
+/** What `apply` accepts: a {@link CronJob}, which needs no `schedule` if it has `everySeconds`. */
+export interface CronJobInput extends ScheduleInput, Omit<CronJob, keyof ScheduleSpec> {}
+
+/** The result of `apply`. */
+export interface Applied {
+  readonly outcome: "created" | "updated" | "unchanged";
+  /** Warnings, such as a local time that a clock change skips, or a monthly run that is lost. */
+  readonly warnings: readonly Diagnostic[];
+  /** Occurrences that were due and will not run because of the edit. */
+  readonly passedOver?: Interval | undefined;
+}
+
+/** What applying a schedule did, with the schedule before and after it. */
+export interface Edited extends Applied {
+  /** Absent if it is new. */
+  readonly before?: { readonly spec: ScheduleSpec; readonly template: string } | undefined;
+  readonly after: ScheduleSpec;
+}
+
+interface ApplyOptions {
+  /** A schedule that is there is not changed, and there is no answer. */
+  readonly mustBeNew: boolean;
+  /** Everything is checked and answered as always, and nothing is stored. */
+  readonly dryRun: boolean;
+  /** The caller's open transaction, in which the change is stored. */
+  readonly transaction?: unknown;
+}
+
+/** Creates the schedule, or changes it to this; the same content changes nothing. */
+export async function applySchedule(
+  runtime: Runtime,
+  cronJob: CronJobInput,
+  namespace: string,
+): Promise<Edited>;
+export async function applySchedule(
+  runtime: Runtime,
+  cronJob: CronJobInput,
+  namespace: string,
+  options: ApplyOptions,
+): Promise<Edited | undefined>;
+export async function applySchedule(
+  runtime: Runtime,
+  cronJob: CronJobInput,
+  namespace: string,
+  { mustBeNew, dryRun, transaction }: ApplyOptions = { mustBeNew: false, dryRun: false },
+): Promise<Edited | undefined> {
+  const schedule = prepareSchedule(runtime, cronJob, namespace);
+  await runtime.definitions?.checkInput(cronJob.jobTemplate);
+  const { identity, spec } = schedule;
+  const applied = await runtime.store.editSchedule<Edited | undefined>(
+    identity,
+    (facts) => {
+      if (mustBeNew && facts !== undefined) return { answer: undefined };
+      const { change, warnings = [], ...edit } = planEdit(runtime, schedule, facts);
+      const answer = { ...edit, warnings: [...warnings, ...warningsOf(runtime, spec)] };
+      return dryRun ? { answer } : { answer, change };
+    },
+    transaction,
+  );
+  // The caller may still roll back, so no event reports an edit inside a transaction.
+  if (!dryRun && transaction === undefined) tellPassedOver(runtime, identity, applied?.passedOver);
+  return applied;
+}
+
+/** A valid schedule under its stored name. */
+export interface PreparedSchedule {
+  readonly identity: ScheduleKey;
+  readonly spec: ScheduleInput;
+  readonly template: string;
+  readonly work: string;
+}
+
+/** Throws for an invalid schedule, without reading the store. */
+export function prepareSchedule(
+  { zones, store }: Runtime,
+  cronJob: CronJobInput,
+  namespace: string,
+): PreparedSchedule {
+  checkCronJob(cronJob);
+  const { kind: _, jobTemplate, key, ...spec } = cronJob;
+  const template = checkTemplate(jobTemplate);
+  const errors = checkSchedule(spec, { zones }).filter(({ severity }) => severity === "error");
+  if (errors.length > 0) throw new ScheduleSpecError(errors);
+  // Refuses epoch seconds, which would be valid instants in 1970.
+  for (const field of ["startAt", "endAt"] as const)
+    optionalInstantOf(spec[field], field, store.now());
+  const identity = identityOf(namespace, spec.name, key);
+  const { name } = identity;
+  return { identity, spec: { ...spec, name }, template, work: jobTemplate.work };
+}
+
+export interface PlannedEdit extends Omit<Edited, "warnings"> {
+  readonly change?: ScheduleChange | undefined;
+  /** About the edit itself, not about the new spec. */
+  readonly warnings?: readonly Diagnostic[] | undefined;
+}
+
+/** The change that creates the schedule, or makes the stored one equal to it. */
+export function planEdit(
+  { store, zones, newId }: Runtime,
+  { identity, spec, template }: PreparedSchedule,
+  facts: ScheduleFacts | undefined,
+  options?: { readonly allowEnded: boolean },
+): PlannedEdit {
+  const now = store.now();
+  if (facts === undefined) {
+    // Only a new schedule must have an occurrence left.
+    const state = createSchedule(spec, { uid: newId(), now, zones, ...options });
+    const own = { ...identity, uid: state.uid, state: JSON.stringify(state), template };
+    const record = { ...own, baseAt: baseOf(state), wakeAt: now, waitsForRun: false, runs: "[]" };
+    return { outcome: "created", after: state.spec, change: { record } };
+  }
+  const { record } = facts;
+  // A rollback of the migration leaves a schedule without its key, which this edit puts back.
+  if (record.key !== undefined && record.key !== identity.key) {
+    const what = `${identity.name} is the id of the schedule ${scheduleLabel(record)}`;
+    throw rangeError("invalidArgument", `${what}: use its name and key, or another name`);
+  }
+  const known = stateOf(record);
+  const before = { spec: known.spec, template: record.template };
+  const edit = updateSchedule(known, spec, { now, zones });
+  const after = edit.schedule.spec;
+  if (edit.schedule === known && record.template === template && record.key === identity.key) {
+    return { outcome: "unchanged", before, after };
+  }
+  const change = editChange({ ...facts, record: { ...record, ...identity, template } }, edit, now);
+  const { passedOver, warnings } = edit;
+  return { outcome: "updated", before, after, passedOver, warnings, change };
+}
+
+export function warningsOf({ store, zones }: Runtime, spec: ScheduleInput): readonly Diagnostic[] {
+  const problems = checkSchedule(spec, { now: store.now(), zones });
+  return problems.filter(({ severity }) => severity === "warning");
+}
+
+export function tellPassedOver(
+  { store, emit }: Runtime,
+  key: ScheduleKey,
+  passedOver: Interval | undefined,
+  by = "an edit",
+): void {
+  if (passedOver !== undefined) emit(passedOverEvent(key, { at: store.now(), by, passedOver }));
+}
+
+/** The template as text. Throws now what would be wrong with each run, and not when one is due. */
+function checkTemplate(template: JobTemplate): string {
+  const spec: WorkSpec = { ...template, name: "run" };
+  createJob(spec, { jobId: "run", namespace: "check", now: 0 });
+  const text = JSON.stringify(template);
+  checkSize(text, "jobTemplate");
+  return text;
+}
+
+/** The next record of an edit, and what it leaves out, in one change. */
+function editChange({ record }: ScheduleFacts, edit: ScheduleEdit, now: Instant): ScheduleChange {
+  const { passedOver, reason } = edit;
+  const ledger: readonly LedgerRecord[] =
+    passedOver === undefined || reason === undefined
+      ? []
+      : [
+          {
+            ...passedOver,
+            scheduleUid: record.uid,
+            origin: "schedule",
+            outcome: "expire",
+            reason,
+            decidedAt: now,
+          },
+        ];
+  const state = JSON.stringify(edit.schedule);
+  const baseAt = baseOf(edit.schedule);
+  return { record: { ...record, state, baseAt, wakeAt: now, waitsForRun: false }, ledger };
+}
+
+export async function editSchedule<T>(
+  { store }: Runtime,
+  key: ScheduleKey,
+  edit: (facts: ScheduleFacts, now: Instant) => { answer: T; change?: ScheduleChange },
+): Promise<T> {
+  return store.editSchedule<T>(key, (facts) => {
+    if (facts === undefined) throw unknownSchedule(key);
+    return edit(facts, store.now());
+  });
+}
+
+export function unknownSchedule({ namespace, ...names }: ScheduleKey): RangeError {
+  const name = scheduleLabel(names);
+  return rangeError("notFound", `there is no schedule ${name} in the namespace ${namespace}`);
+}
+
+export function suspend(runtime: Runtime, key: ScheduleKey): Promise<void> {
+  return editSchedule(runtime, key, (facts, now) => ({
+    answer: undefined,
+    change: editChange(facts, suspendSchedule(stateOf(facts.record), { now }), now),
+  }));
+}
+
+/** Occurrences up to now are passed over, unless `catchUp` keeps them due. */
+export async function resume(
+  runtime: Runtime,
+  key: ScheduleKey,
+  catchUp: boolean,
+): Promise<Interval | undefined> {
+  const passedOver = await editSchedule(runtime, key, (facts, now) => {
+    const { zones } = runtime;
+    const edit = resumeSchedule(stateOf(facts.record), { now, zones, catchUp });
+    return { answer: edit.passedOver, change: editChange(facts, edit, now) };
+  });
+  tellPassedOver(runtime, key, passedOver);
+  return passedOver;
+}
+
+/**
+ * For a database that was restored from a backup: no schedule starts what came due until now, since
+ * much of it has run. Answers how many schedules there are. Doing it twice changes nothing.
+ */
+export async function restoreSchedules(runtime: Runtime): Promise<number> {
+  const { store, zones } = runtime;
+  const schedules = await store.listSchedules({ limit: Number.MAX_SAFE_INTEGER });
+  for (const key of schedules) {
+    const passedOver = await store.editSchedule(key, (facts) => {
+      const now = store.now();
+      const state = facts && readable(facts.record);
+      if (state === undefined) return { answer: undefined };
+      const edit = restoreSchedule(state, { now, zones });
+      return { answer: edit.passedOver, change: editChange(facts as ScheduleFacts, edit, now) };
+    });
+    tellPassedOver(runtime, key, passedOver, "the restore");
+  }
+  return schedules.length;
+}
+
+/** One that cannot be read is not decided either. */
+function readable(record: ScheduleRecord): ScheduleState | undefined {
+  try {
+    return stateOf(record);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Its runs go on. Its ledger can be read as long as that of others, and then all of it goes. */
+export function removeSchedule(runtime: Runtime, key: ScheduleKey): Promise<void> {
+  return editSchedule(runtime, key, (facts) => ({
+    answer: undefined,
+    change: { record: { ...removalOf(runtime, facts), owner: undefined } },
+  }));
+}
+
+export function removalOf(
+  { store, keep }: Runtime,
+  { record, runs }: ScheduleFacts,
+): ScheduleRecord {
+  const now = store.now();
+  // Only held runs need an early decision: a process of an older release would delete it then.
+  const wakeAt = runs.some(isHeldRun) ? now : now + keep.ledgerMs;
+  return { ...record, deletedAt: now, wakeAt, waitsForRun: false };
+}
+
+/** The options of `suspendAll`. */
+export interface SuspendAll {
+  /** When the schedules resume automatically; by default only `resumeAll` resumes them. */
+  readonly until?: When | undefined;
+  /** Shown in the dashboard and by `why`; at most 200 characters. */
+  readonly reason?: string | undefined;
+  /** An alias of `reason`. If both are given, they must be equal. */
+  readonly because?: string | undefined;
+}
+
+/** Holds back every schedule, also those that are made meanwhile. */
+export async function suspendAll(
+  { store, emit }: Runtime,
+  { until, because, reason = because }: SuspendAll,
+): Promise<void> {
+  if (because !== undefined && because !== reason)
+    throw rangeError("invalidArgument", "reason and its alias because differ: pass only reason");
+  const since = store.now();
+  const end = until === undefined ? FOREVER : instantOf(until, "until", since);
+  if (end <= since) throw rangeError("invalidArgument", "until must be in the future");
+  if (String(reason ?? "").length > 200)
+    throw rangeError(
+      "invalidArgument",
+      `${because ? "because" : "reason"} has at most 200 characters`,
+    );
+  await store.setPause({ since, until: end, because: reason });
+  const message = `all schedules are suspended ${pauseText({ until: end, because: reason })}`;
+  emit({ type: "schedules.suspended", at: since, message });
+}
+
+/** Lets them go on; what came due meanwhile is decided as after an outage. */
+export async function resumeAll({ store, emit }: Runtime): Promise<void> {
+  await store.setPause(undefined);
+  emit({ type: "schedules.resumed", at: store.now(), message: "all schedules were resumed" });
+}
+
+/** Until when, and why. */
+export function pauseText({ until, because }: Pick<Pause, "until" | "because">): string {
+  const end = until === FOREVER ? "until resumed" : `until ${minuteText(until)}`;
+  return because === undefined ? end : `${end}: ${because}`;
+}
+
+const minuteText = (at: Instant): string => new Date(at).toISOString().replace(/:00\.000Z$/, "Z");

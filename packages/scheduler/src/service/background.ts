@@ -1,0 +1,98 @@
+import { startResolver } from "../jobs/dependencies.ts";
+import { applyDeadlines, applyRetention, unknownWork } from "../jobs/maintenance.ts";
+import type { Handler } from "../model/handler.ts";
+import { systemClock, waitAtMost } from "../runtime/clock.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { startLoop } from "../runtime/loop.ts";
+import { scheduleDecider } from "../schedules/tick.ts";
+import { reconciler } from "../worker/presence.ts";
+import type { WorkerOptions } from "../worker/state.ts";
+import { startWorker, type Worker } from "../worker/worker.ts";
+import type { SchedulerOptions } from "./options.ts";
+
+// What a started scheduler runs: its worker, and the loops for schedules and maintenance.
+
+/** How long stopping may take beyond the grace period. */
+const LATE_MS = 5_000;
+export const GRACE_SECONDS = 20;
+
+/** Bounds a shutdown on an unresponsive database. Unreleased leases expire by themselves. */
+export function withinGrace(done: Promise<unknown>, graceSeconds = GRACE_SECONDS): Promise<void> {
+  return waitAtMost(done, graceSeconds * 1000 + LATE_MS);
+}
+
+export interface Background {
+  readonly worker: Worker;
+  stop(drainMs: number): Promise<void>;
+}
+
+type RunOptions = Pick<SchedulerOptions, "leaseSeconds" | "graceSeconds"> & {
+  readonly concurrency: number;
+  readonly prefetch?: boolean | undefined;
+};
+
+/** The options of a new worker, which counts as started from now on. */
+export function workerOptions(
+  { newId, store }: Runtime,
+  handlers: ReadonlyMap<string, Handler>,
+  { concurrency, prefetch = true, leaseSeconds = 30, graceSeconds = GRACE_SECONDS }: RunOptions,
+): WorkerOptions {
+  return {
+    id: newId(),
+    startedAt: store.now(),
+    handlers,
+    concurrency,
+    leaseMs: Math.round(leaseSeconds * 1000),
+    graceMs: graceSeconds * 1000,
+    prefetches: prefetch,
+    clock: systemClock,
+  };
+}
+
+/** Starts an enlisted worker, with the loop that keeps its limits and defaults in force. */
+export function startEnlisted(
+  runtime: Runtime,
+  options: WorkerOptions,
+): Worker & { reconcileSoon(): void } {
+  const worker = startWorker(runtime, options);
+  const loop = startLoop(runtime, reconciler(runtime, options));
+  return {
+    ...worker,
+    reconcileSoon: loop.wake,
+    stop: (drainMs) => worker.stop(drainMs).finally(loop.stop),
+  };
+}
+
+export function startBackground(runtime: Runtime, options: WorkerOptions): Background {
+  const { handlers, graceMs } = options;
+  const { store } = runtime;
+  // First, for a pool may be too small for it.
+  let endNews: (() => void) | undefined = store.onNews((news, works) => {
+    if (news === "jobs") for (const listener of [worker, resolver]) listener.wake(works);
+    if (news === "changes") worker.renewSoon();
+    if (news === "changes") worker.reconcileSoon();
+    if (news === "schedules") for (const decider of deciders) decider.wake();
+  });
+  const worker = startEnlisted(runtime, options);
+  const deciders = Array.from({ length: store.writers }, () =>
+    startLoop(runtime, scheduleDecider(runtime)),
+  );
+  const resolver = startResolver(runtime);
+  const deadlines = startLoop(runtime, () => applyDeadlines(runtime));
+  const retention = startLoop(runtime, () => applyRetention(runtime));
+  const unknown = startLoop(runtime, unknownWork(runtime, handlers));
+  const endGauges = runtime.telemetry?.observe?.(runtime);
+  return {
+    worker,
+    async stop(drainMs) {
+      endGauges?.();
+      const loops = [...deciders, deadlines, retention, resolver, unknown].map((loop) =>
+        loop.stop(),
+      );
+      await withinGrace(Promise.all([...loops, worker.stop(drainMs)]), (graceMs + drainMs) / 1000);
+      // Last: cancellations and heartbeats use this connection during the drain.
+      endNews?.();
+      endNews = undefined;
+    },
+  };
+}

@@ -1,0 +1,94 @@
+import { flowCalls } from "../api/flow.ts";
+import { manageCalls } from "../api/manage.ts";
+import { scheduleCalls } from "../api/schedules.ts";
+import { type PageHandler, pageHandler } from "../http/handler.ts";
+import { LIST_ROUTES } from "../http/list-routes.ts";
+import { queueRoutes } from "../http/queue-routes.ts";
+import type { ApiParts } from "../http/routes.ts";
+import { PLAIN } from "../inspect/job-page.ts";
+import { createRedactor, type Redactor } from "../inspect/redactor.ts";
+import type { JobRecord } from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { Store } from "../stores/store.ts";
+import type { SchedulerOptions } from "./options.ts";
+
+/** What the handler needs from its scheduler. */
+interface Service {
+  readonly open: () => Promise<Runtime>;
+  readonly works: readonly string[];
+  readonly cancel: ApiParts["calls"]["cancel"];
+  readonly onCancelled: () => void;
+}
+
+/** The dashboard of `createScheduler`. */
+export function serviceHandler(
+  { open, works, cancel, onCancelled }: Service,
+  {
+    store,
+    title = "Mesh",
+    authorize,
+    redact = [],
+  }: Pick<SchedulerOptions, "store" | "title" | "authorize" | "redact">,
+): PageHandler {
+  const partsOf = (adapt: (runtime: Runtime) => Runtime): ApiParts => {
+    let adapted: Runtime | undefined;
+    const ready = async (): Promise<Runtime> => {
+      const runtime = await open();
+      adapted ??= adapt(runtime);
+      return adapted;
+    };
+    const calls = { ...manageCalls(ready, onCancelled), ...flowCalls(ready) };
+    return {
+      ready,
+      calls: { ...scheduleCalls(ready, works.length > 0 ? works : undefined), cancel },
+      naming: PLAIN,
+      about: { title, parts: [], hasQueue: true },
+      more: [...LIST_ROUTES, ...queueRoutes(calls, onCancelled)],
+    };
+  };
+  if (redact.length === 0)
+    return pageHandler(
+      partsOf((runtime) => runtime),
+      authorize,
+    );
+  // A GET route sees only redacted data. A POST route needs the real Job to retry or rerun it.
+  const redactor = createRedactor(redact, store);
+  const reader = partsOf((runtime) => ({
+    ...runtime,
+    redactor,
+    store: redactedStore(store, redactor),
+  }));
+  const writer = partsOf((runtime) => ({ ...runtime, redactor }));
+  return pageHandler(reader, authorize, writer);
+}
+
+/** `manage.scan` is left out: its callers discard most Jobs, and redact only the rest. */
+function redactedStore(store: Store, redactor: Redactor): Store {
+  const { jobData } = store;
+  const redactAll = async (records: readonly JobRecord[]): Promise<readonly JobRecord[]> => {
+    await redactor.prepare(records);
+    return records.map(redactor.job);
+  };
+  return {
+    ...store,
+    loadJobs: (keys) => store.loadJobs(keys).then(redactAll),
+    listJobs: (filter) => store.listJobs(filter).then(redactAll),
+    async listRuns(filter) {
+      const runs = await store.listRuns(filter);
+      await redactor.prepare(runs.flatMap(({ job }) => job ?? []));
+      return runs.map((run) => ({ ...run, job: run.job && redactor.job(run.job) }));
+    },
+    listSchedules: async (filter) =>
+      (await store.listSchedules(filter)).map((one) => ({
+        ...one,
+        template: redactor.template(one.template),
+      })),
+    jobData: jobData && {
+      ...jobData,
+      async read(job) {
+        const [stored] = await store.loadJobs([job]);
+        return stored ? redactor.entries(stored, await jobData.read(stored)) : [];
+      },
+    },
+  };
+}

@@ -1,0 +1,71 @@
+import { resolveDependencies, startResolver } from "../jobs/dependencies.ts";
+import { passTime } from "../jobs/maintenance.ts";
+import { waitAtMost } from "../runtime/clock.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { decideDue } from "../schedules/tick.ts";
+import type { Worker } from "../worker/worker.ts";
+
+/** The options of `runDue`. */
+export interface RunDueOptions {
+  /** After this long, signals are aborted as in `stop()`. Unlimited by default. */
+  readonly maxSeconds?: number | undefined;
+  /** 10 by default. */
+  readonly concurrency?: number | undefined;
+}
+
+/** The result of `runDue`. */
+export interface RunDueResult {
+  /** The number of attempts that started. */
+  readonly count: number;
+  /** Whether `maxSeconds` ended the call. */
+  readonly timedOut: boolean;
+}
+
+const PASS_MS = 1_000;
+
+/** Decides due schedules and runs Jobs until none may start. The caller stops the worker. */
+export async function runUntilIdle(
+  runtime: Runtime,
+  worker: Worker,
+  maxSeconds = Infinity,
+): Promise<RunDueResult> {
+  const { now } = runtime.store;
+  let isOver = false;
+  /** Returns whether more is due at once. */
+  const pass = async (): Promise<boolean> => {
+    const wakes = [await decideDue(runtime), await passTime(runtime)];
+    const hasMore = (await resolveDependencies(runtime)) === "more";
+    return hasMore || wakes.some((at) => at !== undefined && at <= now());
+  };
+  const work = async (): Promise<void> => {
+    while (!isOver) {
+      const before = worker.countStarted();
+      const hasMore = await pass();
+      await idle();
+      // The end of a run can make its schedule due again.
+      isOver ||= worker.isStopped() || (!hasMore && worker.countStarted() === before);
+    }
+    await resolver.stop();
+  };
+  /** What becomes due while a long Job runs does not wait for its end. */
+  const idle = async (): Promise<void> => {
+    let isIdle = false;
+    const done = worker.idle().finally(() => {
+      isIdle = true;
+    });
+    for (;;) {
+      await waitAtMost(done, PASS_MS);
+      if (isIdle || isOver) return;
+      await pass();
+      worker.wake();
+    }
+  };
+  const resolver = startResolver(runtime, () => worker.wake());
+  try {
+    await waitAtMost(work(), maxSeconds * 1000);
+    return { count: worker.countStarted(), timedOut: !isOver };
+  } finally {
+    isOver = true;
+    void resolver.stop();
+  }
+}

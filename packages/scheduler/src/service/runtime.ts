@@ -1,0 +1,138 @@
+import type { SchedulerEvent } from "../model/events.ts";
+import type { JobHandlers } from "../model/handler.ts";
+import { withTelemetry } from "../monitor/telemetry.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { timedId } from "../runtime/ids.ts";
+import { inNeutralContext } from "../runtime/neutral-context.ts";
+import type { Store } from "../stores/store.ts";
+import { createRecorder } from "../worker/recorder.ts";
+import type { SchedulerOptions } from "./options.ts";
+
+const DAY = 86_400;
+
+/** What all parts share, with the defaults of the options. */
+export function runtimeOf({
+  store,
+  onEvent,
+  keepDays = {},
+  zones,
+  work = {},
+}: Pick<
+  SchedulerOptions<JobHandlers>,
+  "store" | "onEvent" | "keepDays" | "zones" | "work"
+>): Runtime {
+  const { jobs = 7, ledger = 90, evidence = 30 } = keepDays;
+  const hasHandlers = Object.keys(work).length > 0;
+  const watchers = new Set<() => void>();
+  return {
+    store,
+    zones,
+    retention: {
+      jobSeconds: Math.round(jobs * DAY),
+      // One service must not delete what another one on the same store is set to keep.
+      mayShorten: (name) =>
+        Object.hasOwn(work, name) || (!hasHandlers && keepDays.jobs !== undefined),
+    },
+    keep: {
+      ledgerMs: Math.round(ledger * DAY) * 1000,
+      evidenceMs: Math.round(evidence * DAY) * 1000,
+    },
+    watchers,
+    emit(event) {
+      for (const watcher of watchers) watcher();
+      if (onEvent === undefined) return warn(event);
+      try {
+        const result: unknown = inNeutralContext(() => onEvent(event));
+        if (typeof result === "object") Promise.resolve(result).catch(() => undefined);
+      } catch {
+        // An error of the listener stops no Job.
+      }
+    },
+    newId: () => timedId(store.now()),
+    failing: new Set(),
+  };
+}
+
+/** The same runtime, with its attempts and outcomes counted for the charts. */
+export function withRecorder(runtime: Runtime): Runtime {
+  const recorder = createRecorder(runtime.store);
+  const emit = (event: SchedulerEvent): void => {
+    recorder.count(event);
+    runtime.emit(event);
+  };
+  return { ...runtime, recorder, emit };
+}
+
+const PROBLEMS =
+  /^(job\.(failed|problem|notStopping)|schedule\.problem|work\.unknown|worker\.|store\.)/;
+
+/** Without `onEvent`, problems become process warnings. */
+function warn({ type, message }: SchedulerEvent): void {
+  if (PROBLEMS.test(type)) inNeutralContext(() => process.emitWarning(message, "SchedulerWarning"));
+}
+
+/** Opens the store on first use, and again after `close`. */
+export function storeOpener(runtime: Runtime): {
+  open(transaction?: unknown): Promise<Runtime>;
+  /** For a call that the store has bound to its transaction, which has made the tables. */
+  openNow(transaction: unknown): Runtime | undefined;
+  close(): Promise<void>;
+} {
+  const { store } = runtime;
+  let observed: Promise<Runtime> | undefined;
+  let current = runtime;
+  let opened: Promise<void> | undefined;
+  let endWarnings: (() => void) | undefined;
+  /** The tables are made at the first use. A failure is tried again at the next. */
+  const begin = (): Promise<Runtime> => {
+    observed ??= withTelemetry(runtime).then((loaded) => {
+      current = loaded;
+      return loaded;
+    });
+    if (opened !== undefined) return observed;
+    endWarnings ??= store.onWarning?.((warning) => {
+      const event = { type: "store.warning", at: store.now(), ...warning } as const;
+      void observed?.then(({ emit }) => emit(event));
+    });
+    const opening = inNeutralContext(() => store.open());
+    opening.catch(() => {
+      if (opened === opening) opened = undefined;
+    });
+    opened = opening;
+    return observed;
+  };
+  /** A caller's transaction waits for no other connection: it may hold the last one. */
+  const open = async (transaction?: unknown): Promise<Runtime> => {
+    const ready = begin();
+    await (transaction === undefined ? opened : store.openWithin(transaction));
+    return ready;
+  };
+  const openNow = (transaction: unknown): Runtime | undefined => {
+    if (transaction === undefined || store.bindCall === undefined) return undefined;
+    void begin();
+    return current;
+  };
+  const close = async (): Promise<void> => {
+    endWarnings?.();
+    endWarnings = undefined;
+    const opening = opened;
+    opened = undefined;
+    await opening?.then(store.close, () => undefined);
+  };
+  return { open, openNow, close };
+}
+
+/** The same method, held to the transaction that is open when it is called. */
+export function boundToTransaction<Method extends (subject: never, options?: never) => unknown>(
+  { bindCall }: Store,
+  method: Method,
+): Method {
+  if (bindCall === undefined) return method;
+  const call = method as unknown as (subject: unknown, options: unknown) => Promise<unknown>;
+  const bound = (subject: unknown, options?: { readonly transaction?: unknown }): unknown =>
+    // The method itself explains what is wrong with anything but an object.
+    typeof options?.transaction === "object"
+      ? bindCall(options.transaction, (transaction) => call(subject, { ...options, transaction }))
+      : call(subject, options);
+  return bound as unknown as Method;
+}

@@ -1,0 +1,166 @@
+import { type FlowCalls, flowCalls } from "../api/flow.ts";
+import { type BatchCalls, type Handlers, type JobCalls, jobCalls } from "../api/jobs.ts";
+import { type ManageCalls, manageCalls } from "../api/manage.ts";
+import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
+import { type SyncCalls, syncCalls } from "../api/sync.ts";
+import { jobWaiter, type WaitCalls } from "../api/wait-for.ts";
+import { definitionsOf } from "../handlers/definitions.ts";
+import type { JobHandlers } from "../model/handler.ts";
+import { inNeutralContext } from "../runtime/neutral-context.ts";
+import { checkOptions, checkRunDue, checkStart } from "../validation/input.ts";
+import { enlist } from "../worker/presence.ts";
+import type { Worker } from "../worker/worker.ts";
+import {
+  type Background,
+  GRACE_SECONDS,
+  startBackground,
+  startEnlisted,
+  withinGrace,
+  workerOptions,
+} from "./background.ts";
+import { serviceHandler } from "./dashboard.ts";
+import type { SchedulerOptions } from "./options.ts";
+import { type RunDueOptions, type RunDueResult, runUntilIdle } from "./run-due.ts";
+import { boundToTransaction, runtimeOf, storeOpener, withRecorder } from "./runtime.ts";
+import { drainMsOf, type StopOptions } from "./stop-options.ts";
+
+/** Schedules and Jobs over one database. */
+export interface Scheduler<W extends JobHandlers = Handlers>
+  extends ScheduleCalls,
+    SyncCalls,
+    JobCalls<W>,
+    ManageCalls,
+    BatchCalls<W>,
+    FlowCalls<W>,
+    WaitCalls {
+  /** Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. */
+  start(options?: {
+    readonly concurrency?: number | undefined;
+    /** False claims no Job ahead, so that a crash repeats at most `concurrency` Jobs. */
+    readonly prefetch?: boolean | undefined;
+  }): Promise<void>;
+  /** Decides due schedules and runs Jobs until none may start. For scripts, instead of `start`. */
+  runDue(options?: RunDueOptions): Promise<RunDueResult>;
+  /** Claims no more Jobs, lets running handlers finish within `drainSeconds`, and then stops. */
+  stop(options: StopOptions | undefined): Promise<void>;
+  /** Aborts the signals at once, waits for handlers up to `graceSeconds`, and closes the store. */
+  stop(): Promise<void>;
+  /** Serves the dashboard and its API, under any path, for web-standard requests. */
+  readonly handler: (request: Request) => Promise<Response>;
+}
+
+/**
+ * Creates a scheduler that runs cron schedules and Jobs in this process and stores them in your
+ * database. Any number of processes can share one PostgreSQL database.
+ */
+export function createScheduler<W extends JobHandlers = JobHandlers>(
+  options: SchedulerOptions<W>,
+): Scheduler<W> {
+  checkOptions(options);
+  const definitions = definitionsOf(options.store, options.work, options.middleware);
+  const { handlers } = definitions;
+  let running: Background | undefined;
+  let stops = 0;
+  /** The workers of `runDue` calls in progress. */
+  const temporary = new Set<Worker>();
+
+  const inTurn = turns();
+
+  const runtime = withRecorder({ ...runtimeOf(options), definitions });
+  const { open, openNow, close } = storeOpener(runtime);
+  const waiter = jobWaiter(open);
+  const works = [...handlers.keys()];
+  const onCancelled = (): void => running?.worker.renewSoon();
+  const schedules = scheduleCalls(open, works);
+  const jobs = jobCalls<W>(open, () => running?.worker, openNow);
+  const calls = {
+    waitFor: waiter.waitFor,
+    ...schedules,
+    ...manageCalls(open, onCancelled),
+    ...syncCalls(open),
+    ...flowCalls<W>(open),
+    ...jobs,
+    apply: boundToTransaction(options.store, schedules.apply),
+    enqueue: boundToTransaction(options.store, jobs.enqueue),
+    enqueueMany: boundToTransaction(options.store, jobs.enqueueMany),
+  };
+  const handler = serviceHandler({ open, works, cancel: calls.cancel, onCancelled }, options);
+  return {
+    ...calls,
+    handler,
+    async start(settings = {}) {
+      checkStart(settings);
+      const { concurrency = 10, prefetch } = settings;
+      await inTurn(async () => {
+        running?.worker.configure(settings);
+        const before = stops;
+        const ready = await open();
+        // A `stop` may time out while this call waits for the store.
+        const isWanted = (): boolean => stops === before && running === undefined;
+        if (!isWanted()) return;
+        const worker = workerOptions(ready, handlers, { concurrency, prefetch, ...options });
+        const leave = await enlist(ready, worker);
+        try {
+          if (isWanted()) running = inNeutralContext(() => startBackground(ready, worker));
+        } finally {
+          if (running === undefined || stops !== before) await leave();
+        }
+      });
+      await running?.worker.listed;
+    },
+    async runDue(settings = {}) {
+      checkRunDue(settings);
+      const { concurrency = 10, maxSeconds } = settings;
+      const ready = await open();
+      const own = workerOptions(ready, handlers, { concurrency, ...options });
+      await enlist(ready, own);
+      const worker = inNeutralContext(() => startEnlisted(ready, own));
+      temporary.add(worker);
+      try {
+        return await runUntilIdle(ready, worker, maxSeconds);
+      } finally {
+        await withinGrace(worker.stop(0), options.graceSeconds);
+        temporary.delete(worker);
+      }
+    },
+    async stop(settings: StopOptions = {}) {
+      const drainMs = drainMsOf(settings);
+      // Not in turn, so that a later call can cut the drain of an earlier one short.
+      const stopping = Promise.all([
+        running?.stop(drainMs),
+        ...Array.from(temporary, (worker) =>
+          withinGrace(
+            worker.stop(drainMs),
+            (options.graceSeconds ?? GRACE_SECONDS) + drainMs / 1000,
+          ),
+        ),
+      ]);
+      await inTurn(
+        async () => {
+          stops += 1;
+          handler.close();
+          await Promise.all([stopping, running?.stop(drainMs)]);
+          running = undefined;
+          // A dashboard may have reconnected during the drain.
+          handler.close();
+          waiter.close();
+          await withinGrace(close(), options.graceSeconds);
+        },
+        (before) => withinGrace(before, options.graceSeconds),
+      );
+    },
+  };
+}
+
+/** Serializes `start` and `stop`. */
+function turns() {
+  let last: Promise<unknown> = Promise.resolve();
+  return (
+    work: () => Promise<void>,
+    wait: (before: Promise<unknown>) => Promise<unknown> = (before) => before,
+  ): Promise<void> => {
+    const done = wait(last).then(work);
+    last = done.catch(() => undefined);
+    return done;
+  };
+}

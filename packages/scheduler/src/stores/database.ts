@@ -1,0 +1,47 @@
+import type { Instant } from "@mesh/input";
+import type { News, NewsListener, StoreWarning } from "./notifications.ts";
+import type { Dialect, Row } from "./sql/builder.ts";
+
+/** Sends one statement; within a transaction, or by itself. */
+export type Run = (text: string, values: readonly unknown[]) => Promise<readonly Row[]>;
+
+export type Statement = readonly [text: string, values: readonly unknown[]];
+
+/** A connection to one of the two databases. */
+export interface Database extends Dialect {
+  open(): Promise<void>;
+  openWithin(transaction: unknown): Promise<void>;
+  close(): Promise<void>;
+  now(): Instant;
+  readonly writers: number;
+  /** One statement, committed by itself. */
+  readonly run: Run;
+  /** The same, on a reserved connection. */
+  readonly urgent: Run;
+  /**
+   * Commits all that `work` sends, or nothing. `work` may be called again after a lost race.
+   * A migration has no statement timeout, and is retried until it gets its locks.
+   */
+  transact<T>(
+    work: (run: Run) => Promise<T>,
+    options?: { readonly isMigration: boolean },
+  ): Promise<T>;
+  /**
+   * `run` and `transact` for an enqueue, which can meet an id or key of an open transaction.
+   * Its wait keeps no connection from others. Unless it is one call, it fails instead of waiting.
+   */
+  forEnqueue?(isOneCall: boolean): Pick<Database, "run" | "transact">;
+  /** Sends independent statements and then notifications, in a transaction. */
+  sendAll(run: Run, statements: readonly Statement[], news: readonly News[]): Promise<void>;
+  /** Sends in a transaction of the caller's. */
+  within(transaction: unknown): Run;
+  onNews(listener: NewsListener): () => void;
+  readonly onWarning?: ((listener: (warning: StoreWarning) => void) => () => void) | undefined;
+  /** Tells how many rows were inserted. */
+  grew(rows: number): void;
+  /**
+   * Tells every process, once what was written with `run` is committed. It rejects only within a
+   * transaction, which a failed statement has ended.
+   */
+  notify(news: News, run?: Run, works?: readonly string[]): Promise<void>;
+}

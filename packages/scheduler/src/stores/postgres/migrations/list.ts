@@ -1,0 +1,40 @@
+import { quote } from "../names.ts";
+import { createTables } from "./001-create-tables.ts";
+import { listsAndPauses } from "./002-lists-and-pauses.ts";
+import { failedRuns } from "./003-failed-runs.ts";
+import { queue } from "./004-queue.ts";
+import { flowControl } from "./005-flow-control.ts";
+import { jobCounts } from "./006-job-counts.ts";
+import { jobData } from "./007-job-data.ts";
+import { scheduleKeys } from "./008-schedule-keys.ts";
+import { rollups } from "./009-rollups.ts";
+import { deadlines } from "./010-deadlines.ts";
+import { turns } from "./011-turns.ts";
+import type { PostgresMigrations } from "./script.ts";
+
+/** Append only: a released migration never changes. Each is given the quoted schema name. */
+const MIGRATIONS = [
+  createTables,
+  listsAndPauses,
+  failedRuns,
+  queue,
+  flowControl,
+  jobCounts,
+  jobData,
+  scheduleKeys,
+  rollups,
+  deadlines,
+  turns,
+];
+
+/** The migrations of the scheduler's tables in `schema`. */
+export const schedulerMigrations = (schema: string): PostgresMigrations => ({
+  schema,
+  stepsTable: "steps",
+  lockKey: `mesh:${schema}`,
+  migrations: MIGRATIONS.map((migration) => migration(quote(schema))),
+  newer: {
+    reason: `the schema ${schema} was written by a newer release of @mesh/scheduler`,
+    help: "install that release, or a newer one, in every process",
+  },
+});

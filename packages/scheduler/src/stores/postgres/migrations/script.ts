@@ -1,0 +1,163 @@
+import type { Migration, MigrationTarget } from "../../sql/migrate.ts";
+import { quote } from "../names.ts";
+
+/** All names are without the schema. Statements may use any dollar quote but `$migration$`. */
+export type PostgresMigration = Migration & {
+  /** Existing tables that it alters. They are locked before any expensive work. */
+  readonly locks?: readonly string[];
+  /** What it creates that a restricted role needs privileges on. */
+  readonly tables?: readonly string[];
+  readonly views?: readonly string[];
+  readonly sequences?: readonly string[];
+  readonly functions?: readonly string[];
+  /** A relation that it creates. It proves that this and all earlier migrations were applied. */
+  readonly marker?: string;
+  /** Functions and triggers that name their schema, and so are created again after a rename. */
+  readonly routines?: {
+    /** An SQL condition: they exist, and name the schema that they are in. */
+    readonly areCurrent: string;
+    /** Safe to repeat. */
+    readonly statements: readonly string[];
+  };
+} & (
+    | { readonly isCompatible?: false }
+    // The previous release keeps working after a compatible migration. It would refuse to start on
+    // a step that it does not know, so the marker is the only record of such a migration.
+    | { readonly isCompatible: true; readonly marker: string }
+  );
+
+/** The migrations of one set of tables. The names must be safe inside a string literal. */
+export interface PostgresMigrations {
+  readonly schema: string;
+  /** The table that records applied steps. */
+  readonly stepsTable: string;
+  /** Names the advisory lock that serializes migrations. All releases must use the same. */
+  readonly lockKey: string;
+  /** The wait for each table lock; `LOCK_MS` if absent. */
+  readonly lockTimeoutMs?: number;
+  readonly migrations: readonly PostgresMigration[];
+  readonly newer: MigrationTarget["newer"];
+}
+
+/** While a migration waits for a table, every other statement on that table queues behind it. */
+const LOCK_MS = 200;
+
+export function postgresTarget(set: PostgresMigrations): MigrationTarget {
+  const latestStep = set.migrations.length;
+  return {
+    latestStep,
+    newer: set.newer,
+    *readStep() {
+      const [steps] = yield `select ${exists(set, set.stepsTable)} as present`;
+      if (!steps?.present) return 0;
+      const stale = set.migrations.flatMap(({ routines }, i) =>
+        routines === undefined ? [] : `case when not (${routines.areCurrent}) then ${i} end`,
+      );
+      const [row] = yield `select ${recordedStep(set)} as step,
+        least(${[latestStep, ...stale].join(", ")}) as current_step`;
+      const step = Number(row?.step);
+      return step > latestStep ? step : Math.min(step, Number(row?.current_step ?? step));
+    },
+    // The statement reads the step again once it holds the lock.
+    upgradeFrom: () => [migrationStatement(set)],
+  };
+}
+
+/** One atomic statement that applies the missing steps and leaves all settings as they were. */
+export function migrationStatement(set: PostgresMigrations): string {
+  const schema = quote(set.schema);
+  return `do $migration$
+declare
+  applied_step int;
+  previous_lock_timeout text := current_setting('lock_timeout');
+begin
+  perform pg_advisory_xact_lock(hashtext('${set.lockKey}'));
+  perform set_config('lock_timeout', '${set.lockTimeoutMs ?? LOCK_MS}', true);
+  -- Reading the catalog also refreshes its cache after the wait for another migration.
+  perform from pg_namespace where nspname = '${set.schema}';
+  if not found and to_regnamespace('${schema}') is null then
+    create schema ${schema};
+  end if;
+  create table if not exists ${schema}.${set.stepsTable} (step int primary key);
+  applied_step := ${recordedStep(set)};
+${set.migrations.map((migration, i) => applyIfPending(set, migration, i + 1)).join("\n")}
+  perform set_config('lock_timeout', previous_lock_timeout, true);
+end
+$migration$`;
+}
+
+/** Objects are named one by one, because the schema may also hold those of the application. */
+export function grantStatements(set: PostgresMigrations, role: string): readonly string[] {
+  const schema = quote(set.schema);
+  const declared = (kind: "tables" | "views" | "sequences" | "functions") =>
+    set.migrations.flatMap((migration) => migration[kind] ?? []);
+  const grant = (privileges: string, name: string): string =>
+    `grant ${privileges} ${schema}.${name} to ${quote(role)}`;
+  const grants = [
+    ...declared("views").map((view) => grant("select on", view)),
+    ...declared("tables").map((table) => grant("select, insert, update, delete on", table)),
+    ...declared("sequences").map((sequence) => grant("update, usage on sequence", sequence)),
+    ...declared("functions").map((name) => grant("execute on function", name)),
+  ];
+  return [
+    `grant usage on schema ${schema} to ${quote(role)}`,
+    grant("select on", set.stepsTable),
+    ...grants.map(ifExists),
+  ];
+}
+
+/**
+ * PL/pgSQL that locks a table exclusively. Autovacuum yields only to a session that has waited for
+ * `deadlock_timeout`, so that wait is spent on a weaker lock, which blocks no reads or writes.
+ */
+export const lockTable = (table: string, timeoutMs = LOCK_MS): readonly string[] => [
+  `perform set_config('lock_timeout', (setting::int + 1000)::text, true)
+      from pg_settings where name = 'deadlock_timeout'`,
+  `lock table ${table} in share update exclusive mode`,
+  `perform set_config('lock_timeout', '${timeoutMs}', true)`,
+  `lock table ${table}`,
+];
+
+/** Grants may run before an upgrade, when the objects that it adds do not exist yet. */
+const ifExists = (grant: string): string =>
+  `do 'begin ${grant.replaceAll("'", "''")};
+    exception when undefined_table or undefined_function then null; end'`;
+
+function applyIfPending(
+  set: PostgresMigrations,
+  migration: PostgresMigration,
+  step: number,
+): string {
+  const schema = quote(set.schema);
+  const locks = (migration.locks ?? []).flatMap((table) =>
+    lockTable(`${schema}.${table}`, set.lockTimeoutMs),
+  );
+  const record = `insert into ${schema}.${set.stepsTable}
+      select generate_series(1, ${step}) except select step from ${schema}.${set.stepsTable}
+      on conflict do nothing`;
+  const when = (condition: string, statements: readonly string[]): string =>
+    `  if ${condition} then
+    ${[...locks, ...statements].join(";\n    ")};
+  end if;`;
+  const { statements, isCompatible, routines } = migration;
+  const once = when(`applied_step < ${step}`, isCompatible ? statements : [...statements, record]);
+  if (routines === undefined) return once;
+  const isStale = `applied_step <= ${set.migrations.length} and not (${routines.areCurrent})`;
+  return `${once}\n${when(isStale, routines.statements)}`;
+}
+
+/**
+ * An expression for the last applied step. Markers count too, because the steps table is empty
+ * after a truncation or a schema-only restore, and in a snapshot taken before the migration. Only
+ * the last marker matters, so the others may be dropped.
+ */
+function recordedStep(set: PostgresMigrations): string {
+  const recorded = `(select max(step) from ${quote(set.schema)}.${set.stepsTable})`;
+  const marked = set.migrations.flatMap(({ marker }, i) =>
+    marker === undefined ? [] : `case when ${exists(set, marker)} then ${i + 1} end`,
+  );
+  return `greatest(0, ${[recorded, ...marked].join(",\n    ")})`;
+}
+
+const exists = ({ schema }: PostgresMigrations, name: string): string =>
+  `to_regclass('${quote(schema)}.${name}') is not null`;

@@ -1,0 +1,107 @@
+import type { Instant } from "@mesh/input";
+import type { SchedulerEvent } from "../model/events.ts";
+import { waitMsOf } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import { addDuration, addTally, emptyTally, type Tally } from "../model/tally.ts";
+import { ALL_HANDLERS, RANGES, spanOf, stepStart } from "../monitor/activity.ts";
+import { waitAtMost } from "../runtime/clock.ts";
+import type { Recorder, Runtime } from "../runtime/context.ts";
+import type { Loop } from "../runtime/loop.ts";
+import { type Rollup, type RollupSpan, rollupKey } from "../stores/monitor.ts";
+import type { Store } from "../stores/store.ts";
+
+const FLUSH_MS = 5_000;
+/** Chart data must not hold up a shutdown for longer. */
+const LAST_FLUSH_MS = 3_000;
+
+const OUTCOMES = new Map<SchedulerEvent["type"], "succeeded" | "failed" | "retried">([
+  ["job.succeeded", "succeeded"],
+  ["job.failed", "failed"],
+  ["job.retried", "retried"],
+]);
+
+interface Minute {
+  readonly work: string;
+  readonly at: Instant;
+  readonly tally: Tally;
+}
+
+export function createRecorder(store: Store): Recorder {
+  /** By handler, in order of first use. */
+  const unstored = new Map<string, Minute[]>();
+  const tallyAt = (work: string, instant: Instant): Tally => {
+    const at = stepStart(instant, RANGES.hour.stepMs);
+    const minutes = unstored.get(work) ?? [];
+    for (const minute of minutes) if (minute.at === at) return minute.tally;
+    const tally = emptyTally();
+    // Bounds the memory of a process that cannot flush.
+    unstored.set(work, [...minutes.slice(-RANGES.hour.count), { work, at, tally }]);
+    return tally;
+  };
+  const startOf = ({ claimedAt }: JobRecord): Instant => claimedAt ?? store.now();
+  return {
+    started: (record) => addDuration(tallyAt(record.work, startOf(record)).wait, waitMsOf(record)),
+    ended({ work, claimedAt }, runMs) {
+      const at = claimedAt === undefined ? store.now() : claimedAt + runMs;
+      addDuration(tallyAt(work, at).run, runMs);
+    },
+    count({ type, work, at }) {
+      const outcome = OUTCOMES.get(type);
+      if (outcome !== undefined && work !== undefined) tallyAt(work, at)[outcome] += 1;
+    },
+    async flush() {
+      const minutes = [...unstored.values()].flat();
+      if (minutes.length === 0) return;
+      unstored.clear();
+      const kept = Object.values(RANGES).map((steps) => spanOf(steps, store.now()));
+      try {
+        await store.monitor?.addRollups(rollupsOf(minutes, kept), merge, kept);
+      } catch (error) {
+        for (const { work, at, tally } of minutes) addTally(tallyAt(work, at), tally);
+        throw error;
+      }
+    },
+  };
+}
+
+/** Flushes periodically, and once more when it stops. */
+export function startFlushing({ recorder, store, emit, failing }: Runtime): Pick<Loop, "stop"> {
+  let hasWarned = false;
+  let flushing: Promise<void> | undefined;
+  // Lost chart data is no outage, which would delay the takeover of expired leases.
+  const warn = (error: Error): void => {
+    if (hasWarned || failing.size > 0) return;
+    hasWarned = true;
+    const message = `the dashboard's chart data could not be stored: ${error.message}`;
+    emit({ type: "store.warning", at: store.now(), code: "rollupsNotStored", message });
+  };
+  const flush = async (): Promise<void> => {
+    flushing ??= recorder?.flush().catch(warn);
+    await flushing;
+    flushing = undefined;
+  };
+  const timer = setInterval(flush, FLUSH_MS);
+  return {
+    async stop() {
+      clearInterval(timer);
+      await waitAtMost(flush().then(flush), LAST_FLUSH_MS);
+    },
+  };
+}
+
+function rollupsOf(minutes: readonly Minute[], kept: readonly RollupSpan[]): readonly Rollup[] {
+  const sums = new Map<string, Minute & { readonly stepMs: number }>();
+  for (const { stepMs, since } of kept) {
+    for (const minute of minutes.filter(({ at }) => at >= since)) {
+      for (const work of [minute.work, ALL_HANDLERS]) {
+        const row = { stepMs, at: stepStart(minute.at, stepMs), work };
+        const before = sums.get(rollupKey(row))?.tally ?? emptyTally();
+        sums.set(rollupKey(row), { ...row, tally: addTally(before, minute.tally) });
+      }
+    }
+  }
+  return Array.from(sums.values(), (row) => ({ ...row, tally: JSON.stringify(row.tally) }));
+}
+
+const merge = (stored: string, added: string): string =>
+  JSON.stringify(addTally(JSON.parse(stored), JSON.parse(added)));
