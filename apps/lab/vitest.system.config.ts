@@ -9,7 +9,7 @@ const LONG_WAITS = ["recurring-module", "database-outage", "offline-host", "supe
  * Files that use Chromium. It drops its requests whenever a container adds a network interface, so
  * they run after the scenarios.
  */
-const PAGES = ["system/page-*.test.ts"];
+const IN_CHROMIUM = ["system/dashboard-*.test.ts"];
 
 class LongWaitsFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -23,15 +23,15 @@ const shared = mergeConfig(systemTestOptions("lab"), { test: { fileParallelism: 
 
 /** Scenarios wait for minutes to begin; they do so side by side, each with a server of its own. */
 const scenarios = mergeConfig(shared, {
-  test: { name: "scenarios", exclude: PAGES, maxWorkers: 8, sequence: { groupOrder: 1 } },
+  test: { name: "scenarios", exclude: IN_CHROMIUM, maxWorkers: 8, sequence: { groupOrder: 1 } },
 });
 
-const pages = {
+const dashboard = {
   ...shared,
   test: {
     ...shared.test,
-    name: "pages",
-    include: PAGES,
+    name: "dashboard",
+    include: IN_CHROMIUM,
     maxWorkers: 3,
     sequence: { groupOrder: 2 },
   },
@@ -42,6 +42,6 @@ export default defineConfig({
     reporters: ["default", "json"],
     outputFile: { json: ".results/system.json" },
     sequence: { sequencer: LongWaitsFirst },
-    projects: [scenarios, pages],
+    projects: [scenarios, dashboard],
   },
 });

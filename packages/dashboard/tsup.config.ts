@@ -22,7 +22,7 @@ const script: Options = {
 /** The texts that a server sends, as a source, so that they go into its own build. */
 function writeTexts(): void {
   const texts = {
-    document: readFileSync("src/page.html", "utf8"),
+    document: readFileSync("src/index.html", "utf8"),
     script: readFileSync("dist/page.js", "utf8"),
     style: readFileSync("dist/page.css", "utf8"),
   };

@@ -1,7 +1,7 @@
 import { systemZones } from "@mesh/zones";
-import { ask, readerGone, readStdin, stopAsked } from "./input/process.ts";
 import { wantsColour } from "./output/paint.ts";
 import { runMesh } from "./program.ts";
+import { ask, readerGone, readStdin, stopAsked } from "./runtime/process.ts";
 import type { Surroundings } from "./runtime/surroundings.ts";
 
 /** The reader's zone, asked for before the process puts itself into UTC. */

@@ -20,8 +20,8 @@ type AddCommands = (
 const commandFiles: Readonly<Record<string, Readonly<Record<string, () => Promise<AddCommands>>>>> =
   {
     "Local commands:": {
-      dev: async () => (await import("./dev/command.ts")).addDevCommand,
-      dashboard: async () => (await import("./dashboard/command.ts")).addDashboardCommand,
+      dev: async () => (await import("./commands/dev.ts")).addDevCommand,
+      dashboard: async () => (await import("./commands/dashboard.ts")).addDashboardCommand,
       cron: async () => (await import("./commands/cron.ts")).addCronCommand,
       validate: async () => (await import("./commands/validate.ts")).addValidateCommand,
       simulate: async () => (await import("./commands/simulate.ts")).addSimulateCommand,

@@ -2,6 +2,7 @@ import { compareManifests, type JobManifest, type Manifest } from "@mesh/declara
 import type { ApplyAnswer } from "@mesh/protocol";
 import { isApiError } from "@mesh/protocol";
 import type { Command } from "commander";
+import { describeChanges, valueLines } from "../describe/changes.ts";
 import { badInput, CommandError } from "../errors/command-error.ts";
 import { frameLines, refused } from "../errors/report.ts";
 import { nameOfJob } from "../follow/job.ts";
@@ -14,7 +15,6 @@ import {
   recursiveOption,
   unpinnedFrames,
 } from "../input/manifest-files.ts";
-import { describeChanges, valueLines } from "../output/changes.ts";
 import { examples } from "../output/help.ts";
 import { oneByOne, type Step, type StepAnswer } from "../runtime/batch.ts";
 import type { Context } from "../runtime/command-context.ts";

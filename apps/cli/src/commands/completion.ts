@@ -1,8 +1,8 @@
 import type { Argument, Command, Option } from "commander";
-import { readContexts } from "../config/contexts-file.ts";
 import { parseResource, type Resource } from "../input/resources.ts";
 import { examples } from "../output/help.ts";
 import { contextOf } from "../runtime/command-context.ts";
+import { readContexts } from "../runtime/contexts-file.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
 const scripts = {

@@ -1,15 +1,15 @@
 import type { Command } from "commander";
-import {
-  type NamedServer,
-  namedContext,
-  readContexts,
-  writeContexts,
-} from "../config/contexts-file.ts";
 import { badInput } from "../errors/command-error.ts";
 import { readGivenText } from "../input/text-files.ts";
 import { examples } from "../output/help.ts";
 import { tableLines } from "../output/table.ts";
 import { checkedToken, checkedUrl, contextOf, show } from "../runtime/command-context.ts";
+import {
+  type NamedServer,
+  namedContext,
+  readContexts,
+  writeContexts,
+} from "../runtime/contexts-file.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
 /** `mesh context`: servers by name, for those who have more than one. */

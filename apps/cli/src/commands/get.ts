@@ -1,5 +1,6 @@
 import type { RunView } from "@mesh/protocol";
 import type { Command } from "commander";
+import { pauseLines } from "../describe/pause.ts";
 import { badInput } from "../errors/command-error.ts";
 import { newestEvent } from "../follow/events.ts";
 import { parseCount, parsePast } from "../input/instants.ts";
@@ -15,7 +16,6 @@ import {
   taskColumns,
 } from "../output/columns.ts";
 import { examples } from "../output/help.ts";
-import { pauseLines } from "../output/pause.ts";
 import type { Column } from "../output/table.ts";
 import { tableLines } from "../output/table.ts";
 import { localText } from "../output/times.ts";

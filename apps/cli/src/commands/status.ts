@@ -1,10 +1,10 @@
 import type { AttentionView } from "@mesh/protocol";
 import { describeAttention } from "@mesh/views";
 import type { Command } from "commander";
+import { pauseLines } from "../describe/pause.ts";
 import { CommandError } from "../errors/command-error.ts";
 import { examples } from "../output/help.ts";
 import { printable } from "../output/paint.ts";
-import { pauseLines } from "../output/pause.ts";
 import { fieldLines } from "../output/table.ts";
 import { fromNow, localText, utcText } from "../output/times.ts";
 import { type Context, contextOf, show } from "../runtime/command-context.ts";

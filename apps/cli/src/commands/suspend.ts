@@ -1,9 +1,9 @@
 import { type Command, Option } from "commander";
 import { allSchedules } from "../client/all-schedules.ts";
+import { pauseLines } from "../describe/pause.ts";
 import { badInput } from "../errors/command-error.ts";
 import { parseFuture } from "../input/instants.ts";
 import { examples } from "../output/help.ts";
-import { pauseLines } from "../output/pause.ts";
 import { namesText } from "../output/table.ts";
 import { utcText } from "../output/times.ts";
 import { oneByOne, type Step } from "../runtime/batch.ts";

@@ -3,10 +3,10 @@ import { describeTiming, safeParseCron, timetable } from "@mesh/cron";
 import type { AboutView, CronJobView, DecisionView, RunView } from "@mesh/protocol";
 import { runColumns } from "../output/columns.ts";
 import { printable } from "../output/paint.ts";
-import { pauseText } from "../output/pause.ts";
 import { fieldLines, tableLines } from "../output/table.ts";
 import { bothTexts, localText, utcText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
+import { pauseText } from "./pause.ts";
 import { section } from "./section.ts";
 
 /** A CronJob in full: when it fires next, what it last decided and why, what became of its runs. */

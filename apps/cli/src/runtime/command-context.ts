@@ -1,11 +1,11 @@
 import type { MeshClient } from "@mesh/protocol";
 import { createClient } from "@mesh/protocol";
 import type { Command } from "commander";
-import { type NamedServer, namedContext, readContexts } from "../config/contexts-file.ts";
 import { badInput } from "../errors/command-error.ts";
 import type { Paint } from "../output/paint.ts";
 import { paintFor } from "../output/paint.ts";
 import type { Clockface } from "../output/times.ts";
+import { type NamedServer, namedContext, readContexts } from "./contexts-file.ts";
 import type { Surroundings } from "./surroundings.ts";
 
 export const defaultServer = "http://127.0.0.1:7373";

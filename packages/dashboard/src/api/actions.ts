@@ -1,6 +1,6 @@
 import type { Attention, JobLink, RunRow } from "@mesh/views";
 import type { Action } from "../components/kit.tsx";
-import { MINUTE, occurrenceTime } from "../times.ts";
+import { MINUTE, occurrenceTime } from "../format/times.ts";
 import { post } from "./connection.ts";
 import { withQuery } from "./job-filter.ts";
 import { idOf, labelOf, type Named } from "./schedule-names.ts";

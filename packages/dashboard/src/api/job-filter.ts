@@ -1,4 +1,4 @@
-import { dateTime } from "../times.ts";
+import { dateTime } from "../format/times.ts";
 
 /** The filter's parameters, which are the same in the dashboard's URL and in the API. */
 export const FILTER_LABELS = {

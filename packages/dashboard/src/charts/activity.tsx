@@ -3,7 +3,7 @@ import { type Activity, type ActivitySeries, type ChartRange, formatCount } from
 import { useRef, useState } from "preact/hooks";
 import { useData, useNow } from "../api/connection.ts";
 import { countOf, Fault } from "../components/kit.tsx";
-import { clock, HOUR, latency, MINUTE, moment } from "../times.ts";
+import { clock, HOUR, latency, MINUTE, moment } from "../format/times.ts";
 import { Chart, type ChartData, type Series } from "./chart.tsx";
 import { countCeiling, durationCeiling } from "./scales.ts";
 

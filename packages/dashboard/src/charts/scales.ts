@@ -1,4 +1,4 @@
-import { DAY, HOUR, MINUTE, SECOND } from "../times.ts";
+import { DAY, HOUR, MINUTE, SECOND } from "../format/times.ts";
 
 /** The smallest round count that is at least `max`, and whose half is a whole number. */
 export function countCeiling(max: number): number {

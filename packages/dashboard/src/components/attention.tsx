@@ -2,8 +2,8 @@ import { type Attention, describeAttention, type ScheduleRow } from "@mesh/views
 import { useState } from "preact/hooks";
 import { retry, runAgain, runMissed } from "../api/actions.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
-import { needsSeconds, timingOf } from "../schedule-timing.ts";
-import { occurrenceTime } from "../times.ts";
+import { needsSeconds, timingOf } from "../format/schedule-timing.ts";
+import { occurrenceTime } from "../format/times.ts";
 import { ActionButton, to, workName } from "./kit.tsx";
 
 /** After a bad night the schedules should still be in sight. */

@@ -3,7 +3,7 @@ import { type At, formatCount } from "@mesh/views";
 import type { ComponentChildren } from "preact";
 import { useNow } from "../api/connection.ts";
 import { type JobFilter, withQuery } from "../api/job-filter.ts";
-import { clock, fromNow, MINUTE, moment, occurrenceTime, viewerZone } from "../times.ts";
+import { clock, fromNow, MINUTE, moment, occurrenceTime, viewerZone } from "../format/times.ts";
 
 // What all views are made of.
 

@@ -2,8 +2,8 @@ import { isTimeZone } from "@mesh/cron";
 import { formatDuration, type RunRow, type ScheduleRow } from "@mesh/views";
 import { useState } from "preact/hooks";
 import { retry, runAgain } from "../api/actions.ts";
-import { describedZone, needsSeconds } from "../schedule-timing.ts";
-import { clock, lateness, occurrenceTime } from "../times.ts";
+import { describedZone, needsSeconds } from "../format/schedule-timing.ts";
+import { clock, lateness, occurrenceTime } from "../format/times.ts";
 import { ActionButton, Status, to } from "./kit.tsx";
 
 /** Of a schedule that runs each minute, nobody wants to read a hundred lines at once. */

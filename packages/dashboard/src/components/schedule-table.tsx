@@ -2,8 +2,13 @@ import { formatDuration, type Mark, type ScheduleRow, type Strips } from "@mesh/
 import { useMemo, useRef } from "preact/hooks";
 import { useData } from "../api/connection.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
-import { describedZone, needsSeconds, TIMELINE_STEPS, timingOf } from "../schedule-timing.ts";
-import { fromNow, occurrenceTime, SECOND, viewerZone } from "../times.ts";
+import {
+  describedZone,
+  needsSeconds,
+  TIMELINE_STEPS,
+  timingOf,
+} from "../format/schedule-timing.ts";
+import { fromNow, occurrenceTime, SECOND, viewerZone } from "../format/times.ts";
 import { to } from "./kit.tsx";
 import { Ticks } from "./ticks.tsx";
 import { type Span, Strip } from "./timeline.tsx";

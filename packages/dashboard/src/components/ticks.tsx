@@ -1,4 +1,4 @@
-import { clock, DAY, HOUR, MINUTE } from "../times.ts";
+import { clock, DAY, HOUR, MINUTE } from "../format/times.ts";
 import type { Span } from "./timeline.tsx";
 
 /** The labels of a time axis, at round local times. */

@@ -1,6 +1,6 @@
 import { formatDuration, type Mark } from "@mesh/views";
 import { useRef, useState } from "preact/hooks";
-import { clock, HOUR, MINUTE, occurrenceTime } from "../times.ts";
+import { clock, HOUR, MINUTE, occurrenceTime } from "../format/times.ts";
 import { to, WORDS } from "./kit.tsx";
 
 /** What a strip shows from its left to its right end. */

@@ -7,7 +7,7 @@ import {
 } from "@mesh/views";
 import { useData, useNow } from "../api/connection.ts";
 import { countOf, ExactTime } from "../components/kit.tsx";
-import { SECOND } from "../times.ts";
+import { SECOND } from "../format/times.ts";
 import { parseError } from "./error-text.ts";
 
 type Outcome = "running" | "succeeded" | "failed" | "cancelled";

@@ -7,7 +7,7 @@ import {
   waitingLabel,
 } from "../api/job-filter.ts";
 import { to } from "../components/kit.tsx";
-import { DAY, HOUR, MINUTE } from "../times.ts";
+import { DAY, HOUR, MINUTE } from "../format/times.ts";
 import { isSearch } from "./list-state.ts";
 
 const STATUSES = ["pending", "running", "failed", "succeeded", "cancelled"] as const;

@@ -2,7 +2,7 @@ import type { Attempt, QueueJobPage } from "@mesh/views";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { useData } from "../api/connection.ts";
 import { countOf, Fault } from "../components/kit.tsx";
-import { seconds } from "../times.ts";
+import { seconds } from "../format/times.ts";
 
 /** What a handler logged. It follows new lines unless the user has scrolled up. */
 export function Logs({ logs, droppedLogs }: Pick<QueueJobPage, "logs" | "droppedLogs">) {

@@ -2,7 +2,7 @@ import type { JobRow } from "@mesh/views";
 import { useNow } from "../api/connection.ts";
 import type { JobFilter } from "../api/job-filter.ts";
 import { Status, to, workName } from "../components/kit.tsx";
-import { fromNow } from "../times.ts";
+import { fromNow } from "../format/times.ts";
 import { keyOf } from "./read-page.ts";
 import { isSelectable, type Selection } from "./selection.tsx";
 

@@ -2,7 +2,7 @@ import { formatCount, type HandlerOverview, type Overview } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
 import { to } from "../components/kit.tsx";
 import { useSteady } from "../components/steady.ts";
-import { latency } from "../times.ts";
+import { latency } from "../format/times.ts";
 import { causeLink } from "./backlog.tsx";
 import { ageOf, CountCell, STATUS_LABELS } from "./counts.tsx";
 import { HandlerBadges, Limits } from "./handler-state.tsx";

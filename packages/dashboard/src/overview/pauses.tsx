@@ -1,7 +1,7 @@
 import type { GroupName, HandlerOverview, HandlerPause } from "@mesh/views";
 import { post, useNow } from "../api/connection.ts";
 import { type Action, ActionButton } from "../components/kit.tsx";
-import { moment } from "../times.ts";
+import { moment } from "../format/times.ts";
 import { groupFilter, groupKey, groupLabel } from "./groups.ts";
 
 /** The pause of one group, or without `group` that of the whole handler. */

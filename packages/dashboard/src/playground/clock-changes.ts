@@ -6,7 +6,7 @@ import {
   occurrencesBetween,
   previousOccurrence,
 } from "@mesh/cron";
-import { DAY, MINUTE, SECOND } from "../times.ts";
+import { DAY, MINUTE, SECOND } from "../format/times.ts";
 
 // What a change of the clock does to an expression.
 

@@ -10,7 +10,7 @@ import {
   safeParseCron,
 } from "@mesh/cron";
 import { type CrontabLine, convertCrontab } from "@mesh/cron/crontab";
-import { clock, day, HOUR, MINUTE } from "../times.ts";
+import { clock, day, HOUR, MINUTE } from "../format/times.ts";
 import {
   type ClockChange,
   changedTimes,

@@ -1,6 +1,6 @@
 import { type Diagnostic, describeCron, parseCron } from "@mesh/cron";
 import { useMemo, useState } from "preact/hooks";
-import { viewerZone } from "../times.ts";
+import { viewerZone } from "../format/times.ts";
 import type { Correction } from "./corrections.ts";
 import { sentence } from "./dialects.ts";
 

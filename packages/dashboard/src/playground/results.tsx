@@ -1,5 +1,5 @@
 import { type CronExpression, type Instant, localTime, occurrencesBetween } from "@mesh/cron";
-import { clock, DAY, day, fromNow, viewerZone } from "../times.ts";
+import { clock, DAY, day, fromNow, viewerZone } from "../format/times.ts";
 import {
   type ClockChange,
   hasFixedTime,

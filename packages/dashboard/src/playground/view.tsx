@@ -8,7 +8,7 @@ import {
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import "../styles/playground.css";
 import { useNow } from "../api/connection.ts";
-import { MINUTE, viewerZone } from "../times.ts";
+import { MINUTE, viewerZone } from "../format/times.ts";
 import { clockChanges, type Reading } from "./clock-changes.ts";
 import { type Correction, correctionsOf } from "./corrections.ts";
 import { readElsewhere } from "./dialects.ts";

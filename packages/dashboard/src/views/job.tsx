@@ -12,11 +12,11 @@ import {
   to,
   workName,
 } from "../components/kit.tsx";
+import { clock, day, MINUTE, seconds } from "../format/times.ts";
 import { Attempts } from "../jobs/attempts.tsx";
 import { Logs, Output } from "../jobs/output.tsx";
 import { keyOf } from "../jobs/read-page.ts";
 import { Json, Progress, Steps } from "../jobs/values.tsx";
-import { clock, day, MINUTE, seconds } from "../times.ts";
 
 /** A fleet server sends only the fields of `JobPage`. */
 type Job = JobPage & Partial<QueueJobPage>;

@@ -16,7 +16,7 @@ import {
 } from "../jobs/list-state.ts";
 import { isSelectable, SelectAll, SelectionActions, useSelection } from "../jobs/selection.tsx";
 import { JobTable } from "../jobs/table.tsx";
-import type { Router } from "../route.ts";
+import type { Router } from "./route.ts";
 
 export function JobsView(
   props: Pick<Router, "params" | "pushParams" | "replaceParams"> & {

@@ -2,7 +2,7 @@ import type { ContainerStrip } from "@mesh/views";
 import { useData, useNow } from "../api/connection.ts";
 import { Ago, Fault } from "../components/kit.tsx";
 import { Strip } from "../components/timeline.tsx";
-import { DAY } from "../times.ts";
+import { DAY } from "../format/times.ts";
 
 // Is each machine as declared, and if not, why?
 

@@ -9,8 +9,13 @@ import { ActionButton, Fault, to } from "../components/kit.tsx";
 import { RunHistory } from "../components/run-history.tsx";
 import { Ticks } from "../components/ticks.tsx";
 import { type Drawn, lastHour, type Span, Strip } from "../components/timeline.tsx";
-import { describedZone, needsSeconds, TIMELINE_STEPS, timingOf } from "../schedule-timing.ts";
-import { clock, DAY, dateTime, fromNow, seconds, shortDay, viewerZone } from "../times.ts";
+import {
+  describedZone,
+  needsSeconds,
+  TIMELINE_STEPS,
+  timingOf,
+} from "../format/schedule-timing.ts";
+import { clock, DAY, dateTime, fromNow, seconds, shortDay, viewerZone } from "../format/times.ts";
 
 // Can I trust this schedule?
 

@@ -8,8 +8,8 @@ import { AttentionList } from "../components/attention.tsx";
 import { ActionButton, Fault } from "../components/kit.tsx";
 import { Table } from "../components/schedule-table.tsx";
 import { Legend, lastHour, type Span } from "../components/timeline.tsx";
+import { DAY, HOUR, MINUTE } from "../format/times.ts";
 import { BacklogBanner } from "../overview/backlog.tsx";
-import { DAY, HOUR, MINUTE } from "../times.ts";
 
 // What went wrong tonight, what comes next?
 

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { useData, useNow } from "../api/connection.ts";
 import { countOf, Fault, Time, to } from "../components/kit.tsx";
 import { Usage } from "../components/usage.tsx";
-import { fromNow, SECOND } from "../times.ts";
+import { fromNow, SECOND } from "../format/times.ts";
 
 const SHOWN_HANDLERS = 8;
 

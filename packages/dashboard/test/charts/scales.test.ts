@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { countCeiling, durationCeiling, linePath } from "../../src/charts/scales.ts";
-import { latency } from "../../src/times.ts";
+import { latency } from "../../src/format/times.ts";
 
 it.each([
   [0, 2],

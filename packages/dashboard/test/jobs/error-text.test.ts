@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseError } from "../src/jobs/error-text.ts";
+import { parseError } from "../../src/jobs/error-text.ts";
 
 it("separates the message, the stack frames and each cause", () => {
   const lines = [

@@ -1,5 +1,5 @@
 // What the process is told while it runs: standard input, answers of a person, signals.
-import type { AskOptions } from "../runtime/surroundings.ts";
+import type { AskOptions } from "./surroundings.ts";
 
 export async function readStdin(): Promise<Uint8Array> {
   const chunks: Buffer[] = [];

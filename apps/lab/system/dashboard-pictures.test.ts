@@ -4,9 +4,9 @@ import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
 import { inChromium, openPage, says, startBrowser, WIDE } from "./browser.ts";
+import { startPageService } from "./dashboard-service.ts";
 import { INCIDENT } from "./incident.ts";
 import { startIncidentWithHistory } from "./incident-history.ts";
-import { startPageService } from "./page-service.ts";
 import { MORNING, shopWork, writeShop } from "./shop.ts";
 
 // `npm run screenshots` sets MESH_PICTURES to the documentation's folder.

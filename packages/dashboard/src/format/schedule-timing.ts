@@ -1,6 +1,6 @@
 import { describeTiming, isTimeZone, type Timetable, timetable } from "@mesh/cron";
 import type { ScheduleRow } from "@mesh/views";
-import type { Drawn, Span } from "./components/timeline.tsx";
+import type { Drawn, Span } from "../components/timeline.tsx";
 import { dateTime, MINUTE, SECOND } from "./times.ts";
 
 type Spec = ScheduleRow["spec"];

@@ -2,8 +2,8 @@ import type { CronJob } from "@mesh/scheduler";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { doAction, expectAccessible, inChromium, openPage, says, startBrowser } from "./browser.ts";
+import { type ServiceOptions, startPageService } from "./dashboard-service.ts";
 import { expectIds, gate, link, liveUpdates, recordRequests } from "./job-pages.ts";
-import { type ServiceOptions, startPageService } from "./page-service.ts";
 
 const nightly = { name: "nightly", schedule: "0 2 * * *", jobTemplate: { work: "nightly" } };
 const work = { nightly: () => undefined };

@@ -11,7 +11,7 @@ import {
   says,
   startBrowser,
 } from "./browser.ts";
-import { type PageService, startPageService } from "./page-service.ts";
+import { type PageService, startPageService } from "./dashboard-service.ts";
 import { MORNING, shopWork, writeShop } from "./shop.ts";
 
 /** Each view, with something that only its data can make it say. */

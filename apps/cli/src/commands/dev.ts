@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import { Option } from "commander";
+import { exampleImage } from "../dev/example.ts";
+import type { EngineChoice } from "../dev/options.ts";
+import { engineChoices } from "../dev/options.ts";
 import { parseCount } from "../input/instants.ts";
 import { examples } from "../output/help.ts";
 import { contextOf } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
-import { exampleImage } from "./example.ts";
-import type { EngineChoice } from "./options.ts";
-import { engineChoices } from "./options.ts";
 
 interface TypedOptions {
   readonly port: string;
@@ -32,7 +32,7 @@ export function addDevCommand(program: Command, s: Surroundings): void {
       const bounds = { least: 0, most: 65_535, usual: 7374 };
       const port = parseCount(options.port, { option: "--port", ...bounds });
       // Loaded only here: no other command needs a server and an agent.
-      const { runDev } = await import("./session.ts");
+      const { runDev } = await import("../dev/session.ts");
       await runDev(contextOf(command, s), { port, engine: options.engine, image: options.image });
     });
 }

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { nearestName } from "@mesh/input";
 import { badInput, cannot } from "../errors/command-error.ts";
-import type { Surroundings } from "../runtime/surroundings.ts";
+import type { Surroundings } from "./surroundings.ts";
 
 /** A server with what it takes to talk to it, under a name. */
 export interface NamedServer {

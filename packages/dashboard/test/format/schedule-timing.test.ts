@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { needsSeconds, TIMELINE_STEPS, timingOf } from "../src/schedule-timing.ts";
-import { DAY } from "../src/times.ts";
+import { needsSeconds, TIMELINE_STEPS, timingOf } from "../../src/format/schedule-timing.ts";
+import { DAY } from "../../src/format/times.ts";
 
 const now = Date.parse("2027-01-01T00:00Z");
 const daily = { schedule: "0 9 * * *" };

@@ -1,7 +1,7 @@
 import { describePause, type Pause } from "@mesh/views";
+import { printableLine } from "../output/paint.ts";
+import { localText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
-import { printableLine } from "./paint.ts";
-import { localText } from "./times.ts";
 
 /** Until when all schedules are paused, and why. */
 export function pauseText({ reader }: Pick<Context, "reader">, pause: Pause): string {

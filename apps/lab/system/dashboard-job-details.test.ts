@@ -2,9 +2,9 @@ import { defineWork, type JobContext } from "@mesh/scheduler";
 import type { Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { doAction, inChromium, NARROW, says } from "./browser.ts";
+import { startPageService } from "./dashboard-service.ts";
 import { INCIDENT, type Incident, startIncident } from "./incident.ts";
 import { button, expectIds, expectNoOverflow, gate, link, sharedBrowser } from "./job-pages.ts";
-import { startPageService } from "./page-service.ts";
 
 const section = (page: Page, name: string) => page.getByRole("region", { name, exact: true });
 const actions = (page: Page) => page.locator("main header button").allTextContents();

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { inChromium, openPage, says, startBrowser } from "./browser.ts";
+import { startPageService } from "./dashboard-service.ts";
 import { openPast } from "./history.ts";
-import { startPageService } from "./page-service.ts";
 
 const COUNT = 10_000;
 const nameOf = (number: number): string => `job-${String(number).padStart(4, "0")}`;

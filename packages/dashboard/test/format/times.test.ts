@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { lateness } from "../src/times.ts";
+import { lateness } from "../../src/format/times.ts";
 
 it.each([
   ["09:00:30", 300, /^on time$/],

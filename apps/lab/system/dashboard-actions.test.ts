@@ -1,8 +1,8 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
 import { doAction, inChromium, openPage, says, startBrowser } from "./browser.ts";
+import { type PageService, startPageService } from "./dashboard-service.ts";
 import { POLL } from "./job-pages.ts";
-import { type PageService, startPageService } from "./page-service.ts";
 import { MORNING, shopWork, writeShop } from "./shop.ts";
 
 inChromium("what can be done from the page", () => {

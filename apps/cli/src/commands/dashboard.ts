@@ -1,11 +1,11 @@
 import type { Command } from "commander";
+import { parseDatabaseUrl } from "../dashboard/database-url.ts";
 import { badInput } from "../errors/command-error.ts";
 import { hideDatabaseUrl } from "../errors/report.ts";
 import { parseCount } from "../input/instants.ts";
 import { several } from "../input/options.ts";
 import { examples } from "../output/help.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
-import { parseDatabaseUrl } from "./database-url.ts";
 
 interface Flags {
   readonly databaseUrl?: string;
@@ -54,7 +54,7 @@ export function addDashboardCommand(program: Command, s: Surroundings): void {
         isJson: output === "json",
       };
       // Help and completion load this file too, and need neither the scheduler nor its driver.
-      const { runDashboard } = await import("./session.ts");
+      const { runDashboard } = await import("../dashboard/session.ts");
       await runDashboard(s, options);
     });
 }

@@ -11,12 +11,12 @@ import {
   renderDeclaration,
 } from "@mesh/declaration";
 import type { ApplyAnswer } from "@mesh/protocol";
+import { lineDiff, paintDiff } from "../output/line-diff.ts";
+import { printable } from "../output/paint.ts";
+import { tableLines } from "../output/table.ts";
+import { fromNow, localText, utcText } from "../output/times.ts";
 import type { StepAnswer } from "../runtime/batch.ts";
 import type { Context } from "../runtime/command-context.ts";
-import { lineDiff, paintDiff } from "./line-diff.ts";
-import { printable } from "./paint.ts";
-import { tableLines } from "./table.ts";
-import { fromNow, localText, utcText } from "./times.ts";
 
 /** What changed, or would change: old and new values, and what follows from them. */
 export function describeChanges(

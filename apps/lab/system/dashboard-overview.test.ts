@@ -11,8 +11,8 @@ import {
   startBrowser,
   WIDE,
 } from "./browser.ts";
+import { startPageService } from "./dashboard-service.ts";
 import { type Incident, startIncident } from "./incident.ts";
-import { startPageService } from "./page-service.ts";
 import { services } from "./scenario.ts";
 
 const BACKLOG =
