@@ -1,11 +1,11 @@
 import { argumentRangeError, argumentTypeError } from "@mesh/input";
-import { type ReadLine, readKubernetes, readQuartz, readVixie } from "./crontab-lines.ts";
-import { after, notesOfLine } from "./crontab-notes.ts";
-import { type ConvertedTiming, extractTiming } from "./crontab-timing.ts";
+import { type ReadLine, readKubernetes, readQuartz, readVixie } from "./crontab/lines.ts";
+import { after, notesOfLine } from "./crontab/notes.ts";
+import { type ConvertedTiming, extractTiming } from "./crontab/timing.ts";
 import type { CronExpression, Diagnostic } from "./index.ts";
 
-export { dialectStarts, type StartsOptions } from "./crontab-starts.ts";
-export type { ConvertedTiming } from "./crontab-timing.ts";
+export { dialectStarts, type StartsOptions } from "./crontab/starts.ts";
+export type { ConvertedTiming } from "./crontab/timing.ts";
 export type {
   CronExpression,
   Diagnostic,

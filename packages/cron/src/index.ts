@@ -1,14 +1,17 @@
 export type { Diagnostic, Instant, ParseResult, Position } from "@mesh/input";
-export { checkTiming } from "./check-timing.ts";
-export { describeCron } from "./describe.ts";
-export { describeTiming } from "./describe-timing.ts";
-export { engineZones } from "./engine-zones.ts";
-export { CronSyntaxError, isCronSyntaxError, isTimeZoneError, TimeZoneError } from "./errors.ts";
-export type { CronExpression } from "./expression.ts";
-export type { CronField } from "./field-rules.ts";
-export { formatCron } from "./format.ts";
-export type { When } from "./instant.ts";
-export { type LocalTime, localTime } from "./local-time.ts";
+export { describeCron } from "./format/describe.ts";
+export { formatCron } from "./format/format.ts";
+export {
+  CronSyntaxError,
+  isCronSyntaxError,
+  isTimeZoneError,
+  TimeZoneError,
+} from "./model/errors.ts";
+export type { CronExpression } from "./model/expression.ts";
+export type { CronField } from "./model/field-rules.ts";
+export type { When } from "./model/instant.ts";
+export { admitCron, isSatisfiable } from "./parse/admit.ts";
+export { parseCron, safeParseCron } from "./parse/parse.ts";
 export {
   type Horizon,
   matchesCron,
@@ -17,10 +20,12 @@ export {
   occurrencesBetween,
   previousOccurrence,
   type Zoned,
-} from "./occurrences.ts";
-export { parseCron, safeParseCron } from "./parse.ts";
-export { admitCron, isSatisfiable } from "./satisfiable.ts";
-export { type Timetable, timetable } from "./timetable.ts";
-export type { Sequence, Timing } from "./timing.ts";
-export { admitTimeZone, isTimeZone } from "./zone-names.ts";
-export type { ZoneOffset, ZoneSource } from "./zone-source.ts";
+} from "./search/occurrences.ts";
+export { checkTiming } from "./timing/check.ts";
+export { describeTiming } from "./timing/describe.ts";
+export { type Timetable, timetable } from "./timing/timetable.ts";
+export type { Sequence, Timing } from "./timing/timing.ts";
+export { engineZones } from "./zones/engine.ts";
+export { type LocalTime, localTime } from "./zones/local-time.ts";
+export { admitTimeZone, isTimeZone } from "./zones/names.ts";
+export type { ZoneOffset, ZoneSource } from "./zones/source.ts";

@@ -1,8 +1,8 @@
 import { argumentRangeError } from "@mesh/input";
-import { type PosixRule, parsePosixRule, ruleChanges } from "./posix-rule.ts";
-import type { ZoneOffset, ZoneSource } from "./zone-source.ts";
+import { type PosixRule, parsePosixRule, ruleChanges } from "./zones/posix-rule.ts";
+import type { ZoneOffset, ZoneSource } from "./zones/source.ts";
 
-export type { ZoneOffset, ZoneSource } from "./zone-source.ts";
+export type { ZoneOffset, ZoneSource } from "./zones/source.ts";
 
 /**
  * Compiled files of the tz database, such as those under `/usr/share/zoneinfo`, by zone name.

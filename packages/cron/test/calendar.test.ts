@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { monthLength, monthOf } from "../src/calendar.ts";
 import { matchesCron, nextOccurrence, parseCron, previousOccurrence } from "../src/index.ts";
+import { monthLength, monthOf } from "../src/model/calendar.ts";
 
 const DAY = 86_400_000;
 

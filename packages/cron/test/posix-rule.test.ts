@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parsePosixRule, ruleChanges } from "../src/posix-rule.ts";
+import { parsePosixRule, ruleChanges } from "../src/zones/posix-rule.ts";
 
 function changesIn(text: string, year: number): readonly string[] {
   const [first, last] = [Date.UTC(year, 0) / 1000, Date.UTC(year + 1, 0) / 1000];

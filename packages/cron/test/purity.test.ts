@@ -4,10 +4,12 @@ import { describe, expect, it } from "vitest";
 /** The package's own and those that are bundled into it. */
 const folders = ["../src/", "../../input/src/"].map((path) => new URL(path, import.meta.url));
 const sources = folders.flatMap((folder) =>
-  readdirSync(folder).map((name) => ({
-    name,
-    text: readFileSync(new URL(name, folder), "utf8").replace(/\/\*[\s\S]*?\*\//g, ""),
-  })),
+  readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".ts"))
+    .map((name) => ({
+      name,
+      text: readFileSync(new URL(name, folder), "utf8").replace(/\/\*[\s\S]*?\*\//g, ""),
+    })),
 );
 
 describe("the sources", () => {
@@ -25,7 +27,7 @@ describe("the sources", () => {
       const imported = [...text.matchAll(/(?:from|import) "([^"]+)"/g)].map(
         (match) => match[1] as string,
       );
-      const foreign = imported.filter((path) => !/^(\.\/|@mesh\/input$)/.test(path));
+      const foreign = imported.filter((path) => !/^(\.\.?\/|@mesh\/input$)/.test(path));
       expect([name, foreign]).toEqual([name, name === "testing.ts" ? ["fast-check"] : []]);
       expect([name, text.match(/\bimport\(|\brequire\(|fetch\(|process\./)]).toEqual([name, null]);
     }

@@ -1,6 +1,6 @@
 import { type ConversionConfig, toJsonSchema } from "@valibot/to-json-schema";
 import type { GenericSchema } from "valibot";
-import { intervalSchema, jobSchema, moduleSchema } from "../src/manifest-schema.ts";
+import { intervalSchema, jobSchema, moduleSchema } from "../src/shape/manifest-schema.ts";
 import { type FieldWords, schedule } from "./field-words.ts";
 import { WORDS } from "./words.ts";
 

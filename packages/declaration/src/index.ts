@@ -1,8 +1,24 @@
 export type { Diagnostic, ParseResult, Position } from "@mesh/input";
-export { checkBound, safeParseDeclaration } from "./bound.ts";
-export { parseManifest, safeParseManifest } from "./check-manifest.ts";
-export { compareManifests, type ManifestChange, type ManifestComparison } from "./compare.ts";
-export { scheduleFromContainer } from "./container-schedule.ts";
+export { checkBound, safeParseDeclaration } from "./host/bound.ts";
+export { scheduleFromContainer } from "./host/container-schedule.ts";
+export {
+  type DeclaredStep,
+  emptyAppliedState,
+  isCurrent,
+  type Plan,
+  type PlanStep,
+  planApply,
+  type RemoveStep,
+  recordStep,
+  type StepPlace,
+} from "./host/plan.ts";
+export { renderDeclaration } from "./host/render.ts";
+export {
+  compareManifests,
+  type ManifestChange,
+  type ManifestComparison,
+} from "./manifest/compare.ts";
+export { parseManifest, safeParseManifest } from "./manifest/parse.ts";
 export {
   type AppliedResource,
   type AppliedState,
@@ -14,14 +30,9 @@ export {
   type HostResource,
   type HostVolume,
   resourceKey,
-} from "./declaration.ts";
-export { DeclarationError, isDeclarationError } from "./diagnostic.ts";
-export type { HostBound } from "./host-bound.ts";
-export {
-  type ImageReference,
-  parseImageReference,
-  safeParseImageReference,
-} from "./image-reference.ts";
+} from "./model/declaration.ts";
+export { DeclarationError, isDeclarationError } from "./model/errors.ts";
+export type { HostBound } from "./model/host-bound.ts";
 export {
   type ContainerKind,
   type ContainerResource,
@@ -37,22 +48,15 @@ export {
   type ModuleResource,
   scheduleFromManifest,
   type Volume,
-} from "./manifest.ts";
+} from "./model/manifest.ts";
 export {
-  type DeclaredStep,
-  emptyAppliedState,
-  isCurrent,
-  type Plan,
-  type PlanStep,
-  planApply,
-  type RemoveStep,
-  recordStep,
-  type StepPlace,
-} from "./plan.ts";
+  type ImageReference,
+  parseImageReference,
+  safeParseImageReference,
+} from "./values/image-reference.ts";
 export {
   type CpuQuantity,
   type MemoryQuantity,
   parseQuantity,
   safeParseQuantity,
-} from "./quantity.ts";
-export { renderDeclaration } from "./render.ts";
+} from "./values/quantity.ts";

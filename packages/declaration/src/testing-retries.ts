@@ -1,5 +1,5 @@
 import fc, { type Arbitrary } from "fast-check";
-import type { JobTemplate } from "./manifest.ts";
+import type { JobTemplate } from "./model/manifest.ts";
 
 // Arbitraries for the retry settings of a Job. Only `testing.ts` imports them.
 

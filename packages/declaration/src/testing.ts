@@ -1,6 +1,7 @@
 import fc, { type Arbitrary } from "fast-check";
-import { contentHash } from "./content-hash.ts";
-import type { AppliedState, HostDeclaration } from "./declaration.ts";
+import { contentHash } from "./host/content-hash.ts";
+import { renderDeclaration } from "./host/render.ts";
+import type { AppliedState, HostDeclaration } from "./model/declaration.ts";
 import type {
   ContainerResource,
   CronJobManifest,
@@ -11,8 +12,7 @@ import type {
   Manifest,
   ModuleManifest,
   Volume,
-} from "./manifest.ts";
-import { renderDeclaration } from "./render.ts";
+} from "./model/manifest.ts";
 import { backoffs, failurePolicies, seconds } from "./testing-retries.ts";
 
 /** Random records in which any key that is not required can be absent. */

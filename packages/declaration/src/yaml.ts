@@ -1,9 +1,9 @@
 export { formatDiagnostic, type SourceDiagnostic } from "@mesh/input";
-export { formatManifestYaml, formatYaml } from "./yaml-format.ts";
+export { formatManifestYaml, formatYaml } from "./yaml/format.ts";
 export {
   type ParsedYaml,
   type ParsedYamls,
   parseManifestsYaml,
   parseManifestYaml,
   type YamlOptions,
-} from "./yaml-manifest.ts";
+} from "./yaml/parse.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { contentHash } from "../src/content-hash.ts";
+import { contentHash } from "../src/host/content-hash.ts";
 import {
   type AppliedState,
   checkBound,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { contentHash } from "../src/content-hash.ts";
+import { contentHash } from "../src/host/content-hash.ts";
 import {
   checkBound,
   type HostBound,

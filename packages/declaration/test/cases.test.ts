@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { safeParseImageReference, safeParseManifest, safeParseQuantity } from "../src/index.ts";
-import { canonicalText, readExact } from "../src/quantity.ts";
+import { canonicalText, readExact } from "../src/values/quantity.ts";
 import { parseManifestYaml } from "../src/yaml.ts";
 import { listCases, readCase, readRows } from "./case-files.ts";
 

@@ -3,7 +3,6 @@ import type { Diagnostic as CronDiagnostic } from "@mesh/cron";
 import { createJob, type Diagnostic as JobDiagnostic, type JobSpec } from "@mesh/jobs";
 import type { InferOutput } from "valibot";
 import { describe, expect, expectTypeOf, it } from "vitest";
-import type { buildDeclarationSchema } from "../src/declaration-schema.ts";
 import {
   type CronJobManifest,
   type Diagnostic,
@@ -13,7 +12,8 @@ import {
   parseManifest,
   scheduleFromManifest,
 } from "../src/index.ts";
-import type { cronJobSchema, jobSchema, moduleSchema } from "../src/manifest-schema.ts";
+import type { buildDeclarationSchema } from "../src/shape/declaration-schema.ts";
+import type { cronJobSchema, jobSchema, moduleSchema } from "../src/shape/manifest-schema.ts";
 import { DIGEST } from "./manifests.ts";
 
 /** Schemas infer mutable data; what they check is never changed. */

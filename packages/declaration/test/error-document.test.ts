@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { contentHash } from "../src/content-hash.ts";
+import { contentHash } from "../src/host/content-hash.ts";
 import { checkBound, type Diagnostic, renderDeclaration, safeParseManifest } from "../src/index.ts";
 import { parseManifestsYaml, parseManifestYaml } from "../src/yaml.ts";
 import { MANIFEST_EXAMPLES } from "./error-examples.ts";
@@ -115,7 +115,9 @@ describe("errors", () => {
 
   it("every code in the sources has an example (R4)", () => {
     const folder = new URL("../src/", import.meta.url);
-    const sources = readdirSync(folder).map((name) => readFileSync(new URL(name, folder), "utf8"));
+    const sources = readdirSync(folder, { recursive: true, encoding: "utf8" })
+      .filter((name) => name.endsWith(".ts"))
+      .map((name) => readFileSync(new URL(name, folder), "utf8"));
     const codes = [...sources.join("\n").matchAll(/"([a-z]+\.[a-z][a-zA-Z0-9-]+)"/g)]
       .map(([, code]) => code ?? "")
       .filter((code) => !/\.(json|ts|md|mesh|io|DeclarationError)$/.test(code));

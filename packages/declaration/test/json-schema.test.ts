@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { generateSchemas, type Schema } from "../schema/generate.ts";
 import { WORDS } from "../schema/words.ts";
-import { KNOWN_KEYS } from "../src/manifest-schema.ts";
+import { KNOWN_KEYS } from "../src/shape/manifest-schema.ts";
 import { parseManifestYaml } from "../src/yaml.ts";
 import { listCases, readCase } from "./case-files.ts";
 import { accepts } from "./schema-check.ts";

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { KNOWN_KEYS } from "../src/manifest-schema.ts";
+import { KNOWN_KEYS } from "../src/shape/manifest-schema.ts";
 import { parseManifestYaml } from "../src/yaml.ts";
 
 const text = readFileSync(new URL("../../../docs/reference/manifest.md", import.meta.url), "utf8");

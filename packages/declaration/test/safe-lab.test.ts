@@ -44,10 +44,13 @@ describe("the safe lab", () => {
 
   it("[C31-139] the sources import nothing but one another and pure libraries (J11)", () => {
     const folder = new URL("../src/", import.meta.url);
-    for (const file of readdirSync(folder).filter((name) => !name.startsWith("testing"))) {
+    const paths = readdirSync(folder, { recursive: true, encoding: "utf8" });
+    for (const file of paths.filter(
+      (name) => name.endsWith(".ts") && !name.startsWith("testing"),
+    )) {
       const text = readFileSync(new URL(file, folder), "utf8");
       const imports = [...text.matchAll(/(?:from|import) "([^"]+)"/g)].map(([, name = ""]) => name);
-      const foreign = imports.filter((name) => !name.startsWith("./"));
+      const foreign = imports.filter((name) => !/^\.\.?\//.test(name));
       expect(foreign.filter((name) => !LIBRARIES.includes(name))).toEqual([]);
     }
   });

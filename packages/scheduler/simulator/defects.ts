@@ -14,7 +14,7 @@ const inScheduler = (file: string, fixed: string, broken = ""): Defect => ({
 });
 
 const inScheduleState = (fixed: string, broken: string): Defect => ({
-  file: "concurrency/src/schedule-state.ts",
+  file: "concurrency/src/edit/schedule.ts",
   edit: [fixed, broken],
 });
 

@@ -1,0 +1,190 @@
+import { engineZones, type ZoneSource } from "@mesh/cron";
+import { checkInstant, type Instant } from "@mesh/input";
+import { baseOf, type ScheduleState } from "../edit/schedule.ts";
+import { MINUTE } from "../model/instant.ts";
+import { spreadOffsetMs } from "../model/spread.ts";
+import {
+  earliest,
+  excludedIn,
+  following,
+  type Interval,
+  intervalOf,
+  newest,
+  openWindow,
+  type Window,
+} from "../model/window.ts";
+import { checkState, copyDecided, copyNames, copyRuns } from "../parse/arguments.ts";
+import type { MissedRuns } from "../parse/spec.ts";
+
+/** A run of a schedule that has not finished. */
+export interface ActiveRun {
+  readonly id: string;
+  /** `stopping` means that the Job has ended or is deleted, but its container may still run. */
+  readonly status: "pending" | "running" | "stopping";
+  readonly occurrenceAt?: Instant;
+}
+
+/** The facts from which a decision was made. `replayDecision` makes the same decision from them. */
+export interface Evidence {
+  readonly v: 1;
+  /** The version of the rules by which the decision was made. */
+  readonly rules: 1 | 2;
+  /** The version of the zone data from which the occurrences were computed. */
+  readonly zoneData: string;
+  readonly schedule: ScheduleState;
+  readonly active: readonly ActiveRun[];
+  readonly now: Instant;
+  /** Occurrences after this instant were due. */
+  readonly baseAt: Instant;
+  /** The due occurrences on which the policy decided, oldest first. */
+  readonly due: readonly Instant[];
+  /** True if `missedScheduleLimit` left some due occurrences for the next decision. */
+  readonly truncated: boolean;
+  /** Occurrences that are not started because they are too old or were missed. */
+  readonly expired?: Interval;
+  /** Occurrences that are not started because a newer one is due. */
+  readonly superseded?: Interval;
+  /** The first occurrence after `now`, or after `baseAt` if that is later; plus `offsetMs`. */
+  readonly nextAt?: Instant;
+  /** With `spreadSeconds`: how long after an occurrence it comes due. */
+  readonly offsetMs?: number;
+  /** Occurrences on excluded dates since `baseAt`: one interval for each date. */
+  readonly excluded?: readonly Interval[];
+  /** When the next excluded date can be recorded, if that is before `nextAt`. */
+  readonly nextExcludedAt?: Instant;
+  readonly namesInUse?: readonly string[];
+  readonly decided?: readonly (Instant | Interval)[];
+}
+
+/** The options of `decideSchedule`. */
+export interface DecideOptions {
+  readonly now: Instant;
+  /** Where time zones are looked up; the data of the JavaScript engine if absent. */
+  readonly zones?: ZoneSource | undefined;
+  /** Names of active Jobs that this schedule did not create. A run that needs one has to wait. */
+  readonly namesInUse?: readonly string[] | undefined;
+  /** Occurrences that were decided before and are left out now; `recoverClock` finds them. */
+  readonly decided?: readonly (Instant | Interval)[] | undefined;
+}
+
+/** The result of {@link dueSet}. `truncated` means that more occurrences are due than listed. */
+export interface DueSet {
+  readonly baseAt: Instant;
+  readonly due: readonly Instant[];
+  readonly truncated: boolean;
+}
+
+/**
+ * The occurrences that are due: later than the base and not later than `now`. These are the oldest
+ * ones, at most `missedScheduleLimit`. The settings `missed` and `startingDeadlineSeconds` are not
+ * applied. Nothing is due while the schedule is suspended.
+ *
+ * @example
+ * dueSet(schedule, { now }).due;
+ */
+export function dueSet(
+  state: ScheduleState,
+  options: { now: Instant; zones?: ZoneSource | undefined },
+): DueSet {
+  const now = checkInstant(options.now, "now");
+  const baseAt = baseOf(state);
+  if (state.spec.suspended) return { baseAt, due: [], truncated: false };
+  const window = openWindow(state.spec, options.zones);
+  const due = earliest(window, baseAt, now - spreadOffsetMs(state));
+  return { baseAt, due: due.slice(0, window.limit), truncated: due.length > window.limit };
+}
+
+/** Evidence that is not complete yet. */
+type Facts = { -readonly [K in keyof Evidence]: Evidence[K] };
+
+/** Collects all facts that a decision needs. Only this step reads zone data. */
+export function gatherEvidence(
+  state: ScheduleState,
+  active: readonly ActiveRun[],
+  options: DecideOptions,
+): Evidence {
+  const now = checkInstant(options.now, "now");
+  const { zones, namesInUse } = options;
+  checkState(state);
+  const decided = options.decided === undefined ? [] : copyDecided(options.decided);
+  const baseAt = baseOf(state);
+  const facts: Facts = {
+    v: 1,
+    rules: 2,
+    zoneData: (zones ?? engineZones()).version,
+    schedule: state,
+    active: copyRuns(active),
+    now,
+    baseAt,
+    due: [],
+    truncated: false,
+  };
+  if (namesInUse !== undefined && namesInUse.length !== 0) {
+    facts.namesInUse = copyNames(namesInUse);
+  }
+  if (decided.length > 0) facts.decided = decided;
+  if (state.spec.suspended) return facts;
+  const window = openWindow(state.spec, zones, decided);
+  const offsetMs = spreadOffsetMs(state);
+  if (offsetMs > 0) facts.offsetMs = offsetMs;
+  // A spread schedule is decided as if the clock were behind by its offset.
+  const through = now - offsetMs;
+  const nextAt = following(window, Math.max(through, baseAt));
+  if (nextAt !== undefined) facts.nextAt = nextAt + offsetMs;
+  if (baseAt < through) addDue(facts, window, through);
+  if (state.spec.excludedDates !== undefined) addExcluded(facts, window, through);
+  return facts;
+}
+
+/** A date is recorded at its last occurrence, so a frequent schedule sleeps through it. */
+function addExcluded(facts: Facts, window: Window, through: Instant): void {
+  const { baseAt, due, truncated, nextAt = Infinity, offsetMs = 0 } = facts;
+  const excluded = excludedIn(window, baseAt, truncated ? (due.at(-1) as Instant) : through);
+  if (excluded.length > 0) facts.excluded = excluded;
+  const [upcoming] = window.times.excluded(Math.max(through, baseAt), nextAt - offsetMs);
+  const lastAt = upcoming?.last(through, nextAt);
+  if (lastAt !== undefined) facts.nextExcludedAt = lastAt + offsetMs;
+}
+
+/**
+ * Adds the due occurrences. First the deadline is applied, then `missed`, then the limit; the
+ * concurrency policy follows later. `Supersede` needs only the newest occurrence, like `Latest`, so
+ * both find it directly, however many are due.
+ */
+function addDue(facts: Facts, window: Window, now: Instant): void {
+  const { schedule, baseAt } = facts;
+  const { startingDeadlineSeconds, concurrencyPolicy } = schedule.spec;
+  const missed = missedOf(schedule);
+  // Occurrences after the base and up to `late` are too old to be started.
+  const late =
+    startingDeadlineSeconds === undefined
+      ? baseAt
+      : Math.max(baseAt, now - startingDeadlineSeconds * 1000 - 1);
+  if (missed === "All" && concurrencyPolicy !== "Supersede") {
+    addInterval(facts, "expired", intervalOf(window, baseAt, late));
+    const found = earliest(window, late, now);
+    facts.truncated = found.length > window.limit;
+    facts.due = facts.truncated ? found.slice(0, window.limit) : found;
+    return;
+  }
+  const last = newest(window, late, now);
+  const starts = last !== undefined && (missed !== "None" || now - last < MINUTE);
+  if (starts) facts.due = [last];
+  const older = starts ? last - 1 : now;
+  addInterval(facts, "expired", intervalOf(window, baseAt, missed === "All" ? late : older));
+  if (missed === "All") addInterval(facts, "superseded", intervalOf(window, late, older));
+}
+
+function addInterval(
+  facts: Facts,
+  as: "expired" | "superseded",
+  interval: Interval | undefined,
+): void {
+  if (interval !== undefined) facts[as] = interval;
+}
+
+/** While `Supersede` holds an occurrence, `None` does not apply: the newest one must still run. */
+function missedOf({ spec, heldAt }: ScheduleState): MissedRuns {
+  const waits = spec.concurrencyPolicy === "Supersede" && heldAt !== undefined;
+  return waits && spec.missed === "None" ? "All" : (spec.missed ?? "All");
+}

@@ -1,0 +1,225 @@
+import { checkTiming, type ZoneSource } from "@mesh/cron";
+import { checkInstant, checkText, type Diagnostic, type Instant, problem } from "@mesh/input";
+import { spreadOffsetMs } from "../model/spread.ts";
+import { type Interval, intervalOf, openWindow } from "../model/window.ts";
+import { ScheduleSpecError } from "../parse/errors.ts";
+import {
+  admitSpec,
+  MAX_LIMIT,
+  type ScheduleInput,
+  type ScheduleSpec,
+  sameTiming,
+} from "../parse/spec.ts";
+import { calendarWarnings } from "./calendar-warnings.ts";
+
+/** Everything that you store for a schedule, as plain JSON. Each edit and decision replaces it. */
+export interface ScheduleState {
+  readonly v: 1;
+  /** The identity of the schedule. A later schedule with the same name must have another one. */
+  readonly uid: string;
+  readonly spec: ScheduleSpec;
+  /** 1 for a new schedule, and one more after each edit of the spec. */
+  readonly generation: number;
+  readonly createdAt: Instant;
+  /** The checkpoint: every occurrence up to this instant is decided. */
+  readonly lastScheduleAt?: Instant;
+  /** Occurrences up to this instant are not due, because an edit skipped them. */
+  readonly effectiveFrom?: Instant;
+  /** The occurrence that waits until a run has stopped, with `Supersede` and `missed: "None"`. */
+  readonly heldAt?: Instant;
+  /** With `missed: "Latest"`: the missed occurrences that the next run will replace. */
+  readonly passedOver?: Interval;
+}
+
+/** The result of an edit. Store the schedule and what was skipped in one transaction. */
+export interface ScheduleEdit {
+  readonly schedule: ScheduleState;
+  /** Occurrences that were due before the edit and are never started now. */
+  readonly passedOver?: Interval;
+  /** Why they are not started. Present only together with `passedOver`. */
+  readonly reason?: "suspended" | "edited" | "restored";
+  /** Present if the edit makes a month lose its run or get a second one. */
+  readonly warnings?: readonly Diagnostic[];
+}
+
+/**
+ * A new schedule. Its first occurrence is the first one after `now`. The state holds a copy of the
+ * spec with its defaults filled in. `uid` is an id that no other schedule has or had. `zones` is
+ * where time zones are looked up; the data of the JavaScript engine if absent.
+ * Throws a `ScheduleSpecError` that lists every problem of the spec with its JSON pointer.
+ * A schedule without an occurrence after `now` is refused, unless `allowEnded` is set and it had
+ * one before.
+ *
+ * @example
+ * createSchedule({ name: "report", schedule: "0 9 * * 1-5" }, { uid: "s1", now: 1791882000000 });
+ */
+export function createSchedule(
+  spec: ScheduleInput,
+  options: {
+    uid: string;
+    now: Instant;
+    zones?: ZoneSource | undefined;
+    allowEnded?: boolean | undefined;
+  },
+): ScheduleState {
+  const createdAt = checkInstant(options.now, "now");
+  const uid = checkText(options.uid, "uid");
+  const admitted = admitSpec(spec, { zones: options.zones, suspended: false });
+  if (!options.allowEnded) {
+    const problems = checkTiming(admitted, { after: createdAt, zones: options.zones });
+    if (problems.length > 0) throw new ScheduleSpecError(problems);
+  }
+  return { v: 1, uid, spec: admitted, generation: 1, createdAt };
+}
+
+/** The base: everything up to this instant is decided, and what comes after it can be due. */
+export function baseOf(state: ScheduleState): Instant {
+  const base = state.lastScheduleAt ?? state.createdAt;
+  return Math.max(base, state.effectiveFrom ?? base);
+}
+
+/**
+ * The schedule with another spec. If the expression, the zone or `dst` changes, or the schedule is
+ * resumed, the new spec applies only after `now`: what was due until then is not started, and
+ * `passedOver` lists it. After any other change it stays due.
+ * `everySeconds` and `monthlyPosition` count as the expression. Bounds and excluded dates do so
+ * only if they change what is due. With `monthlyPosition`, `warnings` names each month that loses
+ * its run (`timing.run-lost`) or gets a second one (`timing.run-repeated`).
+ * If the new spec has no `suspended`, a suspended schedule stays suspended; `false` resumes it. An
+ * equal spec changes nothing.
+ * Throws a `ScheduleSpecError` that lists every problem. The name cannot change, because the names
+ * of the runs begin with it.
+ */
+export function updateSchedule(
+  state: ScheduleState,
+  spec: ScheduleInput,
+  options: { now: Instant; zones?: ZoneSource | undefined },
+): ScheduleEdit {
+  const now = checkInstant(options.now, "now");
+  const { zones } = options;
+  const suspended = state.spec.suspended === true;
+  const next = admitSpec(spec, { zones, suspended });
+  if (next.name !== state.spec.name) throw renamed(state.spec.name, next.name);
+  if (sameSpec(state.spec, next)) return { schedule: state };
+  const resumes = suspended && next.suspended !== true;
+  const edited = { ...state, spec: next, generation: state.generation + 1 };
+  const backlog = { after: baseOf(state), through: now, zones };
+  const keepsBacklog =
+    !resumes && sameTiming(state.spec, next) && sameOccurrences(state.spec, next, backlog);
+  const edit = keepsBacklog ? { schedule: edited } : passOver(state, edited, now, zones);
+  const warnings = calendarWarnings({
+    before: state.spec,
+    after: next,
+    createdAt: state.createdAt,
+    lastScheduleAt: state.lastScheduleAt,
+    oldBaseAt: baseOf(state),
+    newBaseAt: baseOf(edit.schedule),
+    now,
+    zones,
+  });
+  return warnings.length === 0 ? edit : { ...edit, warnings };
+}
+
+/** The schedule, suspended: nothing is due until it is resumed. Idempotent. */
+export function suspendSchedule(state: ScheduleState, options: { now: Instant }): ScheduleEdit {
+  checkInstant(options.now, "now");
+  return { schedule: state.spec.suspended ? state : withSuspended(state, true) };
+}
+
+/**
+ * The schedule, resumed. What came due up to `now` is not started, and `passedOver` lists it; with
+ * `catchUp` it stays due instead. With `spreadSeconds`, an occurrence comes due at its delayed
+ * start. A schedule that is not suspended is returned unchanged.
+ */
+export function resumeSchedule(
+  state: ScheduleState,
+  options: { now: Instant; zones?: ZoneSource | undefined; catchUp?: boolean | undefined },
+): ScheduleEdit {
+  const now = checkInstant(options.now, "now");
+  if (!state.spec.suspended) return { schedule: state };
+  const resumed = withSuspended(state, false);
+  return options.catchUp ? { schedule: resumed } : passOver(state, resumed, now, options.zones);
+}
+
+/**
+ * The schedule with its base moved back to `at`, so that later occurrences come due again. Pass the
+ * ones that already ran to `decideSchedule` as `decided`; otherwise they run twice. If the base is
+ * not later than `at`, the schedule is returned unchanged.
+ */
+export function resetCheckpoint(state: ScheduleState, options: { at: Instant }): ScheduleEdit {
+  const at = checkInstant(options.at, "at");
+  if (at >= baseOf(state)) return { schedule: state };
+  const { effectiveFrom, heldAt: _, ...rest } = state;
+  const lastScheduleAt = Math.min(state.lastScheduleAt ?? at, at);
+  const schedule = { ...rest, lastScheduleAt };
+  if (effectiveFrom === undefined) return { schedule };
+  return { schedule: { ...schedule, effectiveFrom: Math.min(effectiveFrom, at) } };
+}
+
+/**
+ * The schedule after its state was restored from a backup. What came due up to `now` is not
+ * started, because nobody knows how much of it ran since the backup, and `passedOver` lists it.
+ */
+export function restoreSchedule(
+  state: ScheduleState,
+  options: { now: Instant; zones?: ZoneSource | undefined },
+): ScheduleEdit {
+  const edit = passOver(state, state, checkInstant(options.now, "now"), options.zones);
+  return edit.passedOver === undefined ? edit : { ...edit, reason: "restored" };
+}
+
+/** Whether both specs have the same occurrences in a range, as far as a bounded search shows. */
+function sameOccurrences(
+  a: ScheduleSpec,
+  b: ScheduleSpec,
+  { after, through, zones }: { after: Instant; through: Instant; zones: ZoneSource | undefined },
+): boolean {
+  const fields = ["startAt", "endAt", "excludedDates"] as const;
+  if (sameTiming(a, b) && fields.every((field) => String(a[field]) === String(b[field]))) {
+    return true;
+  }
+  const list = (spec: ScheduleSpec) =>
+    openWindow(spec, zones).times.between(after, through, MAX_LIMIT);
+  const before = list(a);
+  return before.length < MAX_LIMIT && before.join() === list(b).join();
+}
+
+function withSuspended(state: ScheduleState, suspended: boolean): ScheduleState {
+  return { ...state, spec: { ...state.spec, suspended }, generation: state.generation + 1 };
+}
+
+function passOver(
+  before: ScheduleState,
+  edited: ScheduleState,
+  now: Instant,
+  zones: ZoneSource | undefined,
+): ScheduleEdit {
+  const { heldAt: _, passedOver: __, ...rest } = edited;
+  // An occurrence that still waits for its delayed start is not due. It stays unless it changes.
+  const after = Math.max(now - spreadOffsetMs(before), baseOf(before));
+  const isKept =
+    after < now && sameOccurrences(before.spec, edited.spec, { after, through: now, zones });
+  const through = isKept ? after : now;
+  const effectiveFrom = Math.max(before.effectiveFrom ?? through, through);
+  const schedule = { ...rest, effectiveFrom };
+  const passedOver = intervalOf(openWindow(before.spec, zones), baseOf(before), through);
+  if (passedOver === undefined) return { schedule };
+  return { schedule, passedOver, reason: before.spec.suspended ? "suspended" : "edited" };
+}
+
+/** Whether all members are equal. Both specs have their defaults filled in. */
+function sameSpec(a: ScheduleSpec, b: ScheduleSpec): boolean {
+  const keys = new Set([...Object.keys(a), ...Object.keys(b)]) as Set<keyof ScheduleSpec>;
+  return [...keys].every((key) => String(a[key]) === String(b[key]));
+}
+
+function renamed(from: string, to: string): ScheduleSpecError {
+  const message = `"${from}" cannot become "${to}", because the names of the runs begin with it`;
+  return new ScheduleSpecError([
+    problem("name.fixed", "/name", message, {
+      found: to,
+      allowed: [from],
+      help: "create a schedule with the new name and delete this one",
+    }),
+  ]);
+}

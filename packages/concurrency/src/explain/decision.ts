@@ -1,0 +1,274 @@
+import { describeTiming, localTime, timetable, type ZoneSource } from "@mesh/cron";
+import { checkInstant, type Instant } from "@mesh/input";
+import type { Decision, Outcome, OutcomeReason } from "../decide/decide.ts";
+import { formatUtc, MINUTE } from "../model/instant.ts";
+import type { Interval } from "../model/window.ts";
+import type { ScheduleSpec } from "../parse/spec.ts";
+
+const words: Readonly<Record<OutcomeReason | "excluded", string>> = {
+  excluded: "its date is excluded",
+  due: "it is due",
+  activeRun: "a run of this schedule is active",
+  queued: "an older occurrence runs first",
+  nameTaken: "another Job has the run's name",
+  afterHeld: "an older occurrence is held",
+  olderStarted: "an older occurrence starts now",
+  newerDue: "a newer occurrence is due",
+  missed: "it was missed, and missed occurrences are not started",
+  deadline: "it is older than its starting deadline",
+  suspended: "it came due while the schedule was suspended",
+  edited: "it came due before the schedule was edited",
+  restored: "it came due before the schedule was restored from a backup",
+};
+
+const verbs: Readonly<Record<Outcome["outcome"], string>> = {
+  create: "created",
+  hold: "held, still due",
+  skip: "skipped",
+  supersede: "superseded",
+  expire: "expired",
+};
+
+/**
+ * The reason of an outcome as readable text, which can follow "because". Pass the schedule's spec
+ * to name the setting of `missed` that applied. A number, such as the index that `map` passes, is
+ * ignored.
+ */
+export function explainReason(
+  reason: OutcomeReason | "excluded",
+  spec?: Pick<ScheduleSpec, "missed"> | number | undefined,
+): string {
+  const missed = typeof spec === "number" ? undefined : spec?.missed;
+  if (reason !== "missed" || missed === undefined) return words[reason];
+  return missed === "Latest"
+    ? "it was missed, and only the newest missed occurrence is started"
+    : "it was missed, and missed occurrences are not started late";
+}
+
+/**
+ * A decision as readable text, one fact on each line: the facts it was made from, each outcome with
+ * its reason, and when to decide again. Instants are in UTC and, if the schedule has another zone,
+ * also in local time with its offset. `zones` is used for these local times only; the data of the
+ * JavaScript engine if absent.
+ */
+export function explainDecision(
+  decision: Decision,
+  options: { zones?: ZoneSource | undefined } = {},
+): string {
+  const { evidence, outcomes, stopRunIds, wake } = decision;
+  const { schedule, now, baseAt, active, due, truncated } = evidence;
+  const { name, timezone = "UTC", concurrencyPolicy = "Allow", suspended } = schedule.spec;
+  const when = (at: Instant): string => formatBoth(at, timezone, options.zones);
+  const checkpoint = schedule.lastScheduleAt;
+  const lines = [
+    `schedule ${name} (${schedule.uid}), generation ${schedule.generation}`,
+    `expression: ${describeTiming(schedule.spec, { keepExpression: true })}`,
+    `zone: ${timezone} (zone data ${evidence.zoneData})`,
+    `policy: ${concurrencyPolicy}, missed runs: ${schedule.spec.missed ?? "All"}`,
+    `now: ${when(now)}`,
+    `base: ${when(baseAt)}`,
+    `last checkpoint: ${checkpoint === undefined ? "none yet" : when(checkpoint)}`,
+    `active runs: ${active.map(({ id, status }) => `${id} (${status})`).join(", ") || "none"}`,
+    `due: ${due.map(when).join(", ") || "nothing"}${truncated ? " (cut off by the limit)" : ""}`,
+    ...outcomes.map((outcome) => explainOutcome(outcome, decision, when)),
+  ];
+  for (const interval of decision.excluded ?? []) {
+    lines.push(
+      `${when(interval.firstAt)}: ${countOf(interval)} skipped, because ${words.excluded}`,
+    );
+  }
+  if (evidence.offsetMs)
+    lines.push(`spread: each run is delayed by ${formatLength(evidence.offsetMs)}`);
+  if (decision.clockBehind) lines.push("the clock is behind the checkpoint: nothing is decided");
+  if (suspended) lines.push("the schedule is suspended: nothing is due");
+  if (stopRunIds.length > 0) lines.push(`asked to stop: ${stopRunIds.join(", ")}`);
+  lines.push(`next decision: ${explainWake(wake, now, when)}`);
+  return lines.join("\n");
+}
+
+function explainOutcome(
+  outcome: Outcome,
+  { evidence }: Decision,
+  when: (at: Instant) => string,
+): string {
+  if (outcome.outcome === "create") {
+    const { at, runName, standsFor } = outcome;
+    const { now, offsetMs = 0 } = evidence;
+    const age = explainAge(now - offsetMs - at);
+    const text = `${when(at)}: created ${runName}, ${age}${explainSpread(offsetMs)}`;
+    if (standsFor === undefined) return text;
+    const since = when(standsFor.firstAt);
+    return `${text}; it replaces the missed occurrences since ${since} (${countOf(standsFor)})`;
+  }
+  const { firstAt, lastAt, count, countIsExact, reason } = outcome;
+  const isOne = count === 1 && countIsExact;
+  const span = isOne ? when(firstAt) : `${when(firstAt)} to ${when(lastAt)}`;
+  const many = isOne ? "" : `${countOf(outcome)} `;
+  const why = explainReason(reason, evidence.schedule.spec);
+  return `${span}: ${many}${verbs[outcome.outcome]}, because ${why}`;
+}
+
+function explainSpread(offsetMs: number): string {
+  return offsetMs === 0 ? "" : ` (spreadSeconds delays it by ${formatLength(offsetMs)})`;
+}
+
+function countOf({ count, countIsExact }: Interval): string {
+  return countIsExact ? `${count}` : `more than ${count}`;
+}
+
+/**
+ * What happened to the occurrence at `at`, and why, in one sentence. `decisions` are decisions
+ * about its schedule, in any order. The sentence also says if the schedule has no occurrence in
+ * that minute, or if it is not due yet. `undefined` if none of the decisions is about it.
+ *
+ * @example
+ * explainOccurrence(decisions, Date.parse("2026-10-13T09:00Z"));
+ */
+export function explainOccurrence(
+  decisions: readonly Decision[],
+  at: Instant,
+  options: { zones?: ZoneSource | undefined } = {},
+): string | undefined {
+  checkInstant(at, "at");
+  const { zones } = options;
+  const newest = decisions.reduce<Decision | undefined>(
+    (last, next) => (last !== undefined && last.evidence.now > next.evidence.now ? last : next),
+    undefined,
+  );
+  if (newest === undefined) return undefined;
+  // The spec may have been edited since: the first decision after `at` has the one that applied.
+  const { evidence: then } = decisions.reduce(
+    (best, next) =>
+      next.evidence.now >= at && next.evidence.now < best.evidence.now ? next : best,
+    newest,
+  );
+  const minute = resolveOccurrence(then.schedule.spec, at, options);
+  const found = decisions
+    .filter(({ evidence }) => isOccurrence(evidence.schedule.spec, minute, zones))
+    .flatMap((decision) => {
+      const outcome = decision.outcomes.find((one) => isAbout(one, minute));
+      return outcome === undefined ? [] : [{ decision, outcome }];
+    })
+    .sort((a, b) => a.decision.evidence.now - b.decision.evidence.now);
+  const last = found.find(({ outcome }) => outcome.outcome !== "hold") ?? found.at(-1);
+  if (last === undefined) {
+    const excluding = decisions.find(({ excluded }) =>
+      excluded?.some(({ firstAt, lastAt }) => firstAt <= minute && minute <= lastAt),
+    );
+    return explainAbsence(excluding ?? newest, minute, zones);
+  }
+  const { decision, outcome } = last;
+  const { active, schedule } = decision.evidence;
+  const when = (instant: Instant) => formatBoth(instant, schedule.spec.timezone, zones);
+  const single =
+    outcome.outcome === "create"
+      ? outcome
+      : { ...outcome, firstAt: minute, lastAt: minute, count: 1, countIsExact: true };
+  const runs = outcome.reason === "activeRun" ? ` (${active.map(({ id }) => id).join(", ")})` : "";
+  return `${explainOutcome(single, decision, when)}${runs}`;
+}
+
+/**
+ * The instant that a question about `at` refers to: the start of its minute, or with `everySeconds`
+ * the latest occurrence of that minute up to `at`, else the first one.
+ */
+export function resolveOccurrence(
+  spec: ScheduleSpec,
+  at: Instant,
+  options: { zones?: ZoneSource | undefined } = {},
+): Instant {
+  const minute = Math.floor(checkInstant(at, "at") / MINUTE) * MINUTE;
+  if (spec.everySeconds === undefined) return minute;
+  const times = timetable({ ...spec, excludedDates: undefined, endAt: undefined }, options);
+  return times.last(minute - 1, at) ?? times.first(at, minute + MINUTE - 1) ?? minute;
+}
+
+function isAbout(outcome: Outcome, minute: Instant): boolean {
+  if (outcome.outcome === "create") return outcome.at === minute;
+  return outcome.firstAt <= minute && minute <= outcome.lastAt;
+}
+
+function isOccurrence(spec: ScheduleSpec, at: Instant, zones: ZoneSource | undefined): boolean {
+  return timetable(spec, { zones }).first(at - 1, at) !== undefined;
+}
+
+/** Which field of the spec keeps an instant from being an occurrence. */
+function explainMismatch(spec: ScheduleSpec, at: Instant, zones: ZoneSource | undefined): string {
+  const { startAt, endAt, everySeconds, monthlyPosition } = spec;
+  const occursWith = (fields: Partial<ScheduleSpec>) =>
+    isOccurrence({ ...spec, ...fields }, at, zones);
+  if (startAt && at < Date.parse(startAt))
+    return `the schedule starts at ${formatUtc(Date.parse(startAt))}`;
+  if (endAt && at > Date.parse(endAt))
+    return `the schedule ends at ${formatUtc(Date.parse(endAt))}`;
+  if (timetable(spec, { zones }).excluded(at - 1, at).length > 0) return words.excluded;
+  if (occursWith({ dst: "Literal" })) return "dst Once starts a local time only once";
+  if (occursWith({ monthlyPosition: undefined, excludedDates: undefined })) {
+    return `monthlyPosition ${monthlyPosition} does not select this day`;
+  }
+  return `${spec.schedule || describeTiming({ everySeconds })} does not match this minute`;
+}
+
+/** Why there is no decision about a minute, as far as the newest decision shows it. */
+function explainAbsence(
+  { evidence }: Decision,
+  minute: Instant,
+  zones: ZoneSource | undefined,
+): string | undefined {
+  const { spec, createdAt, effectiveFrom } = evidence.schedule;
+  const when = (instant: Instant) => formatBoth(instant, spec.timezone, zones);
+  const begin = `${when(minute)}: `;
+  if (!isOccurrence(spec, minute, zones)) {
+    return `${begin}nothing, because ${explainMismatch(spec, minute, zones)}`;
+  }
+  const { now, baseAt, offsetMs = 0 } = evidence;
+  if (minute > now || (minute > baseAt && minute + offsetMs > now)) {
+    const suspended = "nothing, because the schedule is suspended";
+    return `${begin}${spec.suspended ? suspended : `not due yet${explainSpread(offsetMs)}`}`;
+  }
+  if (minute <= createdAt) {
+    return `${begin}nothing, because the schedule was created at ${when(createdAt)}`;
+  }
+  if (effectiveFrom !== undefined && minute <= effectiveFrom) {
+    return `${begin}nothing, because an edit at ${when(effectiveFrom)} skipped it`;
+  }
+  return spec.suspended ? `${begin}nothing yet, because the schedule is suspended` : undefined;
+}
+
+/** A shorter wait is not worth a word. */
+export const LATE = 5_000;
+
+function explainAge(ageMs: number): string {
+  if (ageMs < LATE) return "on time";
+  const backlog = ageMs < MINUTE ? "" : ": a backlog, not a new occurrence";
+  return `late by ${formatLength(ageMs)}${backlog}`;
+}
+
+export function formatLength(ms: number): string {
+  const seconds = Math.floor(ms / 1000);
+  const parts = [
+    [Math.floor(seconds / 86_400), "d"],
+    [Math.floor(seconds / 3600) % 24, "h"],
+    [Math.floor(seconds / 60) % 60, "min"],
+    [seconds % 60, "s"],
+  ] as const;
+  const shown = parts.filter(([value]) => value > 0).map(([value, unit]) => `${value} ${unit}`);
+  return shown.join(" ");
+}
+
+function explainWake(wake: Decision["wake"], now: Instant, when: (at: Instant) => string): string {
+  if (wake.kind === "runEnd") return "when a run ends";
+  if (wake.kind === "edit") return "only after an edit";
+  return wake.at <= now ? "at once" : `at ${when(wake.at)}`;
+}
+
+function formatBoth(
+  at: Instant,
+  timeZone: string | undefined = "UTC",
+  zones: ZoneSource | undefined,
+): string {
+  const utc = formatUtc(at);
+  if (timeZone === "UTC") return utc;
+  const { local, offset } = localTime(at, { timeZone, zones });
+  return `${utc} (${local}${offset})`;
+}

@@ -1,0 +1,67 @@
+import type { Instant } from "@mesh/input";
+import { formatUtc } from "../model/instant.ts";
+import type { ConcurrencyPolicy } from "../parse/spec.ts";
+import { formatLength, LATE } from "./decision.ts";
+
+/** A run with the instants that say whether it waited for something. */
+export interface RunTimes {
+  readonly id: string;
+  /** The occurrence. */
+  readonly dueAt: Instant;
+  readonly createdAt: Instant;
+  readonly startedAt?: Instant | undefined;
+  readonly endedAt?: Instant | undefined;
+}
+
+/**
+ * When a run was due, created and started, and what it waited for in between. `undefined` if it did
+ * not wait. `others` are runs of the same schedule, and `pause` is a time in which all schedules
+ * were paused. Instants are in UTC.
+ *
+ * @example
+ * explainWait(run, { policy: "Queue", others: [earlier] });
+ */
+export function explainWait(
+  { dueAt, createdAt, startedAt }: RunTimes,
+  facts: {
+    readonly policy?: ConcurrencyPolicy | undefined;
+    readonly others?: readonly RunTimes[] | undefined;
+    readonly pause?: { readonly since: Instant; readonly until: Instant } | undefined;
+  } = {},
+): string | undefined {
+  const isLate = createdAt - dueAt >= LATE;
+  const wasWaiting = startedAt !== undefined && startedAt - createdAt >= LATE;
+  if (!isLate && !wasWaiting) return undefined;
+  const why = isLate ? ` (${explainHold({ dueAt, createdAt }, facts)})` : "";
+  const room = wasWaiting
+    ? ` (${formatLength(startedAt - createdAt)} later, once capacity was free)`
+    : "";
+  const begun =
+    startedAt === undefined ? "not begun yet" : `begun at ${secondOf(startedAt)}${room}`;
+  return `due at ${secondOf(dueAt)}, created at ${secondOf(createdAt)}${why}, ${begun}`;
+}
+
+/** What kept an occurrence from its run until then. */
+function explainHold(
+  { dueAt, createdAt }: Pick<RunTimes, "dueAt" | "createdAt">,
+  { policy = "Allow", others = [], pause }: NonNullable<Parameters<typeof explainWait>[1]>,
+): string {
+  const isIn = (at: Instant): boolean => dueAt < at && at <= createdAt;
+  const holds = policy === "Forbid" || policy === "Queue" || policy === "Supersede";
+  const last = others
+    .filter(({ endedAt }) => holds && endedAt !== undefined && isIn(endedAt))
+    .sort((a, b) => (b.endedAt as Instant) - (a.endedAt as Instant))[0];
+  const causes = [
+    ...(pause !== undefined && pause.since <= dueAt && isIn(pause.until)
+      ? [`all schedules were paused until ${secondOf(pause.until)}`]
+      : []),
+    ...(last === undefined
+      ? []
+      : [`${last.id} was active until ${secondOf(last.endedAt as Instant)}`]),
+  ];
+  const later = `${formatLength(createdAt - dueAt)} later`;
+  if (causes.length === 0) return `${later}, as nothing decided it before`;
+  return `${later}, because ${causes.join(", and ")}`;
+}
+
+const secondOf = (at: Instant): string => formatUtc(at - (at % 1000));

@@ -1,0 +1,97 @@
+import type { Instant } from "@mesh/input";
+import type { FlowLimits } from "./limits.ts";
+
+/** What a handler, or one of its groups, is using now. */
+export interface FlowUsage {
+  /** Attempts that hold a lease. */
+  readonly running: number;
+  /** Starts that count against the rate limit, each until the end of its window. */
+  readonly starts?: readonly { readonly count: number; readonly expiresAt: Instant }[] | undefined;
+  /** `Infinity` for a pause without an end. */
+  readonly pausedUntil?: Instant | undefined;
+}
+
+/** The arguments of `decideStarts`. */
+export interface FlowFacts {
+  readonly limits: FlowLimits;
+  readonly handler: FlowUsage;
+  /** Absent for Jobs without a group, and to decide for the handler as a whole. */
+  readonly group?: FlowUsage | undefined;
+  /** The handler's attempts in the deciding process. */
+  readonly runningInProcess?: number | undefined;
+  readonly now: Instant;
+}
+
+/** How many Jobs may start. If none may, `reason` says why, and `until` when that ends. */
+export interface StartDecision {
+  /** `Infinity` if nothing limits it. */
+  readonly count: number;
+  readonly reason?:
+    | "paused"
+    | "ordered"
+    | "groupLimit"
+    | "globalLimit"
+    | "rateLimit"
+    | "workersBusy";
+  readonly until?: Instant;
+}
+
+/**
+ * How many more Jobs the limits allow to start now. Of several exhausted limits, the reason is the
+ * first in the order of its type.
+ *
+ * @example
+ * const limits = { concurrency: { global: 3 } };
+ * decideStarts({ limits, handler: { running: 1 }, now: 0 }).count; // 2
+ */
+export function decideStarts(facts: FlowFacts): StartDecision {
+  const { limits, handler, group, runningInProcess = 0, now } = facts;
+  const { concurrency = {}, rateLimit, ordered } = limits;
+  const pausedUntil = Math.max(handler.pausedUntil ?? now, group?.pausedUntil ?? now);
+  if (pausedUntil === Infinity) return { count: 0, reason: "paused" };
+  if (pausedUntil > now) return { count: 0, reason: "paused", until: pausedUntil };
+
+  const inGroup = group
+    ? (ordered ? 1 : (concurrency.perGroup ?? Infinity)) - group.running
+    : Infinity;
+  if (inGroup <= 0) return { count: 0, reason: ordered ? "ordered" : "groupLimit" };
+
+  const inAll = (concurrency.global ?? Infinity) - handler.running;
+  if (inAll <= 0) return { count: 0, reason: "globalLimit" };
+
+  const metered = rateLimit?.perGroup ? group : handler;
+  const rate = rateLimit && metered ? withinRate(rateLimit.starts, metered, now) : undefined;
+  if (rate?.count === 0) return rate;
+
+  const inProcess = (concurrency.perProcess ?? Infinity) - runningInProcess;
+  if (inProcess <= 0) return { count: 0, reason: "workersBusy" };
+  return { count: Math.min(inGroup, inAll, rate?.count ?? Infinity, inProcess) };
+}
+
+/**
+ * Deals a finite `total` of starts to groups in turn, each up to its entry in `allowed`. Returns
+ * the index of the group for each start. The next deal should begin after the last of them.
+ *
+ * @example
+ * dealStarts(4, [9, 0, 1]); // [0, 2, 0, 0]
+ */
+export function dealStarts(total: number, allowed: readonly number[]): readonly number[] {
+  const turns: number[] = [];
+  let open = allowed.map((_, index) => index);
+  for (let round = 0; turns.length < total && open.length > 0; round += 1) {
+    open = open.filter((index) => (allowed[index] as number) > round);
+    for (const index of open) if (turns.length < total) turns.push(index);
+  }
+  return turns;
+}
+
+/** Counts from the newest start, so that `until` is also right after the limit was lowered. */
+function withinRate(limit: number, { starts = [] }: FlowUsage, now: Instant): StartDecision {
+  let left = limit;
+  for (const { count, expiresAt } of [...starts].sort((a, b) => b.expiresAt - a.expiresAt)) {
+    if (expiresAt <= now) break;
+    left -= count;
+    if (left <= 0) return { count: 0, reason: "rateLimit", until: expiresAt };
+  }
+  return { count: left };
+}

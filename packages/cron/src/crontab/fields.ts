@@ -1,0 +1,157 @@
+import { FIELDS, type FieldRule, valueOfName } from "../model/field-rules.ts";
+import { splitRange } from "../parse/corrected-field.ts";
+import type { AddNote, Note, Part } from "./notes.ts";
+
+/** How a dialect reads the five fields, according to its source code. */
+export interface Dialect {
+  readonly name: string;
+  readonly fields: readonly FieldRule[];
+  /** Matches one item. Its groups: the sign for all values, first value, last value, step. */
+  readonly item: RegExp;
+  /** Whether `5/15` means every 15th value from 5 to the greatest value. */
+  readonly stepsFromValue: boolean;
+  /** Whether `22-4` continues after the greatest value. */
+  readonly wraps: boolean;
+  /** Matches a day field with which the other day field alone decides. */
+  readonly anyDay: RegExp;
+}
+
+/** What Debian's cron and cronie have in common. */
+export const VIXIE: Dialect = {
+  name: "cron",
+  fields: fieldsWithWeekdays(0, 7),
+  item: itemPattern("\\*"),
+  stepsFromValue: false,
+  wraps: false,
+  // Only the first character counts: `*/2` matches, but `1,*` does not.
+  anyDay: /^\*/,
+};
+
+/** robfig/cron 3. */
+export const KUBERNETES: Dialect = {
+  name: "Kubernetes",
+  fields: FIELDS,
+  item: itemPattern("[*?]"),
+  stepsFromValue: true,
+  wraps: false,
+  // Any item counts, but not one with a step: `1,*` matches, but `*/2` does not.
+  anyDay: /(^|,)[*?](\/0*1)?(,|$)/,
+};
+
+/** Quartz 2. Its weekdays are 1 (Sunday) to 7. */
+export const QUARTZ: Dialect = {
+  name: "Quartz",
+  fields: fieldsWithWeekdays(1, 7),
+  // Quartz ignores what follows a name, so a name with a step or a number is refused here.
+  item: itemPattern("[*?]|(?=/)", "(?![a-z][a-z-]*[\\d/]|\\d+-[a-z])"),
+  stepsFromValue: true,
+  wraps: true,
+  // One of the two is always `?`, so the other one alone decides.
+  anyDay: /^/,
+};
+
+function fieldsWithWeekdays(min: number, max: number): readonly FieldRule[] {
+  return FIELDS.map((field) => (field.key === "dayOfWeek" ? { ...field, min, max } : field));
+}
+
+function itemPattern(every: string, before = ""): RegExp {
+  const value = "(\\d{1,4}|[a-z]{3})";
+  return new RegExp(`^${before}(?:(${every})|${value}(?:-${value})?)(?:/(\\d{1,4}))?$`, "i");
+}
+
+/**
+ * The values that a dialect reads from a field, sorted and with Sunday as 0. `undefined`, and an
+ * error as a note, if the dialect refuses the field or the field has more than values.
+ */
+export function readField(
+  field: Part,
+  rule: FieldRule,
+  dialect: Dialect,
+  addNote: AddNote,
+): readonly number[] | undefined {
+  const values = new Set<number>();
+  let { at } = field;
+  for (const text of field.text.split(",")) {
+    const found = readItem({ text, at }, rule, dialect, addNote);
+    if (found === undefined) return undefined;
+    for (const value of found) values.add(value);
+    at += text.length + 1;
+  }
+  return [...values].sort((a, b) => a - b);
+}
+
+function readItem(item: Part, rule: FieldRule, dialect: Dialect, addNote: AddNote) {
+  const match = dialect.item.exec(item.text);
+  if (match === null) return addNote(item, shapeFault(item.text, rule, dialect));
+  const { name, min, max } = rule;
+  const [, every, from = "", to, by] = match;
+  const first = every === undefined ? valueIn(from, rule) : min;
+  const last = to !== undefined ? valueIn(to, rule) : from === "" || by ? max : first;
+  if (first === undefined || last === undefined) {
+    const value = first === undefined ? from : to;
+    const help =
+      value === "7" && max === 6 ? "write 0 for Sunday" : `use a value from ${min} to ${max}`;
+    const allowed = [`${min}-${max}`];
+    return addNote(item, {
+      code: "range",
+      message: `${name} value ${value} is out of range`,
+      help,
+      allowed,
+    });
+  }
+  const step = Number(by ?? 1);
+  if (step === 0) {
+    const message = `${name} has a step of 0`;
+    return addNote(item, { code: "step", message, help: "use a step of 1 or more" });
+  }
+  if (from !== "" && to === undefined && by !== undefined && !dialect.stepsFromValue) {
+    return addNote(item, {
+      code: "step-on-value",
+      message: `${name} has a step after a single value, which ${dialect.name} refuses`,
+      help: `write ${from} for this value only, or ${from}-${max}/${by} for steps from it`,
+    });
+  }
+  if (last < first && !dialect.wraps) {
+    const wrapped = splitRange(first, last, rule);
+    return addNote(item, {
+      code: "range-order",
+      message: `${name} range ${item.text} is in the wrong order for ${dialect.name}`,
+      help: `write ${wrapped} to continue after ${max}, or write ${last}-${first}`,
+    });
+  }
+  return spread(first, last, step, rule);
+}
+
+function valueIn(word: string, rule: FieldRule): number | undefined {
+  const value = /\d/.test(word) ? Number(word) : valueOfName(word, rule);
+  return value !== undefined && value >= rule.min && value <= rule.max ? value : undefined;
+}
+
+/** Every `step`th value from `first` to `last`. Continues after the greatest value if needed. */
+function spread(first: number, last: number, step: number, { key, min, max }: FieldRule) {
+  const size = max - min + 1;
+  const values: number[] = [];
+  for (let value = first; value <= (last < first ? last + size : last); value += step) {
+    const offset = (value - min) % size;
+    values.push(key === "dayOfWeek" ? offset % 7 : offset + min);
+  }
+  return values;
+}
+
+function shapeFault(text: string, { name }: FieldRule, dialect: Dialect): Note {
+  if (/[#~]|^L|^H\b|\d[LW]$|^[a-z]{3}L$/i.test(text)) {
+    return {
+      code: "no-equal",
+      message: `${name} has ${text}, which cannot be converted`,
+      help: "list the values that are meant, or let the work itself check the date",
+    };
+  }
+  const found = text === "" ? "an empty item" : `${text}, which ${dialect.name} does not know`;
+  const help =
+    text === "?"
+      ? "write * for every value"
+      : /[^!-~]/.test(text)
+        ? "type it again: it has a character that only looks like a space or a digit"
+        : "use values, *, ranges such as 1-5 and steps such as */15";
+  return { code: "syntax", message: `${name} has ${found}`, help };
+}

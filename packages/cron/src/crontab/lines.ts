@@ -1,0 +1,256 @@
+import type { CrontabLine } from "../crontab.ts";
+import { admitTimeZone, type Diagnostic } from "../index.ts";
+import { FIELD_ORDER } from "../model/field-rules.ts";
+import { type Dialect, KUBERNETES, QUARTZ, VIXIE } from "./fields.ts";
+import {
+  type AddNote,
+  after,
+  type Note,
+  noteRewritten,
+  type Part,
+  splitWords,
+  upTo,
+} from "./notes.ts";
+import { convertFields, convertMacro } from "./schedule.ts";
+
+/** Converts one line. Returns `undefined` if the line has no result except its notes. */
+export type ReadLine = (
+  line: Part,
+  addNote: AddNote,
+) => Omit<CrontabLine, "line" | "notes"> | undefined;
+
+/** The time zone options of the next lines; `undefined` if `CRON_TZ` is not a known zone. */
+type TimeKeeping = { readonly timeZone: string } | { readonly dst: "Once" } | undefined;
+
+/**
+ * Reads lines of Debian's cron and cronie. A line is a setting, or an entry: five fields or a word
+ * such as `@daily`, then a user if there is such a column, then a command.
+ */
+export function readVixie(userColumn: boolean): ReadLine {
+  const isKnownZone = zoneCheck();
+  let time: TimeKeeping = { dst: "Once" };
+  const environment = new Map<string, string>();
+  return (line, addNote) => {
+    const setting = /^(?:"([^"=]*)"|'([^'=]*)'|([^\s"'=][^\s=]*))\s*=/.exec(line.text);
+    if (setting === null) {
+      const entry = readEntry(line, userColumn, time, addNote);
+      if (entry === undefined || environment.size === 0) return entry;
+      return { ...entry, environment: Object.fromEntries(environment) };
+    }
+    const name = setting[1] ?? setting[2] ?? setting[3] ?? "";
+    const value = after(line, setting[0].length).text.replace(/^(["'])(.*)\1$/, "$2");
+    if (!FOR_CRON.has(name)) environment.set(name, value);
+    if (name === "CRON_TZ") {
+      // With `CRON_TZ`, cronie does not treat fixed times specially when the clock changes.
+      const known = value !== "" && isKnownZone(value, line, addNote);
+      time = value === "" ? { dst: "Once" } : known ? { timeZone: value } : undefined;
+    }
+    const note = value === "" ? undefined : SETTINGS.get(name);
+    return note && addNote(line, { severity: "warning", ...note });
+  };
+}
+
+/** Settings for cron itself. All others are for the commands, also `TZ`. */
+const FOR_CRON: ReadonlySet<string> = new Set(["CRON_TZ", "RANDOM_DELAY"]);
+
+/** The settings that need a note. */
+const SETTINGS: ReadonlyMap<string, Note> = new Map([
+  [
+    "CRON_TZ",
+    {
+      code: "timezone",
+      message: "cronie reads the lines below in this time zone, Debian's cron ignores it",
+      help: "if they come from Debian, use the machine's own time zone for them",
+    },
+  ],
+  [
+    "TZ",
+    {
+      code: "timezone-of-commands",
+      message: "TZ changes the time zone of the commands, but not when they start",
+      help: "use the machine's time zone for the expressions, and set TZ for the work",
+    },
+  ],
+  [
+    "RANDOM_DELAY",
+    {
+      code: "random-delay",
+      message: "cronie starts the lines below with a random delay; here they start on time",
+      help: "let the work itself wait, if it must not start together with other work",
+    },
+  ],
+]);
+
+function readEntry(line: Part, userColumn: boolean, time: TimeKeeping, addNote: AddNote) {
+  // With a hyphen before the fields, cronie does not log the start.
+  const entry = line.text.startsWith("-") ? after(line, 1) : line;
+  const last = splitWords(entry, 5)[entry.text.startsWith("@") ? 0 : 4];
+  if (last === undefined) return noteWrongFields(line, "five fields and a command", addNote);
+  const schedule = upTo(entry, last);
+  let command = after(entry, schedule.text.length);
+  const [next] = splitWords(command, 1);
+  if (next && SIXTH_FIELD.test(next.text)) {
+    const message = "expected a command, found a sixth field";
+    const help = "leave out the seconds, or use the dialect quartz";
+    return addNote(next, { code: "fields", message, help });
+  }
+  const user = userColumn && next ? { user: next.text } : {};
+  if (userColumn && next) command = after(command, next.text.length);
+  if (time === undefined) {
+    const message = "the time zone that CRON_TZ sets for this line is not known";
+    addNote(schedule, { code: "timezone-unknown", message, help: "correct CRON_TZ above" });
+  }
+  return {
+    schedule: schedule.text,
+    expressions: time === undefined ? [] : convertSchedule(schedule, VIXIE, addNote),
+    ...time,
+    ...user,
+    ...(command.text === "" ? {} : readCommand(command, addNote)),
+  };
+}
+
+/** Matches the weekday of a schedule that begins with seconds. No command looks like this. */
+const SIXTH_FIELD = /^(?:[\d*?,/-]|sun|mon|tue|wed|thu|fri|sat){1,99}$/i;
+
+/** The command as the shell gets it: it ends at a `%`, and `\%` stands for a `%`. */
+function readCommand(part: Part, addNote: AddNote): { command: string; input?: string } {
+  const { text } = part;
+  const sign = /\\\\|\\?%/g;
+  let found = sign.exec(text);
+  while (found && found[0] !== "%") found = sign.exec(text);
+  if (found) {
+    addNote(after(part, found.index), {
+      code: "standard-input",
+      severity: "warning",
+      message: "% ends the command: the text after it is its standard input",
+      help: "let the work read this input from a file or a pipe",
+    });
+  }
+  const command = text.slice(0, found?.index);
+  const written = command.replace(/\\%/g, "%");
+  if (written !== command) {
+    const at = part.at + command.indexOf("\\%");
+    noteRewritten({ text: "\\%", at }, "%", "write % as it is", addNote);
+  }
+  return found
+    ? { command: written, input: readInput(text.slice(found.index + 1)) }
+    : { command: written };
+}
+
+/** The standard input as cron writes it: a `%` is a line break, and there is one at the end. */
+function readInput(text: string): string {
+  const input = text.replace(/\\?%/g, (sign) => (sign === "%" ? "\n" : "%"));
+  return input === "" || input.endsWith("\n") ? input : `${input}\n`;
+}
+
+/** Reads schedules of CronJobs: five fields or a word. Old ones can begin with a time zone. */
+export function readKubernetes(): ReadLine {
+  const isKnownZone = zoneCheck();
+  return (line, addNote) => {
+    const [prefix = "", timeZone] = /^(?:CRON_)?TZ=([^ \t]*)/.exec(line.text) ?? [];
+    const schedule = after(line, prefix.length);
+    const zone = timeZone === undefined ? {} : { timeZone };
+    if (timeZone !== undefined) {
+      const part = { text: prefix, at: line.at };
+      if (!isKnownZone(timeZone, part, addNote)) return undefined;
+      addNote(part, {
+        code: "timezone",
+        severity: "warning",
+        message: `${prefix} is converted to the option timeZone`,
+        help: "use timeZone in a CronJob too: new versions of Kubernetes refuse it in the schedule",
+      });
+    }
+    if (!schedule.text.startsWith("@") && splitWords(schedule, 6).length !== 5) {
+      return noteWrongFields(schedule, "five fields", addNote);
+    }
+    const expressions = convertSchedule(schedule, KUBERNETES, addNote);
+    return { schedule: schedule.text, expressions, ...zone };
+  };
+}
+
+/** Reads schedules of Quartz: seconds, the five fields, and sometimes a year. */
+export const readQuartz: ReadLine = (line, addNote) => {
+  const words = splitWords(line, 8);
+  const [second, , , dayOfMonth, , dayOfWeek, year] = words;
+  if (!second || !dayOfMonth || !dayOfWeek || words.length > 7) {
+    return noteWrongFields(line, "six or seven fields", addNote, `second, ${FIELD_ORDER}, year`);
+  }
+  if (!/^00?$/.test(second.text)) {
+    const message = `the seconds are ${second.text}, but a schedule always starts at second 0 here`;
+    return addNote(second, { code: "no-equal", message, help: "write 0 for the seconds" });
+  }
+  if (year && year.text !== "*") {
+    const message = `the year is ${year.text}, but a schedule applies to every year here`;
+    const help = "leave out the year, and remove the schedule when that year is over";
+    return addNote(year, { code: "no-equal", message, help });
+  }
+  const marks = words.filter(({ text }) => text.includes("?"));
+  const [mark] = marks;
+  if (marks.length !== 1 || mark?.text !== "?" || (mark !== dayOfMonth && mark !== dayOfWeek)) {
+    const message = "Quartz requires ? in exactly one of the two day fields";
+    const help = "write ? in the day field that does not matter, or use another dialect";
+    return addNote(line, { code: "syntax", message, help });
+  }
+  const schedule = after(upTo(line, dayOfWeek), second.text.length);
+  const fields = convertNthWeekday(words.slice(1, 6), addNote);
+  const expressions = convertFields(schedule, fields, QUARTZ, addNote);
+  return { schedule: line.text, expressions };
+};
+
+/**
+ * The fields without `#`. In Quartz, `6#3` is the third Friday of the month, so the Friday from the
+ * 15th to the 21st. This can be converted because here a day must match both day fields.
+ */
+function convertNthWeekday(fields: readonly Part[], addNote: AddNote): readonly Part[] {
+  const [minute, hour, date, month, weekday] = fields as readonly [Part, Part, Part, Part, Part];
+  const [, day, count] = /^([^#,]+)#([1-5])$/.exec(weekday.text) ?? [];
+  if (day === undefined) return fields;
+  const last = Number(count) * 7;
+  const dates = `${last - 6}-${Math.min(last, 31)}`;
+  const written = `day of month ${dates} and Quartz weekday ${day}`;
+  noteRewritten(weekday, written, "use both fields: a day must match both", addNote);
+  return [minute, hour, { ...date, text: dates }, month, { ...weekday, text: day }];
+}
+
+function convertSchedule(schedule: Part, dialect: Dialect, addNote: AddNote) {
+  return schedule.text.startsWith("@")
+    ? convertMacro(schedule, addNote)
+    : convertFields(schedule, splitWords(schedule, 5), dialect, addNote);
+}
+
+function noteWrongFields(
+  part: Part,
+  wanted: string,
+  addNote: AddNote,
+  order = FIELD_ORDER,
+): undefined {
+  return addNote(part, {
+    code: "fields",
+    message: `expected ${wanted}`,
+    help: `the fields are ${order}`,
+  });
+}
+
+/** How many time zones a text may name. The search for suggestions for a wrong one is slow. */
+const MAX_ZONES = 100;
+
+/** Whether a time zone is known. Adds a note if not, and checks each name only once. */
+function zoneCheck(): (timeZone: string, part: Part, addNote: AddNote) => boolean {
+  const faults = new Map<string, Diagnostic | undefined>();
+  return (timeZone, part, addNote) => {
+    if (!faults.has(timeZone)) {
+      if (faults.size === MAX_ZONES) {
+        const message = `the text names over ${MAX_ZONES} time zones`;
+        addNote(part, { code: "too-long", message, help: "convert it in parts" });
+        return false;
+      }
+      const result = admitTimeZone(timeZone);
+      faults.set(timeZone, result.ok ? undefined : result.diagnostics[0]);
+    }
+    const fault = faults.get(timeZone);
+    if (fault === undefined) return true;
+    const { message, help = "use an IANA name", allowed } = fault;
+    addNote(part, { code: "timezone-unknown", message, help, ...(allowed ? { allowed } : {}) });
+    return false;
+  };
+}

@@ -1,0 +1,63 @@
+import type { Diagnostic } from "../index.ts";
+
+/** A part of a crontab. `at` is its offset in the whole text. */
+export interface Part {
+  readonly text: string;
+  readonly at: number;
+}
+
+/** The part without its first `length` characters and the spaces that follow them. */
+export function after({ text, at }: Part, length: number): Part {
+  const rest = text.slice(length).trimStart();
+  return { text: rest, at: at + text.length - rest.length };
+}
+
+/** The part up to the end of one of its words. */
+export function upTo({ text, at }: Part, word: Part): Part {
+  return { text: text.slice(0, word.at + word.text.length - at), at };
+}
+
+/** The first `limit` words of a part. Words are separated by spaces or tabs. */
+export function splitWords({ text, at }: Part, limit: number): readonly Part[] {
+  const word = /[^ \t]+/g;
+  const words: Part[] = [];
+  while (words.length < limit) {
+    const match = word.exec(text);
+    if (match === null) break;
+    words.push({ text: match[0], at: at + match.index });
+  }
+  return words;
+}
+
+/** A note about a part. It is an error if it has no `severity`. */
+export interface Note {
+  readonly code: string;
+  readonly message: string;
+  readonly help: string;
+  readonly severity?: "warning";
+  readonly allowed?: readonly string[];
+}
+
+/** Adds a note about a part. Returns `undefined`, so a function can return its result. */
+export type AddNote = (part: Part, note: Note) => undefined;
+
+/** The notes on one line, and the function that adds them. `start` is the line's offset. */
+export function notesOfLine(
+  line: number,
+  start: number,
+): { addNote: AddNote; notes: readonly Diagnostic[] } {
+  const notes: Diagnostic[] = [];
+  const position = (offset: number) => ({ offset, line, column: offset - start + 1 });
+  const addNote: AddNote = ({ text, at }, { code, ...note }) => {
+    const range = { start: position(at), end: position(at + text.length) };
+    notes.push({ severity: "error", range, found: text, ...note, code: `crontab.${code}` });
+    return undefined;
+  };
+  return { addNote, notes };
+}
+
+/** Adds the warning that a part is written in another way here. */
+export function noteRewritten(part: Part, written: string, help: string, addNote: AddNote): void {
+  const message = `${part.text} is converted to ${written}`;
+  addNote(part, { code: "rewritten", severity: "warning", message, help });
+}

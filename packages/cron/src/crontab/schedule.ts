@@ -1,0 +1,165 @@
+import { formatValues } from "../format/format.ts";
+import { type CronExpression, isSatisfiable, parseCron, safeParseCron } from "../index.ts";
+import { FIELDS, type FieldRule, MACROS } from "../model/field-rules.ts";
+import { macroAdvice } from "../parse/advice.ts";
+import { type Dialect, readField, VIXIE } from "./fields.ts";
+import { type AddNote, noteRewritten, type Part } from "./notes.ts";
+
+/** The greatest length of a schedule, both as it was found and after it is converted. */
+const MAX_SCHEDULE = 256;
+
+/** The expression for a word such as `@daily`. Empty, with a note, if there is none. */
+export function convertMacro(macro: Part, addNote: AddNote): readonly CronExpression[] {
+  const { text } = macro;
+  const source = MACROS[text];
+  if (source !== undefined) {
+    noteRewritten(macro, source, "write the five fields", addNote);
+    return [parseCron(source)];
+  }
+  const advice = macroAdvice(text.split(/[ \t]+/));
+  if (advice !== undefined) {
+    addNote(macro, { code: "no-equal", ...advice });
+  } else {
+    const allowed = Object.keys(MACROS);
+    const near = allowed.find((known) => known === text.toLowerCase());
+    const message = `${text.slice(0, 40)} is not a known word`;
+    const help = `write ${near ?? "the five fields, or one of the known words"}`;
+    addNote(macro, { code: "syntax", message, help, allowed });
+  }
+  return [];
+}
+
+/** The values that the dialect reads from a field, and the text that means the same here. */
+interface Field {
+  readonly values: readonly number[];
+  readonly text: string;
+  /** For a day field: whether the other day field alone decides. */
+  readonly anyDay: boolean;
+}
+
+/**
+ * The expressions that occur exactly when a dialect starts a schedule of five fields, each at other
+ * minutes. Empty, with a note, if the schedule never starts or cannot be converted.
+ */
+export function convertFields(
+  whole: Part,
+  parts: readonly Part[],
+  dialect: Dialect,
+  addNote: AddNote,
+): readonly CronExpression[] {
+  if (whole.text.length > MAX_SCHEDULE) return noteTooLong(whole, addNote);
+  const fields = readFields(parts, dialect, addNote);
+  if (fields === undefined) return [];
+  const [minute, hour, dayOfMonth, month, dayOfWeek] = fields;
+  const either = !dayOfMonth.anyDay && !dayOfWeek.anyDay;
+  const days = either
+    ? eitherDay(dayOfMonth, dayOfWeek)
+    : [[dayOfMonth.text, dayOfWeek.text] as const];
+  const sources = days.map(([date, weekday]) =>
+    [minute.text, hour.text, date, month.text, weekday].join(" "),
+  );
+  if (sources.some(({ length }) => length > MAX_SCHEDULE)) return noteTooLong(whole, addNote);
+  const expressions = sources.map((source) => parseCron(source)).filter(isSatisfiable);
+  if (expressions.length === 0) {
+    const message = "no date ever matches: none of the months has such a day";
+    addNote(whole, { code: "never", message, help: "use a day that one of the months has" });
+  } else if (either) {
+    const written = expressions.map(({ source }) => source).join(" and ");
+    const why = "because one matching day field is enough";
+    const message = `${whole.text} is converted to ${written}, ${why}`;
+    const help =
+      expressions.length > 1 ? "use both: they never match the same minute" : "use this expression";
+    addNote(whole, { code: "either-day", severity: "warning", message, help });
+  }
+  return expressions;
+}
+
+type FiveFields = readonly [Field, Field, Field, Field, Field];
+
+function readFields(
+  parts: readonly Part[],
+  dialect: Dialect,
+  addNote: AddNote,
+): FiveFields | undefined {
+  const read = parts.map((part, index) =>
+    readField(part, dialect.fields[index] as FieldRule, dialect, addNote),
+  );
+  if (read.includes(undefined)) return undefined;
+  // Around a clock change, a fixed time starts only once. For Vixie cron a time is fixed if neither
+  // the minute nor the hour begins with `*`. Here neither may contain one, so it is replaced.
+  const fixed = dialect === VIXIE && !parts.slice(0, 2).some(({ text }) => text.startsWith("*"));
+  const fields = parts.map((part, index): Field => {
+    const values = read[index] as readonly number[];
+    const withoutStar = fixed && index < 2;
+    const text = writeField(part, values, FIELDS[index] as FieldRule, withoutStar, addNote);
+    return { values, text, anyDay: dialect.anyDay.test(part.text) };
+  });
+  return fields as unknown as FiveFields;
+}
+
+/** The text of the field if it has the same values here. Otherwise another text for them. */
+function writeField(
+  part: Part,
+  values: readonly number[],
+  rule: FieldRule,
+  withoutStar: boolean,
+  addNote: AddNote,
+): string {
+  const { text } = part;
+  if (text === "*") return text;
+  if (!(withoutStar && text.includes("*")) && hasSameValues(text, values, rule)) return text;
+  const written = withoutStar ? formatValues(values) : writeValues(values, rule);
+  noteRewritten(part, written, howToWrite(text, rule), addNote);
+  return written;
+}
+
+function hasSameValues(text: string, values: readonly number[], { key }: FieldRule): boolean {
+  const source = FIELDS.map((field) => (field.key === key ? text : "*")).join(" ");
+  const here = safeParseCron(source);
+  const own = here.ok ? here.value[key] : [];
+  return own.length === values.length && own.every((value, index) => value === values[index]);
+}
+
+function howToWrite(text: string, { key, name, min, max }: FieldRule): string {
+  if (text === "?") return "write * for every value";
+  if (key === "dayOfWeek") return "write weekdays as numbers: 0 is Sunday, 6 is Saturday";
+  if (/[a-z]/i.test(text)) return `write numbers: ${name} is ${min}-${max}`;
+  return "use values, ranges in ascending order, and steps after * or a range";
+}
+
+/** The values as a list, or as a range with a step if that is shorter. */
+function writeValues(values: readonly number[], { min, max }: FieldRule): string {
+  if (values.length > max - min) return "*";
+  const list = formatValues(values);
+  const [first = 0, second = 0] = values;
+  const step = second - first;
+  if (!values.every((value, index) => value === first + step * index)) return list;
+  const last = first + step * (values.length - 1);
+  const end = last + step > max ? max : last;
+  const range = first === min && end === max ? `*/${step}` : `${first}-${end}/${step}`;
+  return range.length < list.length ? range : list;
+}
+
+const DAY_OF_MONTH = FIELDS[2] as FieldRule;
+
+/**
+ * The pairs of day fields for a schedule that needs only one matching day field. The first pair has
+ * the dates, and the second the weekdays on all other dates, so that no day matches both.
+ */
+function eitherDay(date: Field, weekday: Field): readonly (readonly [string, string])[] {
+  const others: number[] = [];
+  for (let day = DAY_OF_MONTH.min; day <= DAY_OF_MONTH.max; day++) {
+    if (!date.values.includes(day)) others.push(day);
+  }
+  if (others.length === 0 || weekday.values.length === 7) return [["*", "*"]];
+  return [
+    [date.text, "*"],
+    [writeValues(others, DAY_OF_MONTH), weekday.text],
+  ];
+}
+
+function noteTooLong(whole: Part, addNote: AddNote): readonly CronExpression[] {
+  const message = `the schedule has over ${MAX_SCHEDULE} characters`;
+  addNote(whole, { code: "too-long", message, help: "use ranges and steps, or several lines" });
+  return [];
+}

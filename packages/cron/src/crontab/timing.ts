@@ -1,0 +1,57 @@
+import type { Timing } from "../timing/timing.ts";
+
+/** What a schedule of another program needs beside, or instead of, its five fields. */
+export type ConvertedTiming = Pick<Timing, "everySeconds" | "monthlyPosition"> & {
+  /** Empty with `everySeconds`. */
+  readonly schedule: string;
+};
+
+/** A line with five plain fields, and the timing fields that replace what was taken out. */
+interface Extracted {
+  readonly text: string;
+  readonly fields: Partial<ConvertedTiming>;
+  readonly message: string;
+}
+
+/** Takes `@every` or an `L` out of the schedule that begins a line, if it has one. */
+export function extractTiming(line: string): Extracted | undefined {
+  const [zone = ""] = /^\s*(?:(?:CRON_)?TZ=\S+\s+)?/.exec(line) ?? [];
+  const rest = line.slice(zone.length);
+  const found = extractInterval(rest) ?? extractPosition(rest);
+  return found && { ...found, text: zone + found.text };
+}
+
+const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+
+function extractInterval(line: string): Extracted | undefined {
+  const [every, duration = ""] =
+    /^@every\s+((?:\d+(?:\.\d+)?(?:ms|s|m|h))+)(?!\S)/.exec(line) ?? [];
+  let ms = 0;
+  for (const [, count, unit = ""] of duration.matchAll(/([\d.]+)(ms|s|m|h)/g)) {
+    ms += Number(count) * (UNIT_MS[unit] ?? 0);
+  }
+  const everySeconds = Math.round(ms) / 1000;
+  if (every === undefined || !Number.isInteger(everySeconds) || everySeconds < 1) return undefined;
+  return {
+    text: `* * * * *${line.slice(every.length)}`,
+    fields: { schedule: "", everySeconds },
+    message: `${every} becomes everySeconds: ${everySeconds}, counted from the Unix epoch`,
+  };
+}
+
+function extractPosition(line: string): Extracted | undefined {
+  const [five = "", time, date = "", month, weekday = ""] =
+    /^(\S+\s+\S+)\s+(\S+)\s+(\S+)\s+(\S+)/.exec(line) ?? [];
+  const converted = (source: string, weekdays: string, monthlyPosition: number): Extracted => ({
+    text: `${time} * ${month} ${weekdays}${line.slice(five.length)}`,
+    fields: { monthlyPosition },
+    message: `${source} becomes monthlyPosition: ${monthlyPosition}`,
+  });
+  const [, day] = /^([0-7]|[a-z]{3})L$/i.exec(weekday) ?? [];
+  // A `?` suggests Quartz, which numbers the weekdays differently.
+  if (day !== undefined && date === "*") return converted(weekday, day, -1);
+  if (weekday !== "*" && weekday !== "?") return undefined;
+  if (/^LW$/i.test(date)) return converted(date, "1-5", -1);
+  const [last, before = 0] = /^L(?:-([12]?\d|30))?$/i.exec(date) ?? [];
+  return last === undefined ? undefined : converted(date, "*", -1 - Number(before));
+}

@@ -1,0 +1,32 @@
+import { type FieldRule, valueOfName } from "../model/field-rules.ts";
+import { stopIn } from "./scan.ts";
+
+/**
+ * The help for a field that can be corrected: `write …` with the whole field. These faults can be
+ * corrected: names, 7 for Sunday, and ranges that continue after the greatest value. With any other
+ * fault the answer is `undefined`.
+ */
+export function correctedField(text: string, rule: FieldRule): string | undefined {
+  const isWeekday = rule.max === 6;
+  const field = text
+    .replace(/[A-Z]+/gi, (word) => `${valueOfName(word, rule) ?? word}`)
+    .replace(/\b(\d)-0?7\b(?!\/)/g, (range, first) =>
+      !isWeekday ? range : first === "0" ? "0-6" : splitRange(first, "0", rule),
+    )
+    .replace(/\b(\d+)-(\d+)\b(?!\/)/g, (range, first, last) =>
+      Number(first) > Number(last) ? splitRange(first, last, rule) : range,
+    )
+    .replace(/(^|,)0?7(?=,|$)/g, (value, before) => (isWeekday ? `${before}0` : value));
+  return stopIn(field, rule) ? undefined : `write ${field}`;
+}
+
+/** A range that continues after the greatest value (`22-4`), as two ranges (`22-23,0-4`). */
+export function splitRange(
+  first: string | number,
+  last: string | number,
+  { min, max }: FieldRule,
+): string {
+  const span = (from: string | number, to: string | number) =>
+    `${from}` === `${to}` ? `${from}` : `${from}-${to}`;
+  return `${span(first, max)},${span(min, last)}`;
+}

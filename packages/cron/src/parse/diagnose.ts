@@ -1,0 +1,279 @@
+import type { Diagnostic } from "@mesh/input";
+import {
+  type CronField,
+  FIELD_ORDER,
+  FIELDS,
+  type FieldRule,
+  MACROS,
+  valueOfName,
+} from "../model/field-rules.ts";
+import { correctedField, splitRange } from "./corrected-field.ts";
+import { MAX_LENGTH, type Stop, stopIn } from "./scan.ts";
+
+/** The fault of a text: its diagnostic, and what only the error has in addition. */
+export interface Fault {
+  readonly diagnostic: Diagnostic;
+  readonly field?: CronField;
+  /** The rule that the marked part breaks. The message shows it next to the caret. */
+  readonly why: string;
+}
+
+/** A part of the text and its offset in the text. */
+interface Part {
+  readonly text: string;
+  readonly at: number;
+}
+
+/** The words for a fault. `found` is only given if it is not the part itself. */
+interface Wording {
+  readonly code: string;
+  readonly message: string;
+  readonly why: string;
+  readonly help: string;
+  readonly found?: string;
+  readonly allowed?: readonly string[];
+}
+
+type Report = (part: Part, wording: Wording, field?: FieldRule) => Fault;
+
+/**
+ * The first fault of a text that is not a cron expression. It checks, in this order: the length,
+ * the characters, macros, a time zone prefix, the number of fields, then the fields from left to
+ * right. Speed does not matter here: the parser has already refused the text.
+ */
+export function diagnose(text: string): Fault {
+  const report: Report = (part, { code, why, ...wording }, field) => {
+    const range = {
+      start: position(text, part.at),
+      end: position(text, part.at + part.text.length),
+    };
+    const diagnostic: Diagnostic = {
+      code: `cron.${code}`,
+      severity: "error",
+      range,
+      found: part.text,
+      ...wording,
+    };
+    return field ? { diagnostic, field: field.key, why } : { diagnostic, why };
+  };
+  if (text.length > MAX_LENGTH) {
+    const size = `${text.length}`;
+    return report(
+      { text: text.slice(MAX_LENGTH), at: MAX_LENGTH },
+      {
+        code: "too-long",
+        message: `the text has ${size} characters`,
+        why: `the limit is ${MAX_LENGTH}`,
+        help: "use ranges and steps, or several schedules",
+        found: size,
+      },
+    );
+  }
+  const start = text.length - text.replace(/^[ \t\r\n]+/, "").length;
+  const whole = { text: text.slice(start).replace(/[ \t\r\n]+$/, ""), at: start };
+  return characterFault(whole, report) ?? prefixFault(whole, report) ?? fieldsFault(whole, report);
+}
+
+function position(text: string, offset: number) {
+  const lines = text.slice(0, offset).split("\n");
+  const column = (lines[lines.length - 1] as string).length + 1;
+  return { offset, line: lines.length, column };
+}
+
+function characterFault({ text, at }: Part, report: Report): Fault | undefined {
+  const index = text.search(/[^ -~\t]/);
+  if (index < 0) return undefined;
+  const character = String.fromCodePoint(text.codePointAt(index) as number);
+  const part = { text: character, at: at + index };
+  if (character === "\n" || character === "\r") {
+    return report(part, {
+      code: "syntax",
+      message: "the expression has a line break",
+      why: "only one line is allowed",
+      help: "write the five fields on one line",
+    });
+  }
+  const code = (character.codePointAt(0) as number).toString(16).toUpperCase().padStart(4, "0");
+  return report(part, {
+    code: "syntax",
+    message: `character U+${code} is not allowed`,
+    why: "only ASCII is allowed",
+    help: "type it again with plain spaces and digits",
+  });
+}
+
+function prefixFault(whole: Part, report: Report): Fault | undefined {
+  const word = (/^\S*/.exec(whole.text) as RegExpExecArray)[0];
+  const part = { text: word, at: whole.at };
+  if (word.startsWith("@")) {
+    return report(part, {
+      code: "macro",
+      message: `${word} is a macro`,
+      why: "macros are not supported",
+      help: `write ${MACROS[word.toLowerCase()] ?? `the five fields: ${FIELD_ORDER}`}`,
+    });
+  }
+  if (/^(CRON_)?TZ=/i.test(word)) {
+    return report(part, {
+      code: "timezone-prefix",
+      message: `${word} sets a time zone`,
+      why: "only the five fields are allowed",
+      help: "remove it and set timezone instead",
+    });
+  }
+  return undefined;
+}
+
+function fieldsFault(whole: Part, report: Report): Fault {
+  const fields = split(whole, /[ \t]+/g);
+  const count = whole.text === "" ? 0 : fields.length;
+  if (count !== 5) return countFault(whole, fields, count, report);
+  const faults = fields.map((field, index) => {
+    const rule = FIELDS[index] as FieldRule;
+    const stop = stopIn(field.text, rule);
+    return stop && fieldFault(field, rule, stop, report);
+  });
+  return faults.find((fault) => fault !== undefined) as Fault;
+}
+
+function countFault(whole: Part, fields: readonly Part[], count: number, report: Report): Fault {
+  const first = fields[5] ?? whole;
+  const from = (index: number) =>
+    fields
+      .slice(index, index + 5)
+      .map((field) => field.text)
+      .join(" ");
+  return report(
+    { text: whole.text.slice(first.at - whole.at), at: first.at },
+    {
+      code: "fields",
+      message: `expected 5 fields, found ${count}`,
+      why: FIELD_ORDER,
+      help:
+        count === 6 || count === 7
+          ? `seconds and years are not supported: did you mean ${from(1)}, or ${from(0)}?`
+          : `write five fields: ${FIELD_ORDER}`,
+      found: `${count}`,
+      allowed: ["5"],
+    },
+  );
+}
+
+function split({ text, at }: Part, separator: RegExp): Part[] {
+  const parts: Part[] = [];
+  let start = 0;
+  for (const match of text.matchAll(separator)) {
+    parts.push({ text: text.slice(start, match.index), at: at + start });
+    start = match.index + match[0].length;
+  }
+  parts.push({ text: text.slice(start), at: at + start });
+  return parts;
+}
+
+/** The fault in a field, from the place and the reason at which the scanner stopped. */
+function fieldFault(field: Part, rule: FieldRule, { why, from, to }: Stop, report: Report): Fault {
+  const { name, min, max } = rule;
+  const found = { text: field.text.slice(from, to), at: field.at + from };
+  const { text } = found;
+  const [first, last] = text.split(/[-/]/);
+  switch (why) {
+    case "item":
+      return itemFault(field, rule, from, report);
+    case "digits": {
+      const message = `${name} has a number with more than 4 digits`;
+      const help = "remove the leading zeros";
+      return report(found, { code: "syntax", message, why: "at most 4 digits", help }, rule);
+    }
+    case "range": {
+      const wording = {
+        code: "range",
+        message: `${name} value ${text} is out of range`,
+        why: `${name} is ${min}-${max}`,
+        help: correctedField(field.text, rule) ?? `use a value from ${min} to ${max}`,
+        allowed: [`${min}-${max}`],
+      };
+      return report(found, wording, rule);
+    }
+    case "order": {
+      const wrapped = splitRange(first as string, last as string, rule);
+      const help = `write ${wrapped} to continue after ${max}, or write ${last}-${first}`;
+      const message = `${name} range ${text} is in the wrong order`;
+      const why = "the lower value comes first";
+      return report(found, { code: "range-order", message, why, help }, rule);
+    }
+    case "step": {
+      const help = "use a step of 1 or more";
+      const message = `${name} has a step of 0`;
+      return report(found, { code: "step", message, why: "a step is 1 or more", help }, rule);
+    }
+    case "stepOnValue": {
+      const wording = {
+        code: "step-on-value",
+        message: `${name} has a step after a single value`,
+        why: "cron programs read this differently",
+        help: `write ${first} for this value only, or ${first}-${max}/${last} for steps from it`,
+      };
+      return report(found, wording, rule);
+    }
+  }
+}
+
+/** The fault of the whole item around `place`, where reading stopped. */
+function itemFault(field: Part, rule: FieldRule, place: number, report: Report): Fault {
+  const { name } = rule;
+  const start = field.text.lastIndexOf(",", place - 1) + 1;
+  const item = {
+    text: /^[^,]*/.exec(field.text.slice(start))?.[0] as string,
+    at: field.at + start,
+  };
+  const { text } = item;
+  const word = /[A-Z]{3,}/i.exec(text);
+  if (word && FIELDS.some((other) => valueOfName(word[0], other) !== undefined)) {
+    const wording = {
+      code: "name",
+      message: `${name} value ${word[0]} is a name`,
+      why: "only numbers are allowed",
+      help: correctedField(field.text, rule) ?? `use values from ${rule.min} to ${rule.max}`,
+    };
+    return report({ text: word[0], at: item.at + word.index }, wording, rule);
+  }
+  const why = "a value looks like *, 5, 1-5, */2 or 1-5/2";
+  if (/[?#~]|^\d*[LW]+\b|^H\b/i.test(text)) {
+    const wording = {
+      code: "extension",
+      message: `${name} value ${text} is not supported`,
+      why,
+      help: text === "?" ? "write *" : "list the values as numbers",
+    };
+    return report(item, wording, rule);
+  }
+  const wording = {
+    code: "syntax",
+    message: `${name} has ${text === "" ? "an empty value" : `the invalid value ${text}`}`,
+    why,
+    help:
+      text === ""
+        ? "remove the comma, or write a value next to it"
+        : /[+.]|^-|[-/]-/.test(text)
+          ? "use whole numbers without a sign"
+          : "use digits, *, -, / and commas",
+  };
+  return report(item, wording, rule);
+}
+
+const MAX_SHOWN = 60;
+
+/**
+ * The error message for a fault, in four parts: what is wrong, where (the text with carets under
+ * the fault), why, and how to fix it. It shows at most 60 characters of the text.
+ */
+export function explainFault({ diagnostic, why }: Fault, text: string): string {
+  const { message, range, help } = diagnostic;
+  const start = range ? range.start.offset : 0;
+  const end = range ? range.end.offset : 0;
+  const from = start > MAX_SHOWN / 2 && text.length > MAX_SHOWN ? start - MAX_SHOWN / 2 : 0;
+  const shown = text.slice(from, from + MAX_SHOWN).replace(/[\t\r\n]/g, " ");
+  const carets = "^".repeat(Math.max(1, Math.min(end, from + MAX_SHOWN) - start));
+  const mark = `${" ".repeat(start - from)}${carets} ${why}`;
+  return `${message}\n  ${shown.trimEnd()}\n  ${mark}\nhelp: ${help}`;
+}

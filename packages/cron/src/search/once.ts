@@ -1,0 +1,94 @@
+import type { Bits } from "../model/bits.ts";
+import { seek, type Zone } from "../zones/zone.ts";
+import { matchesLocal, nextLocal } from "./wall-clock.ts";
+import { nextMinute, previousMinute } from "./zoned.ts";
+
+// The search for `dst: "Once"`. A wall-clock minute that is shown twice counts only the first time.
+// A minute that the clock skips counts at the end of the gap. The plain search finds all other
+// occurrences; only those within two days after a change of offset need a second check.
+
+const NEAR = 2 * 1440;
+
+/** Whether a whole UTC minute is an occurrence with `dst: "Once"`. */
+export function matchesOnce(bits: Bits, zone: Zone, minute: number): boolean {
+  seek(zone, minute);
+  const local = minute + zone.offset;
+  if (matchesLocal(bits, local) && firstShowing(zone, local) === minute) return true;
+  return endsGapWithMatch(bits, zone, minute);
+}
+
+/** The first occurrence from `from` up to and including `through`, else `Infinity`. */
+export function nextOnce(bits: Bits, zone: Zone, from: number, through: number): number {
+  let minute = from;
+  while (minute <= through) {
+    seek(zone, minute);
+    const { until } = zone;
+    const plain = nextMinute(bits, zone, minute, Math.min(through, until - 1));
+    if (minute === zoneStart(zone, minute) && endsGapWithMatch(bits, zone, minute)) return minute;
+    if (plain === Number.POSITIVE_INFINITY) {
+      minute = until;
+      continue;
+    }
+    if (isFirstShowing(zone, plain)) return plain;
+    minute = plain + 1;
+  }
+  return Number.POSITIVE_INFINITY;
+}
+
+/** The last occurrence from `from` back to and including `through`, else `-Infinity`. */
+export function previousOnce(bits: Bits, zone: Zone, from: number, through: number): number {
+  let minute = from;
+  while (minute >= through) {
+    const start = zoneStart(zone, minute);
+    const plain = previousMinute(bits, zone, minute, Math.max(through, start));
+    if (plain >= start && isFirstShowing(zone, plain)) return plain;
+    if (plain > start) {
+      minute = plain - 1;
+      continue;
+    }
+    if (start >= through && endsGapWithMatch(bits, zone, start)) return start;
+    minute = start - 1;
+  }
+  return Number.NEGATIVE_INFINITY;
+}
+
+function zoneStart(zone: Zone, minute: number): number {
+  seek(zone, minute);
+  return zone.from;
+}
+
+function isFirstShowing(zone: Zone, minute: number): boolean {
+  seek(zone, minute);
+  return minute >= zone.from + NEAR || firstShowing(zone, minute + zone.offset) === minute;
+}
+
+/** The first whole UTC minute at which the clock shows `local`, `undefined` if it never does. */
+function firstShowing(zone: Zone, local: number): number | undefined {
+  return showings(zone, local)[0];
+}
+
+/**
+ * The whole UTC minutes at which the clock shows `local`, oldest first. There is exactly one,
+ * except where clocks are changed: none in a gap, two where a time is repeated.
+ */
+export function showings(zone: Zone, local: number): readonly number[] {
+  const shown: number[] = [];
+  for (let minute = local - NEAR / 2; minute <= local + NEAR / 2; minute = zone.until) {
+    seek(zone, minute);
+    const showing = local - zone.offset;
+    if (showing >= Math.max(minute, zone.from) && showing < zone.until) shown.push(showing);
+  }
+  return shown;
+}
+
+/** Whether a gap ends at `minute` and the clock has skipped a matching minute in it. */
+function endsGapWithMatch(bits: Bits, zone: Zone, minute: number): boolean {
+  if (zoneStart(zone, minute) !== minute) return false;
+  const gapEnd = minute + zone.offset;
+  seek(zone, minute - 1);
+  for (let local = minute + zone.offset; ; local++) {
+    local = nextLocal(bits, local);
+    if (local >= gapEnd) return false;
+    if (firstShowing(zone, local) === undefined) return true;
+  }
+}

@@ -1,0 +1,100 @@
+import {
+  type Diagnostic,
+  type Instant,
+  parseInstant,
+  problem,
+  quote,
+  wholeNumber,
+} from "@mesh/input";
+import type { ZoneSource } from "../zones/source.ts";
+import { timetable } from "./timetable.ts";
+import { boundOf, dayOfDate, type Timing } from "./timing.ts";
+
+const MAX_INTERVAL_SECONDS = 1e9;
+const MAX_EXCLUDED_DATES = 1000;
+
+/**
+ * The errors of a timing, each with a JSON pointer: invalid values, conflicting fields, or no
+ * occurrence later than `after` (since 1970 if absent). The fields must have their declared types,
+ * and the expression and zone must have passed `admitCron` and `admitTimeZone`.
+ */
+export function checkTiming(
+  timing: Timing,
+  options: { readonly after?: Instant | undefined; readonly zones?: ZoneSource | undefined } = {},
+): readonly Diagnostic[] {
+  const problems = [...findConflicts(timing), ...checkNumbers(timing), ...checkDates(timing)];
+  if (problems.length > 0) return problems;
+  const field = (["endAt", "monthlyPosition", "startAt"] as const).find(
+    (name) => timing[name] !== undefined,
+  );
+  if (field === undefined) return [];
+  // Without its end, the search has a horizon even if `endAt` is thousands of years away.
+  const first = timetable({ ...timing, endAt: undefined }, options).first(options.after ?? -1);
+  if (first !== undefined && first <= (boundOf(timing.endAt, "endAt") ?? first)) return [];
+  const cause = first === undefined && timing.monthlyPosition ? "monthlyPosition" : field;
+  const [why, help] = NEVER[cause];
+  const found = quote(timing[cause]);
+  return [
+    problem("timing.never", `/${cause}`, `the schedule can never run: ${why}`, { found, help }),
+  ];
+}
+
+const NEVER = {
+  endAt: ["no occurrence is left up to endAt", "move endAt later, or remove the schedule"],
+  startAt: ["no occurrence follows startAt", "move startAt earlier"],
+  monthlyPosition: [
+    "no month has an occurrence at this position",
+    "choose another position, or let the expression match more days",
+  ],
+} as const;
+
+function findConflicts({ schedule, everySeconds, monthlyPosition, dst }: Timing): Diagnostic[] {
+  if (everySeconds === undefined) {
+    const help = "set schedule to a cron expression, or set everySeconds";
+    if (schedule === "")
+      return [problem("shape.empty", "/schedule", "must not be empty", { help })];
+    return schedule ? [] : [problem("shape.missing", "/schedule", "schedule is missing", { help })];
+  }
+  const conflicts = { schedule, monthlyPosition, dst: dst === "Once" };
+  return Object.entries(conflicts)
+    .filter(([, value]) => value)
+    .map(([field]) =>
+      problem("timing.conflict", `/${field}`, `${field} cannot be combined with everySeconds`, {
+        help: "remove one of them: an interval counts elapsed time, not calendar time",
+      }),
+    );
+}
+
+function checkNumbers({ everySeconds = 1, monthlyPosition = 1 }: Timing): Diagnostic[] {
+  const problems: Diagnostic[] = [];
+  wholeNumber(1, MAX_INTERVAL_SECONDS)(everySeconds, "/everySeconds", problems);
+  wholeNumber(-31, 31)(monthlyPosition, "/monthlyPosition", problems);
+  if (monthlyPosition === 0) {
+    const help = "use 1 for the first matching day, or -1 for the last";
+    problems.push(
+      problem("limit.range", "/monthlyPosition", "monthlyPosition must not be 0", { help }),
+    );
+  }
+  return problems;
+}
+
+function checkDates({ excludedDates = [], startAt, endAt }: Timing): Diagnostic[] {
+  if (excludedDates.length > MAX_EXCLUDED_DATES) {
+    const message = `must have at most ${MAX_EXCLUDED_DATES} dates`;
+    const details = { found: `${excludedDates.length}`, help: "remove dates that have passed" };
+    return [problem("limit.range", "/excludedDates", message, details)];
+  }
+  const problems = excludedDates.flatMap((date, i) => {
+    if (dayOfDate(date) !== undefined) return [];
+    const details = { found: quote(date), help: "write an existing date as YYYY-MM-DD" };
+    return [problem("timing.date", `/excludedDates/${i}`, "the date is not valid", details)];
+  });
+  for (const [field, text] of Object.entries({ startAt, endAt })) {
+    const parsed = text === undefined ? undefined : parseInstant(text);
+    if (parsed?.ok !== false) continue;
+    const details = { found: quote(text), help: "write it like 2027-01-01T00:00Z" };
+    const message = `${field} is not a valid instant: ${parsed.reason}`;
+    problems.push(problem("timing.date", `/${field}`, message, details));
+  }
+  return problems;
+}

@@ -1,0 +1,185 @@
+import {
+  type AppliedResource,
+  type AppliedState,
+  type HostContainer,
+  type HostDeclaration,
+  type HostDirectory,
+  type HostFile,
+  type HostModule,
+  type HostResource,
+  parseResourceKey,
+  resourceKey,
+} from "../model/declaration.ts";
+import { containerKind } from "../model/manifest.ts";
+
+/** The resource that a step is for. */
+export interface StepPlace {
+  readonly module: string;
+  readonly key: string;
+}
+
+/** A step for a resource in the declaration: create, update, run, install or keep it. */
+export type DeclaredStep = StepPlace & { readonly account: string } & (
+    | { readonly action: "create"; readonly resource: HostResource }
+    | {
+        readonly action: "update";
+        readonly resource: HostResource;
+        readonly previous: AppliedResource;
+      }
+    | {
+        /** Runs a container to completion. If it fails, the module's later steps must wait. */
+        readonly action: "runOnce";
+        readonly resource: HostContainer;
+        readonly previous?: AppliedResource;
+      }
+    | {
+        /** Installs the schedule of a container. This does not run the container. */
+        readonly action: "install";
+        readonly resource: HostContainer;
+        readonly previous?: AppliedResource;
+      }
+    | {
+        readonly action: "keep";
+        readonly resource: HostResource;
+        readonly previous: AppliedResource;
+      }
+  );
+
+/** A step for a resource that is no longer in the declaration. */
+export type RemoveStep = StepPlace & {
+  readonly action: "remove";
+  readonly type: HostResource["type"];
+  /** The path of a file or directory, the name of a container. */
+  readonly name: string;
+  readonly previous: AppliedResource;
+  /** Whether the data in a directory is deleted too. Only true if the caller has asked for it. */
+  readonly removeData: boolean;
+};
+
+export type PlanStep = DeclaredStep | RemoveStep;
+
+/** The steps, in the order in which the host must take them. */
+export interface Plan {
+  readonly steps: readonly PlanStep[];
+}
+
+/**
+ * The steps that a host takes to apply a declaration, in their order. First it removes resources
+ * that are no longer declared: containers, then files, then directories, the last applied first.
+ * Then come the resources of each module, in their order. A step after a `runOnce` of the same
+ * module must wait until that has succeeded. A run-once container runs again only if its content
+ * has changed. The data in a removed directory is kept, unless `removeData` is true.
+ */
+export function planApply(
+  declaration: HostDeclaration,
+  applied: AppliedState,
+  { removeData = false }: { readonly removeData?: boolean | undefined } = {},
+): Plan {
+  const known = new Map<string, AppliedResource>();
+  for (const record of applied.resources) known.set(idOf(record), record);
+  const steps = declaration.modules.flatMap((module) => moduleSteps(module, known));
+  const declared = new Set(steps.map(idOf));
+  // If a resource has two records, only the later one counts, and the resource is removed once.
+  const removals = [...known.values()]
+    .filter((record) => !declared.has(idOf(record)))
+    .map((record) => removeStep(record, removeData))
+    .reverse()
+    .sort((a, b) => REMOVAL_ORDER[a.type] - REMOVAL_ORDER[b.type]);
+  return { steps: [...removals, ...steps] };
+}
+
+/** Whether there is nothing to do: every step is `keep`. */
+export function isCurrent(plan: Plan): boolean {
+  return plan.steps.every(({ action }) => action === "keep");
+}
+
+/**
+ * What is applied after a step has succeeded. Do not call it for a step that has failed.
+ * `at` is when the step succeeded, in epoch milliseconds.
+ */
+export function recordStep(
+  applied: AppliedState,
+  step: PlanStep,
+  { at }: { readonly at: number },
+): AppliedState {
+  const others = applied.resources.filter((record) => idOf(record) !== idOf(step));
+  switch (step.action) {
+    case "keep":
+      return applied;
+    case "remove":
+      return { ...applied, resources: others };
+    default:
+      return { ...applied, resources: [...others, recordOf(step, at)] };
+  }
+}
+
+/** The state of a host that has not applied anything yet. */
+export function emptyAppliedState(): AppliedState {
+  return { v: 1, generation: 0, resources: [] };
+}
+
+const REMOVAL_ORDER = { container: 0, file: 1, directory: 2 } as const;
+
+function idOf({ module, key }: StepPlace): string {
+  return `${module} ${key}`;
+}
+
+function moduleSteps(
+  { module, account, resources }: HostModule,
+  known: ReadonlyMap<string, AppliedResource>,
+): readonly DeclaredStep[] {
+  return resources.map((resource) => {
+    const place = { module, account, key: resourceKey(resource) };
+    const previous = known.get(idOf(place));
+    return resource.type === "container"
+      ? containerStep(place, resource, previous)
+      : placeStep(place, resource, previous);
+  });
+}
+
+type Place = Pick<DeclaredStep, "module" | "account" | "key">;
+
+function placeStep(
+  place: Place,
+  resource: HostDirectory | HostFile,
+  previous: AppliedResource | undefined,
+): DeclaredStep {
+  if (previous === undefined) return { ...place, action: "create", resource };
+  const action = previous.hash === resource.hash ? "keep" : "update";
+  return { ...place, action, resource, previous };
+}
+
+function containerStep(
+  place: Place,
+  resource: HostContainer,
+  previous: AppliedResource | undefined,
+): DeclaredStep {
+  const before = previous === undefined ? {} : { previous };
+  const kind = containerKind(resource);
+  if (previous?.hash === resource.hash && isDone(kind, previous)) {
+    return { ...place, action: "keep", resource, previous };
+  }
+  if (kind === "runOnce") return { ...place, action: "runOnce", resource, ...before };
+  if (kind === "scheduled") return { ...place, action: "install", resource, ...before };
+  if (previous === undefined) return { ...place, action: "create", resource };
+  return { ...place, action: "update", resource, previous };
+}
+
+/** Whether a container has run or was installed: its record then has the time. */
+function isDone(kind: ReturnType<typeof containerKind>, previous: AppliedResource): boolean {
+  if (kind === "runOnce") return previous.ranOnceAt !== undefined;
+  if (kind === "scheduled") return previous.installedAt !== undefined;
+  return true;
+}
+
+function removeStep(previous: AppliedResource, removeData: boolean): RemoveStep {
+  const { module, key } = previous;
+  const { type, name } = parseResourceKey(key);
+  return { module, key, action: "remove", type, name, previous, removeData };
+}
+
+function recordOf(step: Exclude<DeclaredStep, { action: "keep" }>, at: number): AppliedResource {
+  const record = { module: step.module, key: step.key, hash: step.resource.hash };
+  if (step.action === "runOnce") return { ...record, ranOnceAt: at };
+  return step.action === "install" ? { ...record, installedAt: at } : record;
+}

@@ -1,0 +1,167 @@
+import { admitTimeZone, checkTiming } from "@mesh/cron";
+import { type Path, quote } from "@mesh/input";
+import { collectFindings, type Fault, type Finding, type Findings } from "../model/finding.ts";
+import type { CronJobManifest, JobManifest, JobTemplate } from "../model/manifest.ts";
+import { checkEnvironment } from "../values/environment.ts";
+import { readImageReference } from "../values/image-reference.ts";
+import {
+  checkFileName,
+  checkJobName,
+  checkLabel,
+  checkPlacementWord,
+  MAX_SCHEDULE_NAME,
+} from "../values/names.ts";
+import { isWithin } from "../values/paths.ts";
+import { DEFAULT_REQUESTS, readQuantity } from "../values/quantity.ts";
+import {
+  checkCommand,
+  checkResources,
+  checkSchedule,
+  checkTargets,
+  faultOf,
+} from "./check-container.ts";
+import { notPinned } from "./check-module.ts";
+
+type Rule = NonNullable<JobTemplate["failurePolicy"]>["rules"][number];
+
+/** The errors and warnings in a Job whose shape is valid. */
+export function checkJob(manifest: JobManifest): readonly Finding[] {
+  const findings = collectFindings();
+  findings.add(["name"], checkJobName(manifest.name));
+  checkTemplate(findings, [], manifest);
+  return findings.all;
+}
+
+/** The errors and warnings in a CronJob whose shape is valid. */
+export function checkCronJob(manifest: CronJobManifest): readonly Finding[] {
+  const findings = collectFindings();
+  findings.add(["name"], checkLabel(manifest.name, "a schedule's name", MAX_SCHEDULE_NAME));
+  const before = findings.all.length;
+  if (manifest.schedule) checkSchedule(findings, ["schedule"], manifest.schedule);
+  if (manifest.timezone !== undefined) {
+    findings.add(["timezone"], checkTimeZone(manifest.timezone));
+  }
+  if (findings.all.slice(before).every(({ severity }) => severity === "warning")) {
+    for (const found of checkTiming(manifest)) {
+      const [, field = "", index] = (found.pointer ?? "").split("/");
+      findings.add(index === undefined ? [field] : [field, Number(index)], faultOf(found));
+    }
+  }
+  checkTemplate(findings, ["jobTemplate"], manifest.jobTemplate);
+  return findings.all;
+}
+
+function checkTimeZone(timeZone: string): Fault | undefined {
+  const admitted = admitTimeZone(timeZone);
+  const [problem] = admitted.ok ? [] : admitted.diagnostics;
+  return problem === undefined ? undefined : faultOf(problem);
+}
+
+function checkTemplate(findings: Findings, path: Path, template: JobTemplate): void {
+  const { image, value, fault } = { image: template.image, ...readImageReference(template.image) };
+  findings.add([...path, "image"], fault);
+  if (value !== undefined && value.digest === undefined) {
+    findings.add([...path, "image"], { ...notPinned(image), severity: "warning" });
+  }
+  checkCommand(findings, [...path, "entrypoint"], template.entrypoint);
+  checkCommand(findings, [...path, "command"], template.command);
+  checkEnvironment(findings, [...path, "environment"], template.environment);
+  checkResources(findings, [...path, "resources"], template.resources);
+  checkLimits(findings, [...path, "resources", "limits"], template.resources);
+  checkSecrets(findings, [...path, "secrets"], template.secrets);
+  template.placement?.forEach(({ key, value: wanted }, index) => {
+    findings.add([...path, "placement", index, "key"], checkPlacementWord(key, "key"));
+    findings.add([...path, "placement", index, "value"], checkPlacementWord(wanted, "value"));
+  });
+  template.volumeClaims?.forEach(({ claim }, index) => {
+    findings.add([...path, "volumeClaims", index, "claim"], checkLabel(claim, "a claim's name"));
+  });
+  checkTargets(findings, [...path, "volumeClaims"], template.volumeClaims);
+  if (template.secrets !== undefined && template.secrets.length > 0) {
+    template.volumeClaims?.forEach(({ target }, index) => {
+      if (!isWithin(target, SECRETS_FOLDER)) return;
+      findings.add([...path, "volumeClaims", index, "target"], coversSecrets(target));
+    });
+  }
+  template.failurePolicy?.rules.forEach((rule, index) => {
+    checkFailureRule(findings, [...path, "failurePolicy", "rules", index], rule);
+  });
+}
+
+/** Checks that each limit is `none`, or a quantity no smaller than the request. */
+function checkLimits(findings: Findings, path: Path, resources: JobTemplate["resources"]): void {
+  for (const kind of ["cpu", "memory"] as const) {
+    const text = resources?.limits?.[kind];
+    if (text === undefined || text === "none") continue;
+    const { value: limit, fault } = readQuantity(text, kind);
+    if (fault !== undefined) {
+      findings.add([...path, kind], { ...fault, help: `${fault.help}; for no limit, write none` });
+    }
+    const requested = resources?.[kind] ?? DEFAULT_REQUESTS[kind];
+    const request = readQuantity(requested, kind).value;
+    if (limit === undefined || request === undefined || limit.units >= request.units) continue;
+    findings.add([...path, kind], {
+      code: "quantity.below-request",
+      message: `the ${kind} limit is below the request of ${requested}`,
+      found: quote(text),
+      help: `raise the limit, or set resources.${kind} to ${text} or less`,
+    });
+  }
+}
+
+/** The folder in which a Job finds its secrets, as files. */
+const SECRETS_FOLDER = "/run/secrets";
+
+function coversSecrets(target: string): Fault {
+  return {
+    code: "volume.target",
+    message: `a volume cannot be mounted in ${SECRETS_FOLDER}, where the Job's secrets are`,
+    found: quote(target),
+    help: "use a path such as /data",
+  };
+}
+
+function checkSecrets(findings: Findings, path: Path, secrets: JobTemplate["secrets"]): void {
+  const seen = new Map<string, number>();
+  secrets?.forEach(({ name, key, file = name }, index) => {
+    findings.add([...path, index, "name"], checkFileName(name, "a secret's name"));
+    if (key !== undefined) findings.add([...path, index, "key"], checkFileName(key, "a key"));
+    if (file !== name) findings.add([...path, index, "file"], checkFileName(file, "a file's name"));
+    const first = seen.get(file);
+    if (first === undefined) {
+      seen.set(file, index);
+      return;
+    }
+    findings.all.push({
+      code: "name.duplicate",
+      path: [...path, index, "name"],
+      message: `two secrets become the same file, ${SECRETS_FOLDER}/${file}`,
+      found: quote(name),
+      help: `give one of them another file, such as file: ${name}-${key ?? 2}`,
+      related: [{ message: "first used here", path: [...path, first, "name"] }],
+    });
+  });
+}
+
+/** Checks that a rule has a condition, and a condition on exit codes either `in` or `notIn`. */
+function checkFailureRule(findings: Findings, path: Path, rule: Rule): void {
+  if (rule.onExitCodes === undefined && rule.onReasons === undefined) {
+    findings.add(path, {
+      code: "shape.missing",
+      message: "a rule needs a condition",
+      allowed: ["onExitCodes", "onReasons"],
+      help: "add onExitCodes or onReasons; for all other failures, set backoffLimit",
+    });
+  }
+  const codes = rule.onExitCodes;
+  if (codes === undefined) return;
+  const both = "in" in codes && "notIn" in codes;
+  if (both || Object.keys(codes).length === 0) {
+    findings.add([...path, "onExitCodes"], {
+      code: both ? "failure.exclusive" : "shape.missing",
+      message: "onExitCodes must have either in or notIn",
+      allowed: ["in", "notIn"],
+      help: both ? "remove one of the two" : "add in: [<codes>]",
+    });
+  }
+}

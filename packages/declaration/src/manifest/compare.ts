@@ -1,0 +1,229 @@
+import { parseCron } from "@mesh/cron";
+import { isPlainMap, parseInstant, setOwn } from "@mesh/input";
+import type { Resources } from "@mesh/jobs";
+import { resourceKey } from "../model/declaration.ts";
+import type { Manifest, ModuleManifest, ModuleResource } from "../model/manifest.ts";
+import { safeParseImageReference } from "../values/image-reference.ts";
+import { DEFAULT_REQUESTS, safeParseQuantity } from "../values/quantity.ts";
+
+/** A field that a new manifest changes. */
+export interface ManifestChange {
+  /** The path to the field. A resource of a module is named by its key: `container:web`. */
+  readonly path: readonly string[];
+  /** The previous value or its default; absent if it had neither. */
+  readonly before?: unknown;
+  readonly after?: unknown;
+}
+
+/** The differences between two manifests. */
+export interface ManifestComparison {
+  /** Empty if the manifests are equivalent. */
+  readonly changes: readonly ManifestChange[];
+  /** The previous manifest, with equivalent values spelled as in the new one. */
+  readonly before: Manifest;
+}
+
+/**
+ * What changes if `after` replaces `before`, which has the same kind and name. The comparison is
+ * semantic: a default that is written out, another spelling of a schedule, an image or a quantity,
+ * and the order of fields are no change. A CronJob that does not say `suspended` leaves it as it
+ * is. Both manifests must come from `parseManifest`.
+ */
+export function compareManifests(before: Manifest, after: Manifest): ManifestComparison {
+  const changes: ManifestChange[] = [];
+  if (before.kind === "Module" && after.kind === "Module") {
+    return { changes, before: alignModule(changes, before, after) };
+  }
+  const { suspended, ...others } = before as { readonly suspended?: boolean };
+  const kept = "suspended" in after && after.suspended !== undefined ? { suspended } : {};
+  const defaults = after.kind === "CronJob" ? { ...CRONJOB, missed: defaultMissed(after) } : JOB;
+  // Each side has its own default if only one is an interval.
+  const missed =
+    defaultMissed(before) === defaultMissed(after) ? {} : { missed: defaultMissed(before) };
+  const aligned = align(changes, {
+    before: { ...missed, ...others, ...kept },
+    after,
+    defaults,
+    path: [],
+  });
+  return { changes, before: aligned as Manifest };
+}
+
+const defaultMissed = (manifest: Manifest) =>
+  manifest.kind === "CronJob" && manifest.everySeconds !== undefined ? "Latest" : "All";
+
+/** What a member means that is not written. A test holds this against what the packages fill in. */
+const JOB = {
+  backoffLimit: 0,
+  backoff: { kind: "None", factor: 2, maxSeconds: 600, jitter: 0 },
+  failurePolicy: { maxIgnored: 10 },
+  resources: DEFAULT_REQUESTS,
+};
+const CRONJOB = {
+  timezone: "UTC",
+  dst: "Literal",
+  concurrencyPolicy: "Allow",
+  spreadSeconds: 0,
+  missedScheduleLimit: 100,
+  suspended: false,
+  jobTemplate: JOB,
+};
+/** The same for each item of a list. */
+const ITEMS: Readonly<Record<string, unknown>> = {
+  secrets: { key: "value" },
+  volumeClaims: { readOnly: false },
+  volumes: { readOnly: false },
+};
+
+interface Pair {
+  readonly before: unknown;
+  readonly after: unknown;
+  readonly defaults: unknown;
+  readonly path: readonly string[];
+}
+
+type Members = Readonly<Record<string, unknown>>;
+
+/** Notes what differs, and answers `before` in the words of `after`. */
+function align(changes: ManifestChange[], pair: Pair): unknown {
+  const { before, after, defaults, path } = pair;
+  if (isPlainMap(before ?? after) && isPlainMap(after ?? before)) return alignMap(changes, pair);
+  const [was, is] = [before ?? defaults, after ?? defaults];
+  if (sameValue(was, is, path)) return after;
+  changes.push({ path, ...defined("before", was), ...defined("after", is) });
+  return before;
+}
+
+function alignMap(changes: ManifestChange[], { before, after, defaults, path }: Pair): unknown {
+  const [was, is] = [before ?? {}, after ?? {}] as [Members, Members];
+  const aligned: Record<string, unknown> = {};
+  const known = changes.length;
+  for (const key of new Set([...Object.keys(is), ...Object.keys(was)])) {
+    const own = {
+      before: memberOf(was, key),
+      after: memberOf(is, key),
+      defaults: memberOf(defaults, key),
+    };
+    const place = [...path, key];
+    const value =
+      key === "limits" && path.at(-1) === "resources"
+        ? alignLimits(changes, was, is, place)
+        : align(changes, { ...own, path: place });
+    if (value !== undefined) setOwn(aligned, key, value);
+  }
+  if (Object.keys(aligned).length > 0) return aligned;
+  return changes.length === known ? after : before;
+}
+
+/** Like `align`, for the limits of two `resources`. An absent limit equals that side's request. */
+function alignLimits(
+  changes: ManifestChange[],
+  was: Resources,
+  is: Resources,
+  path: readonly string[],
+): unknown {
+  const known = changes.length;
+  for (const kind of ["cpu", "memory"] as const) {
+    if (was.limits?.[kind] === is.limits?.[kind]) continue;
+    const before = was.limits?.[kind] ?? was[kind];
+    const after = is.limits?.[kind] ?? is[kind];
+    align(changes, { before, after, defaults: DEFAULT_REQUESTS[kind], path: [...path, kind] });
+  }
+  return changes.length === known ? is.limits : was.limits;
+}
+
+const memberOf = (value: unknown, key: string): unknown =>
+  isPlainMap(value) && Object.hasOwn(value, key) ? value[key] : undefined;
+
+const defined = (key: "before" | "after", value: unknown) =>
+  value === undefined ? {} : { [key]: value };
+
+function sameValue(before: unknown, after: unknown, path: readonly string[]): boolean {
+  if (before === after) return true;
+  const name = path.at(-1) ?? "";
+  // An empty entrypoint removes the image's, and an absent one keeps it.
+  if (name === "entrypoint" && (before === undefined || after === undefined)) return false;
+  if (Array.isArray(before ?? after) && Array.isArray(after ?? before)) {
+    const [was, is] = [before ?? [], after ?? []] as [readonly unknown[], readonly unknown[]];
+    if (name === "excludedDates") return sortedSet(was) === sortedSet(is);
+    return was.length === is.length && was.every((item, i) => sameItem(item, is[i], name));
+  }
+  const isOwnText = path.at(-2) === "environment";
+  if (isOwnText || before === undefined || after === undefined) return false;
+  const meaning = MEANINGS[name];
+  return meaning !== undefined && meaning(before as never) === meaning(after as never);
+}
+
+function sameItem(before: unknown, after: unknown, list: string): boolean {
+  const changes: ManifestChange[] = [];
+  align(changes, { before, after, defaults: ITEMS[list], path: [] });
+  return changes.length === 0;
+}
+
+const sortedSet = (items: readonly unknown[]): string => [...new Set(items)].sort().join();
+
+function instantOf(text: string): number | string {
+  const parsed = parseInstant(text);
+  return parsed.ok ? parsed.value : text;
+}
+
+/** Members whose texts can differ and mean the same. */
+const MEANINGS: Readonly<Record<string, ((value: never) => unknown) | undefined>> = {
+  startAt: instantOf,
+  endAt: instantOf,
+  schedule(text: string) {
+    if (text === "") return text;
+    const { minute, hour, dayOfMonth, month, dayOfWeek } = parseCron(text);
+    return [minute, hour, dayOfMonth, month, dayOfWeek].join(" / ");
+  },
+  image(text: string) {
+    const image = safeParseImageReference(text);
+    return image.ok ? image.value.canonical : text;
+  },
+  cpu(text: string) {
+    const amount = safeParseQuantity(text, "cpu");
+    return amount.ok ? amount.value.millicores : text;
+  },
+  memory(text: string) {
+    const amount = safeParseQuantity(text, "memory");
+    return amount.ok ? amount.value.bytes : text;
+  },
+  missedScheduleLimit: (limit: number) => (limit > 0 ? limit : CRONJOB.missedScheduleLimit),
+};
+
+function alignModule(
+  changes: ManifestChange[],
+  before: ModuleManifest,
+  after: ModuleManifest,
+): ModuleManifest {
+  const { resources: old, ...was } = before;
+  const { resources, ...is } = after;
+  const { module } = after;
+  const path: readonly string[] = [];
+  const top = align(changes, { before: was, after: is, defaults: { account: module }, path });
+  const known = new Map(old.map((one) => [resourceKey(one), one]));
+  const wanted = new Map(resources.map((one) => [resourceKey(one), one]));
+  for (const [key, one] of wanted) {
+    if (!known.has(key)) changes.push({ path: ["resources", key], after: one });
+  }
+  const aligned = old.map((one) => {
+    const key = resourceKey(one);
+    const next = wanted.get(key);
+    const place = ["resources", key];
+    if (next === undefined) changes.push({ path: place, before: one });
+    const own = { before: one, after: next, defaults: defaultsOf(one, module), path: place };
+    return next === undefined ? one : (align(changes, own) as ModuleResource);
+  });
+  // The order counts: a container that runs once holds up what comes after it.
+  const kept = [...known.keys()].filter((key) => wanted.has(key));
+  const order = [...wanted.keys()].filter((key) => known.has(key));
+  if (kept.join("\n") !== order.join("\n")) {
+    changes.push({ path: ["resources"], before: kept, after: order });
+  }
+  return { ...(top as ModuleManifest), resources: aligned };
+}
+
+function defaultsOf({ type }: ModuleResource, module: string): Members {
+  if (type === "container") return { "run-once": false };
+  return { mode: type === "file" ? "0640" : "0750", owner: module };
+}

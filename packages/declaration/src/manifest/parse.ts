@@ -1,0 +1,152 @@
+import { copyPlain, nearestName, type ParseResult, quote } from "@mesh/input";
+import type { GenericSchema } from "valibot";
+import { unwrap } from "../model/errors.ts";
+import { capped, type Finding, toDiagnostic } from "../model/finding.ts";
+import type { Manifest } from "../model/manifest.ts";
+import { checkShape } from "../shape/check-shape.ts";
+import {
+  cronJobSchema,
+  intervalSchema,
+  jobSchema,
+  moduleSchema,
+} from "../shape/manifest-schema.ts";
+import { checkCronJob, checkJob } from "./check-job.ts";
+import { checkModule } from "./check-module.ts";
+import { checkForeign } from "./foreign.ts";
+
+type Kind = Manifest["kind"];
+
+const KINDS: readonly Kind[] = ["Module", "Job", "CronJob"];
+
+const SCHEMAS: Readonly<Record<Kind, GenericSchema>> = {
+  Module: moduleSchema,
+  Job: jobSchema,
+  CronJob: cronJobSchema,
+};
+
+/** A valid manifest with its warnings, or only the findings if there is an error. */
+export interface Checked {
+  readonly manifest?: Manifest;
+  readonly findings: readonly Finding[];
+}
+
+/**
+ * A validated copy of a manifest, with its `kind`. `value` is plain data, such as parsed JSON.
+ * Throws a `DeclarationError` with all problems. If something necessary is missing or has a wrong
+ * shape, the meaning of the rest is not checked.
+ */
+export function parseManifest(value: unknown): Manifest {
+  return unwrap(safeParseManifest(value));
+}
+
+/** Like `parseManifest`, but returns problems instead of throwing them, and also warnings. */
+export function safeParseManifest(value: unknown): ParseResult<Manifest> {
+  const { manifest, findings } = checkManifest(value);
+  const diagnostics = findings.map(toDiagnostic);
+  if (manifest === undefined) return { ok: false, diagnostics };
+  return { ok: true, value: manifest, warnings: diagnostics };
+}
+
+/** Checks a manifest that can come from anywhere, after copying it. */
+function checkManifest(value: unknown): Checked {
+  const plain = copyPlain(value);
+  if (plain.fault !== undefined) return { findings: [plain.fault] };
+  return checkPlain(plain.value, plain);
+}
+
+/** Checks the kind, shape and meaning of plain data that no other code can change. */
+export function checkPlain(
+  plain: unknown,
+  { isLarge }: { readonly isLarge: boolean } = { isLarge: false },
+): Checked {
+  const { kind, fault } = kindOfManifest(plain);
+  if (kind === undefined) return { findings: [fault] };
+  const shape = checkShape(schemaOf(kind, plain), plain, { isLarge });
+  if (shape.length > 0) {
+    const more = isLarge ? [] : checkRest(kind, plain, shape);
+    return { findings: capped([...shape, ...more]) };
+  }
+  const written = { kind, ...(plain as object) } as Manifest;
+  const manifest =
+    written.kind === "CronJob" ? { ...written, schedule: written.schedule ?? "" } : written;
+  const findings = checkMeaning(manifest);
+  const clean = findings.every((finding) => finding.severity === "warning");
+  return clean ? { manifest, findings } : { findings: capped(findings) };
+}
+
+/**
+ * The errors in the meaning of what is left without the values of a wrong shape, so that a user
+ * gets them all at once. There are none if something necessary is then missing.
+ */
+function checkRest(kind: Kind, plain: unknown, shape: readonly Finding[]): readonly Finding[] {
+  const rest = JSON.parse(JSON.stringify(plain));
+  const wrong = shape.flatMap(({ path, related = [] }) => [
+    path,
+    ...related.map((one) => one.path),
+  ]);
+  for (const path of wrong) {
+    const holder = path.slice(0, -1).reduce((value, key) => value?.[key], rest);
+    if (Array.isArray(holder)) return [];
+    delete holder?.[path.at(-1) ?? ""];
+  }
+  if (checkShape(schemaOf(kind, rest), rest, { isLarge: false }).length > 0) return [];
+  return checkMeaning({ kind, ...rest }).filter(({ severity, path }) => {
+    const around = wrong.some((other) => path.every((key, index) => key === other[index]));
+    return severity !== "warning" && !around;
+  });
+}
+
+function schemaOf(kind: Kind, plain: unknown): GenericSchema {
+  return kind === "CronJob" && "everySeconds" in (plain as object) ? intervalSchema : SCHEMAS[kind];
+}
+
+function checkMeaning(manifest: Manifest): readonly Finding[] {
+  switch (manifest.kind) {
+    case "Module":
+      return checkModule(manifest);
+    case "Job":
+      return checkJob(manifest);
+    case "CronJob":
+      return checkCronJob(manifest);
+  }
+}
+
+type FoundKind = { kind: Kind; fault?: never } | { kind?: never; fault: Finding };
+
+/** The `kind` of a manifest. If it is absent, the other keys at the top decide. */
+function kindOfManifest(value: unknown): FoundKind {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) {
+    return {
+      fault: {
+        code: "shape.type",
+        path: [],
+        message: "a manifest must be a map",
+        found: quote(value),
+        help: "begin with module: for a module, or name: for a Job or CronJob",
+      },
+    };
+  }
+  const foreign = checkForeign(value as Record<string, unknown>);
+  if (foreign !== undefined) return { fault: foreign };
+  const has = (key: string) => Object.hasOwn(value, key);
+  const written = has("kind") ? (value as { kind?: unknown }).kind : undefined;
+  if (written !== undefined) {
+    const kind = KINDS.find((known) => known === written);
+    return kind === undefined ? { fault: unknownKind(written) } : { kind };
+  }
+  if (has("jobTemplate") || has("schedule")) return { kind: "CronJob" };
+  const lists = Array.isArray((value as { resources?: unknown }).resources);
+  return { kind: has("module") || has("version") || lists ? "Module" : "Job" };
+}
+
+function unknownKind(written: unknown): Finding {
+  const nearest = typeof written === "string" ? nearestName(written, KINDS) : undefined;
+  return {
+    code: "shape.enum",
+    path: ["kind"],
+    message: `kind cannot be ${quote(written)}`,
+    found: quote(written),
+    allowed: KINDS,
+    help: nearest === undefined ? `use one of: ${KINDS.join(", ")}` : `write ${nearest}`,
+  };
+}

@@ -1,0 +1,75 @@
+import { foldWord, nearestName, type Path, quote, renameHelp } from "@mesh/input";
+import type { Finding } from "../model/finding.ts";
+import { KNOWN_KEYS } from "./manifest-schema.ts";
+import { isBoundOption } from "./suggestion.ts";
+
+/** Where a field can be meant to stand instead, by the title of the map in which it was found. */
+const ELSEWHERE: Readonly<Record<string, { home: string; of: string; help: string }>> = {
+  CronJob: {
+    home: "jobTemplate",
+    of: "the Job that the schedule starts",
+    help: "move % under jobTemplate",
+  },
+  jobTemplate: {
+    home: "CronJob",
+    of: "the CronJob, not to its Jobs",
+    help: "move % out of jobTemplate, beside it",
+  },
+  Job: {
+    home: "CronJob",
+    of: "a CronJob",
+    help: "write a CronJob: name and schedule at the top, and the rest under jobTemplate",
+  },
+  container: {
+    home: "Job",
+    of: "a Job, not to a container of a module",
+    help: "remove %, or write a Job",
+  },
+};
+
+/**
+ * The keys among these that are fields of another map, and one finding for all of them: they
+ * have one cause.
+ */
+export function checkPlaces(
+  title: string,
+  keys: readonly string[],
+  parent: Path,
+): { readonly moved: readonly string[]; readonly findings: readonly Finding[] } {
+  const elsewhere = Object.hasOwn(ELSEWHERE, title) ? ELSEWHERE[title] : undefined;
+  if (elsewhere === undefined) return { moved: [], findings: [] };
+  const known = KNOWN_KEYS.get(title) ?? [];
+  const names = (KNOWN_KEYS.get(elsewhere.home) ?? []).filter(
+    // The Jobs of a schedule get their names from it.
+    (name) => name !== "name" && !known.includes(name),
+  );
+  const moved = keys.filter((key) => {
+    if (known.includes(key)) return false;
+    // For a module these are outside the host's bound, which has its own error.
+    if (title === "container" && isBoundOption(key)) return false;
+    const there = nearestName(key, names);
+    if (there === undefined) return false;
+    return foldWord(there) === foldWord(key) || nearestName(key, known) === undefined;
+  });
+  const [first] = moved;
+  if (first === undefined) return { moved, findings: [] };
+  const many = moved.length > 1;
+  const renamed = moved.flatMap((key) => {
+    const there = nearestName(key, names);
+    return there === key ? [] : [`for ${key}, ${renameHelp(key, there)}`];
+  });
+  const finding: Finding = {
+    code: "shape.unknown-key",
+    path: [...parent, first],
+    anchor: "key",
+    found: quote(first),
+    message: `${moved.map(quote).join(", ")} ${many ? "belong" : "belongs"} to ${elsewhere.of}`,
+    help: [elsewhere.help.replace("%", many ? "them" : "it"), ...renamed].join("; "),
+    related: moved.slice(1).map((key) => ({
+      message: "this too",
+      path: [...parent, key],
+      anchor: "key",
+    })),
+  };
+  return { moved, findings: [finding] };
+}

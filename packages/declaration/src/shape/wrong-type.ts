@@ -1,0 +1,130 @@
+import type { Path } from "@mesh/input";
+import { describe, type Fault, type Finding, quotedHelp } from "../model/finding.ts";
+import { variableTypeFault } from "../values/environment.ts";
+import { quantityTypeFault } from "../values/quantity.ts";
+
+/** The name of the value at a path, for messages. */
+export function nameOf(path: Path): string {
+  const last = path.at(-1);
+  if (last === undefined) return "the document";
+  return typeof last === "number" ? `item ${last + 1} of ${nameOf(path.slice(0, -1))}` : last;
+}
+
+/** The finding for a value of the wrong kind. For common mistakes it has a code of its own. */
+export function wrongType(path: Path, wanted: string, input: unknown): Finding {
+  const key = path.at(-1);
+  const found = describe(input);
+  const base = { path, found } as const;
+  if (path.at(-2) === "environment") return { ...variableTypeFault(nameOf(path), input), path };
+  if (key === "mode") {
+    return {
+      ...base,
+      code: "mode.type",
+      message: "mode must be a string: an unquoted 0644 is the number 644",
+      help: modeHelp(input),
+    };
+  }
+  const hasQuantities = path.at(-2) === "resources" || path.at(-2) === "limits";
+  if ((key === "cpu" || key === "memory") && hasQuantities) {
+    return { ...quantityTypeFault(input, key), path };
+  }
+  if (wanted.endsWith("number")) {
+    return { ...base, code: "shape.type", ...numberWords(nameOf(path), key, input) };
+  }
+  return {
+    ...base,
+    code: "shape.type",
+    message: `${nameOf(path)} must be ${wanted}`,
+    help: typeHelp(path, wanted, input),
+  };
+}
+
+function modeHelp(input: unknown): string {
+  const digits = String(input);
+  return /^[0-7]{3}$/.test(digits) ? `write "0${digits}"` : 'write it in quotes, such as "0640"';
+}
+
+/** How to write the fields that people most often write in another way. */
+const FORMS: Readonly<Record<string, string>> = {
+  backoff: "write {kind: Constant, delaySeconds: 10}",
+  command: 'write a list of arguments, such as ["sh", "-c", "echo hello"]',
+  content: "write the text of the file, as a block after |",
+  entrypoint: 'write a list, such as ["/bin/sh", "-c"]',
+  environment: 'write a map, such as {PORT: "8080"}',
+  limits: "write {cpu: none, memory: 1Gi}",
+  onExitCodes: "write {in: [1]}",
+  placement: "write a list of {key, operator, value}",
+  secrets: "write a list of {name, key, file}; key and file are optional",
+  volumeClaims: "write a list of {claim, target}",
+  volumes: "write a list of {source, target}",
+};
+
+function typeHelp(path: Path, wanted: string, input: unknown): string {
+  const [holder, key] = [path.at(-2), String(path.at(-1))];
+  const quoted = wanted === "a string" ? quotedHelp(input) : undefined;
+  if (quoted !== undefined) return quoted;
+  if (holder === "volumes" && typeof input === "string") {
+    return "write {source: /var/lib/mesh/<module>, target: /path}";
+  }
+  if (holder === "secrets" && typeof input === "string") return `write {name: ${input}}`;
+  if (path.length === 0) return "a manifest is a map: module, Job or CronJob";
+  return Object.hasOwn(FORMS, key) ? (FORMS[key] as string) : `write ${wanted}`;
+}
+
+/** The fields that can also have a fraction. */
+const WITH_FRACTION: ReadonlySet<unknown> = new Set([
+  "delaySeconds",
+  "factor",
+  "jitter",
+  "maxSeconds",
+]);
+
+const SECONDS_IN: Readonly<Record<string, number>> = {
+  s: 1,
+  m: 60,
+  h: 3600,
+  d: 86_400,
+  w: 604_800,
+};
+
+/** The words for a value that must be a number: `1h` of seconds is 3600. */
+function numberWords(
+  name: string,
+  field: unknown,
+  input: unknown,
+): Pick<Fault, "message" | "help"> {
+  const isSeconds = /seconds/i.test(String(field));
+  const kind = WITH_FRACTION.has(field) ? "a number" : "a whole number";
+  const value =
+    typeof input === "string" ? readNumber(input, isSeconds) : Number(input ?? Number.NaN);
+  const meant = kind === "a number" ? value : Math.ceil(value);
+  const example = isSeconds ? "3600 for an hour" : "3";
+  return {
+    message: `${name} must be ${kind}${isSeconds ? " of seconds" : ""}`,
+    help:
+      typeof input !== "boolean" && meant > 0 && meant < 1e9
+        ? `write ${meant}`
+        : `write ${kind} without quotes or unit, such as ${example}`,
+  };
+}
+
+/** The number in a text such as `90`, `1m30s` or `5 min`; `NaN` if there is none. */
+function readNumber(text: string, isSeconds: boolean): number {
+  if (!isSeconds || /^\s*[\d.]+(e\d+)?\s*$/i.test(text)) return Number(text);
+  let seconds = 0;
+  const rest = text
+    .replace(/^PT?/, "")
+    .replace(/(\d+(?:\.\d+)?)\s*([a-z]+)/gi, (_, count, unit) => {
+      seconds += Number(count) * unitOf(unit.toLowerCase());
+      return "";
+    });
+  return rest.trim() === "" ? seconds : Number.NaN;
+}
+
+function unitOf(word: string): number {
+  if (word === "ms") return 0.001;
+  const isKnown = /^(?:s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?)$/.test(
+    word,
+  );
+  return isKnown ? (SECONDS_IN[word.charAt(0)] as number) : Number.NaN;
+}

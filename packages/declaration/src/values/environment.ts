@@ -1,0 +1,52 @@
+import { type Path, quote } from "@mesh/input";
+import { describe, type Fault, type Findings, quotedHelp } from "../model/finding.ts";
+
+/** Checks the names and values of environment variables. */
+export function checkEnvironment(
+  findings: Findings,
+  path: Path,
+  environment: Readonly<Record<string, string>> | undefined,
+): void {
+  for (const name of Object.keys(environment ?? {})) {
+    findings.add([...path, name], checkVariable(name, environment?.[name]));
+  }
+}
+
+/** The fault for a value that is not a string, such as a number without quotes in YAML. */
+export function variableTypeFault(name: string, value: unknown): Fault {
+  return {
+    code: "env.value-type",
+    message: `the value of ${name} must be a string`,
+    found: describe(value),
+    help: quotedHelp(value) ?? 'write it as a string in quotes; an empty one is ""',
+  };
+}
+
+function checkVariable(name: string, value: unknown): Fault | undefined {
+  if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(name) || name === "__proto__") {
+    const message = "this is not a valid name for a variable";
+    const help = "use letters, digits and underscores, and do not begin with a digit";
+    return { code: "env.name", anchor: "key", message, found: quote(name), help };
+  }
+  if (name.startsWith("MESH_")) {
+    const message = "names that begin with MESH_ are set by the host";
+    const help = "use another name";
+    return { code: "env.reserved", anchor: "key", message, found: quote(name), help };
+  }
+  // The schema does not check variables that are named as a member of every object, such as
+  // `constructor`.
+  if (typeof value !== "string") return variableTypeFault(name, value);
+  if (!hasForbiddenCharacter(value)) return undefined;
+  const message = "the value has a control character that is not allowed";
+  const help = "remove it: only tabs and line breaks are allowed";
+  return { code: "env.control-char", message, help };
+}
+
+/**
+ * Whether a text has a control character other than tab and line break, or half a surrogate pair.
+ * These are not passed to a process.
+ */
+export function hasForbiddenCharacter(text: string): boolean {
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what it finds
+  return /[\0-\x08\x0b\x0c\x0e-\x1f\x7f]|\p{Surrogate}/u.test(text);
+}

@@ -1,0 +1,59 @@
+import { Document, Scalar, visit } from "yaml";
+import type { Manifest } from "../model/manifest.ts";
+import { CONTROL } from "./document.ts";
+import { AMBIGUOUS } from "./node.ts";
+
+/**
+ * A manifest as YAML text. `parseManifestYaml` reads it back as the same manifest, without warnings
+ * about the text.
+ */
+export function formatManifestYaml(manifest: Manifest): string {
+  const isInterval = manifest.kind === "CronJob" && manifest.schedule === "";
+  return formatYaml(isInterval ? { ...manifest, schedule: undefined } : manifest);
+}
+
+/**
+ * Plain data as YAML text that means the same in YAML 1.1 and 1.2. A string that YAML 1.1 would
+ * read as a boolean, number or date gets quotes. Characters that are not allowed in a manifest are
+ * written as escapes.
+ */
+export function formatYaml(value: object): string {
+  const document = new Document(value, { aliasDuplicateObjects: false });
+  visit(document, {
+    Scalar: (_, node) => {
+      if (typeof node.value === "string" && needsQuotes(node.value)) {
+        node.type = Scalar.QUOTE_DOUBLE;
+      }
+    },
+  });
+  // Such characters are always inside double quotes here, where they can be written as escapes.
+  return document
+    .toString({ lineWidth: 0 })
+    .replace(new RegExp(ESCAPED, "gu"), (unit) => escapeOf(unit));
+}
+
+/** What a manifest must not have as it is, and signs that make a text look like another one. */
+const ESCAPED = new RegExp(`${CONTROL.source}|[\u202a-\u202e\u2066-\u2069]`, "u");
+
+/** Dates in YAML 1.1, and `=` and `<<`, which have a special meaning there. */
+const OLDER = /^(?:\d{4}-\d\d?-\d\d?(?:[Tt \t].*)?|=|<<)$/;
+
+function needsQuotes(text: string): boolean {
+  return (
+    AMBIGUOUS.test(text) ||
+    OLDER.test(text) ||
+    ESCAPED.test(text) ||
+    /[\r\ufeff]/.test(text) ||
+    (text.includes("\n") && !BLOCK.test(text))
+  );
+}
+
+/**
+ * Text that can be written as a block after `|`. Its lines do not end in white space, which some
+ * programs remove.
+ */
+const BLOCK = /^\S(?:.*\S)?(?:\n+(?:.*\S))*\n?$/;
+
+function escapeOf(unit: string): string {
+  return `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
+}

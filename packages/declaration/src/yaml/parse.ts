@@ -1,0 +1,97 @@
+import { type Diagnostic, type Position, quote, type SourceDiagnostic } from "@mesh/input";
+import { checkCrontab } from "../manifest/foreign.ts";
+import { checkPlain } from "../manifest/parse.ts";
+import type { Manifest } from "../model/manifest.ts";
+import { readYaml } from "./document.ts";
+import type { YamlDocument, YamlFinding, YamlText } from "./finding.ts";
+import { fromYaml, type Source, withRange } from "./location.ts";
+import { findLookalikeSpace } from "./spaces.ts";
+
+/** Options for reading YAML input. */
+export interface YamlOptions {
+  /** The name of the file, which each diagnostic then includes. */
+  readonly file?: string | undefined;
+}
+
+/** The manifest, absent if a diagnostic is an error. The diagnostics include warnings. */
+export interface ParsedYaml {
+  readonly manifest?: Manifest;
+  readonly diagnostics: readonly SourceDiagnostic[];
+}
+
+/** The manifests, none if a diagnostic is an error. The diagnostics include warnings. */
+export interface ParsedYamls {
+  readonly manifests: readonly Manifest[];
+  /** Where the name of each manifest is in the text. */
+  readonly places: readonly Position[];
+  readonly diagnostics: readonly SourceDiagnostic[];
+}
+
+/**
+ * The manifest in a YAML or JSON string. Each diagnostic has a line and column. The manifest itself
+ * is only checked if the text is valid YAML. The text must be one document of at most 256 KiB and
+ * 32 levels. These are errors: anchors, aliases, tags, directives, merge keys, duplicate keys, and
+ * keys that are not strings.
+ */
+export function parseManifestYaml(text: string, options: YamlOptions = {}): ParsedYaml {
+  const yaml = readYaml(text, { many: false });
+  const { manifests, diagnostics } = parseDocuments(text, yaml, options);
+  const [manifest] = manifests;
+  return manifest === undefined ? { diagnostics } : { manifest, diagnostics };
+}
+
+/** Like `parseManifestYaml`, for several documents. An error in one of them rejects all. */
+export function parseManifestsYaml(text: string, options: YamlOptions = {}): ParsedYamls {
+  return parseDocuments(text, readYaml(text, { many: true }), options);
+}
+
+function parseDocuments(text: string, yaml: YamlText, { file }: YamlOptions): ParsedYamls {
+  const source: Source = { text, lines: yaml.lines };
+  const diagnostics = yaml.findings.map((finding) => fromYaml(source, finding));
+  const manifests: Manifest[] = [];
+  const places: Position[] = [];
+  const names = new Map<string, Diagnostic>();
+  for (const document of yaml.documents) {
+    const { manifest, findings } = checkPlain(document.value);
+    diagnostics.push(...findings.map((finding) => withRange(source, document.root, finding)));
+    // Every document of such a file would get the same answer.
+    if (findings[0]?.code === "manifest.foreign") break;
+    if (manifest === undefined) continue;
+    const repeated = repeatedName(source, document, manifest);
+    const id = manifest.kind + repeated.found;
+    const first = names.get(id);
+    if (first === undefined) names.set(id, repeated);
+    else diagnostics.push({ ...repeated, related: [{ ...first, message: "first used here" }] });
+    places.push(repeated.range?.start ?? { offset: 0, line: 1, column: 1 });
+    manifests.push(manifest);
+  }
+  diagnostics.sort((a, b) => startOf(a) - startOf(b));
+  const clean = diagnostics.every(({ severity }) => severity === "warning");
+  const cause = clean ? undefined : (checkCrontab(text) ?? spaceError(text, yaml));
+  const found = cause === undefined ? diagnostics : [fromYaml(source, cause)];
+  const named = file === undefined ? found : found.map((one) => ({ ...one, file }));
+  return { manifests: clean ? manifests : [], places: clean ? places : [], diagnostics: named };
+}
+
+/** A text that was refused before it was parsed to its end is not scanned again. */
+function spaceError(text: string, { findings }: YamlText): YamlFinding | undefined {
+  const isUnread = findings.some(({ code }) => /^yaml\.(too-|control-char)/.test(code));
+  return isUnread ? undefined : findLookalikeSpace(text);
+}
+
+function startOf({ range }: Diagnostic): number {
+  return range?.start.offset ?? 0;
+}
+
+/** The error if this manifest is the second with its kind and name in one file. */
+function repeatedName(source: Source, document: YamlDocument, manifest: Manifest): Diagnostic {
+  const field = manifest.kind === "Module" ? "module" : "name";
+  const name = manifest.kind === "Module" ? manifest.module : manifest.name;
+  return withRange(source, document.root, {
+    code: "manifest.duplicate",
+    path: [field],
+    message: `this file has two manifests for the ${manifest.kind} ${name}`,
+    found: quote(name),
+    help: "remove one of the two, or rename it",
+  });
+}

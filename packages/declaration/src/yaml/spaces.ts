@@ -1,0 +1,42 @@
+import { CST, Lexer } from "yaml";
+import type { YamlFinding } from "./finding.ts";
+
+const LOOKALIKE = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u2060\u3000]/;
+const SPACE = LOOKALIKE.source;
+/** At the start of a line or value, after a list's hyphen, or next to a colon. */
+const AS_SYNTAX = new RegExp(`(?<=^ {0,200}-?|:)${SPACE}|${SPACE}$`, "m");
+
+/**
+ * The error for the first character that looks like a space where YAML needs a real one, as in text
+ * copied from a web page. Comments, quoted strings and block scalars can contain such characters.
+ */
+export function findLookalikeSpace(text: string): YamlFinding | undefined {
+  if (!LOOKALIKE.test(text)) return undefined;
+  let offset = 0;
+  let isBlock = false;
+  let isScalar = false;
+  for (const lexeme of new Lexer().lex(text)) {
+    if (isScalar) {
+      const match = isBlock ? null : AS_SYNTAX.exec(lexeme);
+      if (match !== null) return findingAt(text, offset + match.index);
+      isBlock = false;
+    } else if (CST.tokenType(lexeme) === "block-scalar-header") {
+      isBlock = true;
+    }
+    isScalar = lexeme === CST.SCALAR;
+    if (!isScalar && lexeme !== CST.DOCUMENT && lexeme !== CST.FLOW_END) offset += lexeme.length;
+  }
+  return undefined;
+}
+
+function findingAt(text: string, start: number): YamlFinding {
+  const unit = text.charCodeAt(start).toString(16).toUpperCase().padStart(4, "0");
+  const name = unit === "00A0" ? "the no-break space" : "the character";
+  return {
+    code: "yaml.syntax",
+    message: `${name} U+${unit} looks like a space, but YAML reads it as text`,
+    help: "replace each one with an ordinary space, or quote the value",
+    start,
+    end: start + 1,
+  };
+}
