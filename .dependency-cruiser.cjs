@@ -49,21 +49,18 @@ const libraries = {
   host: ["@photostructure", "dockerode", "pino", "valibot", "yaml"],
 };
 
-/** Everywhere else, a type import counts towards a cycle like any other. */
-const typeCyclesAllowed = "^packages/(cron|concurrency)/src/";
-
 /**
  * The folders in `src`, from the top layer down; `.` is `src` itself. A folder imports only from
  * the layers below it, so those that share a layer do not import each other.
  */
 const layers = {
-  "packages/cron": [],
+  "packages/cron": [".", "crontab", "timing", "search format", "parse zones", "model"],
 
   "packages/jobs": [".", "lifecycle queries", "policy parse", "model"],
 
-  "packages/concurrency": [],
+  "packages/concurrency": [".", "decide explain flow", "edit", "parse", "model"],
 
-  "packages/declaration": [],
+  "packages/declaration": [".", "yaml host", "manifest", "shape", "values", "model"],
 
   "packages/scheduler": [],
 
@@ -180,14 +177,8 @@ module.exports = {
     {
       name: "no-cycles",
       severity: "error",
-      from: { path: "^(packages|apps|docs/examples)/[^/]+/src/", pathNot: typeCyclesAllowed },
+      from: { path: "^(packages|apps|docs/examples)/[^/]+/src/" },
       to: { circular: true },
-    },
-    {
-      name: "no-runtime-cycles",
-      severity: "error",
-      from: { path: typeCyclesAllowed },
-      to: { circular: true, viaOnly: { dependencyTypesNot: ["type-only"] } },
     },
     {
       name: "every-import-is-found",

@@ -25,7 +25,7 @@ const unfinished = new RegExp(
 /** The id of a rule, such as D9 or C7a. No group has 20 rules, so J60 is something else. */
 const ruleId = /\b[ACDJRS]1?\d[a-z]?\b/;
 /** Classes that are not errors: one hides a field from copies and JSON; Nest needs the other. */
-const classAllowedIn = ["packages/cron/src/model/bits.ts", "packages/nestjs/src/module.ts"];
+const classAllowedIn = ["packages/cron/src/model/expression.ts", "packages/nestjs/src/module.ts"];
 const testers = new Set(["it", "test", "describe", "suite"]);
 
 /** Everything in the workspaces and scripts that breaks a rule of names or forms. */

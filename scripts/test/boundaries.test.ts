@@ -5,6 +5,8 @@ import { plantWithTools, tool } from "./planted-tree.ts";
 const entries = {
   "packages/cron/src/index.ts": "export const cron = 1;\n",
   "packages/cron/src/inner.ts": "export const inner = 1;\n",
+  "packages/cron/src/search/next.ts": "export const next = 1;\n",
+  "packages/cron/src/extra/file.ts": "export const extra = 1;\n",
   "packages/cron/src/testing.ts": "export const arbitrary = 1;\n",
   "packages/jobs/src/index.ts": "export const jobs = 1;\n",
   "packages/concurrency/src/index.ts": "export const concurrency = 1;\n",
@@ -29,7 +31,11 @@ const planted = [
   ["packages/cron/src/tested.ts", "../test/a.test.ts", "source-does-not-use-tests"],
   ["packages/concurrency/src/deep.ts", "../../cron/src/inner.ts", "only-public-entries"],
   ["packages/cron/src/gone.ts", "./nowhere.ts", "every-import-is-found"],
-  ["packages/cron/src/circle.ts", "./circle.ts", "no-runtime-cycles"],
+  ["packages/cron/src/circle.ts", "./circle.ts", "no-cycles"],
+  ["packages/cron/src/parse/up.ts", "../search/next.ts", "imports-point-down"],
+  ["packages/cron/src/format/side.ts", "../search/next.ts", "imports-point-down"],
+  ["packages/cron/src/search/entry.ts", "../index.ts", "imports-point-down"],
+  ["packages/cron/src/unlisted.ts", "./extra/file.ts", "imports-point-down"],
   ["packages/fleet/src/old.ts", "@mesh/scheduler/engine", "source-does-not-use-the-deprecated"],
   ["packages/host/src/up.ts", "@mesh/fleet", "host-uses-only-"],
   ["packages/scheduler/src/up.ts", "@mesh/fleet", "scheduler-uses-only-"],
@@ -43,6 +49,7 @@ const allowed = [
   ["apps/server/src/main.ts", "@mesh/declaration"],
   ["packages/concurrency/src/use.ts", "@mesh/cron"],
   ["packages/declaration/src/use.ts", "valibot"],
+  ["packages/cron/src/timing/down.ts", "../search/next.ts"],
   ["packages/cron/test/use.test.ts", "../src/testing.ts"],
 ] as const;
 
@@ -71,6 +78,8 @@ it("an import along the arrows is allowed", { timeout: 60_000 }, () => {
 
 it("a cycle of type imports is rejected", { timeout: 60_000 }, () => {
   const workspaces = [
+    "packages/cron",
+    "packages/concurrency",
     "packages/scheduler",
     "packages/fleet",
     "packages/host",

@@ -1,3 +1,15 @@
+// A schedule is a plain JSON state, and this package decides what to do with its due occurrences:
+//
+//   createSchedule(spec, { uid, now })     -> state
+//   decideSchedule(state, active, { now }) -> { outcomes, stopRunIds, schedule, wake, evidence }
+//
+// A decision has two steps. The first collects the evidence: which occurrences are due, missed or
+// too old. The second applies the concurrency policy to that evidence alone, so `replayDecision`
+// can repeat it later without zone data. The caller stores the decision in one transaction.
+//
+// Start with `model/decision.ts`, then `decide/decide.ts` and `decide/policy.ts`. `flow/` is
+// independent of schedules: it decides how many queued Jobs may start within their limits.
+
 export type { Diagnostic, Instant } from "@mesh/input";
 export {
   type ClockRecovery,
@@ -5,17 +17,15 @@ export {
   recoverClock,
   rememberDecided,
 } from "./decide/clock-recovery.ts";
-export type { Decision, Outcome, OutcomeReason, Wake } from "./decide/decide.ts";
 export { decideSchedule, replayDecision, stopRequest } from "./decide/decide.ts";
-export type { ActiveRun, DecideOptions, DueSet, Evidence } from "./decide/evidence.ts";
+export type { DecideOptions, DueSet } from "./decide/evidence.ts";
 export { dueSet } from "./decide/evidence.ts";
-export { policyBesideRequestedRun, startableRuns } from "./decide/requested-runs.ts";
+export { policyBesideRequestedRun, startableRuns } from "./decide/policy.ts";
 export type { SimulatedStep } from "./decide/simulate.ts";
 export { simulate } from "./decide/simulate.ts";
 export { checkSchedule } from "./edit/check-schedule.ts";
-export type { ScheduleEdit, ScheduleState } from "./edit/schedule.ts";
+export type { ScheduleEdit } from "./edit/schedule.ts";
 export {
-  baseOf,
   createSchedule,
   resetCheckpoint,
   restoreSchedule,
@@ -49,6 +59,14 @@ export {
   type FlowUsage,
   type StartDecision,
 } from "./flow/starts.ts";
+export type {
+  ActiveRun,
+  Decision,
+  Evidence,
+  Outcome,
+  OutcomeReason,
+  Wake,
+} from "./model/decision.ts";
 export {
   backfillName,
   occurrenceName,
@@ -57,7 +75,15 @@ export {
   secondsSuffix,
   triggerName,
 } from "./model/names.ts";
-export { spreadOffsetMs } from "./model/spread.ts";
+export type {
+  ConcurrencyPolicy,
+  DaylightSaving,
+  MissedRuns,
+  ScheduleInput,
+  ScheduleSpec,
+} from "./model/spec.ts";
+export type { ScheduleState } from "./model/state.ts";
+export { baseOf, spreadOffsetMs } from "./model/state.ts";
 export type { Interval } from "./model/window.ts";
 export {
   isScheduleSpecError,
@@ -65,11 +91,4 @@ export {
   ScheduleSpecError,
   ScheduleStateError,
 } from "./parse/errors.ts";
-export type {
-  ConcurrencyPolicy,
-  DaylightSaving,
-  MissedRuns,
-  ScheduleInput,
-  ScheduleSpec,
-} from "./parse/spec.ts";
 export { parseEvidence, parseScheduleState } from "./parse/stored-data.ts";

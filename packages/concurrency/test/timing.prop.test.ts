@@ -13,7 +13,7 @@ import {
   spreadOffsetMs,
   updateSchedule,
 } from "../src/index.ts";
-import { MISSED, POLICIES } from "../src/parse/spec.ts";
+import { MISSED, POLICIES } from "../src/model/spec.ts";
 
 const HOUR = 3_600_000;
 const START = Date.parse("2026-10-23T00:00Z");

@@ -1,3 +1,15 @@
+// A cron expression is parsed once into bit masks, one for each field:
+//
+//   parseCron(text)                      -> a frozen expression that carries its masks
+//   nextOccurrence(cron, after, options) -> the first matching minute after an instant
+//
+// The search never steps through minutes. It finds the next set bit of the masks on the wall
+// clock, converts that time to UTC, and starts again if the zone's offset changes before it.
+// `timetable` adds intervals, bounds and excluded dates on top of that search.
+//
+// Start with `parse/parse.ts`, then follow `search/occurrences.ts` into `zoned.ts` and
+// `wall-clock.ts`.
+
 export type { Diagnostic, Instant, ParseResult, Position } from "@mesh/input";
 export { describeCron } from "./format/describe.ts";
 export { formatCron } from "./format/format.ts";

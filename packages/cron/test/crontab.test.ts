@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { type CrontabLine, type CrontabOptions, convertCrontab } from "../src/crontab.ts";
+import { type CrontabOptions, convertCrontab } from "../src/crontab/convert.ts";
+import type { CrontabLine } from "../src/crontab/lines.ts";
 import { nextOccurrence } from "../src/index.ts";
 import { readRows } from "./support/case-rows.ts";
 

@@ -1,4 +1,5 @@
-import fc, { type Arbitrary } from "fast-check";
+import type { Arbitrary } from "fast-check";
+import fc from "fast-check";
 import { contentHash } from "./host/content-hash.ts";
 import { renderDeclaration } from "./host/render.ts";
 import type { AppliedState, HostDeclaration } from "./model/declaration.ts";
@@ -13,7 +14,6 @@ import type {
   ModuleManifest,
   Volume,
 } from "./model/manifest.ts";
-import { backoffs, failurePolicies, seconds } from "./testing-retries.ts";
 
 /** Random records in which any key that is not required can be absent. */
 function parts<T extends object, K extends keyof T>(
@@ -121,7 +121,7 @@ export function containers(
   });
 }
 
-const placeModel = (path: string, module: string) => ({
+const pathModel = (path: string, module: string) => ({
   path: fc.constant(path),
   mode: fc.constantFrom("0700", "0750", "0640", "0644", "0000"),
   owner: fc.constant(module),
@@ -129,13 +129,13 @@ const placeModel = (path: string, module: string) => ({
 
 const directoryAt = (path: string, module: string) =>
   parts<DirectoryResource, "type" | "path">(
-    { type: fc.constant("directory"), ...placeModel(path, module) },
+    { type: fc.constant("directory"), ...pathModel(path, module) },
     ["type", "path"],
   );
 
 const fileAt = (path: string, module: string) =>
   parts<FileResource, "type" | "path" | "content">(
-    { type: fc.constant("file"), content: words(), ...placeModel(path, module) },
+    { type: fc.constant("file"), content: words(), ...pathModel(path, module) },
     ["type", "path", "content"],
   );
 
@@ -262,3 +262,47 @@ export function appliedStates(): Arbitrary<AppliedState> {
     .uniqueArray(resource, { maxLength: 8, selector: ({ module, key }) => `${module} ${key}` })
     .map((resources) => ({ v: 1, generation: 0, resources }));
 }
+
+const seconds = () => fc.integer({ min: 1, max: 1_000_000 });
+
+const backoffs = (): Arbitrary<NonNullable<JobTemplate["backoff"]>> => {
+  const jitter = fc.constantFrom(0, 0.25, 1);
+  return fc.oneof(
+    fc.constant({ kind: "None" as const }),
+    fc.record(
+      { kind: fc.constant("Constant" as const), delaySeconds: seconds(), jitter },
+      { requiredKeys: ["kind", "delaySeconds"] },
+    ),
+    fc.record(
+      {
+        kind: fc.constant("Exponential" as const),
+        delaySeconds: seconds(),
+        factor: fc.constantFrom(1, 1.5, 2),
+        maxSeconds: seconds(),
+        jitter,
+      },
+      { requiredKeys: ["kind", "delaySeconds"] },
+    ),
+  );
+};
+
+const failurePolicies = (): Arbitrary<NonNullable<JobTemplate["failurePolicy"]>> => {
+  const action = fc.constantFrom("Fail" as const, "Ignore" as const, "Count" as const);
+  const codes = fc.array(fc.integer({ min: 1, max: 255 }), { minLength: 1, maxLength: 3 });
+  const onExitCodes = fc.oneof(
+    codes.map((list) => ({ in: list })),
+    codes.map((list) => ({ notIn: list })),
+  );
+  const onReasons = fc.subarray(["nodeLost", "outOfMemory", "neverStarted"] as const, {
+    minLength: 1,
+  });
+  const rule = fc.oneof(
+    fc.record({ action, onExitCodes }),
+    fc.record({ action, onReasons }),
+    fc.record({ action, onExitCodes, onReasons }),
+  );
+  return fc.record(
+    { rules: fc.array(rule, { maxLength: 3 }), maxIgnored: fc.nat(10_000) },
+    { requiredKeys: ["rules"] },
+  );
+};

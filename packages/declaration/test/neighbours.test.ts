@@ -5,7 +5,7 @@ import { container, IMAGE } from "./manifests.ts";
 
 const module = (...resources: readonly object[]) => ({ module: "kometa", version: 1, resources });
 
-function faults(value: unknown): readonly string[] {
+function problems(value: unknown): readonly string[] {
   const result = safeParseManifest(value);
   return result.ok ? [] : result.diagnostics.map(({ code, pointer }) => `${code} ${pointer}`);
 }
@@ -19,7 +19,7 @@ describe("neighbours of known mistakes (R4, R7)", () => {
   it.each(["capAdd", "cap-add", "Privileged", "envFile", "volumesFrom", "on_schedule", "USER"])(
     "%s names a power in the spelling of another system",
     (word) => {
-      expect(faults(module(container({ [word]: "x" })))).toEqual([
+      expect(problems(module(container({ [word]: "x" })))).toEqual([
         `bound.option /resources/0/${word}`,
       ]);
     },
@@ -48,13 +48,13 @@ describe("neighbours of known mistakes (R4, R7)", () => {
     (target) => {
       const claims = { image: IMAGE, volumeClaims: [{ claim: "data", target }] };
       const jobTemplate = { ...claims, secrets: [{ name: "token" }] };
-      expect(faults({ name: "a", ...jobTemplate })).toEqual([
+      expect(problems({ name: "a", ...jobTemplate })).toEqual([
         "volume.target /volumeClaims/0/target",
       ]);
-      expect(faults({ name: "a", schedule: "0 3 * * *", jobTemplate })).toEqual([
+      expect(problems({ name: "a", schedule: "0 3 * * *", jobTemplate })).toEqual([
         "volume.target /jobTemplate/volumeClaims/0/target",
       ]);
-      expect(faults({ name: "a", ...claims })).toEqual([]);
+      expect(problems({ name: "a", ...claims })).toEqual([]);
     },
   );
 
@@ -64,26 +64,26 @@ describe("neighbours of known mistakes (R4, R7)", () => {
       { name: "db", key: "password" },
     ];
     const job = (...secrets: readonly object[]) => ({ name: "a", image: IMAGE, secrets });
-    expect(faults(job(user, { ...password, file: "db-password" }))).toEqual([]);
-    expect(faults(job(user, password))).toEqual(["name.duplicate /secrets/1/name"]);
+    expect(problems(job(user, { ...password, file: "db-password" }))).toEqual([]);
+    expect(problems(job(user, password))).toEqual(["name.duplicate /secrets/1/name"]);
     expect(helpOf(job(user, password))).toContain("file: db-password");
-    expect(faults(job(user, { name: "x", file: "db" }))).toHaveLength(1);
-    expect(faults(job({ ...user, file: "../x" }))).toEqual(["name.invalid /secrets/0/file"]);
+    expect(problems(job(user, { name: "x", file: "db" }))).toHaveLength(1);
+    expect(problems(job({ ...user, file: "../x" }))).toEqual(["name.invalid /secrets/0/file"]);
   });
 
   it("an empty list is no map, wherever a map may be empty (R6)", () => {
     const lists = { image: IMAGE, environment: [], resources: [] };
     const cronJob = { name: "a", schedule: "0 3 * * *", jobTemplate: lists };
-    expect(faults(cronJob)).toEqual([
+    expect(problems(cronJob)).toEqual([
       "shape.type /jobTemplate/environment",
       "shape.type /jobTemplate/resources",
     ]);
-    expect(faults(module(container({ environment: [], resources: [] })))).toEqual([
+    expect(problems(module(container({ environment: [], resources: [] })))).toEqual([
       "shape.type /resources/0/environment",
       "shape.type /resources/0/resources",
     ]);
     const rules = [{ action: "Fail", onExitCodes: [] }];
-    expect(faults({ name: "a", image: IMAGE, failurePolicy: { rules } })).toEqual([
+    expect(problems({ name: "a", image: IMAGE, failurePolicy: { rules } })).toEqual([
       "shape.type /failurePolicy/rules/0/onExitCodes",
     ]);
   });
@@ -103,9 +103,9 @@ describe("neighbours of known mistakes (R4, R7)", () => {
     const file = { type: "file", path: "/etc/mesh/kometa/a", content: "" };
     const below = { type: "directory", path: "/etc/mesh/kometa/a/b/c" };
     const beside = { type: "directory", path: "/etc/mesh/kometa/ab" };
-    expect(faults(module(file, below))).toEqual(["path.below-file /resources/1/path"]);
-    expect(faults(module(below, file))).toEqual(["path.below-file /resources/0/path"]);
-    expect(faults(module(file, beside))).toEqual([]);
+    expect(problems(module(file, below))).toEqual(["path.below-file /resources/1/path"]);
+    expect(problems(module(below, file))).toEqual(["path.below-file /resources/0/path"]);
+    expect(problems(module(file, beside))).toEqual([]);
   });
 });
 

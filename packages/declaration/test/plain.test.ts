@@ -55,7 +55,7 @@ describe("plain data (R4)", () => {
     expect(refused({ ...JOB, environment: shared })).toEqual(["shape.too-large "]);
   });
 
-  it("one value has one fault", () => {
+  it("one value has one problem", () => {
     const fields = { activeDeadlineSeconds: 0.5, backoffLimit: -1.5 };
     expect(refused({ ...JOB, ...fields })).toHaveLength(2);
   });

@@ -17,8 +17,8 @@ const WIDTH = 100;
 
 /**
  * A diagnostic as text for a terminal: what is wrong, where (the source with carets under the
- * fault), and how to fix it. `source` is the text that was parsed, alone or with a file name.
- * Control characters are shown as `�`. Of a long line, only the part around the fault is shown.
+ * problem), and how to fix it. `source` is the text that was parsed, alone or with a file name.
+ * Control characters are shown as `�`. Of a long line, only the part around the problem is shown.
  */
 export function formatDiagnostic(
   diagnostic: SourceDiagnostic,

@@ -19,7 +19,7 @@ const CONVERSIONS: Readonly<Record<string, string>> = {
 export type Path = readonly (string | number)[];
 
 /** Why a value is not plain data. `path` leads to the part that is wrong. */
-export interface PlainFault {
+export interface PlainProblem {
   readonly code: "shape.type" | "shape.too-deep" | "shape.too-large";
   readonly path: Path;
   readonly message: string;
@@ -29,13 +29,13 @@ export interface PlainFault {
 
 /** A copy of a value, or the first reason why the value is not plain data. */
 export type Plain =
-  | { readonly value: unknown; readonly isLarge: boolean; readonly fault?: never }
-  | { readonly fault: PlainFault };
+  | { readonly value: unknown; readonly isLarge: boolean; readonly problem?: never }
+  | { readonly problem: PlainProblem };
 
 interface Reader {
   readonly path: (string | number)[];
   values: number;
-  fault?: PlainFault;
+  problem?: PlainProblem;
 }
 
 /**
@@ -53,8 +53,8 @@ export function copyPlain(value: unknown): Plain {
   } catch {
     refuse(reader, value);
   }
-  const { fault, values } = reader;
-  return fault === undefined ? { value: copy, isLarge: values > MANY_VALUES } : { fault };
+  const { problem, values } = reader;
+  return problem === undefined ? { value: copy, isLarge: values > MANY_VALUES } : { problem };
 }
 
 /**
@@ -67,8 +67,8 @@ export function readPlain(
 ): { readonly copy: unknown; readonly problems: Diagnostic[] } {
   const plain = copyPlain(value);
   const problems: Diagnostic[] = [];
-  if (plain.fault !== undefined) {
-    const { code, path, message, ...more } = plain.fault;
+  if (plain.problem !== undefined) {
+    const { code, path, message, ...more } = plain.problem;
     problems.push(problem(code, pointerTo(path), message, more));
     return { copy: undefined, problems };
   }
@@ -101,7 +101,7 @@ function copyValue(reader: Reader, value: unknown): unknown {
 function copyList(reader: Reader, list: readonly unknown[]): unknown {
   if (Object.keys(list).length !== list.length) return refuse(reader, list);
   const copy: unknown[] = [];
-  for (let index = 0; index < list.length && reader.fault === undefined; index++) {
+  for (let index = 0; index < list.length && reader.problem === undefined; index++) {
     copy.push(copyMember(reader, index, list[index]));
   }
   return copy;
@@ -116,7 +116,7 @@ function copyMap(reader: Reader, map: object): unknown {
     const member = map[key];
     reader.path.pop();
     if (member !== undefined) setOwn(copy, key, copyMember(reader, key, member));
-    if (reader.fault !== undefined) break;
+    if (reader.problem !== undefined) break;
   }
   return copy;
 }
@@ -132,7 +132,7 @@ function refuse(reader: Reader, value: unknown): undefined {
   const fix =
     CONVERSIONS[classNameOf(value)] ??
     "strings, finite numbers, true, false, null, and lists and maps of these";
-  reader.fault ??= {
+  reader.problem ??= {
     code: "shape.type",
     path: [...reader.path],
     message: "must be plain data that JSON can represent",
@@ -144,11 +144,11 @@ function refuse(reader: Reader, value: unknown): undefined {
 
 function refuseWhole(
   reader: Reader,
-  code: PlainFault["code"],
+  code: PlainProblem["code"],
   message: string,
   help: string,
 ): undefined {
-  reader.fault ??= { code, path: [], message, help };
+  reader.problem ??= { code, path: [], message, help };
   return undefined;
 }
 

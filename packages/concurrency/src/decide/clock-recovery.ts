@@ -1,8 +1,9 @@
 import { checkInstant, type Instant } from "@mesh/input";
-import { baseOf, resetCheckpoint, type ScheduleState } from "../edit/schedule.ts";
+import { resetCheckpoint } from "../edit/schedule.ts";
+import type { Decision, Outcome } from "../model/decision.ts";
+import { baseOf, type ScheduleState } from "../model/state.ts";
 import type { Interval } from "../model/window.ts";
 import { checkList, checkState } from "../parse/arguments.ts";
-import type { Decision, Outcome } from "./decide.ts";
 
 /**
  * A row of a ledger: what happened to one occurrence, or to several in a row. An instant or an
@@ -22,6 +23,9 @@ export interface ClockRecovery {
   /** Present only if the clock had been ahead: the checkpoint that the schedule had reached. */
   readonly aheadUntil?: Instant;
 }
+
+/** How many intervals are kept. */
+const KEPT_INTERVALS = 64;
 
 /**
  * The schedule with its checkpoint moved back to `now`, if a clock that was ahead had moved it into
@@ -47,7 +51,7 @@ export function recoverClock(
   const base = baseOf(state);
   const isAhead = base > now;
   const from = isAhead ? now : base;
-  const decided = options.decided.flatMap((row) => whatHappened(row, from));
+  const decided = options.decided.flatMap((row) => decidedAfter(row, from));
   if (isAhead) {
     return { schedule: resetCheckpoint(state, { at: now }).schedule, decided, aheadUntil: base };
   }
@@ -59,18 +63,6 @@ export function recoverClock(
   if (known <= base || known > now) return { schedule: state, decided };
   return { schedule: { ...state, lastScheduleAt: known }, decided: [] };
 }
-
-/** The occurrences of a row that ran after `from`, or were skipped at their own time. */
-function whatHappened(row: DecidedRow, from: Instant): readonly (Instant | Interval)[] {
-  if (typeof row === "number") return row > from ? [row] : [];
-  if (!("outcome" in row)) return row.lastAt > from ? [intervalOnly(row)] : [];
-  if (row.outcome === "create") return row.at > from ? [row.at] : [];
-  // If several were skipped at once, they were a backlog that only the wrong clock had caused.
-  return row.outcome === "skip" && row.count === 1 && row.lastAt > from ? [row.lastAt] : [];
-}
-
-/** How many intervals are kept. */
-const KEPT_INTERVALS = 64;
 
 /**
  * The occurrences that ran or were skipped, after one more decision. Use it if you have no ledger:
@@ -94,6 +86,15 @@ export function rememberDecided(
     through = at;
   }
   return next;
+}
+
+/** The occurrences of a row that ran after `from`, or were skipped at their own time. */
+function decidedAfter(row: DecidedRow, from: Instant): readonly (Instant | Interval)[] {
+  if (typeof row === "number") return row > from ? [row] : [];
+  if (!("outcome" in row)) return row.lastAt > from ? [intervalOnly(row)] : [];
+  if (row.outcome === "create") return row.at > from ? [row.at] : [];
+  // If several were skipped at once, they were a backlog that only the wrong clock had caused.
+  return row.outcome === "skip" && row.count === 1 && row.lastAt > from ? [row.lastAt] : [];
 }
 
 /** Adds an occurrence, to the interval that ends with the one before it if there is such one. */

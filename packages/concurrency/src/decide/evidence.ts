@@ -1,60 +1,20 @@
 import { engineZones, type ZoneSource } from "@mesh/cron";
 import { checkInstant, type Instant } from "@mesh/input";
-import { baseOf, type ScheduleState } from "../edit/schedule.ts";
-import { MINUTE } from "../model/instant.ts";
-import { spreadOffsetMs } from "../model/spread.ts";
+import type { ActiveRun, Evidence } from "../model/decision.ts";
+import type { MissedRuns } from "../model/spec.ts";
+import { baseOf, type ScheduleState, spreadOffsetMs } from "../model/state.ts";
 import {
   earliest,
   excludedIn,
   following,
   type Interval,
   intervalOf,
+  MINUTE,
   newest,
   openWindow,
   type Window,
 } from "../model/window.ts";
 import { checkState, copyDecided, copyNames, copyRuns } from "../parse/arguments.ts";
-import type { MissedRuns } from "../parse/spec.ts";
-
-/** A run of a schedule that has not finished. */
-export interface ActiveRun {
-  readonly id: string;
-  /** `stopping` means that the Job has ended or is deleted, but its container may still run. */
-  readonly status: "pending" | "running" | "stopping";
-  readonly occurrenceAt?: Instant;
-}
-
-/** The facts from which a decision was made. `replayDecision` makes the same decision from them. */
-export interface Evidence {
-  readonly v: 1;
-  /** The version of the rules by which the decision was made. */
-  readonly rules: 1 | 2;
-  /** The version of the zone data from which the occurrences were computed. */
-  readonly zoneData: string;
-  readonly schedule: ScheduleState;
-  readonly active: readonly ActiveRun[];
-  readonly now: Instant;
-  /** Occurrences after this instant were due. */
-  readonly baseAt: Instant;
-  /** The due occurrences on which the policy decided, oldest first. */
-  readonly due: readonly Instant[];
-  /** True if `missedScheduleLimit` left some due occurrences for the next decision. */
-  readonly truncated: boolean;
-  /** Occurrences that are not started because they are too old or were missed. */
-  readonly expired?: Interval;
-  /** Occurrences that are not started because a newer one is due. */
-  readonly superseded?: Interval;
-  /** The first occurrence after `now`, or after `baseAt` if that is later; plus `offsetMs`. */
-  readonly nextAt?: Instant;
-  /** With `spreadSeconds`: how long after an occurrence it comes due. */
-  readonly offsetMs?: number;
-  /** Occurrences on excluded dates since `baseAt`: one interval for each date. */
-  readonly excluded?: readonly Interval[];
-  /** When the next excluded date can be recorded, if that is before `nextAt`. */
-  readonly nextExcludedAt?: Instant;
-  readonly namesInUse?: readonly string[];
-  readonly decided?: readonly (Instant | Interval)[];
-}
 
 /** The options of `decideSchedule`. */
 export interface DecideOptions {
@@ -98,7 +58,7 @@ export function dueSet(
 type Facts = { -readonly [K in keyof Evidence]: Evidence[K] };
 
 /** Collects all facts that a decision needs. Only this step reads zone data. */
-export function gatherEvidence(
+export function collectEvidence(
   state: ScheduleState,
   active: readonly ActiveRun[],
   options: DecideOptions,

@@ -1,8 +1,8 @@
 import type { ZoneSource } from "@mesh/cron";
 import { argumentRangeError, argumentTypeError, checkInstant, type Instant } from "@mesh/input";
-import { baseOf, type ScheduleState } from "../edit/schedule.ts";
-import { decideSchedule, type Outcome } from "./decide.ts";
-import type { ActiveRun } from "./evidence.ts";
+import type { ActiveRun, Outcome } from "../model/decision.ts";
+import { baseOf, type ScheduleState } from "../model/state.ts";
+import { decideSchedule } from "./decide.ts";
 
 /** Something that happens in a simulation: a decision, a request to stop, or the end of a run. */
 export type SimulatedStep =

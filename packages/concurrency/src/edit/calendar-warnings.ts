@@ -1,7 +1,7 @@
 import { localTime, timetable, type ZoneSource } from "@mesh/cron";
 import { type Diagnostic, type Instant, problem } from "@mesh/input";
-import { MINUTE } from "../model/instant.ts";
-import type { ScheduleSpec } from "../parse/spec.ts";
+import type { ScheduleSpec } from "../model/spec.ts";
+import { MINUTE } from "../model/window.ts";
 
 // An edit applies only to the future. If it moves the day that `monthlyPosition` selects across the
 // present, that month loses its run or gets a second one.

@@ -9,13 +9,9 @@ import {
   type ZoneSource,
 } from "@mesh/cron";
 import { checkInstant, type Diagnostic, type Instant } from "@mesh/input";
-import { MINUTE } from "../model/instant.ts";
-import {
-  type DaylightSaving,
-  inspectSpec,
-  type ScheduleInput,
-  type ScheduleSpec,
-} from "../parse/spec.ts";
+import type { DaylightSaving, ScheduleInput, ScheduleSpec } from "../model/spec.ts";
+import { MINUTE } from "../model/window.ts";
+import { inspectSpec } from "../parse/spec.ts";
 
 const YEAR = 366 * 1440 * MINUTE;
 

@@ -1,35 +1,11 @@
-import { checkTiming, type ZoneSource } from "@mesh/cron";
+import { type CronExpression, checkTiming, parseCron, type ZoneSource } from "@mesh/cron";
 import { checkInstant, checkText, type Diagnostic, type Instant, problem } from "@mesh/input";
-import { spreadOffsetMs } from "../model/spread.ts";
+import { MAX_LIMIT, type ScheduleInput, type ScheduleSpec } from "../model/spec.ts";
+import { baseOf, type ScheduleState, spreadOffsetMs } from "../model/state.ts";
 import { type Interval, intervalOf, openWindow } from "../model/window.ts";
 import { ScheduleSpecError } from "../parse/errors.ts";
-import {
-  admitSpec,
-  MAX_LIMIT,
-  type ScheduleInput,
-  type ScheduleSpec,
-  sameTiming,
-} from "../parse/spec.ts";
+import { admitSpec } from "../parse/spec.ts";
 import { calendarWarnings } from "./calendar-warnings.ts";
-
-/** Everything that you store for a schedule, as plain JSON. Each edit and decision replaces it. */
-export interface ScheduleState {
-  readonly v: 1;
-  /** The identity of the schedule. A later schedule with the same name must have another one. */
-  readonly uid: string;
-  readonly spec: ScheduleSpec;
-  /** 1 for a new schedule, and one more after each edit of the spec. */
-  readonly generation: number;
-  readonly createdAt: Instant;
-  /** The checkpoint: every occurrence up to this instant is decided. */
-  readonly lastScheduleAt?: Instant;
-  /** Occurrences up to this instant are not due, because an edit skipped them. */
-  readonly effectiveFrom?: Instant;
-  /** The occurrence that waits until a run has stopped, with `Supersede` and `missed: "None"`. */
-  readonly heldAt?: Instant;
-  /** With `missed: "Latest"`: the missed occurrences that the next run will replace. */
-  readonly passedOver?: Interval;
-}
 
 /** The result of an edit. Store the schedule and what was skipped in one transaction. */
 export interface ScheduleEdit {
@@ -70,12 +46,6 @@ export function createSchedule(
     if (problems.length > 0) throw new ScheduleSpecError(problems);
   }
   return { v: 1, uid, spec: admitted, generation: 1, createdAt };
-}
-
-/** The base: everything up to this instant is decided, and what comes after it can be due. */
-export function baseOf(state: ScheduleState): Instant {
-  const base = state.lastScheduleAt ?? state.createdAt;
-  return Math.max(base, state.effectiveFrom ?? base);
 }
 
 /**
@@ -207,7 +177,7 @@ function passOver(
   return { schedule, passedOver, reason: before.spec.suspended ? "suspended" : "edited" };
 }
 
-/** Whether all members are equal. Both specs have their defaults filled in. */
+/** Whether all fields are equal. Both specs have their defaults filled in. */
 function sameSpec(a: ScheduleSpec, b: ScheduleSpec): boolean {
   const keys = new Set([...Object.keys(a), ...Object.keys(b)]) as Set<keyof ScheduleSpec>;
   return [...keys].every((key) => String(a[key]) === String(b[key]));
@@ -222,4 +192,21 @@ function renamed(from: string, to: string): ScheduleSpecError {
       help: "create a schedule with the new name and delete this one",
     }),
   ]);
+}
+
+/** Whether both specs recur alike, apart from their bounds and excluded dates. */
+function sameTiming(a: ScheduleSpec, b: ScheduleSpec): boolean {
+  return (
+    a.everySeconds === b.everySeconds &&
+    a.monthlyPosition === b.monthlyPosition &&
+    (a.timezone ?? "UTC") === (b.timezone ?? "UTC") &&
+    (a.dst ?? "Literal") === (b.dst ?? "Literal") &&
+    (a.schedule === b.schedule || sameFields(parseCron(a.schedule), parseCron(b.schedule)))
+  );
+}
+
+function sameFields(a: CronExpression, b: CronExpression): boolean {
+  return (["minute", "hour", "dayOfMonth", "month", "dayOfWeek"] as const).every(
+    (field) => a[field].join() === b[field].join(),
+  );
 }

@@ -1,11 +1,11 @@
-import { describeTiming, localTime, timetable, type ZoneSource } from "@mesh/cron";
+import { describeTiming, timetable, type ZoneSource } from "@mesh/cron";
 import { checkInstant, type Instant } from "@mesh/input";
-import type { Decision, Outcome, OutcomeReason } from "../decide/decide.ts";
-import { formatUtc, MINUTE } from "../model/instant.ts";
-import type { Interval } from "../model/window.ts";
-import type { ScheduleSpec } from "../parse/spec.ts";
+import type { Decision, Outcome, OutcomeReason } from "../model/decision.ts";
+import type { ScheduleSpec } from "../model/spec.ts";
+import { type Interval, MINUTE } from "../model/window.ts";
+import { formatDuration, formatInZone, formatUtc, LATE_MS } from "./time.ts";
 
-const words: Readonly<Record<OutcomeReason | "excluded", string>> = {
+const explanations: Readonly<Record<OutcomeReason | "excluded", string>> = {
   excluded: "its date is excluded",
   due: "it is due",
   activeRun: "a run of this schedule is active",
@@ -39,7 +39,7 @@ export function explainReason(
   spec?: Pick<ScheduleSpec, "missed"> | number | undefined,
 ): string {
   const missed = typeof spec === "number" ? undefined : spec?.missed;
-  if (reason !== "missed" || missed === undefined) return words[reason];
+  if (reason !== "missed" || missed === undefined) return explanations[reason];
   return missed === "Latest"
     ? "it was missed, and only the newest missed occurrence is started"
     : "it was missed, and missed occurrences are not started late";
@@ -58,7 +58,7 @@ export function explainDecision(
   const { evidence, outcomes, stopRunIds, wake } = decision;
   const { schedule, now, baseAt, active, due, truncated } = evidence;
   const { name, timezone = "UTC", concurrencyPolicy = "Allow", suspended } = schedule.spec;
-  const when = (at: Instant): string => formatBoth(at, timezone, options.zones);
+  const when = (at: Instant): string => formatInZone(at, timezone, options.zones);
   const checkpoint = schedule.lastScheduleAt;
   const lines = [
     `schedule ${name} (${schedule.uid}), generation ${schedule.generation}`,
@@ -74,46 +74,16 @@ export function explainDecision(
   ];
   for (const interval of decision.excluded ?? []) {
     lines.push(
-      `${when(interval.firstAt)}: ${countOf(interval)} skipped, because ${words.excluded}`,
+      `${when(interval.firstAt)}: ${countOf(interval)} skipped, because ${explanations.excluded}`,
     );
   }
   if (evidence.offsetMs)
-    lines.push(`spread: each run is delayed by ${formatLength(evidence.offsetMs)}`);
+    lines.push(`spread: each run is delayed by ${formatDuration(evidence.offsetMs)}`);
   if (decision.clockBehind) lines.push("the clock is behind the checkpoint: nothing is decided");
   if (suspended) lines.push("the schedule is suspended: nothing is due");
   if (stopRunIds.length > 0) lines.push(`asked to stop: ${stopRunIds.join(", ")}`);
   lines.push(`next decision: ${explainWake(wake, now, when)}`);
   return lines.join("\n");
-}
-
-function explainOutcome(
-  outcome: Outcome,
-  { evidence }: Decision,
-  when: (at: Instant) => string,
-): string {
-  if (outcome.outcome === "create") {
-    const { at, runName, standsFor } = outcome;
-    const { now, offsetMs = 0 } = evidence;
-    const age = explainAge(now - offsetMs - at);
-    const text = `${when(at)}: created ${runName}, ${age}${explainSpread(offsetMs)}`;
-    if (standsFor === undefined) return text;
-    const since = when(standsFor.firstAt);
-    return `${text}; it replaces the missed occurrences since ${since} (${countOf(standsFor)})`;
-  }
-  const { firstAt, lastAt, count, countIsExact, reason } = outcome;
-  const isOne = count === 1 && countIsExact;
-  const span = isOne ? when(firstAt) : `${when(firstAt)} to ${when(lastAt)}`;
-  const many = isOne ? "" : `${countOf(outcome)} `;
-  const why = explainReason(reason, evidence.schedule.spec);
-  return `${span}: ${many}${verbs[outcome.outcome]}, because ${why}`;
-}
-
-function explainSpread(offsetMs: number): string {
-  return offsetMs === 0 ? "" : ` (spreadSeconds delays it by ${formatLength(offsetMs)})`;
-}
-
-function countOf({ count, countIsExact }: Interval): string {
-  return countIsExact ? `${count}` : `more than ${count}`;
 }
 
 /**
@@ -159,7 +129,7 @@ export function explainOccurrence(
   }
   const { decision, outcome } = last;
   const { active, schedule } = decision.evidence;
-  const when = (instant: Instant) => formatBoth(instant, schedule.spec.timezone, zones);
+  const when = (instant: Instant) => formatInZone(instant, schedule.spec.timezone, zones);
   const single =
     outcome.outcome === "create"
       ? outcome
@@ -183,6 +153,36 @@ export function resolveOccurrence(
   return times.last(minute - 1, at) ?? times.first(at, minute + MINUTE - 1) ?? minute;
 }
 
+function explainOutcome(
+  outcome: Outcome,
+  { evidence }: Decision,
+  when: (at: Instant) => string,
+): string {
+  if (outcome.outcome === "create") {
+    const { at, runName, standsFor } = outcome;
+    const { now, offsetMs = 0 } = evidence;
+    const age = explainAge(now - offsetMs - at);
+    const text = `${when(at)}: created ${runName}, ${age}${explainSpread(offsetMs)}`;
+    if (standsFor === undefined) return text;
+    const since = when(standsFor.firstAt);
+    return `${text}; it replaces the missed occurrences since ${since} (${countOf(standsFor)})`;
+  }
+  const { firstAt, lastAt, count, countIsExact, reason } = outcome;
+  const isOne = count === 1 && countIsExact;
+  const span = isOne ? when(firstAt) : `${when(firstAt)} to ${when(lastAt)}`;
+  const many = isOne ? "" : `${countOf(outcome)} `;
+  const why = explainReason(reason, evidence.schedule.spec);
+  return `${span}: ${many}${verbs[outcome.outcome]}, because ${why}`;
+}
+
+function explainSpread(offsetMs: number): string {
+  return offsetMs === 0 ? "" : ` (spreadSeconds delays it by ${formatDuration(offsetMs)})`;
+}
+
+function countOf({ count, countIsExact }: Interval): string {
+  return countIsExact ? `${count}` : `more than ${count}`;
+}
+
 function isAbout(outcome: Outcome, minute: Instant): boolean {
   if (outcome.outcome === "create") return outcome.at === minute;
   return outcome.firstAt <= minute && minute <= outcome.lastAt;
@@ -201,7 +201,7 @@ function explainMismatch(spec: ScheduleSpec, at: Instant, zones: ZoneSource | un
     return `the schedule starts at ${formatUtc(Date.parse(startAt))}`;
   if (endAt && at > Date.parse(endAt))
     return `the schedule ends at ${formatUtc(Date.parse(endAt))}`;
-  if (timetable(spec, { zones }).excluded(at - 1, at).length > 0) return words.excluded;
+  if (timetable(spec, { zones }).excluded(at - 1, at).length > 0) return explanations.excluded;
   if (occursWith({ dst: "Literal" })) return "dst Once starts a local time only once";
   if (occursWith({ monthlyPosition: undefined, excludedDates: undefined })) {
     return `monthlyPosition ${monthlyPosition} does not select this day`;
@@ -216,7 +216,7 @@ function explainAbsence(
   zones: ZoneSource | undefined,
 ): string | undefined {
   const { spec, createdAt, effectiveFrom } = evidence.schedule;
-  const when = (instant: Instant) => formatBoth(instant, spec.timezone, zones);
+  const when = (instant: Instant) => formatInZone(instant, spec.timezone, zones);
   const begin = `${when(minute)}: `;
   if (!isOccurrence(spec, minute, zones)) {
     return `${begin}nothing, because ${explainMismatch(spec, minute, zones)}`;
@@ -235,40 +235,14 @@ function explainAbsence(
   return spec.suspended ? `${begin}nothing yet, because the schedule is suspended` : undefined;
 }
 
-/** A shorter wait is not worth a word. */
-export const LATE = 5_000;
-
 function explainAge(ageMs: number): string {
-  if (ageMs < LATE) return "on time";
+  if (ageMs < LATE_MS) return "on time";
   const backlog = ageMs < MINUTE ? "" : ": a backlog, not a new occurrence";
-  return `late by ${formatLength(ageMs)}${backlog}`;
-}
-
-export function formatLength(ms: number): string {
-  const seconds = Math.floor(ms / 1000);
-  const parts = [
-    [Math.floor(seconds / 86_400), "d"],
-    [Math.floor(seconds / 3600) % 24, "h"],
-    [Math.floor(seconds / 60) % 60, "min"],
-    [seconds % 60, "s"],
-  ] as const;
-  const shown = parts.filter(([value]) => value > 0).map(([value, unit]) => `${value} ${unit}`);
-  return shown.join(" ");
+  return `late by ${formatDuration(ageMs)}${backlog}`;
 }
 
 function explainWake(wake: Decision["wake"], now: Instant, when: (at: Instant) => string): string {
   if (wake.kind === "runEnd") return "when a run ends";
   if (wake.kind === "edit") return "only after an edit";
   return wake.at <= now ? "at once" : `at ${when(wake.at)}`;
-}
-
-function formatBoth(
-  at: Instant,
-  timeZone: string | undefined = "UTC",
-  zones: ZoneSource | undefined,
-): string {
-  const utc = formatUtc(at);
-  if (timeZone === "UTC") return utc;
-  const { local, offset } = localTime(at, { timeZone, zones });
-  return `${utc} (${local}${offset})`;
 }

@@ -1,7 +1,6 @@
 import type { Instant } from "@mesh/input";
-import { formatUtc } from "../model/instant.ts";
-import type { ConcurrencyPolicy } from "../parse/spec.ts";
-import { formatLength, LATE } from "./decision.ts";
+import type { ConcurrencyPolicy } from "../model/spec.ts";
+import { formatDuration, formatUtc, LATE_MS } from "./time.ts";
 
 /** A run with the instants that say whether it waited for something. */
 export interface RunTimes {
@@ -29,15 +28,15 @@ export function explainWait(
     readonly pause?: { readonly since: Instant; readonly until: Instant } | undefined;
   } = {},
 ): string | undefined {
-  const isLate = createdAt - dueAt >= LATE;
-  const wasWaiting = startedAt !== undefined && startedAt - createdAt >= LATE;
+  const isLate = createdAt - dueAt >= LATE_MS;
+  const wasWaiting = startedAt !== undefined && startedAt - createdAt >= LATE_MS;
   if (!isLate && !wasWaiting) return undefined;
   const why = isLate ? ` (${explainHold({ dueAt, createdAt }, facts)})` : "";
-  const room = wasWaiting
-    ? ` (${formatLength(startedAt - createdAt)} later, once capacity was free)`
+  const queueTime = wasWaiting
+    ? ` (${formatDuration(startedAt - createdAt)} later, once capacity was free)`
     : "";
   const begun =
-    startedAt === undefined ? "not begun yet" : `begun at ${secondOf(startedAt)}${room}`;
+    startedAt === undefined ? "not begun yet" : `begun at ${secondOf(startedAt)}${queueTime}`;
   return `due at ${secondOf(dueAt)}, created at ${secondOf(createdAt)}${why}, ${begun}`;
 }
 
@@ -59,7 +58,7 @@ function explainHold(
       ? []
       : [`${last.id} was active until ${secondOf(last.endedAt as Instant)}`]),
   ];
-  const later = `${formatLength(createdAt - dueAt)} later`;
+  const later = `${formatDuration(createdAt - dueAt)} later`;
   if (causes.length === 0) return `${later}, as nothing decided it before`;
   return `${later}, because ${causes.join(", and ")}`;
 }

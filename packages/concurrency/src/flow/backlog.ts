@@ -44,8 +44,8 @@ export function decideBacklog(
     return { ...usage, running: usage.running + count, starts };
   };
   return due.map(({ count, group, isStalled }) => {
-    const isHeld = limits.ordered && group && isStalled;
-    const allowed = isHeld ? 0 : decideStarts({ limits, handler, group, now }).count;
+    const isBlocked = limits.ordered && group && isStalled;
+    const allowed = isBlocked ? 0 : decideStarts({ limits, handler, group, now }).count;
     const ready = Math.min(count, freeSlots, allowed);
     handler = after(handler, ready);
     freeSlots -= ready;

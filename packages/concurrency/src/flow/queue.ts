@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { decideStarts, type FlowFacts, type StartDecision } from "./starts.ts";
 
-/** A Job's place among those of its handler and group. */
+/** A Job's position among those of its handler and group. */
 export interface QueuePosition {
   readonly priority: number;
   readonly dueAt: Instant;

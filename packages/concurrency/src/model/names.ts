@@ -50,9 +50,9 @@ export function rerunName(scheduleName: string, id: string, at: Instant): string
 
 /**
  * The schedule that gives this name to the run of an occurrence: the part before a hyphen and
- * twelve digits. `undefined` for every other name. It looks only at the form of the name. With the
- * `origin` that the ledger has for a run, also for manual runs, backfills and reruns. A number in
- * its place is ignored, so that `names.map(scheduleOfRun)` works. A {@link secondsSuffix} may
+ * twelve digits. `undefined` for every other name. It checks only the form of the name. With the
+ * `origin` that the ledger has for a run, also for manual runs, backfills and reruns. A number as
+ * `origin` is ignored, so that `names.map(scheduleOfRun)` works. A {@link secondsSuffix} may
  * follow the digits.
  *
  * @example

@@ -1,6 +1,9 @@
 import { type Timetable, timetable, type ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
-import { limitOf, type ScheduleSpec } from "../parse/spec.ts";
+import { limitOf, type ScheduleSpec } from "./spec.ts";
+
+/** Milliseconds in a minute. */
+export const MINUTE = 60_000;
 
 /** One or more occurrences in a row. `firstAt` and `lastAt` are the first and the last of them. */
 export interface Interval {
@@ -54,7 +57,7 @@ export function newest(window: Window, after: Instant, through: Instant): Instan
   while (before > after + 1) {
     const at = times.last(after, before - 1);
     if (at === undefined) return undefined;
-    // Each answer is earlier than the one before, so later ranges are not needed again.
+    // Each result is earlier than the one before, so later ranges are not needed again.
     while (last >= 0 && (decided[last] as readonly [Instant, Instant])[0] > at) last--;
     const range = decided[last];
     if (range === undefined || range[1] < at) return at;

@@ -8,36 +8,37 @@ import {
   isInstant,
   problem,
 } from "@mesh/input";
-import type { ActiveRun } from "../decide/evidence.ts";
-import type { ScheduleState } from "../edit/schedule.ts";
+import type { ActiveRun } from "../model/decision.ts";
+import { MAX_COUNT, MAX_LIMIT, MAX_SPREAD_SECONDS } from "../model/spec.ts";
+import type { ScheduleState } from "../model/state.ts";
 import type { Interval } from "../model/window.ts";
 import { ScheduleStateError } from "./errors.ts";
-import { MAX_COUNT, MAX_LIMIT, MAX_SPREAD_SECONDS } from "./spec.ts";
 
 // The facts of a decision are stored as evidence and may be read years later. So a value of a wrong
 // type is refused at once, such as an instant that a database driver returned as a string.
 
 const PARSE = { help: "read stored data with parseScheduleState" };
 
-/** Throws a `ScheduleStateError` if a member that a decision needs has a wrong type or range. */
+/** Throws a `ScheduleStateError` if a field that a decision needs has a wrong type or range. */
 export function checkState(state: ScheduleState): void {
   const problems: Diagnostic[] = [];
-  if (typeof state?.spec === "object" && state.spec !== null) findWrongMembers(state, "", problems);
+  if (typeof state?.spec === "object" && state.spec !== null)
+    findInvalidFields(state, "", problems);
   else problems.push(problem("state.invariant", "", "is not the state of a schedule", PARSE));
   if (problems.length > 0) throw new ScheduleStateError("schedule", problems);
 }
 
-/** Adds a problem for each such member. It runs with every decision, so it must be cheap. */
-export function findWrongMembers(
+/** Adds a problem for each invalid field. It runs with every decision, so it must be cheap. */
+export function findInvalidFields(
   state: ScheduleState,
   pointer: string,
   problems: Diagnostic[],
 ): void {
   const { createdAt, lastScheduleAt, effectiveFrom, heldAt, passedOver, generation, spec } = state;
   const { missedScheduleLimit, startingDeadlineSeconds, suspended } = spec;
-  const check = (holds: boolean, member: string): void => {
+  const check = (holds: boolean, field: string): void => {
     if (holds) return;
-    problems.push(problem("state.invariant", `${pointer}/${member}`, "has an invalid value"));
+    problems.push(problem("state.invariant", `${pointer}/${field}`, "has an invalid value"));
   };
   check(isInstant(createdAt), "createdAt");
   check(lastScheduleAt === undefined || isInstant(lastScheduleAt), "lastScheduleAt");
@@ -51,7 +52,7 @@ export function findWrongMembers(
   check(suspended === undefined || typeof suspended === "boolean", "spec/suspended");
 }
 
-/** A copy of the runs for the evidence. Other members of the caller's objects are left out. */
+/** A copy of the runs for the evidence. Other fields of the caller's objects are left out. */
 export function copyRuns(active: readonly ActiveRun[]): readonly ActiveRun[] {
   // Most decisions have no active run, and even copying an empty list would cost noticeable time.
   if (checkList(active, "active").length === 0) return [];

@@ -1,8 +1,8 @@
 import { type Diagnostic, problem } from "@mesh/input";
-import type { Evidence } from "../decide/evidence.ts";
-import { baseOf } from "../edit/schedule.ts";
+import type { Evidence } from "../model/decision.ts";
+import { MISSED, POLICIES } from "../model/spec.ts";
+import { baseOf } from "../model/state.ts";
 import type { Interval } from "../model/window.ts";
-import { MISSED, POLICIES } from "./spec.ts";
 
 const STATUSES: readonly string[] = ["pending", "running", "stopping"];
 
@@ -14,25 +14,31 @@ const STATUSES: readonly string[] = ["pending", "running", "stopping"];
 export function findContradictions(evidence: Evidence, problems: Diagnostic[]): void {
   const { v, rules, schedule, now, baseAt, due, expired, superseded, nextAt } = evidence;
   const { concurrencyPolicy, missed, suspended } = schedule.spec;
-  if (v !== 1) broken(problems, "/v", unknownVersion(v));
-  if (rules !== 1 && rules !== 2) broken(problems, "/rules", unknownVersion(rules));
-  if (schedule.v !== 1) broken(problems, "/schedule/v", unknownVersion(schedule.v));
-  checkWord(problems, "concurrencyPolicy", concurrencyPolicy, POLICIES);
-  checkWord(problems, "missed", missed, MISSED);
-  if (baseAt !== baseOf(schedule)) broken(problems, "/baseAt", "must be the schedule's base");
+  if (v !== 1) addViolation(problems, "/v", unknownVersion(v));
+  if (rules !== 1 && rules !== 2) addViolation(problems, "/rules", unknownVersion(rules));
+  if (schedule.v !== 1) addViolation(problems, "/schedule/v", unknownVersion(schedule.v));
+  checkEnum(problems, "concurrencyPolicy", concurrencyPolicy, POLICIES);
+  checkEnum(problems, "missed", missed, MISSED);
+  if (baseAt !== baseOf(schedule)) addViolation(problems, "/baseAt", "must be the schedule's base");
   if (suspended && (due.length > 0 || expired || superseded)) {
-    broken(problems, "/due", "a suspended schedule has nothing due");
+    addViolation(problems, "/due", "a suspended schedule has nothing due");
   }
   const afterExpired = isAfter(expired, baseAt, now) ? (expired?.lastAt ?? baseAt) : undefined;
-  if (afterExpired === undefined) broken(problems, "/expired", "must be between baseAt and now");
+  if (afterExpired === undefined)
+    addViolation(problems, "/expired", "must be between baseAt and now");
   const after = afterExpired ?? baseAt;
   const supersedes = isAfter(superseded, after, now);
-  if (!supersedes) broken(problems, "/superseded", "must be between what has expired and now");
+  if (!supersedes)
+    addViolation(problems, "/superseded", "must be between what has expired and now");
   if (!isAscending(due, supersedes ? (superseded?.lastAt ?? after) : after, now)) {
-    broken(problems, "/due", "must be in ascending order, between what is passed over and now");
+    addViolation(
+      problems,
+      "/due",
+      "must be in ascending order, between what is passed over and now",
+    );
   }
   if (nextAt !== undefined && !(nextAt > Math.max(now, baseAt))) {
-    broken(problems, "/nextAt", "must be later than now and baseAt");
+    addViolation(problems, "/nextAt", "must be later than now and baseAt");
   }
   if (evidence.excluded !== undefined) checkExcluded(evidence, problems);
   if (evidence.active.length > 0) checkActive(evidence.active, problems);
@@ -40,29 +46,29 @@ export function findContradictions(evidence: Evidence, problems: Diagnostic[]): 
 
 function checkExcluded({ excluded = [], baseAt, now }: Evidence, problems: Diagnostic[]): void {
   if (excluded.every((interval) => isAfter(interval, baseAt, now))) return;
-  broken(problems, "/excluded", "must be between baseAt and now");
+  addViolation(problems, "/excluded", "must be between baseAt and now");
 }
 
 function checkActive(active: Evidence["active"], problems: Diagnostic[]): void {
   active.forEach(({ status }, i) => {
     if (!STATUSES.includes(status)) {
-      broken(problems, `/active/${i}/status`, `must be one of ${STATUSES.join(", ")}`);
+      addViolation(problems, `/active/${i}/status`, `must be one of ${STATUSES.join(", ")}`);
     }
   });
   if (active.length > 1 && new Set(active.map(({ id }) => id)).size < active.length) {
-    broken(problems, "/active", "two runs have the same id");
+    addViolation(problems, "/active", "two runs have the same id");
   }
 }
 
-function checkWord(
+function checkEnum(
   problems: Diagnostic[],
-  member: string,
+  field: string,
   found: string | undefined,
   allowed: readonly string[],
 ): void {
   if (found === undefined || allowed.includes(found)) return;
   const message = `must be one of ${allowed.join(", ")}`;
-  problems.push(problem("shape.enum", `/schedule/spec/${member}`, message, { found, allowed }));
+  problems.push(problem("shape.enum", `/schedule/spec/${field}`, message, { found, allowed }));
 }
 
 /** Whether the interval is in order, later than `after` and not later than `through`. */
@@ -82,7 +88,7 @@ function isAscending(list: readonly number[], after: number, through: number): b
   return last <= through || list.length === 0;
 }
 
-function broken(problems: Diagnostic[], pointer: string, message: string): void {
+function addViolation(problems: Diagnostic[], pointer: string, message: string): void {
   problems.push(problem("state.invariant", pointer, message));
 }
 

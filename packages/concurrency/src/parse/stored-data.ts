@@ -12,11 +12,34 @@ import {
   versionOf,
   wholeNumber,
 } from "@mesh/input";
-import type { Evidence } from "../decide/evidence.ts";
-import type { ScheduleState } from "../edit/schedule.ts";
+import type { Evidence } from "../model/decision.ts";
+import type { ScheduleState } from "../model/state.ts";
 import { ScheduleStateError } from "./errors.ts";
 import { findContradictions } from "./invariants.ts";
 import { specShape } from "./spec.ts";
+
+/**
+ * Parses a stored schedule state, such as parsed JSON from a database. Every field is checked.
+ * Throws a `ScheduleStateError` that lists every problem with its JSON pointer. For an unknown
+ * version `v` it names the known versions.
+ */
+export function parseScheduleState(value: unknown): ScheduleState {
+  return parseStored<ScheduleState>("schedule", value, stateShape);
+}
+
+/**
+ * Parses stored evidence; pass it to `replayDecision`. Every field is checked, as is consistency
+ * between fields. Throws like {@link parseScheduleState}.
+ */
+export function parseEvidence(value: unknown): Evidence {
+  return parseStored<Evidence>("evidence", value, evidenceShape);
+}
+
+function parseStored<T>(what: string, value: unknown, shape: Check): T {
+  const { copy, problems } = readPlain(value, shape);
+  if (problems.length > 0) throw new ScheduleStateError(what, problems);
+  return copy as T;
+}
 
 const count: Check = (value, pointer, problems) =>
   wholeNumber(1, Number.MAX_SAFE_INTEGER)(value, pointer, problems);
@@ -70,26 +93,3 @@ const evidenceShape = /* @__PURE__ */ later(() => {
     if (problems.length === 0) findContradictions(value as Evidence, problems);
   });
 });
-
-/**
- * Parses a stored schedule state, such as parsed JSON from a database. Every field is checked.
- * Throws a `ScheduleStateError` that lists every problem with its JSON pointer. For an unknown
- * version `v` it names the known versions.
- */
-export function parseScheduleState(value: unknown): ScheduleState {
-  return parseStored<ScheduleState>("schedule", value, stateShape);
-}
-
-/**
- * Parses stored evidence; pass it to `replayDecision`. Every field is checked, as is consistency
- * between fields. Throws like {@link parseScheduleState}.
- */
-export function parseEvidence(value: unknown): Evidence {
-  return parseStored<Evidence>("evidence", value, evidenceShape);
-}
-
-function parseStored<T>(what: string, value: unknown, shape: Check): T {
-  const { copy, problems } = readPlain(value, shape);
-  if (problems.length > 0) throw new ScheduleStateError(what, problems);
-  return copy as T;
-}

@@ -82,7 +82,7 @@ export function readField(
 
 function readItem(item: Part, rule: FieldRule, dialect: Dialect, addNote: AddNote) {
   const match = dialect.item.exec(item.text);
-  if (match === null) return addNote(item, shapeFault(item.text, rule, dialect));
+  if (match === null) return addNote(item, syntaxNote(item.text, rule, dialect));
   const { name, min, max } = rule;
   const [, every, from = "", to, by] = match;
   const first = every === undefined ? valueIn(from, rule) : min;
@@ -119,7 +119,7 @@ function readItem(item: Part, rule: FieldRule, dialect: Dialect, addNote: AddNot
       help: `write ${wrapped} to continue after ${max}, or write ${last}-${first}`,
     });
   }
-  return spread(first, last, step, rule);
+  return expandRange(first, last, step, rule);
 }
 
 function valueIn(word: string, rule: FieldRule): number | undefined {
@@ -128,7 +128,7 @@ function valueIn(word: string, rule: FieldRule): number | undefined {
 }
 
 /** Every `step`th value from `first` to `last`. Continues after the greatest value if needed. */
-function spread(first: number, last: number, step: number, { key, min, max }: FieldRule) {
+function expandRange(first: number, last: number, step: number, { key, min, max }: FieldRule) {
   const size = max - min + 1;
   const values: number[] = [];
   for (let value = first; value <= (last < first ? last + size : last); value += step) {
@@ -138,7 +138,7 @@ function spread(first: number, last: number, step: number, { key, min, max }: Fi
   return values;
 }
 
-function shapeFault(text: string, { name }: FieldRule, dialect: Dialect): Note {
+function syntaxNote(text: string, { name }: FieldRule, dialect: Dialect): Note {
   if (/[#~]|^L|^H\b|\d[LW]$|^[a-z]{3}L$/i.test(text)) {
     return {
       code: "no-equal",

@@ -1,6 +1,7 @@
-import type { CrontabLine } from "../crontab.ts";
-import { admitTimeZone, type Diagnostic } from "../index.ts";
+import type { Diagnostic } from "@mesh/input";
+import type { CronExpression } from "../model/expression.ts";
 import { FIELD_ORDER } from "../model/field-rules.ts";
+import { admitTimeZone } from "../zones/names.ts";
 import { type Dialect, KUBERNETES, QUARTZ, VIXIE } from "./fields.ts";
 import {
   type AddNote,
@@ -13,6 +14,29 @@ import {
 } from "./notes.ts";
 import { convertFields, convertMacro } from "./schedule.ts";
 
+/** The result for one line. You can also pass it as the options of `nextOccurrence`. */
+export interface CrontabLine {
+  /** The number of the line in the text, from 1. */
+  readonly line: number;
+  /** The schedule as the text has it, without a time zone. Absent if the line has none. */
+  readonly schedule?: string;
+  /** They occur exactly when the line starts, each at other minutes. Empty after an error. */
+  readonly expressions: readonly CronExpression[];
+  /** The time zone that the text names. If absent, the line uses that of its machine. */
+  readonly timeZone?: string;
+  /** Set if the dialect starts a time only once that a clock change skips or repeats. */
+  readonly dst?: "Once";
+  readonly user?: string;
+  /** The command as the shell gets it. */
+  readonly command?: string;
+  /** The standard input of the command: what follows a `%`. Each further `%` ends a line. */
+  readonly input?: string;
+  /** What the settings above give to the command, such as `PATH`; absent if there are none. */
+  readonly environment?: Readonly<Record<string, string>>;
+  /** Warnings about what was changed, and errors that say why a line cannot be converted. */
+  readonly notes: readonly Diagnostic[];
+}
+
 /** Converts one line. Returns `undefined` if the line has no result except its notes. */
 export type ReadLine = (
   line: Part,
@@ -20,7 +44,7 @@ export type ReadLine = (
 ) => Omit<CrontabLine, "line" | "notes"> | undefined;
 
 /** The time zone options of the next lines; `undefined` if `CRON_TZ` is not a known zone. */
-type TimeKeeping = { readonly timeZone: string } | { readonly dst: "Once" } | undefined;
+type ZoneOptions = { readonly timeZone: string } | { readonly dst: "Once" } | undefined;
 
 /**
  * Reads lines of Debian's cron and cronie. A line is a setting, or an entry: five fields or a word
@@ -28,7 +52,7 @@ type TimeKeeping = { readonly timeZone: string } | { readonly dst: "Once" } | un
  */
 export function readVixie(userColumn: boolean): ReadLine {
   const isKnownZone = zoneCheck();
-  let time: TimeKeeping = { dst: "Once" };
+  let time: ZoneOptions = { dst: "Once" };
   const environment = new Map<string, string>();
   return (line, addNote) => {
     const setting = /^(?:"([^"=]*)"|'([^'=]*)'|([^\s"'=][^\s=]*))\s*=/.exec(line.text);
@@ -81,7 +105,7 @@ const SETTINGS: ReadonlyMap<string, Note> = new Map([
   ],
 ]);
 
-function readEntry(line: Part, userColumn: boolean, time: TimeKeeping, addNote: AddNote) {
+function readEntry(line: Part, userColumn: boolean, time: ZoneOptions, addNote: AddNote) {
   // With a hyphen before the fields, cronie does not log the start.
   const entry = line.text.startsWith("-") ? after(line, 1) : line;
   const last = splitWords(entry, 5)[entry.text.startsWith("@") ? 0 : 4];
@@ -231,25 +255,25 @@ function noteWrongFields(
   });
 }
 
-/** How many time zones a text may name. The search for suggestions for a wrong one is slow. */
+/** How many time zones a crontab may name. The search for suggestions for a wrong one is slow. */
 const MAX_ZONES = 100;
 
 /** Whether a time zone is known. Adds a note if not, and checks each name only once. */
 function zoneCheck(): (timeZone: string, part: Part, addNote: AddNote) => boolean {
-  const faults = new Map<string, Diagnostic | undefined>();
+  const diagnostics = new Map<string, Diagnostic | undefined>();
   return (timeZone, part, addNote) => {
-    if (!faults.has(timeZone)) {
-      if (faults.size === MAX_ZONES) {
+    if (!diagnostics.has(timeZone)) {
+      if (diagnostics.size === MAX_ZONES) {
         const message = `the text names over ${MAX_ZONES} time zones`;
         addNote(part, { code: "too-long", message, help: "convert it in parts" });
         return false;
       }
       const result = admitTimeZone(timeZone);
-      faults.set(timeZone, result.ok ? undefined : result.diagnostics[0]);
+      diagnostics.set(timeZone, result.ok ? undefined : result.diagnostics[0]);
     }
-    const fault = faults.get(timeZone);
-    if (fault === undefined) return true;
-    const { message, help = "use an IANA name", allowed } = fault;
+    const diagnostic = diagnostics.get(timeZone);
+    if (diagnostic === undefined) return true;
+    const { message, help = "use an IANA name", allowed } = diagnostic;
     addNote(part, { code: "timezone-unknown", message, help, ...(allowed ? { allowed } : {}) });
     return false;
   };

@@ -1,4 +1,4 @@
-import type { Diagnostic } from "../index.ts";
+import type { Diagnostic } from "@mesh/input";
 
 /** A part of a crontab. `at` is its offset in the whole text. */
 export interface Part {

@@ -1,7 +1,8 @@
 import { formatValues } from "../format/format.ts";
-import { type CronExpression, isSatisfiable, parseCron, safeParseCron } from "../index.ts";
+import type { CronExpression } from "../model/expression.ts";
 import { FIELDS, type FieldRule, MACROS } from "../model/field-rules.ts";
-import { macroAdvice } from "../parse/advice.ts";
+import { isSatisfiable, macroAdvice } from "../parse/admit.ts";
+import { parseCron, safeParseCron } from "../parse/parse.ts";
 import { type Dialect, readField, VIXIE } from "./fields.ts";
 import { type AddNote, noteRewritten, type Part } from "./notes.ts";
 
@@ -97,7 +98,7 @@ function readFields(
   return fields as unknown as FiveFields;
 }
 
-/** The text of the field if it has the same values here. Otherwise another text for them. */
+/** The text of the field if it has the same values here. Otherwise an equivalent one. */
 function writeField(
   part: Part,
   values: readonly number[],

@@ -1,7 +1,7 @@
-import type { Zoned } from "../index.ts";
 import { monthOf } from "../model/calendar.ts";
 import { type FieldRule, MACROS } from "../model/field-rules.ts";
 import { minuteOf, type When } from "../model/instant.ts";
+import type { Zoned } from "../search/occurrences.ts";
 import { seek, zoneIn } from "../zones/zone.ts";
 import { type Dialect, KUBERNETES, readField, VIXIE } from "./fields.ts";
 import { notesOfLine, splitWords } from "./notes.ts";

@@ -1,10 +1,59 @@
 import type { Timing } from "../timing/timing.ts";
+import { type CrontabOptions, convertCrontab } from "./convert.ts";
+import type { CrontabLine } from "./lines.ts";
 
 /** What a schedule of another program needs beside, or instead of, its five fields. */
 export type ConvertedTiming = Pick<Timing, "everySeconds" | "monthlyPosition"> & {
   /** Empty with `everySeconds`. */
   readonly schedule: string;
 };
+
+/** A line of {@link convertTimings}. Its `expressions` are empty if it needs a timing field. */
+export interface TimingLine extends CrontabLine {
+  /** One for each schedule that the line needs. Empty after an error. */
+  readonly timings: readonly ConvertedTiming[];
+}
+
+/**
+ * Like {@link convertCrontab}, but `@every 90s` becomes `everySeconds`, and `L`, `L-2`, `LW` and
+ * `5L` become `monthlyPosition`.
+ */
+export function convertTimings(
+  text: string,
+  options: CrontabOptions & { readonly dialect: "vixie" | "kubernetes" },
+): readonly TimingLine[] {
+  const lines = convertCrontab(text, options);
+  const source = text.split("\n");
+  const extracted = new Map(
+    lines
+      .filter(({ notes }) => notes.some(({ severity }) => severity === "error"))
+      .map(({ line }) => [line, extractTiming(source[line - 1] ?? "")]),
+  );
+  // The whole text is converted again, because a line depends on the settings above it.
+  const rewritten = source.map((line, i) => extracted.get(i + 1)?.text ?? line).join("\n");
+  const retried = rewritten === text ? lines : convertCrontab(rewritten, options);
+  return lines.map((line, i): TimingLine => {
+    const found = extracted.get(line.line);
+    const plain = retried[i];
+    if (found === undefined || plain?.expressions[0] === undefined) {
+      return { ...line, timings: line.expressions.map(({ source }) => ({ schedule: source })) };
+    }
+    const note = {
+      code: "crontab.rewritten",
+      severity: "warning",
+      message: found.message,
+      help: "check the next start times",
+    } as const;
+    const timings = [{ schedule: plain.expressions[0].source, ...found.fields }];
+    return {
+      ...plain,
+      schedule: line.schedule ?? "",
+      expressions: [],
+      timings,
+      notes: [note, ...plain.notes],
+    };
+  });
+}
 
 /** A line with five plain fields, and the timing fields that replace what was taken out. */
 interface Extracted {
@@ -14,7 +63,7 @@ interface Extracted {
 }
 
 /** Takes `@every` or an `L` out of the schedule that begins a line, if it has one. */
-export function extractTiming(line: string): Extracted | undefined {
+function extractTiming(line: string): Extracted | undefined {
   const [zone = ""] = /^\s*(?:(?:CRON_)?TZ=\S+\s+)?/.exec(line) ?? [];
   const rest = line.slice(zone.length);
   const found = extractInterval(rest) ?? extractPosition(rest);

@@ -1,5 +1,6 @@
-import { bitsOf, type CronExpression } from "../model/expression.ts";
+import type { CronExpression } from "../model/expression.ts";
 import { fieldValues } from "../model/values.ts";
+import { bitsOf } from "../parse/parse.ts";
 import { rangesOf } from "./format.ts";
 
 type Values = readonly number[];

@@ -1,5 +1,6 @@
-import { bitsOf, type CronExpression } from "../model/expression.ts";
+import type { CronExpression } from "../model/expression.ts";
 import { fieldValues } from "../model/values.ts";
+import { bitsOf } from "../parse/parse.ts";
 
 const FULL_SIZE = [60, 24, 31, 12, 7];
 

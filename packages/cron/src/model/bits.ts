@@ -1,5 +1,3 @@
-import type { CronExpression } from "./expression.ts";
-
 /**
  * A cron expression as bit masks, which the search reads. Bit `v` stands for the value `v`.
  * Minutes take two masks: `minuteLow` has 0–31, `minuteHigh` has 32–59.
@@ -48,37 +46,4 @@ export function datePossible(dayOfMonth: number, month: number): boolean {
   const earliest = lowestBit(dayOfMonth);
   if (earliest <= 29) return true;
   return (month & (earliest === 30 ? ~FEBRUARY : LONG_MONTHS)) !== 0;
-}
-
-/**
- * The masks are stored in a private field of the expression itself. Copies, comparisons and JSON
- * do not include it. A constructor adds its private fields to the object that the base constructor
- * returns. This base constructor returns its argument, so the field is added to the expression.
- * A `WeakMap` would take three times as long as the whole parse.
- */
-function returnTarget(target: object): object {
-  return target;
-}
-
-class BitsField extends (returnTarget as unknown as new (target: object) => object) {
-  readonly #bits: Bits;
-
-  constructor(target: object, bits: Bits) {
-    super(target);
-    this.#bits = bits;
-  }
-
-  static read(target: object): Bits | undefined {
-    return #bits in target ? target.#bits : undefined;
-  }
-}
-
-/** Stores the masks on a new expression that is not frozen yet. */
-export function storeBits(expression: CronExpression, bits: Bits): void {
-  new BitsField(expression, bits);
-}
-
-/** The masks of an expression that this copy of the package has parsed, else `undefined`. */
-export function storedBits(expression: CronExpression): Bits | undefined {
-  return BitsField.read(expression);
 }

@@ -1,6 +1,5 @@
-import { argumentTypeError } from "@mesh/input";
-import { readBits } from "../parse/parse.ts";
-import { type Bits, storedBits } from "./bits.ts";
+import type { Bits } from "./bits.ts";
+import { minuteValues, valuesOf } from "./values.ts";
 
 /**
  * A parsed cron expression: the values that each of its five fields allows, sorted and frozen.
@@ -18,23 +17,44 @@ export interface CronExpression {
   readonly dayOfWeek: readonly number[];
 }
 
-const bitsOfCopies = new WeakMap<object, Bits>();
-
-/** The masks of an expression or of a copy of one. Throws a `TypeError` for anything else. */
-export function bitsOf(cron: CronExpression): Bits {
-  if (typeof cron !== "object" || cron === null) throw notAnExpression();
-  return storedBits(cron) ?? bitsOfCopy(cron);
+/** The frozen expression for these masks, which it carries in a private field. */
+export function expressionOf(bits: Bits): CronExpression {
+  const expression: CronExpression = {
+    source: bits.source,
+    minute: minuteValues(bits.minuteLow, bits.minuteHigh),
+    hour: valuesOf(bits.hour),
+    dayOfMonth: valuesOf(bits.dayOfMonth),
+    month: valuesOf(bits.month),
+    dayOfWeek: valuesOf(bits.dayOfWeek),
+  };
+  new BitsField(expression, bits);
+  return Object.freeze(expression);
 }
 
-function bitsOfCopy(cron: CronExpression): Bits {
-  const known = bitsOfCopies.get(cron);
-  if (known !== undefined && known.source === cron.source) return known;
-  if (typeof cron.source !== "string") throw notAnExpression();
-  const bits = readBits(cron.source);
-  bitsOfCopies.set(cron, bits);
-  return bits;
+/** The masks of an expression that this copy of the package has parsed, else `undefined`. */
+export function storedBits(expression: CronExpression): Bits | undefined {
+  return BitsField.read(expression);
 }
 
-function notAnExpression(): TypeError {
-  return argumentTypeError("cron must be an expression that parseCron returned, or a copy of one");
+/**
+ * The masks are stored in a private field of the expression itself. Copies, comparisons and JSON
+ * do not include it. A constructor adds its private fields to the object that the base constructor
+ * returns. This base constructor returns its argument, so the field is added to the expression.
+ * A `WeakMap` would take three times as long as the whole parse.
+ */
+function returnTarget(target: object): object {
+  return target;
+}
+
+class BitsField extends (returnTarget as unknown as new (target: object) => object) {
+  readonly #bits: Bits;
+
+  constructor(target: object, bits: Bits) {
+    super(target);
+    this.#bits = bits;
+  }
+
+  static read(target: object): Bits | undefined {
+    return #bits in target ? target.#bits : undefined;
+  }
 }

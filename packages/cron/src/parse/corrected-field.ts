@@ -2,9 +2,8 @@ import { type FieldRule, valueOfName } from "../model/field-rules.ts";
 import { stopIn } from "./scan.ts";
 
 /**
- * The help for a field that can be corrected: `write …` with the whole field. These faults can be
- * corrected: names, 7 for Sunday, and ranges that continue after the greatest value. With any other
- * fault the answer is `undefined`.
+ * The help `write …` with the whole field corrected. It corrects names, 7 for Sunday, and ranges
+ * that wrap around after the greatest value. Returns `undefined` if the field has any other error.
  */
 export function correctedField(text: string, rule: FieldRule): string | undefined {
   const isWeekday = rule.max === 6;

@@ -10,8 +10,8 @@ import {
 import { correctedField, splitRange } from "./corrected-field.ts";
 import { MAX_LENGTH, type Stop, stopIn } from "./scan.ts";
 
-/** The fault of a text: its diagnostic, and what only the error has in addition. */
-export interface Fault {
+/** A syntax error: its diagnostic, and the details that only `CronSyntaxError` has. */
+export interface Problem {
   readonly diagnostic: Diagnostic;
   readonly field?: CronField;
   /** The rule that the marked part breaks. The message shows it next to the caret. */
@@ -24,7 +24,7 @@ interface Part {
   readonly at: number;
 }
 
-/** The words for a fault. `found` is only given if it is not the part itself. */
+/** The wording of a problem. `found` is only given if it is not the part itself. */
 interface Wording {
   readonly code: string;
   readonly message: string;
@@ -34,14 +34,14 @@ interface Wording {
   readonly allowed?: readonly string[];
 }
 
-type Report = (part: Part, wording: Wording, field?: FieldRule) => Fault;
+type Report = (part: Part, wording: Wording, field?: FieldRule) => Problem;
 
 /**
- * The first fault of a text that is not a cron expression. It checks, in this order: the length,
+ * The first problem of a string that is not a cron expression. It checks, in this order: the length,
  * the characters, macros, a time zone prefix, the number of fields, then the fields from left to
  * right. Speed does not matter here: the parser has already refused the text.
  */
-export function diagnose(text: string): Fault {
+export function diagnose(text: string): Problem {
   const report: Report = (part, { code, why, ...wording }, field) => {
     const range = {
       start: position(text, part.at),
@@ -71,16 +71,29 @@ export function diagnose(text: string): Fault {
   }
   const start = text.length - text.replace(/^[ \t\r\n]+/, "").length;
   const whole = { text: text.slice(start).replace(/[ \t\r\n]+$/, ""), at: start };
-  return characterFault(whole, report) ?? prefixFault(whole, report) ?? fieldsFault(whole, report);
+  return (
+    characterProblem(whole, report) ?? prefixProblem(whole, report) ?? fieldsProblem(whole, report)
+  );
 }
 
-function position(text: string, offset: number) {
-  const lines = text.slice(0, offset).split("\n");
-  const column = (lines[lines.length - 1] as string).length + 1;
-  return { offset, line: lines.length, column };
+const MAX_SHOWN = 60;
+
+/**
+ * The error message for a problem, in four parts: what is wrong, where (the text with carets under
+ * the problem), why, and how to fix it. It shows at most 60 characters of the text.
+ */
+export function formatProblem({ diagnostic, why }: Problem, text: string): string {
+  const { message, range, help } = diagnostic;
+  const start = range ? range.start.offset : 0;
+  const end = range ? range.end.offset : 0;
+  const from = start > MAX_SHOWN / 2 && text.length > MAX_SHOWN ? start - MAX_SHOWN / 2 : 0;
+  const shown = text.slice(from, from + MAX_SHOWN).replace(/[\t\r\n]/g, " ");
+  const carets = "^".repeat(Math.max(1, Math.min(end, from + MAX_SHOWN) - start));
+  const mark = `${" ".repeat(start - from)}${carets} ${why}`;
+  return `${message}\n  ${shown.trimEnd()}\n  ${mark}\nhelp: ${help}`;
 }
 
-function characterFault({ text, at }: Part, report: Report): Fault | undefined {
+function characterProblem({ text, at }: Part, report: Report): Problem | undefined {
   const index = text.search(/[^ -~\t]/);
   if (index < 0) return undefined;
   const character = String.fromCodePoint(text.codePointAt(index) as number);
@@ -102,7 +115,7 @@ function characterFault({ text, at }: Part, report: Report): Fault | undefined {
   });
 }
 
-function prefixFault(whole: Part, report: Report): Fault | undefined {
+function prefixProblem(whole: Part, report: Report): Problem | undefined {
   const word = (/^\S*/.exec(whole.text) as RegExpExecArray)[0];
   const part = { text: word, at: whole.at };
   if (word.startsWith("@")) {
@@ -124,19 +137,24 @@ function prefixFault(whole: Part, report: Report): Fault | undefined {
   return undefined;
 }
 
-function fieldsFault(whole: Part, report: Report): Fault {
+function fieldsProblem(whole: Part, report: Report): Problem {
   const fields = split(whole, /[ \t]+/g);
   const count = whole.text === "" ? 0 : fields.length;
-  if (count !== 5) return countFault(whole, fields, count, report);
-  const faults = fields.map((field, index) => {
+  if (count !== 5) return countProblem(whole, fields, count, report);
+  const problems = fields.map((field, index) => {
     const rule = FIELDS[index] as FieldRule;
     const stop = stopIn(field.text, rule);
-    return stop && fieldFault(field, rule, stop, report);
+    return stop && fieldProblem(field, rule, stop, report);
   });
-  return faults.find((fault) => fault !== undefined) as Fault;
+  return problems.find((problem) => problem !== undefined) as Problem;
 }
 
-function countFault(whole: Part, fields: readonly Part[], count: number, report: Report): Fault {
+function countProblem(
+  whole: Part,
+  fields: readonly Part[],
+  count: number,
+  report: Report,
+): Problem {
   const first = fields[5] ?? whole;
   const from = (index: number) =>
     fields
@@ -159,26 +177,20 @@ function countFault(whole: Part, fields: readonly Part[], count: number, report:
   );
 }
 
-function split({ text, at }: Part, separator: RegExp): Part[] {
-  const parts: Part[] = [];
-  let start = 0;
-  for (const match of text.matchAll(separator)) {
-    parts.push({ text: text.slice(start, match.index), at: at + start });
-    start = match.index + match[0].length;
-  }
-  parts.push({ text: text.slice(start), at: at + start });
-  return parts;
-}
-
-/** The fault in a field, from the place and the reason at which the scanner stopped. */
-function fieldFault(field: Part, rule: FieldRule, { why, from, to }: Stop, report: Report): Fault {
+/** The problem in a field, from the position and the reason at which the scanner stopped. */
+function fieldProblem(
+  field: Part,
+  rule: FieldRule,
+  { why, from, to }: Stop,
+  report: Report,
+): Problem {
   const { name, min, max } = rule;
   const found = { text: field.text.slice(from, to), at: field.at + from };
   const { text } = found;
   const [first, last] = text.split(/[-/]/);
   switch (why) {
     case "item":
-      return itemFault(field, rule, from, report);
+      return itemProblem(field, rule, from, report);
     case "digits": {
       const message = `${name} has a number with more than 4 digits`;
       const help = "remove the leading zeros";
@@ -218,10 +230,10 @@ function fieldFault(field: Part, rule: FieldRule, { why, from, to }: Stop, repor
   }
 }
 
-/** The fault of the whole item around `place`, where reading stopped. */
-function itemFault(field: Part, rule: FieldRule, place: number, report: Report): Fault {
+/** The problem of the whole item around `stoppedAt`, where reading stopped. */
+function itemProblem(field: Part, rule: FieldRule, stoppedAt: number, report: Report): Problem {
   const { name } = rule;
-  const start = field.text.lastIndexOf(",", place - 1) + 1;
+  const start = field.text.lastIndexOf(",", stoppedAt - 1) + 1;
   const item = {
     text: /^[^,]*/.exec(field.text.slice(start))?.[0] as string,
     at: field.at + start,
@@ -261,19 +273,19 @@ function itemFault(field: Part, rule: FieldRule, place: number, report: Report):
   return report(item, wording, rule);
 }
 
-const MAX_SHOWN = 60;
+function position(text: string, offset: number) {
+  const lines = text.slice(0, offset).split("\n");
+  const column = (lines[lines.length - 1] as string).length + 1;
+  return { offset, line: lines.length, column };
+}
 
-/**
- * The error message for a fault, in four parts: what is wrong, where (the text with carets under
- * the fault), why, and how to fix it. It shows at most 60 characters of the text.
- */
-export function explainFault({ diagnostic, why }: Fault, text: string): string {
-  const { message, range, help } = diagnostic;
-  const start = range ? range.start.offset : 0;
-  const end = range ? range.end.offset : 0;
-  const from = start > MAX_SHOWN / 2 && text.length > MAX_SHOWN ? start - MAX_SHOWN / 2 : 0;
-  const shown = text.slice(from, from + MAX_SHOWN).replace(/[\t\r\n]/g, " ");
-  const carets = "^".repeat(Math.max(1, Math.min(end, from + MAX_SHOWN) - start));
-  const mark = `${" ".repeat(start - from)}${carets} ${why}`;
-  return `${message}\n  ${shown.trimEnd()}\n  ${mark}\nhelp: ${help}`;
+function split({ text, at }: Part, separator: RegExp): Part[] {
+  const parts: Part[] = [];
+  let start = 0;
+  for (const match of text.matchAll(separator)) {
+    parts.push({ text: text.slice(start, match.index), at: at + start });
+    start = match.index + match[0].length;
+  }
+  parts.push({ text: text.slice(start), at: at + start });
+  return parts;
 }

@@ -1,10 +1,8 @@
-import type { ParseResult } from "@mesh/input";
-import { type Bits, storeBits } from "../model/bits.ts";
+import { argumentTypeError, type Diagnostic, type ParseResult } from "@mesh/input";
+import { type Bits, FULL_DAYS, FULL_WEEKDAYS } from "../model/bits.ts";
 import { CronSyntaxError } from "../model/errors.ts";
-import type { CronExpression } from "../model/expression.ts";
-import { minuteValues, valuesOf } from "../model/values.ts";
-import { diagnose, explainFault } from "./diagnose.ts";
-import { bothDayFields } from "./findings.ts";
+import { type CronExpression, expressionOf, storedBits } from "../model/expression.ts";
+import { diagnose, formatProblem } from "./diagnose.ts";
 import { scan } from "./scan.ts";
 
 /**
@@ -29,23 +27,43 @@ export function safeParseCron(text: string): ParseResult<CronExpression> {
   return { ok: true, value: expressionOf(bits), warnings: warning ? [warning] : [] };
 }
 
-/** The masks of a text. Throws a `CronSyntaxError` if it is not an expression. */
-export function readBits(text: string): Bits {
-  const bits = scan(text);
-  if (bits !== undefined) return bits;
-  const fault = diagnose(text);
-  throw new CronSyntaxError(explainFault(fault, text), fault.diagnostic, fault.field);
+const bitsOfCopies = new WeakMap<object, Bits>();
+
+/** The masks of an expression or of a copy of one. Throws a `TypeError` for anything else. */
+export function bitsOf(cron: CronExpression): Bits {
+  if (typeof cron !== "object" || cron === null) throw notAnExpression();
+  return storedBits(cron) ?? bitsOfCopy(cron);
 }
 
-function expressionOf(bits: Bits): CronExpression {
-  const expression: CronExpression = {
-    source: bits.source,
-    minute: minuteValues(bits.minuteLow, bits.minuteHigh),
-    hour: valuesOf(bits.hour),
-    dayOfMonth: valuesOf(bits.dayOfMonth),
-    month: valuesOf(bits.month),
-    dayOfWeek: valuesOf(bits.dayOfWeek),
+/** The masks of a string. Throws a `CronSyntaxError` if it is not an expression. */
+function readBits(text: string): Bits {
+  const bits = scan(text);
+  if (bits !== undefined) return bits;
+  const problem = diagnose(text);
+  throw new CronSyntaxError(formatProblem(problem, text), problem.diagnostic, problem.field);
+}
+
+function bitsOfCopy(cron: CronExpression): Bits {
+  const known = bitsOfCopies.get(cron);
+  if (known !== undefined && known.source === cron.source) return known;
+  if (typeof cron.source !== "string") throw notAnExpression();
+  const bits = readBits(cron.source);
+  bitsOfCopies.set(cron, bits);
+  return bits;
+}
+
+function notAnExpression(): TypeError {
+  return argumentTypeError("cron must be an expression that parseCron returned, or a copy of one");
+}
+
+/** The warning for an expression that restricts both day fields, else `undefined`. */
+function bothDayFields(bits: Bits): Diagnostic | undefined {
+  if (bits.dayOfMonth === FULL_DAYS || bits.dayOfWeek === FULL_WEEKDAYS) return undefined;
+  return {
+    code: "cron.both-day-fields",
+    severity: "warning",
+    message: "day of month and weekday are both restricted: a day must match both",
+    found: bits.source,
+    help: "other crons run when either matches; for that, use two schedules",
   };
-  storeBits(expression, bits);
-  return Object.freeze(expression);
 }

@@ -10,10 +10,10 @@ import {
 } from "../model/bits.ts";
 import { FIELDS, type FieldRule } from "../model/field-rules.ts";
 
-/** A longer text is refused without being read. */
+/** A longer string is refused without being read. */
 export const MAX_LENGTH = 256;
 
-/** Something that the grammar does not allow, and its place in the text. */
+/** Something that the grammar does not allow, and its position in the text. */
 export interface Stop {
   readonly why: "item" | "digits" | "range" | "order" | "step" | "stepOnValue";
   readonly from: number;
@@ -29,7 +29,7 @@ let stopped: Stop = { why: "item", from: 0, to: 0 };
 
 const [MINUTE, HOUR, DAY_OF_MONTH, MONTH, DAY_OF_WEEK] = FIELDS;
 
-/** The masks of a valid text, else `undefined`. `diagnose` then finds out what is wrong. */
+/** The masks of a valid string, else `undefined`. `diagnose` then finds out what is wrong. */
 export function scan(text: string): Bits | undefined {
   if (typeof text !== "string") throw argumentTypeError("a cron expression must be a string");
   const length = text.length;
@@ -71,8 +71,8 @@ export function scan(text: string): Bits | undefined {
 }
 
 /**
- * The first fault in the text of one field, `undefined` if the field is valid. For the reason
- * `item` the place is where reading stopped, not the whole item.
+ * The first error in the text of one field, `undefined` if the field is valid. For the reason
+ * `item` the position is where reading stopped, not the whole item.
  */
 export function stopIn(field: string, rule: FieldRule): Stop | undefined {
   const end = scanField(field, 0, rule);
@@ -80,7 +80,7 @@ export function stopIn(field: string, rule: FieldRule): Stop | undefined {
   return end < 0 ? stopped : { why: "item", from: end, to: end };
 }
 
-/** Reads one field. Returns the position after it, or -1 if it or an earlier field has a fault. */
+/** Reads one field. Returns the position after it, or -1 if it or an earlier field is invalid. */
 function scanField(text: string, start: number, { min, max }: FieldRule): number {
   low = 0;
   high = 0;

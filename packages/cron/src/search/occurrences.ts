@@ -1,8 +1,9 @@
 import { argumentRangeError, argumentTypeError, type Instant } from "@mesh/input";
 import type { Bits } from "../model/bits.ts";
 import { PERIOD_MINUTES, PERIOD_START } from "../model/calendar.ts";
-import { bitsOf, type CronExpression } from "../model/expression.ts";
+import type { CronExpression } from "../model/expression.ts";
 import { MAX_INSTANT, minuteOf, type When } from "../model/instant.ts";
+import { bitsOf } from "../parse/parse.ts";
 import type { ZoneSource } from "../zones/source.ts";
 import { type Zone, zoneIn } from "../zones/zone.ts";
 import { matchesOnce, nextOnce, previousOnce } from "./once.ts";
@@ -23,7 +24,7 @@ export interface Zoned {
   readonly zones?: ZoneSource | undefined;
 }
 
-/** How far a search looks. */
+/** How far a search goes. */
 export interface Horizon {
   /** The number of minutes to search, by default 527 040 (366 days). `Infinity` is allowed. */
   readonly horizonMinutes?: number | undefined;
@@ -33,15 +34,6 @@ const DEFAULT_HORIZON = 527_040;
 const DEFAULT_LIMIT = 100;
 const MINUTE = 60_000;
 const MAX_MINUTE = MAX_INSTANT / MINUTE;
-
-/** Whether the minute of `at` is an occurrence. Seconds are ignored. */
-export function matchesCron(cron: CronExpression, at: When, options?: Zoned): boolean {
-  const minute = Math.floor(minuteOf(at, "at"));
-  const bits = bitsOf(cron);
-  const zone = zoneIn(options);
-  if (!isOnce(bits, options)) return matchesMinute(bits, zone, minute);
-  return bits.possible && matchesOnce(bits, zone, minute);
-}
 
 /**
  * The first occurrence later than `after`: a `Date` if `after` is one, else a number.
@@ -106,13 +98,8 @@ export function previousOccurrence(
   const start = Math.ceil(minuteOf(before, "before")) - 1;
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
-  const end = Math.max(start - span(options?.horizonMinutes) + 1, -MAX_MINUTE);
-  const once = isOnce(bits, options);
-  const minute = !bits.possible
-    ? Number.NEGATIVE_INFINITY
-    : once
-      ? previousOnce(bits, zone, start, end)
-      : previousMinute(bits, zone, start, end);
+  const end = Math.max(start - horizonOf(options?.horizonMinutes) + 1, -MAX_MINUTE);
+  const minute = findPrevious(bits, zone, isOnce(bits, options), start, end);
   if (minute === Number.NEGATIVE_INFINITY) return undefined;
   return typeof before === "number" ? minute * MINUTE : new Date(minute * MINUTE);
 }
@@ -140,7 +127,7 @@ export function occurrencesBetween(
   const { after, through } = window;
   const start = Math.floor(minuteOf(after, "after"));
   const end = Math.floor(minuteOf(through, "through"));
-  sameKind(after, through);
+  checkSameKind(after, through);
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
   const once = isOnce(bits, options);
@@ -180,12 +167,21 @@ export function occurrences(
   let end: number | undefined;
   if (through !== undefined) {
     end = Math.floor(minuteOf(through, "through"));
-    sameKind(after, through);
+    checkSameKind(after, through);
   }
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
   const asNumber = typeof after === "number";
   return iterate(bits, zone, isOnce(bits, options), start, end, asNumber);
+}
+
+/** Whether the minute of `at` is an occurrence. Seconds are ignored. */
+export function matchesCron(cron: CronExpression, at: When, options?: Zoned): boolean {
+  const minute = Math.floor(minuteOf(at, "at"));
+  const bits = bitsOf(cron);
+  const zone = zoneIn(options);
+  if (!isOnce(bits, options)) return matchesMinute(bits, zone, minute);
+  return bits.possible && matchesOnce(bits, zone, minute);
 }
 
 function* iterate(
@@ -205,11 +201,25 @@ function* iterate(
   }
 }
 
+/** The first occurrence from `from` up to and including `through`, else `Infinity`. */
 function findNext(bits: Bits, zone: Zone, once: boolean, from: number, through: number): number {
   if (!bits.possible) return Number.POSITIVE_INFINITY;
   return once ? nextOnce(bits, zone, from, through) : nextMinute(bits, zone, from, through);
 }
 
+/** The last occurrence from `from` back to and including `through`, else `-Infinity`. */
+function findPrevious(
+  bits: Bits,
+  zone: Zone,
+  once: boolean,
+  from: number,
+  through: number,
+): number {
+  if (!bits.possible) return Number.NEGATIVE_INFINITY;
+  return once ? previousOnce(bits, zone, from, through) : previousMinute(bits, zone, from, through);
+}
+
+/** Whether `dst: "Once"` applies, which it does only to an expression with a fixed time. */
 function isOnce(bits: Bits, options: Zoned | undefined): boolean {
   const dst = options?.dst;
   if (dst === undefined || dst === "Literal") return false;
@@ -217,16 +227,16 @@ function isOnce(bits: Bits, options: Zoned | undefined): boolean {
   return bits.fixedTime;
 }
 
-/** The last minute that a search after `start` looks at. */
+/** The last minute that a search after `start` may return. */
 function lastCandidate(start: number, horizonMinutes: number | undefined): number {
-  return Math.min(start + span(horizonMinutes, start), MAX_MINUTE);
+  return Math.min(start + horizonOf(horizonMinutes, start), MAX_MINUTE);
 }
 
 /**
  * The horizon in minutes. For `Infinity`, one whole period of the calendar after 2100 is enough:
  * an expression that does not match in that time never matches.
  */
-function span(horizonMinutes: number = DEFAULT_HORIZON, start = PERIOD_START): number {
+function horizonOf(horizonMinutes: number = DEFAULT_HORIZON, start = PERIOD_START): number {
   if (horizonMinutes === Number.POSITIVE_INFINITY) {
     return Math.max(PERIOD_START - start, 0) + PERIOD_MINUTES + DEFAULT_HORIZON;
   }
@@ -234,7 +244,7 @@ function span(horizonMinutes: number = DEFAULT_HORIZON, start = PERIOD_START): n
   throw argumentRangeError("horizonMinutes must be 0, a positive whole number or Infinity");
 }
 
-function sameKind(after: When, through: When): void {
+function checkSameKind(after: When, through: When): void {
   if (typeof after !== typeof through) {
     throw argumentTypeError("after and through must both be Dates or both be numbers");
   }

@@ -1,5 +1,5 @@
 import type { Bits } from "../model/bits.ts";
-import { seek, type Zone } from "../zones/zone.ts";
+import { seek, showings, type Zone } from "../zones/zone.ts";
 import { matchesLocal, nextLocal } from "./wall-clock.ts";
 import { nextMinute, previousMinute } from "./zoned.ts";
 
@@ -65,20 +65,6 @@ function isFirstShowing(zone: Zone, minute: number): boolean {
 /** The first whole UTC minute at which the clock shows `local`, `undefined` if it never does. */
 function firstShowing(zone: Zone, local: number): number | undefined {
   return showings(zone, local)[0];
-}
-
-/**
- * The whole UTC minutes at which the clock shows `local`, oldest first. There is exactly one,
- * except where clocks are changed: none in a gap, two where a time is repeated.
- */
-export function showings(zone: Zone, local: number): readonly number[] {
-  const shown: number[] = [];
-  for (let minute = local - NEAR / 2; minute <= local + NEAR / 2; minute = zone.until) {
-    seek(zone, minute);
-    const showing = local - zone.offset;
-    if (showing >= Math.max(minute, zone.from) && showing < zone.until) shown.push(showing);
-  }
-  return shown;
 }
 
 /** Whether a gap ends at `minute` and the clock has skipped a matching minute in it. */

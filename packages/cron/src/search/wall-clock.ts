@@ -2,7 +2,7 @@ import { type Bits, highestBit, lowestBit } from "../model/bits.ts";
 import { DAY_MINUTES, matchingDays, monthLength, monthOf } from "../model/calendar.ts";
 
 // This search knows no time zones. It works with wall-clock minutes, named `local`, which count
-// from 1970-01-01T00:00 on the wall clock. `zoned-search.ts` adds the time zones.
+// from 1970-01-01T00:00 on the wall clock. `zoned.ts` adds the time zones.
 
 /** Whether a wall-clock minute matches all five fields. */
 export function matchesLocal(bits: Bits, local: number): boolean {
@@ -19,8 +19,8 @@ export function matchesLocal(bits: Bits, local: number): boolean {
 
 /**
  * The first matching wall-clock minute at or after `local`. The expression must have
- * `bits.possible`, or the search does not end. The answer is at most 40 years later. It takes so
- * long when the date is 29 February on a given weekday, around a year such as 2100 without one.
+ * `bits.possible`, or the search does not end. The result is at most 40 years later, which is the
+ * gap for 29 February on a given weekday around a year such as 2100 that has no leap day.
  */
 export function nextLocal(bits: Bits, local: number): number {
   const day = Math.floor(local / DAY_MINUTES);

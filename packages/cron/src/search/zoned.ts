@@ -4,7 +4,7 @@ import { matchesLocal, nextLocal, previousLocal } from "./wall-clock.ts";
 
 // The search goes through whole UTC minutes, counted since the epoch. While the offset stays the
 // same, wall-clock time and UTC advance together, so that part is searched in wall-clock minutes.
-// If the answer lies after the next change of offset, the search starts again at that change.
+// If the result lies after the next change of offset, the search starts again at that change.
 // The result is the same as checking every minute: skipped times do not occur, repeated times
 // occur twice.
 

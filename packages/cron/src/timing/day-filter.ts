@@ -1,11 +1,12 @@
 import type { Instant } from "@mesh/input";
 import { matchingDays, monthOf } from "../model/calendar.ts";
-import { bitsOf, type CronExpression } from "../model/expression.ts";
+import type { CronExpression } from "../model/expression.ts";
+import { bitsOf } from "../parse/parse.ts";
 import { matchesCron, type Zoned } from "../search/occurrences.ts";
 import { offsetSecondsAt, zoneIn } from "../zones/zone.ts";
 import { DAY_MS, type Sequence } from "./timing.ts";
 
-// A search takes the next candidate and looks at its local date. If that date is rejected, it
+// A search takes the next candidate and checks its local date. If that date is rejected, it
 // jumps over the rest of the day, so the cost is per day and not per occurrence.
 
 /** The instants of `source` whose local day, counted from 1970-01-01, is accepted. */

@@ -44,7 +44,7 @@ export function timetable(
   const days = new Set(excludedDates?.map(readDate).sort((a, b) => a - b));
   const isSelected = (day: number, excluded?: ReadonlySet<number>): boolean =>
     position === undefined || cron === undefined || hasPosition(cron, day, position, excluded);
-  const only = (accepts: (day: number) => boolean, horizonMs?: number): Timetable => {
+  const onDays = (accepts: (day: number) => boolean, horizonMs?: number): Timetable => {
     const { first, last } = filterDays(source, accepts, { ...zoned, cron });
     const bounded = fromSequence({
       first: (after, through) => first(after, through ?? (horizonMs && after + horizonMs)),
@@ -53,7 +53,7 @@ export function timetable(
     return clamp(bounded, start, end);
   };
   return {
-    ...only((day) => !days.has(day) && isSelected(day, days), position && POSITION_HORIZON_MS),
+    ...onDays((day) => !days.has(day) && isSelected(day, days), position && POSITION_HORIZON_MS),
     excluded: (after, through) =>
       [...days].flatMap((day) => {
         // In every zone, a local date lies within a day of the same date in UTC.
@@ -61,7 +61,7 @@ export function timetable(
         const until = Math.min(through, (day + 2) * DAY_MS);
         if (from > until || !isSelected(day)) return [];
         const removed = clamp(
-          only((other) => other === day),
+          onDays((other) => other === day),
           from,
           until,
         );

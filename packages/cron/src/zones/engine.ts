@@ -68,7 +68,7 @@ function firstChange(
 
 const PLUS = 43;
 
-/** The offset in seconds, read from a text such as `1/1/1970, GMT-00:44:30` or `…, GMT`. */
+/** The offset in seconds, read from a string such as `1/1/1970, GMT-00:44:30` or `…, GMT`. */
 function offsetAt(formatter: Intl.DateTimeFormat, second: number): number {
   const text = formatter.format(second * 1000);
   const sign = text.lastIndexOf("GMT") + 3;

@@ -1,8 +1,7 @@
 import { monthOf } from "../model/calendar.ts";
 import { instantOf, type When } from "../model/instant.ts";
-import { showings } from "../search/once.ts";
 import type { ZoneSource } from "./source.ts";
-import { offsetSecondsAt, zoneIn } from "./zone.ts";
+import { offsetSecondsAt, showings, zoneIn } from "./zone.ts";
 
 /** What the wall clock of a time zone shows at an instant. */
 export interface LocalTime {

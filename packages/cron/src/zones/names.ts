@@ -7,20 +7,45 @@ import type { ZoneSource } from "./source.ts";
 // as PST, BST and IST, which can mean more than one zone.
 const THREE_LETTERS = /^(UTC|GMT|UCT|[CEMW]ET|[EMH]ST|PRC|ROC|ROK)$/i;
 
+/** No time zone has such a long name. Only the beginning of a longer string is compared and shown. */
+const MAX_SHOWN = 64;
+
+const MAX_SUGGESTIONS = 3;
+
+/**
+ * Whether `name` is an IANA time zone, spelled as in the tz database: `Europe/Belgrade`, but not
+ * `europe/belgrade`, `+02:00`, `PST` or an empty string. Call it before you store a name. Functions
+ * with a `timeZone` option accept `europe/belgrade` too.
+ */
+export function isTimeZone(name: string): boolean {
+  return admitTimeZone(name).ok;
+}
+
+/** Like `isTimeZone`, but says what is wrong. The help of the diagnostic has similar names. */
+export function admitTimeZone(
+  name: string,
+  options?: { readonly zones?: ZoneSource | undefined },
+): ParseResult<string> {
+  if (typeof name !== "string") throw argumentTypeError("a time zone must be a string");
+  const source = options?.zones ?? ENGINE;
+  const found = isRefused(name) ? undefined : source.findZone(name);
+  if (found === name && wellSpelled(name)) return { ok: true, value: name, warnings: [] };
+  const suggestions =
+    found === undefined || found === name ? nearestZones(name, source.zoneNames()) : [found];
+  return { ok: false, diagnostics: [zoneDiagnostic(name, suggestions)] };
+}
+
 /**
  * Whether a name is refused even if the source knows it: offsets, `SystemV/…`, and abbreviations
  * that can mean more than one zone.
  */
-export function refusal(name: string): boolean {
+export function isRefused(name: string): boolean {
   return (
     !/^[A-Za-z]/.test(name) ||
     /^SystemV\//i.test(name) ||
     (name.length === 3 && !THREE_LETTERS.test(name))
   );
 }
-
-/** No time zone has such a long name. Only the beginning of a longer text is compared and shown. */
-const MAX_SHOWN = 64;
 
 /** The error for a name that is not a time zone, with similar names. */
 export function zoneError(name: string, source: ZoneSource): TimeZoneError {
@@ -47,29 +72,6 @@ function zoneDiagnostic(name: string, suggestions: readonly string[]): Diagnosti
 }
 
 /**
- * Whether `name` is an IANA time zone, spelled as in the tz database: `Europe/Belgrade`, but not
- * `europe/belgrade`, `+02:00`, `PST` or an empty string. Call it before you store a name. Functions
- * with a `timeZone` option accept `europe/belgrade` too.
- */
-export function isTimeZone(name: string): boolean {
-  return admitTimeZone(name).ok;
-}
-
-/** Like `isTimeZone`, but says what is wrong. The help of the diagnostic has similar names. */
-export function admitTimeZone(
-  name: string,
-  options?: { readonly zones?: ZoneSource | undefined },
-): ParseResult<string> {
-  if (typeof name !== "string") throw argumentTypeError("a time zone must be a string");
-  const source = options?.zones ?? ENGINE;
-  const found = refusal(name) ? undefined : source.findZone(name);
-  if (found === name && wellSpelled(name)) return { ok: true, value: name, warnings: [] };
-  const suggestions =
-    found === undefined || found === name ? nearestZones(name, source.zoneNames()) : [found];
-  return { ok: false, diagnostics: [zoneDiagnostic(name, suggestions)] };
-}
-
-/**
  * Whether the capital letters of a name can be right: each part starts with one and continues in
  * lower case, except for short acronyms. This is for old names such as `US/Pacific`, for which
  * engines return only the new name, not the right spelling of the old one.
@@ -77,8 +79,6 @@ export function admitTimeZone(
 function wellSpelled(name: string): boolean {
   return name.split("/").every((part) => /^([A-Z]{1,3}(?![A-Za-z])|[A-Z][a-z])/.test(part));
 }
-
-const MAX_SUGGESTIONS = 3;
 
 function nearestZones(name: string, names: readonly string[]): readonly string[] {
   const wanted = name.toLowerCase().replace(/ /g, "_").slice(0, MAX_SHOWN);

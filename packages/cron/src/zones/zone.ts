@@ -1,7 +1,7 @@
 import { argumentRangeError, argumentTypeError } from "@mesh/input";
-import { PERIOD_MINUTES, PERIOD_START } from "../model/calendar.ts";
+import { DAY_MINUTES, PERIOD_MINUTES, PERIOD_START } from "../model/calendar.ts";
 import { ENGINE } from "./engine.ts";
-import { refusal, zoneError } from "./names.ts";
+import { isRefused, zoneError } from "./names.ts";
 import type { ZoneSource } from "./source.ts";
 
 /**
@@ -59,6 +59,38 @@ export function zoneIn(options: ZoneOptions | undefined): Zone {
   return zoneOf(options.timeZone ?? "UTC", options.zones ?? ENGINE);
 }
 
+/** Makes the segment that contains `minute` the current one. */
+export function seek(zone: Zone, minute: number): void {
+  if (minute < zone.from || minute >= zone.until) locate(zone, minute);
+}
+
+/** Local time minus UTC in seconds, at an instant in milliseconds since the epoch. */
+export function offsetSecondsAt(zone: Zone, instant: number): number {
+  if (zone.until === Number.POSITIVE_INFINITY) return 0;
+  const minute = Math.floor(instant / 60_000);
+  const shift = periodShift(minute);
+  const within = Math.max(minute - shift, FIRST_MINUTE);
+  const { starts, offsets } = blockOf(zone, Math.floor(within / BLOCK_MINUTES));
+  const second = Math.floor(instant / 1000) - shift * 60;
+  let at = starts.length - 1;
+  while (at > 0 && (starts[at] as number) > second) at--;
+  return offsets[at] as number;
+}
+
+/**
+ * The whole UTC minutes at which the clock shows `local`, oldest first. There is exactly one,
+ * except where clocks are changed: none in a gap, two where a time is repeated.
+ */
+export function showings(zone: Zone, local: number): readonly number[] {
+  const shown: number[] = [];
+  for (let minute = local - DAY_MINUTES; minute <= local + DAY_MINUTES; minute = zone.until) {
+    seek(zone, minute);
+    const showing = local - zone.offset;
+    if (showing >= Math.max(minute, zone.from) && showing < zone.until) shown.push(showing);
+  }
+  return shown;
+}
+
 function zoneOf(name: string, source: ZoneSource): Zone {
   if (name === lastName && source === lastSource) return lastZone as Zone;
   let zones = zonesBySource.get(source);
@@ -81,18 +113,13 @@ function zoneOf(name: string, source: ZoneSource): Zone {
 function findZone(name: string, source: ZoneSource, zones: Map<string, Zone>): Zone {
   if (typeof name !== "string") throw argumentTypeError("timeZone must be a string");
   const isUtc = /^utc$/i.test(name);
-  const found = isUtc ? "UTC" : refusal(name) ? undefined : source.findZone(name);
+  const found = isUtc ? "UTC" : isRefused(name) ? undefined : source.findZone(name);
   if (found === undefined) throw zoneError(name, source);
   const known = zones.get(found);
   if (known) return known;
   // `UTC` needs no data: one segment without end.
   const endless = isUtc ? Number.POSITIVE_INFINITY : 0;
   return { name: found, source, blocks: new Map(), from: -endless, until: endless, offset: 0 };
-}
-
-/** Makes the segment that contains `minute` the current one. */
-export function seek(zone: Zone, minute: number): void {
-  if (minute < zone.from || minute >= zone.until) locate(zone, minute);
 }
 
 /** How many minutes earlier the offset of a minute is looked up: 0 before the year 2500. */
@@ -130,29 +157,16 @@ function readBlock(zone: Zone, index: number): Block {
   const from = index * BLOCK_MINUTES * 60_000;
   const through = from + BLOCK_MINUTES * 60_000 - 1;
   const changes = zone.source.zoneOffsets(zone.name, { from, through });
-  // With offsets in the wrong order, a search could give a wrong answer or never end.
+  // With offsets in the wrong order, a search could give a wrong result or never end.
   let before = from - 1;
-  const isSound = changes.every(({ at, offsetSeconds }) => {
+  const isValid = changes.every(({ at, offsetSeconds }) => {
     const follows = before < from ? at === from : at > before && at <= through;
     before = at;
     return follows && Number.isInteger(offsetSeconds) && Math.abs(offsetSeconds) < 86_400;
   });
-  if (changes.length === 0 || !isSound) {
+  if (changes.length === 0 || !isValid) {
     throw argumentRangeError(`zones gives no valid offset for ${zone.name}`);
   }
   const offsets = changes.map((change) => change.offsetSeconds);
   return { starts: changes.map((change) => change.at / 1000), offsets };
-}
-
-/** Local time minus UTC in seconds, at an instant in milliseconds since the epoch. */
-export function offsetSecondsAt(zone: Zone, instant: number): number {
-  if (zone.until === Number.POSITIVE_INFINITY) return 0;
-  const minute = Math.floor(instant / 60_000);
-  const shift = periodShift(minute);
-  const within = Math.max(minute - shift, FIRST_MINUTE);
-  const { starts, offsets } = blockOf(zone, Math.floor(within / BLOCK_MINUTES));
-  const second = Math.floor(instant / 1000) - shift * 60;
-  let at = starts.length - 1;
-  while (at > 0 && (starts[at] as number) > second) at--;
-  return offsets[at] as number;
 }

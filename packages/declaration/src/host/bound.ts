@@ -17,6 +17,7 @@ import {
   declaredDirectories,
 } from "../manifest/check-module.ts";
 import type {
+  HostBound,
   HostContainer,
   HostDeclaration,
   HostModule,
@@ -25,12 +26,11 @@ import type {
 import {
   capped,
   collectFindings,
-  type Fault,
   type Finding,
   type Findings,
+  type Problem,
   toDiagnostic,
 } from "../model/finding.ts";
-import { type HostBound, overMaximum } from "../model/host-bound.ts";
 import { checkShape } from "../shape/check-shape.ts";
 import { buildDeclarationSchema } from "../shape/declaration-schema.ts";
 import { checkEnvironment } from "../values/environment.ts";
@@ -79,7 +79,7 @@ interface CheckedCopy {
 
 function checkCopy(value: unknown, bound: HostBound): CheckedCopy {
   const plain = copyPlain(value);
-  if (plain.fault !== undefined) return { diagnostics: [toDiagnostic(plain.fault)] };
+  if (plain.problem !== undefined) return { diagnostics: [toDiagnostic(plain.problem)] };
   const findings = checkFindings(plain.value, bound, plain);
   const errors = findings.filter(({ severity }) => severity !== "warning");
   return { copy: plain.value, diagnostics: capped(errors).map(toDiagnostic) };
@@ -175,23 +175,24 @@ function checkHostModule(
   findings.add([...path, "account"], checkScoped(account, own, "account"));
   const directories = declaredDirectories(resources);
   resources.forEach((resource, index) => {
-    const place = [...path, "resources", index];
+    const resourcePath = [...path, "resources", index];
     const before = findings.all.length;
     if (resource.type === "container") {
-      findings.add([...place, "account"], checkScoped(resource.account, own, "account"));
-      checkHostContainer(findings, place, resource, bound);
-      checkSources(findings, [...place, "volumes"], resource.volumes, (source) =>
+      findings.add([...resourcePath, "account"], checkScoped(resource.account, own, "account"));
+      checkHostContainer(findings, resourcePath, resource, bound);
+      checkSources(findings, [...resourcePath, "volumes"], resource.volumes, (source) =>
         checkSource(source, module, directories, bound),
       );
     } else {
-      checkHostPlace(findings, place, resource, module, bound);
+      checkHostFileOrDirectory(findings, resourcePath, resource, module, bound);
     }
-    if (findings.all.length === before) findings.add([...place, "hash"], checkHash(resource));
+    if (findings.all.length === before)
+      findings.add([...resourcePath, "hash"], checkHash(resource));
   });
   checkDuplicates(findings, [...path, "resources"], resources);
 }
 
-function checkHostPlace(
+function checkHostFileOrDirectory(
   findings: Findings,
   path: Path,
   resource: Exclude<HostResource, HostContainer>,
@@ -234,7 +235,7 @@ function overCeiling(
   { resources }: HostContainer,
   kind: QuantityKind,
   bound: HostBound,
-): Fault | undefined {
+): Problem | undefined {
   const { value } = readQuantity(resources[kind], kind);
   return value === undefined ? undefined : overMaximum(kind, value.units, bound);
 }
@@ -243,7 +244,7 @@ function overCeiling(
  * Checks that an image is pinned, has its full name as `renderDeclaration` writes it, and comes
  * from a registry that the host allows.
  */
-function checkHostImage(image: string, { registries }: HostBound): Fault | undefined {
+function checkHostImage(image: string, { registries }: HostBound): Problem | undefined {
   const invalid = checkPinned(image);
   if (invalid !== undefined) return invalid;
   const { value } = readImageReference(image);
@@ -273,7 +274,7 @@ function checkSource(
   module: string,
   directories: readonly string[],
   { roots }: HostBound,
-): Fault | undefined {
+): Problem | undefined {
   const own = roots.map((root) => `${root}/${module}`);
   if (own.some((root) => isWithin(source, root))) return checkDeclared(source, directories);
   return {
@@ -286,7 +287,7 @@ function checkSource(
 }
 
 /** A wrong hash could hide a change, or make a run-once container run again. */
-function checkHash(resource: HostResource): Fault | undefined {
+function checkHash(resource: HostResource): Problem | undefined {
   const { hash, ...content } = resource;
   if (contentHash(content) === hash) return undefined;
   return {
@@ -294,5 +295,28 @@ function checkHash(resource: HostResource): Fault | undefined {
     message: "the hash does not match the content",
     found: hash,
     help: "render the declaration again",
+  };
+}
+
+const MEASURES = {
+  resources: "resources",
+  memory: "bytes of memory for a container",
+  cpu: "millicores for a container",
+  fileBytes: "bytes in a file",
+} as const;
+
+/** The problem for a value over the host's maximum, `undefined` if the value is allowed. */
+function overMaximum(
+  what: keyof typeof MEASURES,
+  found: number,
+  { maximum }: HostBound,
+): Problem | undefined {
+  const most = maximum[what];
+  if (found <= most) return undefined;
+  return {
+    code: "bound.maximum",
+    message: `this host allows at most ${most} ${MEASURES[what]}`,
+    found: String(found),
+    help: `use less, or ask the host's owner to raise maximum.${what}`,
   };
 }

@@ -1,24 +1,24 @@
 import { sha256 } from "@noble/hashes/sha2";
 import { bytesToHex } from "@noble/hashes/utils";
 
-/** Data as JSON with sorted keys, so that equal data has the same text. */
-function canonicalJson(value: unknown): string {
-  if (Array.isArray(value)) return `[${value.map(canonicalJson).join(",")}]`;
-  if (typeof value !== "object" || value === null) return JSON.stringify(value);
-  const members = Object.keys(value)
-    .sort()
-    .map(
-      (key) => `${JSON.stringify(key)}:${canonicalJson((value as Record<string, unknown>)[key])}`,
-    );
-  return `{${members.join(",")}}`;
-}
-
 /** The SHA-256 hash of plain data, as 64 hexadecimal digits. Equal data has the same hash. */
 export function contentHash(value: unknown): string {
   return textHash(canonicalJson(value));
 }
 
-/** The SHA-256 hash of a text, as 64 hexadecimal digits. */
+/** The SHA-256 hash of a string, as 64 hexadecimal digits. */
 export function textHash(text: string): string {
   return bytesToHex(sha256(text));
+}
+
+/** Data as JSON with sorted keys, so that equal data has the same text. */
+function canonicalJson(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(canonicalJson).join(",")}]`;
+  if (typeof value !== "object" || value === null) return JSON.stringify(value);
+  const fields = Object.keys(value)
+    .sort()
+    .map(
+      (key) => `${JSON.stringify(key)}:${canonicalJson((value as Record<string, unknown>)[key])}`,
+    );
+  return `{${fields.join(",")}}`;
 }

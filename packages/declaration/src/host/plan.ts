@@ -129,40 +129,40 @@ function moduleSteps(
   known: ReadonlyMap<string, AppliedResource>,
 ): readonly DeclaredStep[] {
   return resources.map((resource) => {
-    const place = { module, account, key: resourceKey(resource) };
-    const previous = known.get(idOf(place));
+    const target = { module, account, key: resourceKey(resource) };
+    const previous = known.get(idOf(target));
     return resource.type === "container"
-      ? containerStep(place, resource, previous)
-      : placeStep(place, resource, previous);
+      ? containerStep(target, resource, previous)
+      : fileOrDirectoryStep(target, resource, previous);
   });
 }
 
-type Place = Pick<DeclaredStep, "module" | "account" | "key">;
+type Target = Pick<DeclaredStep, "module" | "account" | "key">;
 
-function placeStep(
-  place: Place,
+function fileOrDirectoryStep(
+  target: Target,
   resource: HostDirectory | HostFile,
   previous: AppliedResource | undefined,
 ): DeclaredStep {
-  if (previous === undefined) return { ...place, action: "create", resource };
+  if (previous === undefined) return { ...target, action: "create", resource };
   const action = previous.hash === resource.hash ? "keep" : "update";
-  return { ...place, action, resource, previous };
+  return { ...target, action, resource, previous };
 }
 
 function containerStep(
-  place: Place,
+  target: Target,
   resource: HostContainer,
   previous: AppliedResource | undefined,
 ): DeclaredStep {
   const before = previous === undefined ? {} : { previous };
   const kind = containerKind(resource);
   if (previous?.hash === resource.hash && isDone(kind, previous)) {
-    return { ...place, action: "keep", resource, previous };
+    return { ...target, action: "keep", resource, previous };
   }
-  if (kind === "runOnce") return { ...place, action: "runOnce", resource, ...before };
-  if (kind === "scheduled") return { ...place, action: "install", resource, ...before };
-  if (previous === undefined) return { ...place, action: "create", resource };
-  return { ...place, action: "update", resource, previous };
+  if (kind === "runOnce") return { ...target, action: "runOnce", resource, ...before };
+  if (kind === "scheduled") return { ...target, action: "install", resource, ...before };
+  if (previous === undefined) return { ...target, action: "create", resource };
+  return { ...target, action: "update", resource, previous };
 }
 
 /** Whether a container has run or was installed: its record then has the time. */

@@ -1,6 +1,6 @@
 import { admitCron } from "@mesh/cron";
 import { type Diagnostic, type Path, quote } from "@mesh/input";
-import type { Fault, Findings } from "../model/finding.ts";
+import type { Findings, Problem } from "../model/finding.ts";
 import { hasForbiddenCharacter } from "../values/environment.ts";
 import { checkTarget } from "../values/paths.ts";
 import { memoryWarning, type QuantityKind, readQuantity } from "../values/quantity.ts";
@@ -13,7 +13,7 @@ export function checkSchedule(findings: Findings, path: Path, text: string): voi
   const admitted = admitCron(text);
   const help = /^\s*@reboot\b/i.test(text) ? { help: AT_START } : {};
   for (const diagnostic of admitted.ok ? admitted.warnings : admitted.diagnostics) {
-    findings.add(path, { ...faultOf(diagnostic), ...innerOf(text, diagnostic), ...help });
+    findings.add(path, { ...problemOf(diagnostic), ...innerOf(text, diagnostic), ...help });
   }
 }
 
@@ -21,14 +21,14 @@ export function checkSchedule(findings: Findings, path: Path, text: string): voi
 const AT_START =
   "in a module, a container without schedule starts with the machine; with run-once: true, once";
 
-/** A diagnostic of `@mesh/cron` without its place in the expression. */
-export function faultOf(diagnostic: Diagnostic): Fault {
-  const { pointer: _, range: __, related: ___, severity, ...fault } = diagnostic;
-  return severity === "warning" ? { ...fault, severity } : fault;
+/** A diagnostic of `@mesh/cron` without its position in the expression. */
+export function problemOf(diagnostic: Diagnostic): Problem {
+  const { pointer: _, range: __, related: ___, severity, ...problem } = diagnostic;
+  return severity === "warning" ? { ...problem, severity } : problem;
 }
 
-/** The place of the fault in the expression, if it is not the whole expression. */
-function innerOf(text: string, { range }: Diagnostic): Pick<Fault, "inner"> {
+/** The position of the problem in the expression, if it is not the whole expression. */
+function innerOf(text: string, { range }: Diagnostic): Pick<Problem, "inner"> {
   if (range === undefined || range.end.offset > text.length) return {};
   const start = range.start.offset;
   const end = range.end.offset;
@@ -45,8 +45,8 @@ export function checkCommand(
     const message = "an argument has a control character that is not allowed";
     const found = quote(word);
     const help = "remove it: only tabs and line breaks are allowed";
-    const fault: Fault = { code: "command.control-char", message, found, help };
-    findings.add([...path, index], fault);
+    const problem: Problem = { code: "command.control-char", message, found, help };
+    findings.add([...path, index], problem);
   });
 }
 
@@ -59,8 +59,8 @@ export function checkResources(
   for (const kind of ["cpu", "memory"] as const) {
     const text = resources?.[kind];
     if (text === undefined) continue;
-    const { value, fault } = readQuantity(text, kind);
-    findings.add([...path, kind], fault);
+    const { value, problem } = readQuantity(text, kind);
+    findings.add([...path, kind], problem);
     if (kind === "memory" && value !== undefined) {
       findings.add([...path, kind], memoryWarning(value.units));
     }
@@ -75,8 +75,8 @@ export function checkTargets(
 ): void {
   const seen = new Map<string, number>();
   mounts?.forEach(({ target }, index) => {
-    const place = [...path, index, "target"];
-    if (findings.add(place, checkTarget(target))) return;
+    const targetPath = [...path, index, "target"];
+    if (findings.add(targetPath, checkTarget(target))) return;
     const first = seen.get(target);
     if (first === undefined) {
       seen.set(target, index);
@@ -84,7 +84,7 @@ export function checkTargets(
     }
     findings.all.push({
       code: "volume.duplicate-target",
-      path: place,
+      path: targetPath,
       message: "two volumes have the same target",
       found: quote(target),
       help: "use a different target for each volume",

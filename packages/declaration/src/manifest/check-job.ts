@@ -1,6 +1,6 @@
 import { admitTimeZone, checkTiming } from "@mesh/cron";
 import { type Path, quote } from "@mesh/input";
-import { collectFindings, type Fault, type Finding, type Findings } from "../model/finding.ts";
+import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";
 import type { CronJobManifest, JobManifest, JobTemplate } from "../model/manifest.ts";
 import { checkEnvironment } from "../values/environment.ts";
 import { readImageReference } from "../values/image-reference.ts";
@@ -18,7 +18,7 @@ import {
   checkResources,
   checkSchedule,
   checkTargets,
-  faultOf,
+  problemOf,
 } from "./check-container.ts";
 import { notPinned } from "./check-module.ts";
 
@@ -44,22 +44,23 @@ export function checkCronJob(manifest: CronJobManifest): readonly Finding[] {
   if (findings.all.slice(before).every(({ severity }) => severity === "warning")) {
     for (const found of checkTiming(manifest)) {
       const [, field = "", index] = (found.pointer ?? "").split("/");
-      findings.add(index === undefined ? [field] : [field, Number(index)], faultOf(found));
+      findings.add(index === undefined ? [field] : [field, Number(index)], problemOf(found));
     }
   }
   checkTemplate(findings, ["jobTemplate"], manifest.jobTemplate);
   return findings.all;
 }
 
-function checkTimeZone(timeZone: string): Fault | undefined {
+function checkTimeZone(timeZone: string): Problem | undefined {
   const admitted = admitTimeZone(timeZone);
-  const [problem] = admitted.ok ? [] : admitted.diagnostics;
-  return problem === undefined ? undefined : faultOf(problem);
+  const [diagnostic] = admitted.ok ? [] : admitted.diagnostics;
+  return diagnostic === undefined ? undefined : problemOf(diagnostic);
 }
 
 function checkTemplate(findings: Findings, path: Path, template: JobTemplate): void {
-  const { image, value, fault } = { image: template.image, ...readImageReference(template.image) };
-  findings.add([...path, "image"], fault);
+  const { image } = template;
+  const { value, problem } = readImageReference(image);
+  findings.add([...path, "image"], problem);
   if (value !== undefined && value.digest === undefined) {
     findings.add([...path, "image"], { ...notPinned(image), severity: "warning" });
   }
@@ -93,9 +94,12 @@ function checkLimits(findings: Findings, path: Path, resources: JobTemplate["res
   for (const kind of ["cpu", "memory"] as const) {
     const text = resources?.limits?.[kind];
     if (text === undefined || text === "none") continue;
-    const { value: limit, fault } = readQuantity(text, kind);
-    if (fault !== undefined) {
-      findings.add([...path, kind], { ...fault, help: `${fault.help}; for no limit, write none` });
+    const { value: limit, problem } = readQuantity(text, kind);
+    if (problem !== undefined) {
+      findings.add([...path, kind], {
+        ...problem,
+        help: `${problem.help}; for no limit, write none`,
+      });
     }
     const requested = resources?.[kind] ?? DEFAULT_REQUESTS[kind];
     const request = readQuantity(requested, kind).value;
@@ -112,7 +116,7 @@ function checkLimits(findings: Findings, path: Path, resources: JobTemplate["res
 /** The folder in which a Job finds its secrets, as files. */
 const SECRETS_FOLDER = "/run/secrets";
 
-function coversSecrets(target: string): Fault {
+function coversSecrets(target: string): Problem {
   return {
     code: "volume.target",
     message: `a volume cannot be mounted in ${SECRETS_FOLDER}, where the Job's secrets are`,

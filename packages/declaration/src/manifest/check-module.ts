@@ -1,5 +1,5 @@
 import { type Path, quote } from "@mesh/input";
-import { collectFindings, type Fault, type Finding, type Findings } from "../model/finding.ts";
+import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";
 import type {
   ContainerResource,
   ModuleManifest,
@@ -24,35 +24,35 @@ export function checkModule(manifest: ModuleManifest): readonly Finding[] {
   resources.forEach((resource, index) => {
     const path = ["resources", index];
     if (resource.type === "container") checkContainer(findings, path, resource, directories);
-    else checkPlace(findings, path, resource, owner);
+    else checkFileOrDirectory(findings, path, resource, owner);
   });
   checkDuplicates(findings, ["resources"], resources);
   return findings.all;
 }
 
-function checkOwnName(name: string, module: string | undefined, what: string): Fault | undefined {
+function checkOwnName(name: string, module: string | undefined, what: string): Problem | undefined {
   const reserved = checkReserved(name, what);
   if (reserved !== undefined || module === undefined) return reserved;
   return checkScoped(name, module, what);
 }
 
-function checkPlace(
+function checkFileOrDirectory(
   findings: Findings,
   path: Path,
   resource: Exclude<ModuleResource, ContainerResource>,
   module: string | undefined,
 ): void {
-  const { path: place, mode, owner } = resource;
-  const invalid = checkPath(place);
+  const { path: hostPath, mode, owner } = resource;
+  const invalid = checkPath(hostPath);
   if (invalid !== undefined) findings.add([...path, "path"], invalid);
-  else if (module !== undefined) findings.add([...path, "path"], checkModulePath(place, module));
+  else if (module !== undefined) findings.add([...path, "path"], checkModulePath(hostPath, module));
   if (mode !== undefined) findings.add([...path, "mode"], checkMode(mode));
   if (owner !== undefined) findings.add([...path, "owner"], checkOwnName(owner, module, "owner"));
   if (resource.type === "file") findings.add([...path, "content"], checkContent(resource.content));
 }
 
 /** Checks the content of a file. It is written as UTF-8, which has no half surrogate pairs. */
-export function checkContent(content: string): Fault | undefined {
+export function checkContent(content: string): Problem | undefined {
   if (!/\p{Surrogate}/u.test(content)) return undefined;
   const message = "the content has an unpaired UTF-16 surrogate";
   return { code: "file.content", message, found: quote(content), help: "remove it" };
@@ -77,13 +77,13 @@ function checkContainer(
 }
 
 /** Checks the image of a module, which must be pinned by its digest. */
-export function checkPinned(image: string): Fault | undefined {
-  const { value, fault } = readImageReference(image);
-  if (fault !== undefined) return fault;
+export function checkPinned(image: string): Problem | undefined {
+  const { value, problem } = readImageReference(image);
+  if (problem !== undefined) return problem;
   return value.digest === undefined ? notPinned(image) : undefined;
 }
 
-export function notPinned(image: string): Fault {
+export function notPinned(image: string): Problem {
   return {
     code: "image.not-pinned",
     message: "the image is not pinned by its digest, so another image can run unnoticed",
@@ -114,12 +114,12 @@ export function checkRun(
   checkSchedule(findings, [...path, "schedule"], schedule);
 }
 
-/** Checks the sources of volumes: each must be a valid path, and `rule` must find no fault. */
+/** Checks the sources of volumes: each must be a valid path, and `rule` must find no problem. */
 export function checkSources(
   findings: Findings,
   path: Path,
   volumes: readonly Volume[] | undefined,
-  rule: (source: string) => Fault | undefined,
+  rule: (source: string) => Problem | undefined,
 ): void {
   volumes?.forEach(({ source }, index) => {
     findings.add([...path, index, "source"], checkPath(source) ?? rule(source));
@@ -127,7 +127,7 @@ export function checkSources(
 }
 
 /** Checks that a volume's source is a directory that the module declares, or a path in one. */
-export function checkDeclared(source: string, directories: readonly string[]): Fault | undefined {
+export function checkDeclared(source: string, directories: readonly string[]): Problem | undefined {
   if (directories.some((directory) => isWithin(source, directory))) return undefined;
   return {
     code: "volume.undeclared",

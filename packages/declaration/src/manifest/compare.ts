@@ -52,7 +52,7 @@ export function compareManifests(before: Manifest, after: Manifest): ManifestCom
 const defaultMissed = (manifest: Manifest) =>
   manifest.kind === "CronJob" && manifest.everySeconds !== undefined ? "Latest" : "All";
 
-/** What a member means that is not written. A test holds this against what the packages fill in. */
+/** The defaults of absent fields. A test compares them with what the other packages fill in. */
 const JOB = {
   backoffLimit: 0,
   backoff: { kind: "None", factor: 2, maxSeconds: 600, jitter: 0 },
@@ -82,9 +82,9 @@ interface Pair {
   readonly path: readonly string[];
 }
 
-type Members = Readonly<Record<string, unknown>>;
+type Fields = Readonly<Record<string, unknown>>;
 
-/** Notes what differs, and answers `before` in the words of `after`. */
+/** Adds the differences to `changes`, and returns `before` with the spelling of `after`. */
 function align(changes: ManifestChange[], pair: Pair): unknown {
   const { before, after, defaults, path } = pair;
   if (isPlainMap(before ?? after) && isPlainMap(after ?? before)) return alignMap(changes, pair);
@@ -95,20 +95,20 @@ function align(changes: ManifestChange[], pair: Pair): unknown {
 }
 
 function alignMap(changes: ManifestChange[], { before, after, defaults, path }: Pair): unknown {
-  const [was, is] = [before ?? {}, after ?? {}] as [Members, Members];
+  const [was, is] = [before ?? {}, after ?? {}] as [Fields, Fields];
   const aligned: Record<string, unknown> = {};
   const known = changes.length;
   for (const key of new Set([...Object.keys(is), ...Object.keys(was)])) {
     const own = {
-      before: memberOf(was, key),
-      after: memberOf(is, key),
-      defaults: memberOf(defaults, key),
+      before: fieldOf(was, key),
+      after: fieldOf(is, key),
+      defaults: fieldOf(defaults, key),
     };
-    const place = [...path, key];
+    const childPath = [...path, key];
     const value =
       key === "limits" && path.at(-1) === "resources"
-        ? alignLimits(changes, was, is, place)
-        : align(changes, { ...own, path: place });
+        ? alignLimits(changes, was, is, childPath)
+        : align(changes, { ...own, path: childPath });
     if (value !== undefined) setOwn(aligned, key, value);
   }
   if (Object.keys(aligned).length > 0) return aligned;
@@ -132,7 +132,7 @@ function alignLimits(
   return changes.length === known ? is.limits : was.limits;
 }
 
-const memberOf = (value: unknown, key: string): unknown =>
+const fieldOf = (value: unknown, key: string): unknown =>
   isPlainMap(value) && Object.hasOwn(value, key) ? value[key] : undefined;
 
 const defined = (key: "before" | "after", value: unknown) =>
@@ -148,10 +148,10 @@ function sameValue(before: unknown, after: unknown, path: readonly string[]): bo
     if (name === "excludedDates") return sortedSet(was) === sortedSet(is);
     return was.length === is.length && was.every((item, i) => sameItem(item, is[i], name));
   }
-  const isOwnText = path.at(-2) === "environment";
-  if (isOwnText || before === undefined || after === undefined) return false;
-  const meaning = MEANINGS[name];
-  return meaning !== undefined && meaning(before as never) === meaning(after as never);
+  const isVariable = path.at(-2) === "environment";
+  if (isVariable || before === undefined || after === undefined) return false;
+  const normalize = NORMALIZERS[name];
+  return normalize !== undefined && normalize(before as never) === normalize(after as never);
 }
 
 function sameItem(before: unknown, after: unknown, list: string): boolean {
@@ -167,8 +167,8 @@ function instantOf(text: string): number | string {
   return parsed.ok ? parsed.value : text;
 }
 
-/** Members whose texts can differ and mean the same. */
-const MEANINGS: Readonly<Record<string, ((value: never) => unknown) | undefined>> = {
+/** For each field with several equivalent spellings, the function that gives its normal form. */
+const NORMALIZERS: Readonly<Record<string, ((value: never) => unknown) | undefined>> = {
   startAt: instantOf,
   endAt: instantOf,
   schedule(text: string) {
@@ -209,12 +209,12 @@ function alignModule(
   const aligned = old.map((one) => {
     const key = resourceKey(one);
     const next = wanted.get(key);
-    const place = ["resources", key];
-    if (next === undefined) changes.push({ path: place, before: one });
-    const own = { before: one, after: next, defaults: defaultsOf(one, module), path: place };
+    const childPath = ["resources", key];
+    if (next === undefined) changes.push({ path: childPath, before: one });
+    const own = { before: one, after: next, defaults: defaultsOf(one, module), path: childPath };
     return next === undefined ? one : (align(changes, own) as ModuleResource);
   });
-  // The order counts: a container that runs once holds up what comes after it.
+  // The order counts: a container that runs once blocks what comes after it.
   const kept = [...known.keys()].filter((key) => wanted.has(key));
   const order = [...wanted.keys()].filter((key) => known.has(key));
   if (kept.join("\n") !== order.join("\n")) {
@@ -223,7 +223,7 @@ function alignModule(
   return { ...(top as ModuleManifest), resources: aligned };
 }
 
-function defaultsOf({ type }: ModuleResource, module: string): Members {
+function defaultsOf({ type }: ModuleResource, module: string): Fields {
   if (type === "container") return { "run-once": false };
   return { mode: type === "file" ? "0640" : "0750", owner: module };
 }

@@ -1,8 +1,7 @@
 import { isPlainMap } from "@mesh/input";
 import type { Finding } from "../model/finding.ts";
-import type { YamlFinding } from "../yaml/finding.ts";
 
-const FOREIGN = "manifest.foreign";
+export const FOREIGN = "manifest.foreign";
 
 /**
  * The finding for a manifest of another program, `undefined` for any other map. It is the only one,
@@ -30,24 +29,4 @@ export function checkForeign(value: Readonly<Record<string, unknown>>): Finding 
     };
   }
   return undefined;
-}
-
-const IGNORED = /^\s*(?:#|$)/;
-const SETTING = /^\s*[A-Za-z_]\w*\s*=/;
-const ENTRY = /^\s*(?:@[a-z]+|[\d*][\d*,/-]*(?:[ \t]+[\w*,/-]+){4})[ \t]+\S/;
-
-/** The finding for a crontab, which is seldom valid YAML; `undefined` for any other text. */
-export function checkCrontab(text: string): YamlFinding | undefined {
-  const lines = text.split(/\r?\n/).filter((line) => !IGNORED.test(line));
-  const entry = lines.find((line) => ENTRY.test(line));
-  if (entry === undefined) return undefined;
-  if (!lines.every((line) => ENTRY.test(line) || SETTING.test(line))) return undefined;
-  const start = text.indexOf(entry);
-  return {
-    code: FOREIGN,
-    message: "this is a crontab",
-    help: "mesh import crontab FILE turns it into Mesh manifests",
-    start,
-    end: start + entry.length,
-  };
 }

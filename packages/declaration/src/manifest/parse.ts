@@ -47,20 +47,13 @@ export function safeParseManifest(value: unknown): ParseResult<Manifest> {
   return { ok: true, value: manifest, warnings: diagnostics };
 }
 
-/** Checks a manifest that can come from anywhere, after copying it. */
-function checkManifest(value: unknown): Checked {
-  const plain = copyPlain(value);
-  if (plain.fault !== undefined) return { findings: [plain.fault] };
-  return checkPlain(plain.value, plain);
-}
-
-/** Checks the kind, shape and meaning of plain data that no other code can change. */
+/** Checks the kind, shape and semantics of plain data that no other code can change. */
 export function checkPlain(
   plain: unknown,
   { isLarge }: { readonly isLarge: boolean } = { isLarge: false },
 ): Checked {
-  const { kind, fault } = kindOfManifest(plain);
-  if (kind === undefined) return { findings: [fault] };
+  const { kind, problem } = kindOfManifest(plain);
+  if (kind === undefined) return { findings: [problem] };
   const shape = checkShape(schemaOf(kind, plain), plain, { isLarge });
   if (shape.length > 0) {
     const more = isLarge ? [] : checkRest(kind, plain, shape);
@@ -69,55 +62,25 @@ export function checkPlain(
   const written = { kind, ...(plain as object) } as Manifest;
   const manifest =
     written.kind === "CronJob" ? { ...written, schedule: written.schedule ?? "" } : written;
-  const findings = checkMeaning(manifest);
-  const clean = findings.every((finding) => finding.severity === "warning");
-  return clean ? { manifest, findings } : { findings: capped(findings) };
+  const findings = checkSemantics(manifest);
+  const isValid = findings.every((finding) => finding.severity === "warning");
+  return isValid ? { manifest, findings } : { findings: capped(findings) };
 }
 
-/**
- * The errors in the meaning of what is left without the values of a wrong shape, so that a user
- * gets them all at once. There are none if something necessary is then missing.
- */
-function checkRest(kind: Kind, plain: unknown, shape: readonly Finding[]): readonly Finding[] {
-  const rest = JSON.parse(JSON.stringify(plain));
-  const wrong = shape.flatMap(({ path, related = [] }) => [
-    path,
-    ...related.map((one) => one.path),
-  ]);
-  for (const path of wrong) {
-    const holder = path.slice(0, -1).reduce((value, key) => value?.[key], rest);
-    if (Array.isArray(holder)) return [];
-    delete holder?.[path.at(-1) ?? ""];
-  }
-  if (checkShape(schemaOf(kind, rest), rest, { isLarge: false }).length > 0) return [];
-  return checkMeaning({ kind, ...rest }).filter(({ severity, path }) => {
-    const around = wrong.some((other) => path.every((key, index) => key === other[index]));
-    return severity !== "warning" && !around;
-  });
+/** Checks a manifest that can come from anywhere, after copying it. */
+function checkManifest(value: unknown): Checked {
+  const plain = copyPlain(value);
+  if (plain.problem !== undefined) return { findings: [plain.problem] };
+  return checkPlain(plain.value, plain);
 }
 
-function schemaOf(kind: Kind, plain: unknown): GenericSchema {
-  return kind === "CronJob" && "everySeconds" in (plain as object) ? intervalSchema : SCHEMAS[kind];
-}
-
-function checkMeaning(manifest: Manifest): readonly Finding[] {
-  switch (manifest.kind) {
-    case "Module":
-      return checkModule(manifest);
-    case "Job":
-      return checkJob(manifest);
-    case "CronJob":
-      return checkCronJob(manifest);
-  }
-}
-
-type FoundKind = { kind: Kind; fault?: never } | { kind?: never; fault: Finding };
+type FoundKind = { kind: Kind; problem?: never } | { kind?: never; problem: Finding };
 
 /** The `kind` of a manifest. If it is absent, the other keys at the top decide. */
 function kindOfManifest(value: unknown): FoundKind {
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     return {
-      fault: {
+      problem: {
         code: "shape.type",
         path: [],
         message: "a manifest must be a map",
@@ -127,12 +90,12 @@ function kindOfManifest(value: unknown): FoundKind {
     };
   }
   const foreign = checkForeign(value as Record<string, unknown>);
-  if (foreign !== undefined) return { fault: foreign };
+  if (foreign !== undefined) return { problem: foreign };
   const has = (key: string) => Object.hasOwn(value, key);
   const written = has("kind") ? (value as { kind?: unknown }).kind : undefined;
   if (written !== undefined) {
     const kind = KINDS.find((known) => known === written);
-    return kind === undefined ? { fault: unknownKind(written) } : { kind };
+    return kind === undefined ? { problem: unknownKind(written) } : { kind };
   }
   if (has("jobTemplate") || has("schedule")) return { kind: "CronJob" };
   const lists = Array.isArray((value as { resources?: unknown }).resources);
@@ -149,4 +112,41 @@ function unknownKind(written: unknown): Finding {
     allowed: KINDS,
     help: nearest === undefined ? `use one of: ${KINDS.join(", ")}` : `write ${nearest}`,
   };
+}
+
+function schemaOf(kind: Kind, plain: unknown): GenericSchema {
+  return kind === "CronJob" && "everySeconds" in (plain as object) ? intervalSchema : SCHEMAS[kind];
+}
+
+function checkSemantics(manifest: Manifest): readonly Finding[] {
+  switch (manifest.kind) {
+    case "Module":
+      return checkModule(manifest);
+    case "Job":
+      return checkJob(manifest);
+    case "CronJob":
+      return checkCronJob(manifest);
+  }
+}
+
+/**
+ * The semantic errors in what remains after the malformed values are removed, so that a user gets
+ * all errors at once. Empty if a required field is then missing.
+ */
+function checkRest(kind: Kind, plain: unknown, shape: readonly Finding[]): readonly Finding[] {
+  const rest = JSON.parse(JSON.stringify(plain));
+  const wrong = shape.flatMap(({ path, related = [] }) => [
+    path,
+    ...related.map((one) => one.path),
+  ]);
+  for (const path of wrong) {
+    const parent = path.slice(0, -1).reduce((value, key) => value?.[key], rest);
+    if (Array.isArray(parent)) return [];
+    delete parent?.[path.at(-1) ?? ""];
+  }
+  if (checkShape(schemaOf(kind, rest), rest, { isLarge: false }).length > 0) return [];
+  return checkSemantics({ kind, ...rest }).filter(({ severity, path }) => {
+    const around = wrong.some((other) => path.every((key, index) => key === other[index]));
+    return severity !== "warning" && !around;
+  });
 }

@@ -25,12 +25,12 @@ export interface Finding {
 }
 
 /** An error or warning about one value. The caller knows its path and adds it. */
-export type Fault = Omit<Finding, "path" | "related">;
+export type Problem = Omit<Finding, "path" | "related">;
 
-/** A list of findings. `add` adds the fault of a value, if any, and returns whether it did. */
+/** A list of findings. `add` adds the problem of a value, if any, and returns whether it did. */
 export interface Findings {
   readonly all: Finding[];
-  add(path: Path, fault: Fault | undefined): boolean;
+  add(path: Path, problem: Problem | undefined): boolean;
 }
 
 /** An empty list of findings. */
@@ -38,14 +38,14 @@ export function collectFindings(): Findings {
   const all: Finding[] = [];
   return {
     all,
-    add(path, fault) {
-      if (fault !== undefined) all.push({ ...fault, path });
-      return fault !== undefined;
+    add(path, problem) {
+      if (problem !== undefined) all.push({ ...problem, path });
+      return problem !== undefined;
     },
   };
 }
 
-/** The finding as a diagnostic, without its place in the source text. */
+/** The finding as a diagnostic, without its position in the source text. */
 export function toDiagnostic(finding: Finding): Diagnostic {
   const { code, severity = "error", message, found, allowed, help, related = [] } = finding;
   return {
@@ -59,11 +59,11 @@ export function toDiagnostic(finding: Finding): Diagnostic {
     ...(related.length === 0
       ? {}
       : {
-          related: related.map((place) => ({
+          related: related.map((other) => ({
             code,
             severity,
-            message: place.message,
-            pointer: pointerTo(place.path),
+            message: other.message,
+            pointer: pointerTo(other.path),
           })),
         }),
   };
@@ -110,10 +110,15 @@ export function describe(value: unknown): string {
 
 /**
  * The help for a number or boolean that must be a string, `undefined` for other values. `written`
- * is how it stands in the source: `1.10` is the number 1.1, but the text "1.10".
+ * is its spelling in the source: `1.10` is the number 1.1, but the string "1.10".
  */
 export function quotedHelp(value: unknown, written = String(value)): string | undefined {
   return typeof value === "number" || typeof value === "boolean"
     ? `quote it: "${written}"`
     : undefined;
 }
+
+/** The value that was read, or the problem that prevented it. */
+export type Reading<T> =
+  | { readonly value: T; readonly problem?: never }
+  | { readonly value?: never; readonly problem: Problem };

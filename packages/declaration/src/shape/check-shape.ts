@@ -3,14 +3,14 @@ import type { BaseIssue, GenericSchema, IssuePathItem } from "valibot";
 import { safeParse } from "valibot";
 import type { Finding } from "../model/finding.ts";
 import { KNOWN_KEYS } from "./manifest-schema.ts";
-import { checkPlaces } from "./misplaced.ts";
+import { checkMisplaced } from "./misplaced.ts";
 import { adviceFor, isBoundOption, isBoundShape } from "./suggestion.ts";
 import { nameOf, wrongType } from "./wrong-type.ts";
 
 /**
- * The faults in the shape of `value`, at most one for each value in it. The list is empty if the
- * schema accepts it. For a large value, only the first fault is returned, because millions of
- * faults could fill the memory of a host.
+ * The problems in the shape of `value`, at most one for each value in it. The list is empty if the
+ * schema accepts it. For a large value, only the first problem is returned, because millions of
+ * problems could fill the memory of a host.
  */
 export function checkShape(
   schema: GenericSchema,
@@ -68,10 +68,10 @@ function translate(
   }
 }
 
-/** Whether a part of a CronJob is missing only because it stands beside its place. */
+/** Whether a part of a CronJob is missing only because its fields are at the wrong level. */
 function isElsewhere(path: Path, holder: IssuePathItem | undefined): boolean {
   if (path.at(-1) !== "jobTemplate") return false;
-  return checkPlaces("CronJob", Object.keys(holder?.input ?? {}), []).moved.length > 0;
+  return checkMisplaced("CronJob", Object.keys(holder?.input ?? {}), []).moved.length > 0;
 }
 
 /** A finding for each unknown key of a map. The schema reports only the first one. */
@@ -84,18 +84,18 @@ function unknownKeys(
   const input = (holder?.input ?? {}) as object;
   const parent = path.slice(0, -1);
   const unknown = Object.keys(input).filter((key) => !known.includes(key));
-  // An inherited member is refused too, but it is not in the list of keys.
+  // An inherited property is refused too, but it is not in the list of keys.
   if (unknown.length === 0) unknown.push(String(path.at(-1)));
-  const { moved, findings } = checkPlaces(title, unknown, parent);
+  const { moved, findings } = checkMisplaced(title, unknown, parent);
   const others = unknown.filter((key) => !moved.includes(key));
   return [...findings, ...others.map((key) => unknownKey(key, parent, known, input))];
 }
 
 function unknownKey(key: string, parent: Path, known: readonly string[], holder: object): Finding {
-  const place = { path: [...parent, key], anchor: "key", found: quote(key) } as const;
+  const location = { path: [...parent, key], anchor: "key", found: quote(key) } as const;
   if (isBoundOption(key) && !known.includes(foldWord(key))) {
     return {
-      ...place,
+      ...location,
       code: "bound.option",
       message: `${quote(key)} cannot be set in a manifest`,
       allowed: known,
@@ -105,7 +105,7 @@ function unknownKey(key: string, parent: Path, known: readonly string[], holder:
   const nearest = nearestName(key, known);
   const taken = nearest !== undefined && Object.hasOwn(holder, nearest);
   return {
-    ...place,
+    ...location,
     code: "shape.unknown-key",
     message: `${quote(key)} is not a known field`,
     allowed: known,

@@ -1,11 +1,9 @@
 import type { FailureRule } from "@mesh/jobs";
 import * as v from "valibot";
 
-/**
- * The shapes of all manifests. The parser uses these schemas, and the published JSON Schema is
- * generated from them. Texts with a syntax of their own, such as cron expressions, images and
- * paths, are checked later, in `check-module.ts` and `check-job.ts`.
- */
+// The shapes of all manifests. The parser uses these schemas, and the published JSON Schema is
+// generated from them. Strings with a syntax of their own, such as cron expressions, images and
+// paths, are checked later, in `manifest/check-module.ts` and `manifest/check-job.ts`.
 
 /** The keys that each kind of map can have, by the title of its schema. */
 export const KNOWN_KEYS = new Map<string, readonly string[]>();

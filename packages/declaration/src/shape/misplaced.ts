@@ -3,7 +3,7 @@ import type { Finding } from "../model/finding.ts";
 import { KNOWN_KEYS } from "./manifest-schema.ts";
 import { isBoundOption } from "./suggestion.ts";
 
-/** Where a field can be meant to stand instead, by the title of the map in which it was found. */
+/** Where a misplaced field may belong, by the title of the map in which it was found. */
 const ELSEWHERE: Readonly<Record<string, { home: string; of: string; help: string }>> = {
   CronJob: {
     home: "jobTemplate",
@@ -31,7 +31,7 @@ const ELSEWHERE: Readonly<Record<string, { home: string; of: string; help: strin
  * The keys among these that are fields of another map, and one finding for all of them: they
  * have one cause.
  */
-export function checkPlaces(
+export function checkMisplaced(
   title: string,
   keys: readonly string[],
   parent: Path,

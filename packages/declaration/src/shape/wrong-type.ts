@@ -1,7 +1,7 @@
 import type { Path } from "@mesh/input";
-import { describe, type Fault, type Finding, quotedHelp } from "../model/finding.ts";
-import { variableTypeFault } from "../values/environment.ts";
-import { quantityTypeFault } from "../values/quantity.ts";
+import { describe, type Finding, type Problem, quotedHelp } from "../model/finding.ts";
+import { variableTypeProblem } from "../values/environment.ts";
+import { quantityTypeProblem } from "../values/quantity.ts";
 
 /** The name of the value at a path, for messages. */
 export function nameOf(path: Path): string {
@@ -15,7 +15,7 @@ export function wrongType(path: Path, wanted: string, input: unknown): Finding {
   const key = path.at(-1);
   const found = describe(input);
   const base = { path, found } as const;
-  if (path.at(-2) === "environment") return { ...variableTypeFault(nameOf(path), input), path };
+  if (path.at(-2) === "environment") return { ...variableTypeProblem(nameOf(path), input), path };
   if (key === "mode") {
     return {
       ...base,
@@ -26,10 +26,10 @@ export function wrongType(path: Path, wanted: string, input: unknown): Finding {
   }
   const hasQuantities = path.at(-2) === "resources" || path.at(-2) === "limits";
   if ((key === "cpu" || key === "memory") && hasQuantities) {
-    return { ...quantityTypeFault(input, key), path };
+    return { ...quantityTypeProblem(input, key), path };
   }
   if (wanted.endsWith("number")) {
-    return { ...base, code: "shape.type", ...numberWords(nameOf(path), key, input) };
+    return { ...base, code: "shape.type", ...numberWording(nameOf(path), key, input) };
   }
   return {
     ...base,
@@ -87,12 +87,12 @@ const SECONDS_IN: Readonly<Record<string, number>> = {
   w: 604_800,
 };
 
-/** The words for a value that must be a number: `1h` of seconds is 3600. */
-function numberWords(
+/** The wording for a value that must be a number: `1h` of seconds is 3600. */
+function numberWording(
   name: string,
   field: unknown,
   input: unknown,
-): Pick<Fault, "message" | "help"> {
+): Pick<Problem, "message" | "help"> {
   const isSeconds = /seconds/i.test(String(field));
   const kind = WITH_FRACTION.has(field) ? "a number" : "a whole number";
   const value =
@@ -108,7 +108,7 @@ function numberWords(
   };
 }
 
-/** The number in a text such as `90`, `1m30s` or `5 min`; `NaN` if there is none. */
+/** The number in a string such as `90`, `1m30s` or `5 min`; `NaN` if there is none. */
 function readNumber(text: string, isSeconds: boolean): number {
   if (!isSeconds || /^\s*[\d.]+(e\d+)?\s*$/i.test(text)) return Number(text);
   let seconds = 0;

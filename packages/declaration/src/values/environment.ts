@@ -1,5 +1,5 @@
 import { type Path, quote } from "@mesh/input";
-import { describe, type Fault, type Findings, quotedHelp } from "../model/finding.ts";
+import { describe, type Findings, type Problem, quotedHelp } from "../model/finding.ts";
 
 /** Checks the names and values of environment variables. */
 export function checkEnvironment(
@@ -12,8 +12,8 @@ export function checkEnvironment(
   }
 }
 
-/** The fault for a value that is not a string, such as a number without quotes in YAML. */
-export function variableTypeFault(name: string, value: unknown): Fault {
+/** The problem for a value that is not a string, such as a number without quotes in YAML. */
+export function variableTypeProblem(name: string, value: unknown): Problem {
   return {
     code: "env.value-type",
     message: `the value of ${name} must be a string`,
@@ -22,7 +22,7 @@ export function variableTypeFault(name: string, value: unknown): Fault {
   };
 }
 
-function checkVariable(name: string, value: unknown): Fault | undefined {
+function checkVariable(name: string, value: unknown): Problem | undefined {
   if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(name) || name === "__proto__") {
     const message = "this is not a valid name for a variable";
     const help = "use letters, digits and underscores, and do not begin with a digit";
@@ -33,9 +33,9 @@ function checkVariable(name: string, value: unknown): Fault | undefined {
     const help = "use another name";
     return { code: "env.reserved", anchor: "key", message, found: quote(name), help };
   }
-  // The schema does not check variables that are named as a member of every object, such as
+  // The schema does not check variables that are named like a property of every object, such as
   // `constructor`.
-  if (typeof value !== "string") return variableTypeFault(name, value);
+  if (typeof value !== "string") return variableTypeProblem(name, value);
   if (!hasForbiddenCharacter(value)) return undefined;
   const message = "the value has a control character that is not allowed";
   const help = "remove it: only tabs and line breaks are allowed";
@@ -43,7 +43,7 @@ function checkVariable(name: string, value: unknown): Fault | undefined {
 }
 
 /**
- * Whether a text has a control character other than tab and line break, or half a surrogate pair.
+ * Whether a string has a control character other than tab and line break, or half a surrogate pair.
  * These are not passed to a process.
  */
 export function hasForbiddenCharacter(text: string): boolean {

@@ -1,7 +1,6 @@
 import { type ParseResult, quote } from "@mesh/input";
 import { unwrap } from "../model/errors.ts";
-import { type Fault, toDiagnostic } from "../model/finding.ts";
-import type { Reading } from "./quantity.ts";
+import { type Problem, type Reading, toDiagnostic } from "../model/finding.ts";
 
 /** The parts of a container image's name. */
 export interface ImageReference {
@@ -36,14 +35,14 @@ export function parseImageReference(text: string): ImageReference {
 
 /** Like `parseImageReference`, but returns the problem and does not throw it. */
 export function safeParseImageReference(text: string): ParseResult<ImageReference> {
-  const { value, fault } = readImageReference(text);
-  if (fault === undefined) return { ok: true, value, warnings: [] };
-  return { ok: false, diagnostics: [toDiagnostic({ ...fault, path: [] })] };
+  const { value, problem } = readImageReference(text);
+  if (problem === undefined) return { ok: true, value, warnings: [] };
+  return { ok: false, diagnostics: [toDiagnostic({ ...problem, path: [] })] };
 }
 
 export function readImageReference(text: string): Reading<ImageReference> {
   const early = refuseEarly(text);
-  if (early !== undefined) return { fault: early };
+  if (early !== undefined) return { problem: early };
   const at = text.indexOf("@");
   const name = at < 0 ? text : text.slice(0, at);
   if (at >= 0) {
@@ -51,27 +50,27 @@ export function readImageReference(text: string): Reading<ImageReference> {
     if (rest.includes("/")) {
       const message = "the image has a user name or password in it";
       const help = "remove it: credentials belong in the host's own file";
-      return { fault: bad("image.credentials", message, name, help) };
+      return { problem: invalidValue("image.credentials", message, name, help) };
     }
-    const fault = digestFault(rest);
-    if (fault !== undefined) return { fault };
+    const problem = digestProblem(rest);
+    if (problem !== undefined) return { problem };
   }
   return readName(text, name, at < 0 ? undefined : text.slice(at + 1));
 }
 
-function bad(code: string, message: string, found: string, help: string): Fault {
+function invalidValue(code: string, message: string, found: string, help: string): Problem {
   return { code, message, found: quote(found), help };
 }
 
-function refuseEarly(text: string): Fault | undefined {
+function refuseEarly(text: string): Problem | undefined {
   if (text === "") {
-    return bad("shape.empty", "the image is empty", text, `write it as ${EXAMPLE}`);
+    return invalidValue("shape.empty", "the image is empty", text, `write it as ${EXAMPLE}`);
   }
   if (/\s/.test(text)) {
-    return bad("image.whitespace", "the image contains whitespace", text, "remove it");
+    return invalidValue("image.whitespace", "the image contains whitespace", text, "remove it");
   }
   if (text.length > MAX_TEXT) {
-    return bad(
+    return invalidValue(
       "image.too-long",
       "the image's name is too long",
       text,
@@ -80,27 +79,32 @@ function refuseEarly(text: string): Fault | undefined {
   }
   if (text.includes("$")) {
     const help = "write the full name: variables are not expanded in a manifest";
-    return bad("image.variable", "the image contains a variable", text, help);
+    return invalidValue("image.variable", "the image contains a variable", text, help);
   }
   if (SCHEME.test(text)) {
     const message = "an image cannot begin with a transport such as docker://";
-    return bad("image.scheme", message, text, `write it as ${EXAMPLE}`);
+    return invalidValue("image.scheme", message, text, `write it as ${EXAMPLE}`);
   }
   return undefined;
 }
 
-function digestFault(digest: string): Fault | undefined {
+function digestProblem(digest: string): Problem | undefined {
   const colon = digest.indexOf(":");
   const algorithm = digest.slice(0, Math.max(colon, 0));
   const encoded = digest.slice(colon + 1);
   if (!/^[A-Za-z0-9]+(?:[+._-][A-Za-z0-9]+)*$/.test(algorithm) || /[:@]/.test(encoded)) {
     const help = "write the digest as @sha256: and 64 hexadecimal digits";
-    return bad("image.digest-syntax", "the text after @ is not a digest", digest, help);
+    return invalidValue("image.digest-syntax", "the text after @ is not a digest", digest, help);
   }
   if (algorithm !== "sha256") {
     const help = "pin the image by its sha256 digest";
     return {
-      ...bad("image.digest-algorithm", "this kind of digest is not supported", algorithm, help),
+      ...invalidValue(
+        "image.digest-algorithm",
+        "this kind of digest is not supported",
+        algorithm,
+        help,
+      ),
       allowed: ["sha256"],
     };
   }
@@ -122,14 +126,14 @@ function readName(text: string, name: string, digest: string | undefined): Readi
   const tagged = colon >= 0 && !remainder.includes("/", colon);
   const repository = tagged ? remainder.slice(0, colon) : remainder;
   const tag = tagged ? remainder.slice(colon + 1) : undefined;
-  const fault = nameFault(text, hasRegistry ? first : undefined, repository, tag);
-  if (fault !== undefined) return { fault };
+  const problem = nameProblem(text, hasRegistry ? first : undefined, repository, tag);
+  if (problem !== undefined) return { problem };
   const qualified = qualify(registry, repository);
   if (qualified.length > MAX_NAME) {
     const found = `${qualified.length} characters`;
     const help = "use at most 255 characters, including the registry";
     const message = "the image's name is too long";
-    return { fault: { code: "image.too-long", message, found, help } };
+    return { problem: { code: "image.too-long", message, found, help } };
   }
   return {
     value: {
@@ -143,32 +147,42 @@ function readName(text: string, name: string, digest: string | undefined): Readi
   };
 }
 
-function nameFault(
+function nameProblem(
   text: string,
   registry: string | undefined,
   repository: string,
   tag: string | undefined,
-): Fault | undefined {
+): Problem | undefined {
   if (registry !== undefined && !REGISTRY.test(registry)) {
     const help = "a registry is a host name, an IPv4 address or localhost, with an optional port";
-    return bad("image.name", "the registry is not a host name", registry, help);
+    return invalidValue("image.name", "the registry is not a host name", registry, help);
   }
   if (/[A-Z]/.test(repository)) {
     const help = `write ${repository.toLowerCase()}`;
-    return bad("image.uppercase", "an image's name must be in lower case", repository, help);
+    return invalidValue(
+      "image.uppercase",
+      "an image's name must be in lower case",
+      repository,
+      help,
+    );
   }
   if (registry === undefined && /^[0-9a-f]{64}$/.test(repository)) {
     const help = "write the image's name with its digest: name@sha256:<digest>";
-    return bad("image.id-not-name", "this is the id of an image, not its name", repository, help);
+    return invalidValue(
+      "image.id-not-name",
+      "this is the id of an image, not its name",
+      repository,
+      help,
+    );
   }
   if (!repository.split("/").every((component) => COMPONENT.test(component))) {
     const rule = "use lower-case letters and digits, with . _ __ or - between them";
     const help = `in each part between slashes, ${rule}`;
-    return bad("image.name", "this is not a valid image name", text, help);
+    return invalidValue("image.name", "this is not a valid image name", text, help);
   }
   if (tag !== undefined && !TAG.test(tag)) {
     const help = "use 1 to 128 letters, digits, _ . and -, and do not begin with . or -";
-    return bad("image.tag", "the tag is not valid", tag, help);
+    return invalidValue("image.tag", "the tag is not valid", tag, help);
   }
   return undefined;
 }

@@ -1,5 +1,5 @@
 import { isLabel, quote } from "@mesh/input";
-import type { Fault } from "../model/finding.ts";
+import type { Problem } from "../model/finding.ts";
 
 const RESERVED: ReadonlySet<string> = new Set(["root", "daemon", "docker", "sudo", "nobody"]);
 const OF_SCHEDULES = /-[0-9]{12}$/;
@@ -18,7 +18,7 @@ export function checkLabel(
   name: string,
   what: string,
   most: number = MAX_LABEL,
-): Fault | undefined {
+): Problem | undefined {
   if (isLabel(name, most)) return undefined;
   const simpler = name
     .toLowerCase()
@@ -38,7 +38,7 @@ export function checkLabel(
 }
 
 /** Checks a Job's name. A schedule names its runs itself, so such names are not allowed. */
-export function checkJobName(name: string): Fault | undefined {
+export function checkJobName(name: string): Problem | undefined {
   const invalid = checkLabel(name, "a Job's name");
   if (invalid !== undefined || !OF_SCHEDULES.test(name)) return invalid;
   return {
@@ -54,7 +54,7 @@ function isReserved(name: string): boolean {
 }
 
 /** Checks that a name is not reserved. Call it first, so that a reserved name gets this message. */
-export function checkReserved(name: string, what: string): Fault | undefined {
+export function checkReserved(name: string, what: string): Problem | undefined {
   if (!isReserved(name)) return undefined;
   return {
     code: "account.reserved",
@@ -65,7 +65,7 @@ export function checkReserved(name: string, what: string): Fault | undefined {
 }
 
 /** Checks that an account or owner is the module's own. */
-export function checkScoped(name: string, own: string, what: string): Fault | undefined {
+export function checkScoped(name: string, own: string, what: string): Problem | undefined {
   if (name === own) return undefined;
   return {
     code: "account.not-scoped",
@@ -77,7 +77,7 @@ export function checkScoped(name: string, own: string, what: string): Fault | un
 }
 
 /** Checks the name of a secret or of a key in it, which becomes the name of a file. */
-export function checkFileName(name: string, what: string): Fault | undefined {
+export function checkFileName(name: string, what: string): Problem | undefined {
   if (/^[A-Za-z0-9_-][A-Za-z0-9._-]{0,252}$/.test(name)) return undefined;
   return {
     code: "name.invalid",
@@ -95,7 +95,7 @@ const PLACEMENT_WORDS = {
 } as const;
 
 /** Checks the key or value of a node label in `placement`. */
-export function checkPlacementWord(word: string, part: "key" | "value"): Fault | undefined {
+export function checkPlacementWord(word: string, part: "key" | "value"): Problem | undefined {
   if (PLACEMENT_WORDS[part].test(word)) return undefined;
   const letters = "use at most 63 letters and digits, and between them . _ or -";
   return {

@@ -1,5 +1,5 @@
 import { quote, utf8Length } from "@mesh/input";
-import type { Fault } from "../model/finding.ts";
+import type { Problem } from "../model/finding.ts";
 
 /** The folders on a host for the files and directories of modules. */
 export const MODULE_ROOTS: readonly string[] = ["/var/lib/mesh", "/etc/mesh"];
@@ -12,38 +12,38 @@ const FORBIDDEN_TARGETS = ["/proc", "/sys", "/dev"];
  * Checks that a path is absolute, in its shortest form, and without characters that a shell or a
  * container engine would replace.
  */
-export function checkPath(path: string): Fault | undefined {
+export function checkPath(path: string): Problem | undefined {
   if (/\p{Cc}|\p{Surrogate}|[\u2028\u2029]/u.test(path)) {
-    return bad(path, "path.control-char", "the path has a control character", "remove it");
+    return invalidValue(path, "path.control-char", "the path has a control character", "remove it");
   }
   if (!path.startsWith("/")) {
     const help = "write the full path, which begins with /";
-    return bad(path, "path.relative", "a path must be absolute", help);
+    return invalidValue(path, "path.relative", "a path must be absolute", help);
   }
   const parts = path.split("/").slice(1);
   if (parts.includes("..")) {
     const message = "a path cannot contain ..";
-    return bad(path, "path.traversal", message, "write the resolved path");
+    return invalidValue(path, "path.traversal", message, "write the resolved path");
   }
   if (/[*?[\]{}~$%\\"'`<>|;&!]/.test(path)) {
     const message = "wildcards, variables and ~ are not expanded in a path";
     const help = "remove * ? [ ] { } ~ $ % \\ and other characters that are special in a shell";
-    return bad(path, "path.meta-char", message, help);
+    return invalidValue(path, "path.meta-char", message, help);
   }
   if (path !== "/" && parts.some((part) => part === "" || part === ".")) {
     const shortest = `/${parts.filter((part) => part !== "" && part !== ".").join("/")}`;
     const message = "a path must be normalized";
-    return bad(path, "path.not-normal", message, `write ${shortest}`);
+    return invalidValue(path, "path.not-normal", message, `write ${shortest}`);
   }
   const longest = Math.max(...parts.map(utf8Length));
   if (longest > MAX_COMPONENT_BYTES || utf8Length(path) > MAX_PATH_BYTES) {
     const message = "a path can have at most 4095 bytes, and each name in it at most 255";
-    return bad(path, "path.too-long", message, "use a shorter path");
+    return invalidValue(path, "path.too-long", message, "use a shorter path");
   }
   return undefined;
 }
 
-function bad(value: string, code: string, message: string, help: string): Fault {
+function invalidValue(value: string, code: string, message: string, help: string): Problem {
   return { code, message, found: quote(value), help };
 }
 
@@ -52,7 +52,7 @@ export function checkModulePath(
   path: string,
   module: string,
   roots: readonly string[] = MODULE_ROOTS,
-): Fault | undefined {
+): Problem | undefined {
   const own = roots.map((root) => `${root}/${module}`);
   if (own.some((root) => isWithin(path, root))) return undefined;
   return {
@@ -65,7 +65,7 @@ export function checkModulePath(
 }
 
 /** Checks where a volume is mounted in a container: not at the root or in a kernel's folder. */
-export function checkTarget(target: string): Fault | undefined {
+export function checkTarget(target: string): Problem | undefined {
   const invalid = checkPath(target);
   if (invalid !== undefined) return invalid;
   if (target !== "/" && !FORBIDDEN_TARGETS.some((tree) => isWithin(target, tree))) return undefined;
@@ -83,20 +83,20 @@ export function isWithin(path: string, root: string): boolean {
 }
 
 /** Checks a file mode: four octal digits, the first one 0, without write permission for others. */
-export function checkMode(mode: string): Fault | undefined {
+export function checkMode(mode: string): Problem | undefined {
   if (/^0?[1-7][0-7]{3}$/.test(mode)) {
     const message = "setuid, setgid and sticky bits are not allowed";
-    return bad(mode, "mode.special-bits", message, `write "0${mode.slice(-3)}"`);
+    return invalidValue(mode, "mode.special-bits", message, `write "0${mode.slice(-3)}"`);
   }
   if (!/^0[0-7]{3}$/.test(mode)) {
     const message = "mode must have four octal digits, the first one 0";
     const help = /^[0-7]{3}$/.test(mode) ? `write "0${mode}"` : 'write it as "0640"';
-    return bad(mode, "mode.syntax", message, help);
+    return invalidValue(mode, "mode.syntax", message, help);
   }
   if ((Number(mode.at(-1)) & 2) !== 0) {
     const message = "mode must not be world-writable";
     const help = "use 0, 1, 4 or 5 as the last digit";
-    return bad(mode, "mode.world-writable", message, help);
+    return invalidValue(mode, "mode.world-writable", message, help);
   }
   return undefined;
 }

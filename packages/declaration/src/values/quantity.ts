@@ -1,6 +1,12 @@
 import { type ParseResult, quote } from "@mesh/input";
 import { unwrap } from "../model/errors.ts";
-import { describe, type Fault, quotedHelp, toDiagnostic } from "../model/finding.ts";
+import {
+  describe,
+  type Problem,
+  quotedHelp,
+  type Reading,
+  toDiagnostic,
+} from "../model/finding.ts";
 
 /** An amount of CPU. `canonical` is its text in the canonical form of Kubernetes. */
 export interface CpuQuantity {
@@ -21,11 +27,6 @@ export interface Amount {
   readonly units: number;
   readonly exact: ExactQuantity;
 }
-
-/** The value that was read, or the fault that prevented it. */
-export type Reading<T> =
-  | { readonly value: T; readonly fault?: never }
-  | { readonly value?: never; readonly fault: Fault };
 
 const MAX_TEXT = 64;
 const MAX_MILLICORES = 1_000_000n;
@@ -67,9 +68,9 @@ export function safeParseQuantity(
 }
 
 function safeParse(text: string, kind: QuantityKind): ParseResult<CpuQuantity | MemoryQuantity> {
-  const { value, fault } = readQuantity(text, kind);
-  if (fault !== undefined) {
-    return { ok: false, diagnostics: [toDiagnostic({ ...fault, path: [] })] };
+  const { value, problem } = readQuantity(text, kind);
+  if (problem !== undefined) {
+    return { ok: false, diagnostics: [toDiagnostic({ ...problem, path: [] })] };
   }
   const { units, exact } = value;
   const canonical = canonicalText(exact);
@@ -82,7 +83,7 @@ function safeParse(text: string, kind: QuantityKind): ParseResult<CpuQuantity | 
 }
 
 /** The warning for less memory than container engines accept, else `undefined`. */
-export function memoryWarning(bytes: number): Fault | undefined {
+export function memoryWarning(bytes: number): Problem | undefined {
   if (bytes >= SMALLEST_CONTAINER_BYTES) return undefined;
   return {
     code: "quantity.memory-below-6Mi",
@@ -106,9 +107,9 @@ export function formatAmount(units: number, kind: QuantityKind): string {
 }
 
 export function readQuantity(text: unknown, kind: QuantityKind): Reading<Amount> {
-  if (typeof text !== "string") return { fault: quantityTypeFault(text, kind) };
-  const { value: exact, fault } = readExact(text, kind);
-  if (fault !== undefined) return { fault };
+  if (typeof text !== "string") return { problem: quantityTypeProblem(text, kind) };
+  const { value: exact, problem } = readExact(text, kind);
+  if (problem !== undefined) return { problem };
   const { nano, family } = exact;
   if (nano < 0n) {
     return refuse(text, "quantity.negative", `${kind} cannot be negative`, "use a value above 0");
@@ -135,12 +136,12 @@ export function readQuantity(text: unknown, kind: QuantityKind): Reading<Amount>
   return { value: { units: Number(units), exact } };
 }
 
-function refuse(text: string, code: string, message: string, help: string): { fault: Fault } {
-  return { fault: { code, message, found: quote(text), help } };
+function refuse(text: string, code: string, message: string, help: string): { problem: Problem } {
+  return { problem: { code, message, found: quote(text), help } };
 }
 
-/** The fault for a quantity that is not a string, such as a number without quotes in YAML. */
-export function quantityTypeFault(value: unknown, kind: QuantityKind): Fault {
+/** The problem for a quantity that is not a string, such as a number without quotes in YAML. */
+export function quantityTypeProblem(value: unknown, kind: QuantityKind): Problem {
   return {
     code: "quantity.type",
     message: `${kind} must be a string, because YAML numbers lose digits and units`,
@@ -178,7 +179,7 @@ export function readExact(text: string, kind: QuantityKind): Reading<ExactQuanti
     return { value: exactOf(sign === "-", digits, { base: 10n, power }, "exponent") };
   }
   return {
-    fault: {
+    problem: {
       code: "quantity.suffix",
       message: `${kind} has an unknown suffix ${quote(suffix)}`,
       found: quote(text),
@@ -260,5 +261,5 @@ function scaled(
   return `${rest}${power === 0 && base === 1024n ? "" : suffix(power)}`;
 }
 
-/** What a Job requests if its manifest does not say. */
+/** What a Job requests by default. */
 export const DEFAULT_REQUESTS = { cpu: "100m", memory: "128Mi" } as const;

@@ -17,7 +17,7 @@ export const CONTROL =
   /[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u2028\u2029]|\r(?!\n)|(?<!^)\uFEFF|\p{Surrogate}/u;
 
 /**
- * The documents of a YAML 1.2 text as plain data, or the faults. These are not allowed: directives,
+ * The documents of a YAML 1.2 text as plain data, or the problems. These are not allowed: directives,
  * tags, anchors, aliases, merge keys, duplicate keys, keys that are not strings, control
  * characters, more than 32 levels, and more than 256 KiB. Only the first syntax error is returned.
  * For an anchor, only its first use is returned, not its aliases.
@@ -28,7 +28,7 @@ export function readYaml(text: string, { many }: { many: boolean }): YamlText {
   if (early !== undefined) return { documents: [], findings: [early], lines };
   const findings: YamlFinding[] = [];
   const composed = compose(text, lines, findings);
-  const syntax = firstSyntaxFault(text, composed);
+  const syntax = firstSyntaxError(text, composed);
   if (syntax !== undefined) findings.unshift(syntax);
   if (findings.length > 0) return { documents: [], findings: findings.slice(0, 1), lines };
   const [first, second] = composed;
@@ -44,7 +44,7 @@ export function readYaml(text: string, { many }: { many: boolean }): YamlText {
 
 type Composed = Document.Parsed<ParsedNode>;
 
-/** The documents of a text. A fault that ends the reading is added to `findings`. */
+/** The documents of a YAML text. A problem that ends the reading is added to `findings`. */
 function compose(text: string, lines: LineCounter, findings: YamlFinding[]): readonly Composed[] {
   const parser = new Parser(lines.addNewLine);
   const composer = new Composer({
@@ -77,7 +77,7 @@ function compose(text: string, lines: LineCounter, findings: YamlFinding[]): rea
 }
 
 /**
- * The fault for too many levels. It is checked while the text is parsed, because the next step, the
+ * The problem for too many levels. It is checked while the text is parsed, because the next step, the
  * composer, is recursive: many levels could end the process there. The root is not counted.
  */
 function tooDeep(stack: readonly CST.Token[]): YamlFinding | undefined {
@@ -106,7 +106,7 @@ function directive({ offset, source }: CST.Token & { source: string }): YamlFind
   };
 }
 
-/** The fault for too many parts, each of which takes time. A thousand containers have fewer. */
+/** The problem for too many parts, each of which takes time. A thousand containers have fewer. */
 function tooMany(offset: number): YamlFinding {
   return {
     code: "yaml.too-large",
@@ -145,10 +145,10 @@ function controlCharacter(text: string, lines: LineCounter): YamlFinding | undef
   };
 }
 
-function firstSyntaxFault(text: string, documents: readonly Composed[]): YamlFinding | undefined {
+function firstSyntaxError(text: string, documents: readonly Composed[]): YamlFinding | undefined {
   const errors = documents.flatMap((document) => document.errors);
   const [first] = errors.sort((a, b) => a.pos[0] - b.pos[0]);
-  return first === undefined ? undefined : syntaxFault(text, first);
+  return first === undefined ? undefined : syntaxError(text, first);
 }
 
 /** A schedule without quotes, which ends at a comment or at the next entry of a map in braces. */
@@ -158,9 +158,9 @@ const STAR_SCHEDULE = new RegExp(
   `^(${BEFORE_SCHEDULE.source})(\\*.*?)\\s*(?:${AFTER_SCHEDULE.source})`,
 );
 
-function syntaxFault(text: string, error: YAMLError): YamlFinding {
+function syntaxError(text: string, error: YAMLError): YamlFinding {
   const [start, end] = error.pos;
-  const place = { start, end: Math.max(end, start + 1) };
+  const range = { start, end: Math.max(end, start + 1) };
   const lineStart = text.lastIndexOf("\n", start - 1) + 1;
   const lineEnd = text.indexOf("\n", start);
   const line = text.slice(lineStart, lineEnd < 0 ? text.length : lineEnd);
@@ -172,10 +172,10 @@ function syntaxFault(text: string, error: YAMLError): YamlFinding {
   }
   if (error.code === "TAB_AS_INDENT") {
     const message = "a line cannot be indented with a tab";
-    return { ...place, code: "yaml.tab-indent", message, help: "use spaces" };
+    return { ...range, code: "yaml.tab-indent", message, help: "use spaces" };
   }
   const message = error.message.replace(/\s+/g, " ").slice(0, 160);
-  return { ...place, code: "yaml.syntax", message, help: syntaxHelp(line) };
+  return { ...range, code: "yaml.syntax", message, help: syntaxHelp(line) };
 }
 
 function syntaxHelp(line: string): string {

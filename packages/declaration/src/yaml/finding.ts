@@ -10,13 +10,13 @@ export interface YamlFinding {
   readonly end: number;
 }
 
-/** One document: its plain value, and its nodes, which have their place in the text. */
+/** One document: its plain value, and its nodes, which have their position in the text. */
 export interface YamlDocument {
   readonly value: unknown;
   readonly root: Node;
 }
 
-/** The result of reading a text. `documents` is empty if a finding is an error. */
+/** The result of reading YAML. `documents` is empty if a finding is an error. */
 export interface YamlText {
   readonly documents: readonly YamlDocument[];
   readonly findings: readonly YamlFinding[];

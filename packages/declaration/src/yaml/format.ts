@@ -32,7 +32,7 @@ export function formatYaml(value: object): string {
     .replace(new RegExp(ESCAPED, "gu"), (unit) => escapeOf(unit));
 }
 
-/** What a manifest must not have as it is, and signs that make a text look like another one. */
+/** Characters that a manifest must escape, and bidirectional controls, which disguise text. */
 const ESCAPED = new RegExp(`${CONTROL.source}|[\u202a-\u202e\u2066-\u2069]`, "u");
 
 /** Dates in YAML 1.1, and `=` and `<<`, which have a special meaning there. */

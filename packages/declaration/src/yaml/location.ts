@@ -24,13 +24,13 @@ export function fromYaml(source: Source, finding: YamlFinding): Diagnostic {
   return { code, severity, message, pointer: "", range: rangeOf(source, start, end), help };
 }
 
-/** A finding about a value as a diagnostic, with the place of that value in the text. */
+/** A finding about a value as a diagnostic, with the range of that value in the text. */
 export function withRange(source: Source, root: Node, finding: Finding): Diagnostic {
   const { code, severity = "error", inner, related = [] } = finding;
   const base = toDiagnostic(finding);
   const node = finding.anchor === undefined ? nodeAt(root, finding.path) : null;
   const within = inner === undefined ? undefined : innerRange(source, node, inner);
-  const places: Diagnostic[] = related.map(({ message, path, anchor }) => ({
+  const locations: Diagnostic[] = related.map(({ message, path, anchor }) => ({
     code,
     severity,
     message,
@@ -38,7 +38,7 @@ export function withRange(source: Source, root: Node, finding: Finding): Diagnos
     range: locate(source, root, path, anchor ?? "value"),
   }));
   if (inner !== undefined && within !== undefined) {
-    places.push({
+    locations.push({
       code,
       severity,
       pointer: base.pointer ?? "",
@@ -50,7 +50,7 @@ export function withRange(source: Source, root: Node, finding: Finding): Diagnos
     ...base,
     ...asWritten(source, node, finding),
     range: locate(source, root, finding.path, finding.anchor ?? "value"),
-    ...(places.length === 0 ? {} : { related: places }),
+    ...(locations.length === 0 ? {} : { related: locations }),
   };
 }
 
@@ -104,7 +104,7 @@ function nodeRange(source: Source, node: Node): Range {
   return rangeOf(source, start, end);
 }
 
-/** The place of a part of a string, `undefined` if the text has escapes or line breaks in it. */
+/** The range of a part of a string, `undefined` if the text has escapes or line breaks in it. */
 function innerRange(source: Source, node: Node | null, inner: Inner): Range | undefined {
   if (!isScalar(node) || typeof node.value !== "string" || !node.range) return undefined;
   const [start, end] = node.range;

@@ -8,7 +8,7 @@ const OLDER_WORDS = "y|yes|n|no|on|off";
 const OLDER_NUMBERS =
   "[-+]?[1-9][0-9_]*(?::[0-5]?[0-9])+(?:\\.[0-9_]*)?|[-+]?0b[01_]+|[-+]?[0-9]+_[0-9_]*";
 
-/** Texts without quotes that are strings in YAML 1.2 but booleans or numbers in older versions. */
+/** Unquoted scalars that are strings in YAML 1.2 but booleans or numbers in older versions. */
 export const AMBIGUOUS = new RegExp(`^(?:${OLDER_WORDS}|${OLDER_NUMBERS})$`, "i");
 
 /** The plain values of documents, or the errors in their nodes. */

@@ -1,5 +1,5 @@
 import { type Diagnostic, type Position, quote, type SourceDiagnostic } from "@mesh/input";
-import { checkCrontab } from "../manifest/foreign.ts";
+import { FOREIGN } from "../manifest/foreign.ts";
 import { checkPlain } from "../manifest/parse.ts";
 import type { Manifest } from "../model/manifest.ts";
 import { readYaml } from "./document.ts";
@@ -54,7 +54,7 @@ function parseDocuments(text: string, yaml: YamlText, { file }: YamlOptions): Pa
   for (const document of yaml.documents) {
     const { manifest, findings } = checkPlain(document.value);
     diagnostics.push(...findings.map((finding) => withRange(source, document.root, finding)));
-    // Every document of such a file would get the same answer.
+    // Every document of such a file would get the same error.
     if (findings[0]?.code === "manifest.foreign") break;
     if (manifest === undefined) continue;
     const repeated = repeatedName(source, document, manifest);
@@ -73,7 +73,7 @@ function parseDocuments(text: string, yaml: YamlText, { file }: YamlOptions): Pa
   return { manifests: clean ? manifests : [], places: clean ? places : [], diagnostics: named };
 }
 
-/** A text that was refused before it was parsed to its end is not scanned again. */
+/** Input that was refused before it was parsed to its end is not scanned again. */
 function spaceError(text: string, { findings }: YamlText): YamlFinding | undefined {
   const isUnread = findings.some(({ code }) => /^yaml\.(too-|control-char)/.test(code));
   return isUnread ? undefined : findLookalikeSpace(text);
@@ -94,4 +94,24 @@ function repeatedName(source: Source, document: YamlDocument, manifest: Manifest
     found: quote(name),
     help: "remove one of the two, or rename it",
   });
+}
+
+const IGNORED = /^\s*(?:#|$)/;
+const SETTING = /^\s*[A-Za-z_]\w*\s*=/;
+const ENTRY = /^\s*(?:@[a-z]+|[\d*][\d*,/-]*(?:[ \t]+[\w*,/-]+){4})[ \t]+\S/;
+
+/** The finding for a crontab, which is seldom valid YAML; `undefined` for any other text. */
+function checkCrontab(text: string): YamlFinding | undefined {
+  const lines = text.split(/\r?\n/).filter((line) => !IGNORED.test(line));
+  const entry = lines.find((line) => ENTRY.test(line));
+  if (entry === undefined) return undefined;
+  if (!lines.every((line) => ENTRY.test(line) || SETTING.test(line))) return undefined;
+  const start = text.indexOf(entry);
+  return {
+    code: FOREIGN,
+    message: "this is a crontab",
+    help: "mesh import crontab FILE turns it into Mesh manifests",
+    start,
+    end: start + entry.length,
+  };
 }

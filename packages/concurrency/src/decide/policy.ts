@@ -1,0 +1,142 @@
+import type { Instant } from "@mesh/input";
+import type { Evidence, Outcome } from "../model/decision.ts";
+import { occurrenceName, secondsSuffix } from "../model/names.ts";
+import type { ScheduleSpec } from "../model/spec.ts";
+import type { ScheduleState } from "../model/state.ts";
+import type { Interval } from "../model/window.ts";
+
+/** Adds the outcomes that the concurrency policy gives, and returns the ids of the runs to stop. */
+export function applyPolicy(evidence: Evidence, outcomes: Outcome[]): readonly string[] {
+  const { active, due, schedule } = evidence;
+  const oldest = due[0];
+  if (oldest === undefined) return [];
+  const isFree = active.length === 0;
+  // `Allow`, `Forbid` and `Replace` do not count a run that is stopping.
+  const notStopping = isFree ? active : active.filter(({ status }) => status !== "stopping");
+  const policy = schedule.spec.concurrencyPolicy ?? "Allow";
+  switch (policy) {
+    case "Allow":
+      createRuns(evidence, due.length, outcomes);
+      return [];
+    case "Forbid":
+      if (notStopping.length === 0) createRuns(evidence, due.length, outcomes);
+      else addOutcome(outcomes, "hold", "activeRun", due);
+      return [];
+    case "Replace":
+      createRuns(evidence, due.length, outcomes);
+      // If the first name is taken, no run was created, so no run is stopped either.
+      return isNameTaken(evidence, oldest) ? [] : notStopping.map(({ id }) => id);
+    case "Skip":
+      if (!isFree) addOutcome(outcomes, "skip", "activeRun", due);
+      else if (createRuns(evidence, 1, outcomes)) {
+        addOutcome(outcomes, "skip", "olderStarted", due.slice(1));
+      }
+      return [];
+    case "Queue":
+      if (!isFree) addOutcome(outcomes, "hold", "activeRun", due.slice(0, 1));
+      if (!isFree || createRuns(evidence, 1, outcomes)) {
+        addOutcome(outcomes, "hold", "queued", due.slice(1));
+      }
+      return [];
+    case "Supersede":
+      // If the name is taken, the new run could not start, so the old one is not stopped.
+      if (isFree || isNameTaken(evidence, oldest)) {
+        createRuns(evidence, 1, outcomes);
+        return [];
+      }
+      addOutcome(outcomes, "hold", "activeRun", due);
+      return notStopping.map(({ id }) => id);
+  }
+}
+
+/**
+ * With `missed: "Latest"`: everything that was passed over since the last run, up to and including
+ * this decision. The next run replaces all of it, even if that run has to wait.
+ */
+export function passedOverIn({ rules, schedule, expired }: Evidence): Interval | undefined {
+  const { spec, passedOver: before } = schedule;
+  // Version 1 of the rules did not have this.
+  if (rules === 1 || spec.missed !== "Latest") return undefined;
+  if (before === undefined || expired === undefined) return before ?? expired;
+  return {
+    firstAt: before.firstAt,
+    lastAt: expired.lastAt,
+    count: before.count + expired.count,
+    countIsExact: before.countIsExact && expired.countIsExact,
+  };
+}
+
+/**
+ * How many of the `waiting` backfills and reruns of a schedule may start beside its `active` runs.
+ * `Allow` and `Replace` start all of them. The other policies never start a run while one is
+ * active, so they start one at a time.
+ *
+ * @example
+ * startableRuns("Queue", { active: 0, waiting: 6 }); // 1
+ */
+export function startableRuns(
+  policy: ScheduleSpec["concurrencyPolicy"],
+  { active, waiting }: { readonly active: number; readonly waiting: number },
+): number {
+  if (policy === undefined || policy === "Allow" || policy === "Replace") return waiting;
+  return active > 0 ? 0 : Math.min(1, waiting);
+}
+
+/**
+ * The policy by which occurrences are decided while a backfill or rerun is active. They wait for
+ * it, because `Skip` would leave new gaps and `Supersede` would cancel the run that fills one.
+ */
+export function policyBesideRequestedRun<P extends ScheduleSpec["concurrencyPolicy"]>(
+  policy: P,
+): P | "Queue" {
+  return policy === "Skip" || policy === "Supersede" ? "Queue" : policy;
+}
+
+/**
+ * Creates the runs of the first `count` due occurrences, and returns whether it created them all.
+ * If the name of a run is taken, its occurrence is held, and so are all later ones: the checkpoint
+ * can only move over occurrences that are decided.
+ */
+function createRuns(evidence: Evidence, count: number, outcomes: Outcome[]): boolean {
+  const { due, namesInUse, schedule } = evidence;
+  const standsFor = passedOverIn(evidence);
+  const taken = namesInUse && new Set(namesInUse);
+  for (let i = 0; i < count; i++) {
+    const at = due[i] as Instant;
+    const runName = nameOfRun(schedule, at);
+    if (taken?.has(runName)) {
+      addOutcome(outcomes, "hold", "nameTaken", [at]);
+      addOutcome(outcomes, "hold", "afterHeld", due.slice(i + 1));
+      return false;
+    }
+    outcomes.push(
+      standsFor === undefined
+        ? { outcome: "create", at, runName, reason: "due" }
+        : { outcome: "create", at, runName, reason: "due", standsFor },
+    );
+  }
+  return true;
+}
+
+function nameOfRun({ spec }: ScheduleState, at: Instant): string {
+  const name = occurrenceName(spec.name, at);
+  return spec.everySeconds === undefined ? name : name + secondsSuffix(at);
+}
+
+function isNameTaken({ namesInUse, schedule }: Evidence, at: Instant): boolean {
+  return namesInUse?.includes(nameOfRun(schedule, at)) ?? false;
+}
+
+/** Adds one outcome for all these occurrences together, or nothing if there are none. */
+function addOutcome<O extends "skip" | "hold">(
+  outcomes: Outcome[],
+  outcome: O,
+  reason: Extract<Outcome, { outcome: O }>["reason"],
+  due: readonly Instant[],
+): void {
+  const firstAt = due[0];
+  if (firstAt === undefined) return;
+  const lastAt = due[due.length - 1] as Instant;
+  const added = { outcome, firstAt, lastAt, count: due.length, countIsExact: true, reason };
+  outcomes.push(added as Extract<Outcome, { outcome: O }>);
+}

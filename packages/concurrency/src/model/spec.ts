@@ -1,0 +1,72 @@
+import type { Timing } from "@mesh/cron";
+import type { Instant } from "@mesh/input";
+
+/**
+ * What to do if an occurrence comes due while a run is active. `Allow`: start the new run as well.
+ * `Forbid`: wait until no run is active, then start all that are due. `Replace`: delete the active
+ * runs and start the new one immediately. `Skip`: do not start the new run. `Queue`: start one run
+ * after the other. `Supersede`: cancel the active run, wait until it has stopped, and start only
+ * the newest one.
+ */
+export type ConcurrencyPolicy = "Allow" | "Forbid" | "Replace" | "Skip" | "Queue" | "Supersede";
+
+/** Which missed occurrences are still started: all, only the newest, or none. */
+export type MissedRuns = "All" | "Latest" | "None";
+
+/**
+ * What to do with a time that a clock change skips or repeats. `Literal`: a skipped time does not
+ * occur, and a repeated one occurs twice. `Once`: each occurs once, a skipped one right after the
+ * change.
+ */
+export type DaylightSaving = "Literal" | "Once";
+
+/** When a schedule creates runs. What a run does is not part of it. */
+export interface ScheduleSpec extends Timing {
+  /** A DNS-1123 label of at most 40 characters. The names of the runs begin with it. */
+  readonly name: string;
+  /** A cron expression whose five fields must all match. Empty with `everySeconds`. */
+  readonly schedule: string;
+  /** An IANA name, such as `Europe/Belgrade`; `UTC` if absent. */
+  readonly timezone?: string | undefined;
+  /** `Literal` if absent. */
+  readonly dst?: DaylightSaving | undefined;
+  /** Delays every run by a stable offset of less than this, at most 86 400. */
+  readonly spreadSeconds?: number | undefined;
+  /** `Allow` if absent. */
+  readonly concurrencyPolicy?: ConcurrencyPolicy | undefined;
+  /** `All` if absent; `Latest` with `everySeconds`. */
+  readonly missed?: MissedRuns | undefined;
+  /** The maximum number of occurrences in one decision; 100 if absent or not positive. */
+  readonly missedScheduleLimit?: number | undefined;
+  /** An occurrence that came due longer ago than this is not started. */
+  readonly startingDeadlineSeconds?: number | undefined;
+  readonly suspended?: boolean | undefined;
+  /** How many ended runs you want to keep. This package stores it and does not use it. */
+  readonly successfulJobsHistoryLimit?: number | undefined;
+  readonly failedJobsHistoryLimit?: number | undefined;
+}
+
+/** A spec as you write it: an interval needs no `schedule`, and a bound can be a `Date`. */
+export interface ScheduleInput extends Omit<ScheduleSpec, "schedule" | "startAt" | "endAt"> {
+  /** A cron expression. Set either this or `everySeconds`. */
+  readonly schedule?: string | undefined;
+  /** The inclusive lower bound of occurrences. A string needs a UTC offset. */
+  readonly startAt?: Date | Instant | string | undefined;
+  /** The inclusive upper bound of occurrences. A string needs a UTC offset. */
+  readonly endAt?: Date | Instant | string | undefined;
+}
+
+export const POLICIES = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;
+export const MISSED = ["All", "Latest", "None"] as const;
+
+/** The default of `missedScheduleLimit`. */
+export const DEFAULT_LIMIT = 100;
+export const MAX_LIMIT = 10_000;
+export const MAX_SPREAD_SECONDS = 86_400;
+export const MAX_COUNT = 1e9;
+
+/** The maximum number of occurrences in one decision. */
+export function limitOf(spec: ScheduleSpec): number {
+  const limit = spec.missedScheduleLimit ?? DEFAULT_LIMIT;
+  return limit > 0 ? limit : DEFAULT_LIMIT;
+}

@@ -1,0 +1,42 @@
+import type { Instant } from "@mesh/input";
+import type { ScheduleSpec } from "./spec.ts";
+import type { Interval } from "./window.ts";
+
+/** Everything that you store for a schedule, as plain JSON. Each edit and decision replaces it. */
+export interface ScheduleState {
+  readonly v: 1;
+  /** The identity of the schedule. A later schedule with the same name must have another one. */
+  readonly uid: string;
+  readonly spec: ScheduleSpec;
+  /** 1 for a new schedule, and one more after each edit of the spec. */
+  readonly generation: number;
+  readonly createdAt: Instant;
+  /** The checkpoint: every occurrence up to this instant is decided. */
+  readonly lastScheduleAt?: Instant;
+  /** Occurrences up to this instant are not due, because an edit skipped them. */
+  readonly effectiveFrom?: Instant;
+  /** The occurrence that waits until a run has stopped, with `Supersede` and `missed: "None"`. */
+  readonly heldAt?: Instant;
+  /** With `missed: "Latest"`: the missed occurrences that the next run will replace. */
+  readonly passedOver?: Interval;
+}
+
+/** The base: everything up to this instant is decided, and what comes after it can be due. */
+export function baseOf(state: ScheduleState): Instant {
+  const base = state.lastScheduleAt ?? state.createdAt;
+  return Math.max(base, state.effectiveFrom ?? base);
+}
+
+/**
+ * How many milliseconds after each occurrence its run is due: whole seconds, less than
+ * `spreadSeconds`. It depends only on that field and the `uid`, so every process agrees.
+ */
+export function spreadOffsetMs({ uid, spec }: Pick<ScheduleState, "uid" | "spec">): number {
+  if (!spec.spreadSeconds) return 0;
+  let hash = 0;
+  for (let i = 0; i < uid.length; i++) {
+    // Multiplicative hashing: ids that differ in one character land far apart.
+    hash = Math.imul((hash ^ (hash >>> 15)) + uid.charCodeAt(i), 0x9e3779b1);
+  }
+  return Math.floor(((hash >>> 0) / 2 ** 32) * spec.spreadSeconds) * 1000;
+}
