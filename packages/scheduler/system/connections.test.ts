@@ -6,7 +6,7 @@ import { postgresStore } from "../src/postgres.ts";
 import type { Database } from "../src/stores/database.ts";
 import { listenerOf } from "../src/stores/postgres/listener.ts";
 import type { Store } from "../src/stores/store.ts";
-import { settled } from "../test/contracts/jobs.ts";
+import { waitUntil } from "../test/support/time.ts";
 import { freshDatabase } from "./fresh-database.ts";
 import { startPgBouncer } from "./pgbouncer.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
@@ -23,7 +23,7 @@ async function poolerUrl() {
 async function expectDelivery(store: Store, admin: pg.Pool, schema: string) {
   const heard: string[] = [];
   onTestFinished(store.onNews((news) => heard.push(news)));
-  await settled(async () => {
+  await waitUntil(async () => {
     await admin.query(`notify ${schema}_news, 'marker'`);
     return heard.includes("marker");
   }, "a notification");
@@ -38,7 +38,7 @@ it.each(["directly", "through PgBouncer"])(
     const { scheduler, store } = newScheduler(pool);
     await scheduler.schedules();
     onTestFinished(store.onNews(() => undefined));
-    await settled(() => listenerOf(pool).reservedFor(pool) !== undefined);
+    await waitUntil(() => listenerOf(pool).reservedFor(pool) !== undefined);
     const unlock = await lock("jobs");
     const calls = [
       store.keepJobs([], 1_000),
@@ -65,7 +65,7 @@ it("a call behind a lock lets others use the only client, and succeeds afterward
   await scheduler.schedules();
   const unlock = await lock("jobs");
   const enqueued = scheduler.enqueue({ work: "mail" });
-  await settled(async () => (await lockWaiters()) === 1);
+  await waitUntil(async () => (await lockWaiters()) === 1);
   await pool.query("select 1");
   await unlock();
   expect(await enqueued).toMatchObject({ isNew: true });
@@ -115,7 +115,7 @@ it("a connect that never answers times out and frees its place in the pool", asy
   const connectionString = `postgres://mesh@127.0.0.1:${(server.address() as AddressInfo).port}/a`;
   const pool = postgresFixture().newPool({ connectionString, query_timeout: 200 });
   await expect(postgresStore(pool).open()).rejects.toMatchObject({ code: "unreachable" });
-  await settled(() => pool.totalCount === 0);
+  await waitUntil(() => pool.totalCount === 0);
 });
 
 it("read-only connections are replaced, including the listen connection", async () => {
@@ -130,7 +130,7 @@ it("read-only connections are replaced, including the listen connection", async 
   const demoted = [...clients];
   for (const client of demoted) await client.query("set default_transaction_read_only = on");
   expect(await scheduler.enqueue({ work: "mail" })).toMatchObject({ isNew: true });
-  await settled(() => !demoted.some((client) => clients.has(client)));
+  await waitUntil(() => !demoted.some((client) => clients.has(client)));
   await expectDelivery(store, admin, schema);
 });
 
@@ -160,7 +160,7 @@ it("copies of the module and different schemas share one listen connection", asy
   vi.resetModules();
   const copy = await import("../src/postgres.ts");
   await expectDelivery(copy.postgresStore(pool, { schema: `${schema}b` }), admin, `${schema}b`);
-  await settled(() => pool.totalCount - pool.idleCount === 1);
+  await waitUntil(() => pool.totalCount - pool.idleCount === 1);
   expect(codes("store.warning")).toEqual(["staleInstances"]);
 });
 
@@ -169,14 +169,14 @@ it("behind PgBouncer a scheduler warns once, polls, and leaves no LISTEN", async
   const { newPool, newScheduler, codes } = postgresFixture();
   const { scheduler, store } = newScheduler(newPool({ connectionString }));
   await scheduler.start();
-  await settled(() => codes("store.warning").length > 0);
+  await waitUntil(() => codes("store.warning").length > 0);
   const heard: string[] = [];
   onTestFinished(store.onNews((news) => heard.push(news)));
-  await settled(() => ["jobs", "changes", "schedules"].every((news) => heard.includes(news)));
+  await waitUntil(() => ["jobs", "changes", "schedules"].every((news) => heard.includes(news)));
   const pool = newPool({ connectionString });
   const web = newScheduler(pool).scheduler;
   for (let i = 0; i < 30; i += 1) await web.enqueue({ work: "mail" });
-  await settled(() => codes("job.succeeded").length === 30);
+  await waitUntil(() => codes("job.succeeded").length === 30);
   const text = "select array(select pg_listening_channels()) as channels from pg_sleep(0.3)";
   const results = await Promise.all(Array.from({ length: 10 }, () => pool.query(text)));
   expect(results.flatMap(({ rows }) => rows[0].channels)).toEqual([]);
@@ -197,7 +197,7 @@ it("a listen pool that leads to another database causes a warning", async () => 
   const connectionString = await freshDatabase();
   const { newPool, newScheduler, codes } = postgresFixture();
   await newScheduler(newPool(), newPool({ connectionString })).scheduler.start();
-  await settled(() => codes("store.warning").includes("noNotifications"));
+  await waitUntil(() => codes("store.warning").includes("noNotifications"));
 });
 
 it("fake timers neither block a call nor make it time out", async () => {

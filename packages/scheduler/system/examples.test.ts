@@ -4,8 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import ts from "typescript";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { settled } from "../test/contracts/jobs.ts";
 import { examplesOf, temporaryFolder } from "../test/support/examples.ts";
+import { waitUntil } from "../test/support/time.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
 describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)(
@@ -32,10 +32,10 @@ describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)(
 
       const ask = (headers: Record<string, string>) =>
         fetch(`http://127.0.0.1:${port}/jobs/api/schedules`, { headers }).catch(() => undefined);
-      await settled(async () => (await ask({}))?.status === 401, "an answer without a key");
+      await waitUntil(async () => (await ask({}))?.status === 401, "an answer without a key");
       const answer = await ask({ authorization: "Bearer key" });
       expect(await answer?.json()).toMatchObject([{ name: "nightly", namespace: "default" }]);
-      await settled(() => printed.includes("report invoice-17 { kind: 'one' }"), "the report");
+      await waitUntil(() => printed.includes("report invoice-17 { kind: 'one' }"), "the report");
       expect(printed).toMatch(/policy: Allow[\s\S]*due: nothing/);
       service.kill("SIGTERM");
       expect(await ended).toEqual([0, null]);

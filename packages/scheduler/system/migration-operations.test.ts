@@ -6,7 +6,7 @@ import { grantsSql, migrate, migrationSql, postgresStore } from "../src/postgres
 import { schedulerMigrations } from "../src/stores/postgres/migrations/list.ts";
 import { migrationStatement } from "../src/stores/postgres/migrations/script.ts";
 import { quoteIfReserved } from "../src/stores/postgres/names.ts";
-import { settled } from "../test/contracts/jobs.ts";
+import { waitUntil } from "../test/support/time.ts";
 import { freshDatabase } from "./fresh-database.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 
@@ -36,7 +36,7 @@ it("replicas wait for pg_dump with a warning, and the tables stay usable", async
   onTestFinished(() => void dump.kill());
   await once(dump.stdout, "readable");
   const starts = [1, 2, 3].map(() => newScheduler(newPool()).scheduler.start());
-  await settled(() => codes("store.warning").length === 3);
+  await waitUntil(() => codes("store.warning").length === 3);
   await admin.query(`delete from ${schema}.pauses; delete from ${schema}.ledger`);
   dump.stdout.resume();
   expect(await once(dump, "close")).toEqual([0, null]);
@@ -66,7 +66,7 @@ it("stopping a scheduler ends the retries of its migration", async () => {
   const { scheduler } = newScheduler(newPool());
   await lock("pauses", "access share");
   const listed = scheduler.schedules().catch((error: unknown) => error);
-  await settled(() => codes("store.warning").length > 0);
+  await waitUntil(() => codes("store.warning").length > 0);
   await scheduler.stop();
   expect(await listed).toMatchObject({ code: "locked" });
 });
@@ -133,7 +133,7 @@ it("a restricted role is told of missing grants and due migrations, then works",
   await scheduler.start();
   await scheduler.apply({ name: "tick", schedule: "0 0 1 1 *", jobTemplate: { work: "mail" } });
   await scheduler.trigger("tick");
-  await settled(() => codes("job.succeeded").length > 0);
+  await waitUntil(() => codes("job.succeeded").length > 0);
   expect(codes("store.unreachable")).toEqual([]);
   await admin.query(grantsSql({ schema, role }));
   const viewed = await newPool({ connectionString: url.href }).query(
@@ -154,7 +154,7 @@ it("a schema may be named by any key word", async () => {
   onTestFinished(() => scheduler.stop());
   await scheduler.start();
   const { id } = await scheduler.enqueue({ work: "mail" });
-  await settled(async () => (await scheduler.job(id))?.status === "succeeded");
+  await waitUntil(async () => (await scheduler.job(id))?.status === "succeeded");
 });
 
 it("invalid names and options are refused", () => {

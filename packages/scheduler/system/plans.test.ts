@@ -2,7 +2,7 @@ import pg from "pg";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
-import { settled } from "../test/contracts/jobs.ts";
+import { waitUntil } from "../test/support/time.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 const url = process.env.MESH_TEST_POSTGRES_URL;
@@ -38,7 +38,7 @@ it.skipIf(url === undefined)(
         const some = Array.from({ length: Math.min(50, count) });
         await Promise.all(some.map(() => caller.enqueue({ work: "nothing" })));
       }
-      await settled(() => done >= until, `the end of ${count} Jobs`);
+      await waitUntil(() => done >= until, `the end of ${count} Jobs`);
     };
 
     const before = await start();

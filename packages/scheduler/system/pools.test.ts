@@ -2,7 +2,7 @@ import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
-import { settled } from "../test/contracts/jobs.ts";
+import { waitUntil } from "../test/support/time.ts";
 
 const url = process.env.MESH_TEST_POSTGRES_URL;
 let serial = 0;
@@ -60,10 +60,10 @@ it.skipIf(url === undefined)(
     for (const scheduler of schedulers) onTestFinished(() => scheduler.stop());
     await schedulers[0]?.start();
     const jobs = await Promise.all([1, 2].map(() => schedulers[0]?.enqueue({ work: "busy" })));
-    await settled(() => attempts.length === 2);
+    await waitUntil(() => attempts.length === 2);
     await schedulers[1]?.start();
     const isDone = async (id = "") => (await schedulers[1]?.job(id))?.status === "succeeded";
-    await settled(async () => (await isDone(jobs[0]?.id)) && (await isDone(jobs[1]?.id)));
+    await waitUntil(async () => (await isDone(jobs[0]?.id)) && (await isDone(jobs[1]?.id)));
     expect(attempts).toEqual([1, 1]);
   },
   20_000,

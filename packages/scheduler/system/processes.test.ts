@@ -8,7 +8,7 @@ import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
-import { settled } from "../test/contracts/jobs.ts";
+import { waitUntil } from "../test/support/time.ts";
 
 const program = fileURLToPath(new URL("../chaos/process.mjs", import.meta.url));
 const url = process.env.MESH_TEST_POSTGRES_URL;
@@ -55,7 +55,7 @@ it.skipIf(url === undefined)(
       const due = await store.listSchedules({ limit: SCHEDULES });
       return due.every(({ wakeAt = 0 }) => wakeAt > store.now());
     };
-    await settled(decided, "the decision of every due occurrence");
+    await waitUntil(decided, "the decision of every due occurrence");
     for (const child of children) child.send("stop");
     await Promise.all(children.map((child) => once(child, "exit")));
 

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
-import { settled } from "../test/contracts/jobs.ts";
+import { waitUntil } from "../test/support/time.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 const mails = (count: number) => Array(count).fill({ work: "mail" });
@@ -21,7 +21,7 @@ it("a Job that commits behind the cursor is claimed while the backlog lasts", as
   const request = { works: ["mail"], worker: "w", limit: 1, leaseMs: 60_000 };
   expect(await store.claimJobs({ ...request, limit: 5_000 })).toHaveLength(5_000);
   await transaction.query("commit");
-  await settled(async () => (await store.claimJobs(request))[0]?.id === "late");
+  await waitUntil(async () => (await store.claimJobs(request))[0]?.id === "late");
   expect(await store.claimJobs(request)).toHaveLength(1);
 });
 
@@ -66,7 +66,7 @@ it("a caller's transaction without a NOTIFY still wakes other processes", async 
     await scheduler.enqueue({ work: "mail" }, { transaction: counting });
     expect(senders).toHaveLength(i - 1);
     await transaction.query("commit");
-    await settled(() => senders.length === i);
+    await waitUntil(() => senders.length === i);
   }
   expect(notifies).toBeLessThan(15);
 });

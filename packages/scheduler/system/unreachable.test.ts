@@ -1,9 +1,10 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import { afterAll, expect, it, onTestFinished } from "vitest";
 import { createScheduler, isStoreError, type SchedulerEvent } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
-import { settled } from "../test/contracts/jobs.ts";
+import { waitUntil } from "../test/support/time.ts";
 
 const address = new URL(process.env.MESH_TEST_POSTGRES_URL as string);
 const schema = `unreachable_${process.pid}`;
@@ -71,7 +72,7 @@ it("a database that goes away is waited for, and nothing that was done is done a
   const saw = (type: string) => events.filter((event) => event.type === type);
   await scheduler.start();
   await scheduler.enqueue({ work: "slow", id: "during" });
-  await settled(() => attempts.length === 1);
+  await waitUntil(() => attempts.length === 1);
 
   cut();
   const refused = await scheduler.enqueue({ work: "quick" }).catch((error: unknown) => error);
@@ -80,15 +81,16 @@ it("a database that goes away is waited for, and nothing that was done is done a
     /PostgreSQL cannot be reached: .*\nhelp: check that PostgreSQL runs/,
   );
   finish();
-  await settled(() => saw("store.unreachable").length > 0);
-  await new Promise((resolve) => setTimeout(resolve, 2_500));
+  await waitUntil(() => saw("store.unreachable").length > 0);
+  // Long enough for several retries, which must not repeat the event.
+  await sleep(2_500);
   expect(saw("job.succeeded")).toEqual([]);
 
   await mend();
-  await settled(() => saw("job.succeeded").length === 1, "the report of what ended meanwhile");
+  await waitUntil(() => saw("job.succeeded").length === 1, "the report of what ended meanwhile");
   await scheduler.enqueue({ work: "quick" });
-  await settled(() => saw("job.succeeded").length === 2, "new work");
-  await settled(() => saw("store.reachable").length > 0);
+  await waitUntil(() => saw("job.succeeded").length === 2, "new work");
+  await waitUntil(() => saw("store.reachable").length > 0);
   expect(attempts).toEqual([1]);
   // One outage is one event, however many parts of the scheduler notice it.
   expect(saw("store.unreachable")).toHaveLength(1);
@@ -119,9 +121,9 @@ it("a scheduler can be stopped while its database is away, and another takes ove
   const { id } = await first.enqueue({ work: "held" });
   const direct = new pg.Pool({ connectionString: address.href });
   const claimed = `select 1 from ${schema}.jobs where id = '${id}' and worker is not null`;
-  await settled(async () => (await direct.query(claimed)).rowCount === 1);
+  await waitUntil(async () => (await direct.query(claimed)).rowCount === 1);
   cut();
-  await settled(() => aborted.length === 1, "the end of the lease");
+  await waitUntil(() => aborted.length === 1, "the end of the lease");
   expect(aborted).toEqual(["its lease was lost"]);
   await first.stop();
   await pool.end();
@@ -133,7 +135,7 @@ it("a scheduler can be stopped while its database is away, and another takes ove
     work: { held: ({ attempt }: { attempt: number }) => attempts.push(attempt) },
   });
   await second.start();
-  await settled(() => attempts.length === 1);
+  await waitUntil(() => attempts.length === 1);
   expect(attempts).toEqual([2]);
   await second.stop();
   await direct.end();
@@ -147,7 +149,7 @@ it("connections that are gone without a word are replaced", async () => {
   const work = {
     async slow({ attempt }: { attempt: number }) {
       attempts.push(attempt);
-      await new Promise((resolve) => setTimeout(resolve, 100));
+      await sleep(100);
     },
   };
   const scheduler = createScheduler({ store: postgresStore(pool, { schema }), work });
@@ -155,15 +157,16 @@ it("connections that are gone without a word are replaced", async () => {
   await scheduler.start();
   const ids = Array.from({ length: 40 }, (_, i) => `silent-${i}`);
   await Promise.all(ids.map((id) => other.enqueue({ work: "slow", id })));
-  await settled(() => attempts.length > 10);
+  await waitUntil(() => attempts.length > 10);
   silence();
   const statuses = () => Promise.all(ids.map(async (id) => (await other.job(id))?.status));
   expect(await statuses()).toContain("running");
-  await new Promise((resolve) => setTimeout(resolve, 15_000));
-  await settled(async () => (await statuses()).every((status) => status === "succeeded"));
+  await expect
+    .poll(statuses, { timeout: 60_000, interval: 250 })
+    .toEqual(ids.map(() => "succeeded"));
   // Nothing was done again: the process lived, and knew what it had done.
   expect(attempts).toHaveLength(40);
   await scheduler.stop();
   await other.stop();
   await Promise.all([pool.end(), direct.end()]);
-}, 40_000);
+});

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { FlowLimits } from "@mesh/concurrency";
 import { expect, onTestFinished } from "vitest";
 import {
@@ -84,7 +85,7 @@ export function cluster(limits: FlowLimits, connectionString = serverUrl) {
     /** Waits for exactly these attempts, and gives the workers time to start one too many. */
     async expectRunning(...expected: string[]) {
       await expect.poll(names, WAIT).toEqual(expected);
-      await new Promise((resolve) => setTimeout(resolve, 150));
+      await sleep(150);
       expect(names()).toEqual(expected);
     },
     succeeded: (total: number) =>

@@ -50,7 +50,7 @@ describe.skipIf(!serverUrl)("debounce across stores", () => {
     await queue.expectRunning("first");
     await queue.enqueue([edit("during the run")]);
     queue.finish("first", new Error("once"));
-    await sleep(200);
+    await expect.poll(() => queue.count("jobs where history is not null"), WAIT).toBe(1);
     await queue.enqueue([edit("during the backoff")]);
     await queue.expectRunning("first");
     queue.finish("first", outcome);

@@ -12,6 +12,7 @@ describe.skipIf(!serverUrl)("rate limits across stores", () => {
     await queue.start(4);
     await queue.enqueue(jobsOf("first", 1));
     await queue.succeeded(1);
+    // Aims the burst at the end of the window. The limit must hold wherever it lands.
     await sleep(350);
     await queue.enqueue(jobsOf("burst", 17));
     await queue.succeeded(18);

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, type JobContext, type JobHandlers, type Store } from "../../src/index.ts";
 import { postgresStore } from "../../src/postgres.ts";
 import { clockContract } from "../../test/contracts/clock.ts";
-import { settled } from "../../test/contracts/jobs.ts";
+import { waitUntil } from "../../test/support/time.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 const claim = (worker: string) => ({ worker, works: ["mail"], limit: 10, leaseMs: 30_000 });
@@ -144,7 +144,7 @@ it("a Job from before a step back keeps its backoff and snooze, and succeeds onc
   };
   const { scheduler } = await open({ mail: { handler: mail } });
   await scheduler.start();
-  await settled(async () => (await scheduler.job("one"))?.status === "succeeded");
+  await waitUntil(async () => (await scheduler.job("one"))?.status === "succeeded");
   expect(calls).toBe(3);
 });
 
@@ -158,5 +158,5 @@ it.each(TIMEOUTS)("a Job from before a step back runs no longer than its %s", as
     mail: { handler: ({ signal }: JobContext) => once(signal, "abort") },
   });
   await scheduler.start();
-  await settled(async () => (await scheduler.job("one"))?.status === "failed");
+  await waitUntil(async () => (await scheduler.job("one"))?.status === "failed");
 });

@@ -7,6 +7,7 @@ import {
 } from "../../src/index.ts";
 import type { JobDataStore } from "../../src/stores/job-data.ts";
 import { gate } from "../support/started.ts";
+import { eventually } from "../support/time.ts";
 import type { StoreAt } from "./flow.ts";
 
 type Options = Partial<SchedulerOptions<JobHandlers>>;
@@ -215,7 +216,7 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       }[call]();
       await scheduler.enqueue({ work: "a", unique: "other", input: "other" });
       await connect({ work: { a } }).runDue();
-      await expect.poll(() => log).toEqual(["stopping", "other"]);
+      await eventually(() => log).toEqual(["stopping", "other"]);
       expect(await scheduler.whyJob(id)).toMatchObject({ blockedBy: ["stopping"] });
       expect(await scheduler.enqueue(unique)).toMatchObject({ id, isNew: false });
       cleanedUp.open();

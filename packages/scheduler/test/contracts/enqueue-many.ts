@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../../src/index.ts";
-import { type StoreUnderTest, settled } from "./jobs.ts";
+import { waitUntil } from "../support/time.ts";
+import type { StoreUnderTest } from "./jobs.ts";
 
 /** What `enqueueMany` does on every store. */
 export function enqueueManyContract(name: string, make: () => Promise<StoreUnderTest>): void {
@@ -23,7 +24,7 @@ export function enqueueManyContract(name: string, make: () => Promise<StoreUnder
       const inputs = [...odd, ...Array.from({ length: 300 }, (_, i) => i)];
       await scheduler.enqueueMany(inputs.map((input) => ({ work: "mail", input })));
       await scheduler.start({ concurrency: 1 });
-      await settled(() => seen.length === inputs.length);
+      await waitUntil(() => seen.length === inputs.length);
       expect(seen).toEqual(inputs);
     });
 
@@ -33,7 +34,7 @@ export function enqueueManyContract(name: string, make: () => Promise<StoreUnder
       await scheduler.enqueueMany([{ work: "mail", id: "-" }]);
       await scheduler.start();
       for (const id of [first.id, "-"]) {
-        await settled(async () => (await scheduler.job(id))?.status === "succeeded");
+        await waitUntil(async () => (await scheduler.job(id))?.status === "succeeded");
       }
       expect(await scheduler.job(first.id)).toMatchObject({ work: "-" });
     });
@@ -81,7 +82,7 @@ export function enqueueManyContract(name: string, make: () => Promise<StoreUnder
           await scheduler.enqueueMany(Array(3).fill({ work: "mail", input }), { transaction });
         });
       }
-      await settled(() => seen.length === 3);
+      await waitUntil(() => seen.length === 3);
       expect([await stored(), seen]).toEqual([3, ["commit", "commit", "commit"]]);
     });
   });

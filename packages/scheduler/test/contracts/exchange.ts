@@ -13,8 +13,9 @@ import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Database } from "../../src/stores/database.ts";
 import { StoreError } from "../../src/stores/errors.ts";
 import type { Exchange, QueueStore } from "../../src/stores/exchange.ts";
-import { declare, driverOf, START, WAIT } from "../support/exchange.ts";
+import { declare, driverOf, START } from "../support/exchange.ts";
 import { gate } from "../support/started.ts";
+import { eventually } from "../support/time.ts";
 import type { StoreAt } from "./flow.ts";
 
 /** So long that no timer of the worker notices it: only the check before a start can. */
@@ -97,13 +98,13 @@ function deadlines(storeAt: StoreAt): void {
     const enqueue = () => scheduler.enqueue({ work: "code", id: "late", ...retried, ...DEADLINE });
     await scheduler.start({ concurrency: 1 });
     if (attempts > 0) await enqueue();
-    await expect.poll(() => count("job.retried"), WAIT).toBe(attempts);
+    await eventually(() => count("job.retried")).toBe(attempts);
     await scheduler.enqueue({ work: "slow" });
     await entered.opened;
     if (attempts === 0) await enqueue();
     clock.now = PAST_DEADLINE;
     finished.open();
-    await expect.poll(() => count("job.failed"), WAIT).toBe(1);
+    await eventually(() => count("job.failed")).toBe(1);
     expect(calls).toBe(attempts);
     expect(await scheduler.job("late")).toMatchObject({ status: "failed", attempts });
     expect(await store.flow?.starts("code")).toMatchObject(Array(attempts).fill({ count: 1 }));
@@ -120,7 +121,7 @@ function deadlines(storeAt: StoreAt): void {
       return result;
     };
     await scheduler.start();
-    await expect.poll(() => count("job.failed"), WAIT).toBe(1);
+    await eventually(() => count("job.failed")).toBe(1);
     expect(calls).toBe(0);
     expect(await scheduler.job("late")).toMatchObject({ status: "failed", attempts: 0 });
   });
@@ -137,7 +138,7 @@ function removedHandlers(storeAt: StoreAt): void {
     expect(await store.flow?.leases()).toHaveLength(1);
     clock.now += 60_000;
     await scheduler.start();
-    await expect.poll(() => store.flow?.leases(), WAIT).toEqual([]);
+    await eventually(() => store.flow?.leases()).toEqual([]);
     expect(await scheduler.job(id)).toMatchObject({ status });
   });
 }
@@ -157,12 +158,12 @@ function stalls(storeAt: StoreAt): void {
       return result;
     };
     await scheduler.start();
-    await expect.poll(() => count("worker.stalled"), WAIT).toBeGreaterThan(0);
+    await eventually(() => count("worker.stalled")).toBeGreaterThan(0);
     const reportedAfter = lateClaims;
-    await expect.poll(() => lateClaims, WAIT).toBeGreaterThan(reportedAfter + 5);
+    await eventually(() => lateClaims).toBeGreaterThan(reportedAfter + 5);
     expect(attempts).toEqual([]);
     hooks.exchange = exchange;
-    await expect.poll(() => attempts, WAIT).toEqual([1]);
+    await eventually(() => attempts).toEqual([1]);
     const message = expect.stringMatching(/^slots are free.*third of a lease\nhelp: /);
     expect(eventsOf("worker.stalled")).toMatchObject([{ message }]);
   });
@@ -196,7 +197,7 @@ function stalls(storeAt: StoreAt): void {
     await newScheduler(Object.fromEntries(work), 1).start();
     // A stall is reported by the first claim after a lease.
     const claimsAfterLease = () => asked.filter((at) => at > (asked[1] as number) + 1_000).length;
-    await expect.poll(claimsAfterLease, WAIT).toBeGreaterThan(2);
+    await eventually(claimsAfterLease).toBeGreaterThan(2);
     expect([count("worker.stalled"), count("job.succeeded")]).toEqual([0, 0]);
   });
 }
@@ -224,7 +225,7 @@ function withoutPrefetch(storeAt: StoreAt): void {
       return exchange(request);
     };
     await start();
-    await expect.poll(() => count("job.succeeded"), WAIT).toBe(JOBS);
+    await eventually(() => count("job.succeeded")).toBe(JOBS);
     expect([unstored.length, Math.max(...unstored), ahead]).toEqual([JOBS, CONCURRENCY, 0]);
   });
 
@@ -241,10 +242,10 @@ function withoutPrefetch(storeAt: StoreAt): void {
       throw new StoreError("failed", "the rows are locked", "wait");
     };
     await start();
-    await expect.poll(() => refusals, WAIT).toBeGreaterThan(3);
+    await eventually(() => refusals).toBeGreaterThan(3);
     expect(unstored).toEqual([1, 2, 3]);
     Object.assign(hooks, { exchange, saveJobs: store.saveJobs });
-    await expect.poll(() => count("job.succeeded"), WAIT).toBe(JOBS);
+    await eventually(() => count("job.succeeded")).toBe(JOBS);
     expect([unstored.length, Math.max(...unstored)]).toEqual([JOBS, CONCURRENCY]);
   });
 }
@@ -276,9 +277,9 @@ function notifications(storeAt: StoreAt): void {
     const options = workerOptions(runtime, definitions.handlers, { concurrency: 5 });
     const background = startBackground(runtime, { ...options, clock });
     onTestFinished(() => background.stop(0));
-    await expect.poll(() => asked, WAIT).toEqual([["a", "b"]]);
+    await eventually(() => asked).toEqual([["a", "b"]]);
     listener("jobs", names);
-    await expect.poll(() => asked, WAIT).toEqual([["a", "b"], expected]);
+    await eventually(() => asked).toEqual([["a", "b"], expected]);
   });
 }
 
@@ -290,7 +291,7 @@ export function sqlExchangeContract(name: string, storeAt: StoreAt): void {
     const heard: unknown[] = [];
     onTestFinished(store.onNews((news, works) => news === "jobs" && heard.push(works)));
     await scheduler.enqueueMany([{ work: "a" }, { work: "b" }, { work: "a" }]);
-    await expect.poll(() => heard, WAIT).toContainEqual(["a", "b"]);
+    await eventually(() => heard).toContainEqual(["a", "b"]);
   });
 
   it(`on ${name} a prefetched Job does not start after its deadline`, async () => {
@@ -306,7 +307,7 @@ export function sqlExchangeContract(name: string, storeAt: StoreAt): void {
       return result;
     };
     await scheduler.start();
-    await expect.poll(() => count("job.succeeded") + count("job.failed"), WAIT).toBe(1_000);
+    await eventually(() => count("job.succeeded") + count("job.failed")).toBe(1_000);
     expect(reserved).not.toEqual([]);
     expect(lateCalls).toBe(0);
     for (const id of reserved) {
@@ -328,7 +329,7 @@ export function sqlExchangeContract(name: string, storeAt: StoreAt): void {
     it("are healed by a started worker", async () => {
       const { newScheduler, count } = await setUp();
       await newScheduler({ a: handler, b: { ordered: true, handler } }).start();
-      await expect.poll(() => count("job.succeeded"), WAIT).toBe(10);
+      await eventually(() => count("job.succeeded")).toBe(10);
     });
 
     it("are woken page by page, across handlers", async () => {

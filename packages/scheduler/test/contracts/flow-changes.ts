@@ -2,10 +2,10 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type FlowLimits, type JobContext, type Store } from "../../src/index.ts";
 import type { FlowStore } from "../../src/stores/flow.ts";
 import { gate, started } from "../support/started.ts";
+import { eventually } from "../support/time.ts";
 import type { StoreAt } from "./flow.ts";
 
 const START = Date.UTC(2026, 9, 13, 12);
-const WAIT = { timeout: 20_000, interval: 10 };
 const HOUR_MS = 3_600_000;
 /** The rate limit of a second handler, which never changes. */
 const OTHER = { starts: 1, perSeconds: 100 };
@@ -55,7 +55,7 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       const previous = await started({ a: handler }, { store });
       expect(await stored()).toEqual({ work: "a" });
       await previous.scheduler.stop();
-      await expect.poll(stored, WAIT).toEqual(declared);
+      await eventually(stored).toEqual(declared);
       await current.eventOf("work.changed");
       expect(current.events).toHaveLength(1);
     });
@@ -65,7 +65,7 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       const heard: string[] = [];
       onTestFinished(store.onNews((news) => heard.push(news)));
       // PostgreSQL loses what is sent before the connection listens.
-      await expect.poll(() => list("leaving", -1).then(() => heard), WAIT).toContain("changes");
+      await eventually(() => list("leaving", -1).then(() => heard)).toContain("changes");
     });
 
     it("falls back to the latest worker that has the handler, and keeps the last limits", async () => {
@@ -75,7 +75,7 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       const third = await started({ a: atMost(3), b: atMost(3) }, { store });
       const limits = () => Promise.all([limit("a"), limit("b")]);
       await third.scheduler.stop();
-      await expect.poll(limits, WAIT).toEqual([2, 1]);
+      await eventually(limits).toEqual([2, 1]);
       await first.scheduler.stop();
       await second.scheduler.stop();
       expect(await limits()).toEqual([2, 1]);
@@ -91,7 +91,7 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       const { id } = await script.enqueue({ work: "report" });
       await script.runDue();
       expect(await script.job(id)).toMatchObject({ result: 9 });
-      await expect.poll(limit, WAIT).toBe(2);
+      await eventually(limit).toBe(2);
     });
 
     it("restores the limits of a runDue script that outlasts a later worker", async () => {
@@ -103,9 +103,9 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       onTestFinished(open);
       await script.enqueue({ work: "slow" });
       void script.runDue();
-      await expect.poll(limit, WAIT).toBe(2);
+      await eventually(limit).toBe(2);
       await (await started({ a: handler }, { store })).scheduler.stop();
-      await expect.poll(limit, WAIT).toBe(2);
+      await eventually(limit).toBe(2);
     });
 
     it("keeps the limits of a killed worker until its listing expires", async () => {
@@ -116,10 +116,10 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       await list("killed", 100);
       await flow.saveHandlers([{ work: "a" }]);
       const before = checks;
-      await expect.poll(() => checks, WAIT).toBeGreaterThan(before + 2);
+      await eventually(() => checks).toBeGreaterThan(before + 2);
       expect(await limit()).toBeUndefined();
       clock.now += 100;
-      await expect.poll(limit, WAIT).toBe(2);
+      await eventually(limit).toBe(2);
     });
 
     it("leaves time for a worker that declares before it is listed, as release 9348852 does", async () => {
@@ -134,10 +134,10 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       await started({ a: atMost(2) }, { store: deaf, leaseSeconds: 1 });
       checks = 0;
       await flow.saveHandlers([{ work: "a" }]);
-      await expect.poll(() => checks, WAIT).toBeGreaterThan(2);
+      await eventually(() => checks).toBeGreaterThan(2);
       expect(await limit()).toBeUndefined();
       await list("previous", -1);
-      await expect.poll(limit, WAIT).toBe(2);
+      await eventually(limit).toBe(2);
     });
 
     it("settles on the worker listed last when several start in one millisecond", async () => {
@@ -155,9 +155,9 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       await Promise.all([1, 2, 3].map(start));
       const [last] = [...(await flow.workers())].sort((x, y) => (x.id < y.id ? 1 : -1));
       const expected = Number(last?.works.at(-1)?.slice(2));
-      await expect.poll(limit, WAIT).toBe(expected);
+      await eventually(limit).toBe(expected);
       const before = { reads, writes };
-      await expect.poll(() => reads, WAIT).toBeGreaterThan(before.reads + 9);
+      await eventually(() => reads).toBeGreaterThan(before.reads + 9);
       expect([await limit(), writes]).toEqual([expected, before.writes]);
     });
 
@@ -190,7 +190,7 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
         Object.fromEntries(Array.from({ length: 200 }, (_, i) => [`w${i}`, atMost(global)]));
       await started(work(1), { store: withFlow(store, { saveHandlers }) });
       await (await started(work(2), { store })).scheduler.stop();
-      await expect.poll(() => limit("w199"), WAIT).toBe(1);
+      await eventually(() => limit("w199")).toBe(1);
       expect(sizes).toEqual([200, 200]);
     });
   });

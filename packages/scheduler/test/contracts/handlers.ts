@@ -16,7 +16,8 @@ import { passTime } from "../../src/jobs/maintenance.ts";
 import { sendEvents } from "../../src/jobs/transitions.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import { gate, started } from "../support/started.ts";
-import { type StoreUnderTest, settled } from "./jobs.ts";
+import { eventually, waitUntil } from "../support/time.ts";
+import type { StoreUnderTest } from "./jobs.ts";
 
 const fail = () => {
   throw new Error("failed");
@@ -121,9 +122,13 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
       await expect(client.waitFor(id, { timeoutSeconds: 0.05 })).rejects.toMatchObject({
         code: "timeout",
       });
-      await expect(client.waitFor(id, { signal: AbortSignal.timeout(20) })).rejects.toMatchObject({
-        name: "TimeoutError",
-      });
+      const controller = new AbortController();
+      await Promise.all([
+        expect(client.waitFor(id, { signal: controller.signal })).rejects.toMatchObject({
+          name: "AbortError",
+        }),
+        client.job(id).then(() => controller.abort()),
+      ]);
       await expect(client.waitFor("none")).rejects.toMatchObject({ code: "notFound" });
       await Promise.all([
         expect(client.waitFor(id)).rejects.toThrow("stopped"),
@@ -152,9 +157,10 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
       });
       await client.enqueue({ work: "a", id: "x", backoffLimit: 1, ttlSecondsAfterFinished: 0 });
       await reaches("x", "running");
-      await expect
-        .poll(() => client.job("x"), { timeout: 10_000 })
-        .toMatchObject({ progress: { done: 100 }, droppedLogs: 100 });
+      await eventually(() => client.job("x")).toMatchObject({
+        progress: { done: 100 },
+        droppedLogs: 100,
+      });
       const { logs = [] } = (await client.job("x")) ?? {};
       expect([logs.length, logs[0]?.text, logs[0]?.attempt, logs.at(-1)?.text.length]).toEqual([
         200,
@@ -164,7 +170,7 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
       ]);
       const [record] = await load("x");
       open();
-      await settled(() => expire().then(async () => (await load("x")).length === 0));
+      await waitUntil(() => expire().then(async () => (await load("x")).length === 0));
       expect(await store.jobData?.read(record as never)).toEqual([]);
     });
 
@@ -181,7 +187,7 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
       expect(attempts).toEqual(Array(15).fill(1));
       expect(events.filter(({ type }) => type === "job.snoozed")).toHaveLength(14);
       await client.enqueue({ work: "b", id: "x" });
-      await settled(async () => (await client.whyJob("x"))?.reason === "snoozed");
+      await waitUntil(async () => (await client.whyJob("x"))?.reason === "snoozed");
     });
 
     it("skips finished steps, and refuses a repeated name", async () => {
@@ -262,7 +268,7 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
         { work: "a", id: "r", after: ["p", "q"], group: "g" },
         { work: "a", id: "s", after: ["r"] },
       ]);
-      await settled(() => expire().then(async () => !(await client.job("p"))));
+      await waitUntil(() => expire().then(async () => !(await client.job("p"))));
       expect(await client.whyJob("r")).toMatchObject({ reason: "dependency", blockedBy: ["q"] });
       open();
       await reaches("s", "succeeded");
@@ -283,7 +289,7 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
         { status: "cancelled", message: "its dependency p expired without succeeding" },
         { status: "cancelled", message: "its dependency q was cancelled" },
       ]);
-      await settled(async () => (await store.jobData?.settle(1)) === undefined);
+      await waitUntil(async () => (await store.jobData?.settle(1)) === undefined);
     });
 
     it("keeps steps across a retry, which also frees any number of dependents", async () => {
@@ -294,7 +300,7 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
       await run({ id: "p" });
       await client.enqueueMany(Array(2_100).fill({ work: "other", after: ["p"] }));
       await client.retry("p");
-      await settled(
+      await waitUntil(
         async () =>
           (await store.listJobs({ limit: 3_000 })).filter(({ dueAt }) => dueAt).length === 2_100,
       );

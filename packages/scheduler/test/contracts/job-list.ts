@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { defineWork } from "../../src/index.ts";
 import { failWith, hang, type MakeStore, START, serviceOn } from "../support/dashboard.ts";
-import { settled } from "./jobs.ts";
+import { waitUntil } from "../support/time.ts";
 
 const failing = (error: string) => ({ work: "mail", backoffLimit: 0, input: { error } });
 const iso = (at: number) => new Date(at).toISOString();
@@ -84,7 +84,7 @@ function listing(make: MakeStore): void {
     clock.now += 1000;
     await scheduler.retryMany({});
     await connect({ work: { slow: hang } }).start();
-    await settled(async () => (await scheduler.counts()).slow?.running === 1);
+    await waitUntil(async () => (await scheduler.counts()).slow?.running === 1);
     expect(await steps("queue/cancel", { status: "running", asOf })).toEqual([0]);
     expect(await steps("queue/cancel", { status: "pending", asOf })).toEqual([1]);
     expect(await steps("queue/cancel", { status: "running" })).toEqual([1]);

@@ -4,7 +4,7 @@ import { createScheduler, type Store, type WorkContext } from "../../src/index.t
 import { summaryOf } from "../../src/inspect/job-page.ts";
 import { factsOf, readJob } from "../../src/model/job-state.ts";
 import { WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
-import { settled } from "./jobs.ts";
+import { waitUntil } from "../support/time.ts";
 import type { TestDatabase } from "./released-store.ts";
 
 const NOW = WRITTEN_AT + 123;
@@ -100,7 +100,7 @@ export function jobViewContract(
       backoffLimit: 2,
     });
     await scheduler.start();
-    await settled(async () => (await view("a")).status === "succeeded");
+    await waitUntil(async () => (await view("a")).status === "succeeded");
     expect(await view("a")).toMatchObject({
       attempts: 3,
       last_error: expect.stringContaining("attempt 2: timeout"),

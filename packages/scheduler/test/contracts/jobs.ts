@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { endOf } from "../../src/handlers/execute.ts";
 import {
@@ -11,6 +12,8 @@ import { readJob } from "../../src/model/job-state.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Store } from "../../src/stores/store.ts";
+import { gate } from "../support/started.ts";
+import { waitUntil } from "../support/time.ts";
 
 /** One kind of store, as the tests below need it. */
 export interface StoreUnderTest {
@@ -23,14 +26,6 @@ export interface StoreUnderTest {
   ): Promise<void>;
   end(): Promise<void>;
 }
-
-export const settled = async (holds: () => unknown, what = "it"): Promise<void> => {
-  for (let tries = 0; tries < 1000; tries += 1) {
-    if (await holds()) return;
-    await wait(10);
-  }
-  throw new Error(`${what} did not happen within 10 seconds`);
-};
 
 /** Starts schedulers that end with the test, and keeps what they say. */
 export const starterOf =
@@ -67,7 +62,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       const twice = [job, { ...job, input: "other" }].map((one) => scheduler.enqueue(one));
       const views = await Promise.all(twice);
       expect(views.map(({ isNew }) => isNew)).toEqual([true, false]);
-      await settled(() => events.some(({ type }) => type === "job.succeeded"));
+      await waitUntil(() => events.some(({ type }) => type === "job.succeeded"));
       const again = await scheduler.enqueue({ ...job, input: "b" });
       expect(again).toMatchObject({ isNew: false, status: "succeeded" });
       expect(done).toEqual([["invoice-17", "a"]]);
@@ -82,7 +77,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
         },
       });
       const { id } = await scheduler.enqueue({ work: "fail", backoffLimit: 2 });
-      await settled(() => events.some(({ type }) => type === "job.failed"));
+      await waitUntil(() => events.some(({ type }) => type === "job.failed"));
       expect(attempts).toEqual([1, 2, 3]);
       const [record] = await under.store.loadJobs([{ namespace: "default", id }]);
       const { tasks } = readJob(record as never);
@@ -105,15 +100,15 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       const { id } = await scheduler.enqueue({ work: "wait" });
       const isRunning = async () =>
         (await under.store.loadJobs([{ namespace: "default", id }]))[0]?.status === "running";
-      await settled(isRunning);
+      await waitUntil(isRunning);
       expect(await scheduler.job(id)).toMatchObject({ status: "running", attempts: 1 });
       expect(await scheduler.cancel(id)).toBe(true);
       expect(await scheduler.cancel(id)).toBe(false);
-      await settled(async () => (await scheduler.job(id))?.endedAt);
+      await waitUntil(async () => (await scheduler.job(id))?.endedAt);
       expect(await scheduler.job(id)).toMatchObject({ work: "wait", status: "cancelled" });
       expect(await scheduler.job("nobody")).toBeUndefined();
       await scheduler.enqueue({ work: "wait", attemptDeadlineSeconds: 1 });
-      await settled(() => events.some(({ type }) => type === "job.failed"));
+      await waitUntil(() => events.some(({ type }) => type === "job.failed"));
       expect(reasons).toEqual(["cancelled", "deadline"]);
     });
 
@@ -124,14 +119,14 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       );
       const { id } = await first.scheduler.enqueue({ work: "slow" });
       const recordOf = async () => (await under.store.loadJobs([{ namespace: "default", id }]))[0];
-      await settled(async () => (await recordOf())?.status === "running");
+      await waitUntil(async () => (await recordOf())?.status === "running");
       await first.scheduler.stop();
       expect(await recordOf()).toMatchObject({ status: "pending" });
       const attempts: number[] = [];
       const second = await started({
         slow: ({ attempt }: { attempt: number }) => attempts.push(attempt),
       });
-      await settled(() => second.events.some(({ type }) => type === "job.succeeded"));
+      await waitUntil(() => second.events.some(({ type }) => type === "job.succeeded"));
       expect(readJob((await recordOf()) as never).job).toMatchObject({ attempts: 1 });
       // It is as if it had never begun.
       expect(attempts).toEqual([1]);
@@ -146,7 +141,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(await store.claimJobs(request)).toMatchObject([{ id, worker: "dead" }]);
       expect(await store.claimJobs(request)).toEqual([]);
       const { events } = await started({ orphan: () => undefined });
-      await settled(() => events.some(({ type }) => type === "job.succeeded"));
+      await waitUntil(() => events.some(({ type }) => type === "job.succeeded"));
     });
 
     it("a scheduler that is stopped twice leaves the store to the others", async () => {
@@ -160,7 +155,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       const store = under.store;
       const { scheduler, events } = await started({ quick: () => undefined });
       const { id } = await scheduler.enqueue({ work: "quick" });
-      await settled(() => events.some(({ jobId }) => jobId === id));
+      await waitUntil(() => events.some(({ jobId }) => jobId === id));
       const ended = await store.loadJobs([{ namespace: "default", id }]);
       expect(ended).toMatchObject([{ status: "succeeded" }]);
       expect(await store.keepJobs(ended, 1000)).toEqual([]);
@@ -182,7 +177,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       };
       const { scheduler } = await started(work, { concurrency: 1 });
       await Promise.all([1, 2, 3].map(() => scheduler.enqueue({ work: "busy" })));
-      await settled(() => isTaken);
+      await waitUntil(() => isTaken);
     });
 
     it("a Job whose id is enqueued many times at once runs once", async () => {
@@ -190,13 +185,13 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       const work = { once: ({ runId }: { runId: string }) => done.push(runId) };
       const { scheduler, events } = await started(work);
       await scheduler.enqueue({ work: "once", id: "first" });
-      await settled(() => done.length === 1);
+      await waitUntil(() => done.length === 1);
       const same = Array.from({ length: 20 }, () =>
         scheduler.enqueue({ work: "once", id: "same" }),
       );
       const views = await Promise.all(same);
       expect(views.filter(({ isNew }) => isNew)).toHaveLength(1);
-      await settled(() => events.length === 2);
+      await waitUntil(() => events.length === 2);
       expect(done).toEqual(["first", "same"]);
     });
 
@@ -221,11 +216,13 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
     });
 
     it("a Job that failed by its deadline stays failed, whatever its handler says later", async () => {
-      const work = { deaf: () => wait(1500) };
+      const { open, opened } = gate();
+      const work = { deaf: () => opened };
       const { scheduler, events } = await started(work);
       const { id } = await scheduler.enqueue({ work: "deaf", activeDeadlineSeconds: 1 });
-      await settled(() => events.some(({ type }) => type === "job.failed"));
-      await wait(800);
+      await waitUntil(() => events.some(({ type }) => type === "job.failed"));
+      open();
+      await scheduler.stop({ drainSeconds: 60 });
       expect(await scheduler.job(id)).toMatchObject({ status: "failed" });
       expect(events.map(({ type }) => type)).toEqual(["job.failed"]);
     });
@@ -233,16 +230,17 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
     it("no kind of work waits for the backlog of another", async () => {
       const done: string[] = [];
       const work = {
-        slow: () => wait(10).then(() => done.push("slow")),
+        slow: () => sleep(10).then(() => done.push("slow")),
         mail: () => done.push("mail"),
       };
       const caller = createScheduler({ store: under.store });
       onTestFinished(() => caller.stop());
       await Promise.all(Array.from({ length: 50 }, () => caller.enqueue({ work: "slow" })));
-      await wait(5);
+      const enqueuedAt = under.store.now();
+      await waitUntil(() => under.store.now() > enqueuedAt);
       await caller.enqueue({ work: "mail" });
       await started(work, { concurrency: 1 });
-      await settled(() => done.length === 51);
+      await waitUntil(() => done.length === 51);
       expect(done.indexOf("mail")).toBeLessThan(5);
     });
 
@@ -253,14 +251,14 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
         async uneven({ input }: { input: number }) {
           busy += 1;
           most = Math.max(most, busy);
-          await wait(input);
+          await sleep(input);
           busy -= 1;
         },
       };
       const { scheduler, events } = await started(work, { concurrency: 5 });
       const inputs = Array.from({ length: 300 }, (_, i) => (i * 7) % 11);
       await Promise.all(inputs.map((input) => scheduler.enqueue({ work: "uneven", input })));
-      await settled(() => events.length === inputs.length, "the end of all Jobs");
+      await waitUntil(() => events.length === inputs.length, "the end of all Jobs");
       expect(most).toBe(5);
     });
 
@@ -276,7 +274,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       onTestFinished(() => web.stop());
       const jobs = ["draw", "print", "print", "draw"] as const;
       await Promise.all(jobs.map((kind, i) => web.enqueue({ work: kind, id: `own-${i}` })));
-      await settled(() => done.length === 4);
+      await waitUntil(() => done.length === 4);
       expect(done.sort()).toEqual(["draws own-0", "draws own-3", "prints own-1", "prints own-2"]);
     });
 
@@ -292,7 +290,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       const next = { ...record, version: record.version + 1, history: '{"job":{},"tasks":[]}' };
       await store.saveJobs([{ before: record, next }]);
       const { events } = await started(work);
-      await settled(() => done.length === 2);
+      await waitUntil(() => done.length === 2);
       expect(done.sort()).toEqual(["newer-2", "newer-3"]);
       expect(events.find(({ type }) => type === "job.problem")).toMatchObject({ jobId: "newer-1" });
       const [after] = await store.loadJobs([record]);
@@ -340,7 +338,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       const job = { work: "a", id: "twice" } as const;
       await scheduler.enqueue(job);
       // Jobs of earlier tests may end here, too.
-      await settled(() => events.some(({ jobId }) => jobId === "twice"));
+      await waitUntil(() => events.some(({ jobId }) => jobId === "twice"));
       await under.transact("commit", async (transaction) => {
         const view = await scheduler.enqueue(job, { transaction });
         expect(view).toMatchObject({ isNew: false, status: "succeeded" });
@@ -348,8 +346,6 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
     });
   });
 }
-
-const wait = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 const until = (signal: AbortSignal) =>
   new Promise((_, reject) => {

@@ -1,13 +1,14 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobContext, type JobsQuery, type Store } from "../../src/index.ts";
 import { gate } from "../support/started.ts";
-import { type StoreUnderTest, settled } from "./jobs.ts";
+import { waitUntil } from "../support/time.ts";
+import type { StoreUnderTest } from "./jobs.ts";
 
 type Make = () => Promise<StoreUnderTest>;
 
 const NONE = { pending: 0, running: 0, succeeded: 0, failed: 0, cancelled: 0 };
 const ONCE = { work: "flaky", backoffLimit: 0 } as const;
-const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** What `jobs`, `counts`, `retry`, `retryMany` and `cancelMany` do on every store. */
 export function manageContract(name: string, make: Make): void {
@@ -43,11 +44,11 @@ async function open(make: Make) {
   const ids = async (query: JobsQuery) =>
     (await scheduler.jobs(query)).items.map(({ id }) => id).sort();
   const reaches = (id: string, status: string) =>
-    settled(async () => (await scheduler.job(id))?.status === status);
+    waitUntil(async () => (await scheduler.job(id))?.status === status);
   async function drain() {
     const worker = connect();
     await worker.start({ concurrency: 100 });
-    await settled(async () =>
+    await waitUntil(async () =>
       Object.values(await scheduler.counts()).every(
         ({ pending, running }) => pending + running === 0,
       ),
@@ -58,6 +59,11 @@ async function open(make: Make) {
   const racing = (rival: () => Promise<unknown>) =>
     connect({ saveJobs: (writes) => rival().then(() => under.store.saveJobs(writes)) });
   return { ...under, scheduler, calls, flaky, connect, racing, ids, reaches, drain };
+}
+
+function nextMillisecond(store: Store): Promise<void> {
+  const now = store.now();
+  return waitUntil(() => store.now() > now);
 }
 
 function listing(make: Make): void {
@@ -79,11 +85,11 @@ function listing(make: Make): void {
   });
 
   it("applies each filter, and searches only ids, inputs and errors", async () => {
-    const { scheduler, ids, drain } = await open(make);
+    const { scheduler, store, ids, drain } = await open(make);
     await scheduler.enqueue({ ...ONCE, id: "j1", group: "acme", priority: 3 });
     await scheduler.enqueue({ work: "ok", id: "j2", input: { to: 'ÄRGER "50%" a\\b' } });
     await drain();
-    await pause(5);
+    await nextMillisecond(store);
     await scheduler.enqueue({ work: "ok", id: "j3", group: "acme" }, { namespace: "shop" });
     const last = Number((await scheduler.jobs()).items[0]?.createdAt);
     const rows: [JobsQuery, string][] = [
@@ -186,7 +192,7 @@ function retrying(make: Make): void {
     const earlier = connect({ now: () => store.now() - 120_000 });
     const { id } = await earlier.enqueue({ ...ONCE, activeDeadlineSeconds: 60 });
     await drain();
-    flaky.run = ({ signal }) => pause(50).then(() => signal.throwIfAborted());
+    flaky.run = ({ signal }) => sleep(50).then(() => signal.throwIfAborted());
     expect(await scheduler.retry(id)).toBe(true);
     await drain();
     expect((await scheduler.job(id))?.status).toBe("succeeded");
@@ -243,7 +249,7 @@ function retryingRuns(make: Make): void {
     const { scheduler, flaky, drain, first } = await failedRuns();
     expect(await scheduler.runs({ only: ["failed"] })).toHaveLength(2);
     const steps: string[] = [];
-    flaky.run = () => steps.push("start") && pause(50).then(() => steps.push("end"));
+    flaky.run = () => steps.push("start") && sleep(50).then(() => steps.push("end"));
     expect((await Promise.all([scheduler.retry(first), scheduler.retry(first)])).sort()).toEqual([
       false,
       true,
@@ -287,7 +293,7 @@ function retryingMany(make: Make): void {
     await drain();
     const span = { since: store.now() - 60_000, until: store.now() };
     expect(await ids({ ...span, status: "failed" })).toEqual([id]);
-    await pause(5);
+    await nextMillisecond(store);
     expect(await scheduler.retryMany(span)).toEqual({ count: 1 });
     await drain();
     expect(await scheduler.retryMany(span)).toEqual({ count: 0 });

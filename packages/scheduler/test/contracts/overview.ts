@@ -1,8 +1,9 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ActivitySeries, Overview } from "@mesh/views";
 import { describe, expect, it } from "vitest";
 import { defineWork } from "../../src/index.ts";
 import { failWith, hang, type MakeStore, START, serviceOn } from "../support/dashboard.ts";
-import { settled } from "./jobs.ts";
+import { waitUntil } from "../support/time.ts";
 
 const HOUR = 3_600_000;
 const BACKOFF = {
@@ -28,7 +29,7 @@ function overview(make: MakeStore): void {
     await scheduler.runDue();
     await enqueue(1193, (i) => ({ work: "sync", group: i === 0 ? "small/one" : "acme" }));
     await scheduler.start();
-    await settled(async () => (await scheduler.counts()).sync?.running === 3);
+    await waitUntil(async () => (await scheduler.counts()).sync?.running === 3);
     clock.now += 7_000;
     const { backlog, counts, handlers }: Overview = await get("queue/overview");
     expect(backlog.summary).toBe("1,240 queued: 1,190 at group acme's limit, 50 in backoff");
@@ -91,8 +92,8 @@ function overview(make: MakeStore): void {
     await enqueue(3, () => ({ work: "slow", after: ["long"] }));
     for (const name of ["single", "local", "nobody"]) await enqueue(5, () => ({ work: name }));
     await scheduler.start();
-    await settled(async () => (await scheduler.whyJob("short"))?.reason === "backoff");
-    await settled(async () => (await scheduler.jobs({ status: "running" })).items.length === 3);
+    await waitUntil(async () => (await scheduler.whyJob("short"))?.reason === "backoff");
+    await waitUntil(async () => (await scheduler.jobs({ status: "running" })).items.length === 3);
     await scheduler.enqueue(debounced);
     clock.now += 2_000;
 
@@ -133,7 +134,7 @@ function overview(make: MakeStore): void {
     const other = { namespace: "shop" };
     await scheduler.enqueue({ work: "single", id: "a/1" }, other);
     await scheduler.start();
-    await settled(async () => (await scheduler.job("a/1", other))?.status === "running");
+    await waitUntil(async () => (await scheduler.job("a/1", other))?.status === "running");
     await scheduler.enqueue({ work: "single", id: "b/2" });
     await scheduler.enqueue({ work: "single", id: "c", after: ["b/2"] });
     expect((await get("queue/jobs/b%2F2")).wait.blockedBy).toEqual([
@@ -167,7 +168,7 @@ function charts(make: MakeStore): void {
   });
 
   it("counts no backoff as waiting, and measures run time", async () => {
-    const slow = () => new Promise((_, reject) => setTimeout(reject, 60));
+    const slow = () => sleep(60).then(() => Promise.reject(new Error("slow")));
     const { scheduler, get, clock } = await serviceOn(make, { work: { slow } });
     const { id } = await scheduler.enqueue({ work: "slow", ...BACKOFF });
     await scheduler.runDue();

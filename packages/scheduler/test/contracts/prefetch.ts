@@ -6,7 +6,8 @@ import { readOverview } from "../../src/monitor/overview.ts";
 import type { Exchange, QueueStore } from "../../src/stores/exchange.ts";
 import type { Store } from "../../src/stores/store.ts";
 import { gate, started } from "../support/started.ts";
-import { type StoreUnderTest, settled } from "./jobs.ts";
+import { waitUntil } from "../support/time.ts";
+import type { StoreUnderTest } from "./jobs.ts";
 
 /** How workers claim ahead, on every store that has reservations. */
 export function prefetchContract(name: string, make: () => Promise<StoreUnderTest>): void {
@@ -28,7 +29,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
     await client.enqueueMany(jobs);
     const all = () => store.listJobs({ limit: 10_000 });
     const allSucceed = () =>
-      settled(async () => (await all()).every(({ status }) => status === "succeeded"));
+      waitUntil(async () => (await all()).every(({ status }) => status === "succeeded"));
     return { original: under.store, store, client, reserved, all, allSucceed };
   }
 
@@ -82,7 +83,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       await reaches(id, "running");
       const attempts = new Set<number>();
       await started({ a: ({ attempt }) => attempts.add(attempt) }, { store });
-      await settled(async () => (await all()).filter((job) => !job.endedAt).length === 1);
+      await waitUntil(async () => (await all()).filter((job) => !job.endedAt).length === 1);
       expect([...attempts]).toEqual([1]);
     });
 
@@ -101,7 +102,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       const id = reserved.at(-1) as string;
       expect(await client.cancel(id)).toBe(true);
       open();
-      await settled(async () => (await all()).filter((job) => !job.endedAt).length === 1);
+      await waitUntil(async () => (await all()).filter((job) => !job.endedAt).length === 1);
       expect(ran).not.toContain(id);
     });
 
@@ -169,7 +170,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       open();
       // 1,000 waiting results, and the slots.
       expect(unstored).toBeLessThan(1_100);
-      await settled(() => count === 5_000);
+      await waitUntil(() => count === 5_000);
     });
 
     it("leaves expired reservations alone after a failed claim, but not after other errors", async () => {

@@ -8,6 +8,7 @@ import {
 } from "../../src/index.ts";
 import { at, DROPPED, SYNCED, workOf } from "../fixtures/9348852/handlers.ts";
 import { readStore } from "../fixtures/9348852/read.ts";
+import { eventually } from "../support/time.ts";
 import { type ReleasedStore, recordingOf, releasedStoreContract } from "./released-store.ts";
 
 // An attempt is written as its Job's name and its number.
@@ -144,7 +145,7 @@ export function releasedQueueContract(released: ReleasedStore) {
     await scheduler.retry("order-failed");
     const unfinished = async () =>
       (await scheduler.jobs()).items.filter(({ endedAt }) => !endedAt).map(({ id }) => id);
-    await expect.poll(unfinished, { timeout: 40_000 }).toEqual([]);
+    await eventually(unfinished).toEqual([]);
 
     expect(attempts.toSorted()).toEqual(
       [AFTER_LEASES, ...Object.values(TIMELINE), HELD].flat().sort(),

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Store, type WorkContext } from "../../src/index.ts";
 import { readStore, WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
+import { eventually } from "../support/time.ts";
 
 /** The folders in which each release stored the scenario of `e67ec33/write.ts`. */
 export const BASIC_STORES = ["e67ec33", "9348852/basic"];
@@ -122,9 +123,7 @@ export function releasedBasicContract(released: ReleasedStore) {
       attempts: calls.map((call) => `${call.runId} ${call.attempt}`).sort(),
     });
     const expectFinished = (attempts: string[]) =>
-      expect
-        .poll(progress, { timeout: 25_000 })
-        .toEqual({ open: [], attempts: attempts.toSorted() });
+      eventually(progress).toEqual({ open: [], attempts: attempts.toSorted() });
 
     await scheduler.start();
     await expectFinished(UNFINISHED);

@@ -15,6 +15,7 @@ import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Database } from "../../src/stores/database.ts";
 import { LEDGER } from "../../src/stores/sql/builder.ts";
 import type { Store } from "../../src/stores/store.ts";
+import { eventually } from "../support/time.ts";
 
 export const DAY = 86_400_000;
 const START = Date.parse("2026-10-13T00:00Z");
@@ -96,11 +97,11 @@ export function retentionContract(name: string, make: MakeStore): void {
       onTestFinished(resume);
       await scheduler.start();
       const status = async () => (await scheduler.job("late"))?.status;
-      await expect.poll(status, { timeout: 20_000 }).toBe("failed");
+      await eventually(status).toBe("failed");
       // The replaced `saveJobs` sees every deletion.
       expect(await ids()).toHaveLength(301);
       resume();
-      await expect.poll(ids, { timeout: 20_000 }).toEqual(["late"]);
+      await eventually(ids).toEqual(["late"]);
     });
 
     it("a store with only the released methods gets both", async () => {

@@ -5,7 +5,8 @@ import { applySchedule, removeSchedule, resumeAll, suspendAll } from "../../src/
 import { decideDue } from "../../src/schedules/tick.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Store } from "../../src/stores/store.ts";
-import { type StoreUnderTest, settled, starterOf } from "./jobs.ts";
+import { waitUntil } from "../support/time.ts";
+import { type StoreUnderTest, starterOf } from "./jobs.ts";
 
 /** What every store has to keep of schedules, whatever is behind it. */
 export function scheduleContract(name: string, make: () => Promise<StoreUnderTest>): void {
@@ -149,10 +150,10 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
       const ended = (count: number) => () =>
         events.filter(({ type }) => type === "job.succeeded").length === count;
       const first = await scheduler.trigger("nightly");
-      await settled(ended(1));
+      await waitUntil(ended(1));
       await expect(scheduler.rerun("nightly-202601010200")).rejects.toThrow("there is no run");
       await scheduler.rerun(first);
-      await settled(ended(2));
+      await waitUntil(ended(2));
       expect(seen[1]).toEqual(seen[0]);
       const runs = await scheduler.runs({ schedule: "nightly" });
       expect(runs.map(({ status }) => status)).toEqual(["succeeded", "succeeded"]);

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { jobCalls } from "../../src/api/jobs.ts";
 import { scheduleCalls } from "../../src/api/schedules.ts";
@@ -10,6 +11,7 @@ import { decideDue } from "../../src/schedules/tick.ts";
 import { passOnce } from "../../src/service/run-once.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Store } from "../../src/stores/store.ts";
+import { eventually } from "../support/time.ts";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -257,10 +259,11 @@ export function clockedContract(name: string, make: MakeStore): void {
       const heard: string[] = [];
       onTestFinished(store.onNews((news) => heard.push(news)));
       await service.finish(await service.claim());
-      await new Promise((resolve) => setTimeout(resolve, 200));
+      // Lets the notifications of the calls so far arrive.
+      await sleep(200);
       heard.length = 0;
       await service.claim();
-      await expect.poll(() => heard, { timeout: 5_000 }).toContain("jobs");
+      await eventually(() => heard).toContain("jobs");
     });
   });
 

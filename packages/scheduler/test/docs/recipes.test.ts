@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Handlers, type Scheduler } from "../../src/index.ts";
 import { memoryStore } from "../../src/testing.ts";
-import { settled } from "../contracts/jobs.ts";
 import { recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
+import { waitUntil } from "../support/time.ts";
 
 const recipes = {
   ...recipesOf("docs/library/transactions.md"),
@@ -56,17 +56,17 @@ describe("the recipes", () => {
 
     await first.start();
     await first.enqueue({ work: "encode", id: "film", input: {} });
-    await settled(() => tasks.size === 1);
+    await waitUntil(() => tasks.size === 1);
     await first.stop();
     await second.start();
-    await settled(() => asked.length === 2);
+    await waitUntil(() => asked.length === 2);
     const [film = ""] = tasks.keys();
     tasks.set(film, "succeeded");
-    await settled(async () => (await second.job("film"))?.status === "succeeded");
+    await waitUntil(async () => (await second.job("film"))?.status === "succeeded");
     await second.enqueue({ work: "encode", id: "other", input: {} });
-    await settled(() => tasks.size === 2);
+    await waitUntil(() => tasks.size === 2);
     await second.cancel("other");
-    await settled(() => asked.length === 4);
+    await waitUntil(() => asked.length === 4);
     const [, other] = tasks.keys();
     expect(asked).toEqual([`PUT ${film}`, `PUT ${film}`, `PUT ${other}`, `DELETE ${other}`]);
   });

@@ -5,6 +5,9 @@ import { createTestScheduler, memoryStore } from "../../src/testing.ts";
 import { exchangeContract, sqlExchangeContract } from "../contracts/exchange.ts";
 import type { StoreAt } from "../contracts/flow.ts";
 import { START } from "../support/exchange.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
+
+useVirtualTime();
 
 const sqlite: StoreAt = (now) => sqliteStore(":memory:", { now });
 

@@ -3,6 +3,9 @@ import { decideOwnership } from "../../src/handlers/definitions.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { flowChangesContract } from "../contracts/flow-changes.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
+
+useVirtualTime();
 
 flowChangesContract("memory", memoryStore);
 flowChangesContract("SQLite", (now) => sqliteStore(":memory:", { now }));

@@ -3,6 +3,9 @@ import { memoryStore } from "../../src/testing.ts";
 import { combinationContract } from "../contracts/combinations.ts";
 import { flowContract, type StoreAt } from "../contracts/flow.ts";
 import { flowLaws } from "../contracts/flow-laws.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
+
+useVirtualTime();
 
 const sqlite: StoreAt = (now) => sqliteStore(":memory:", { now });
 

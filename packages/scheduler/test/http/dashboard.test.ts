@@ -2,6 +2,9 @@ import { sqliteStore } from "../../src/sqlite.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { jobListContract } from "../contracts/job-list.ts";
 import { overviewContract } from "../contracts/overview.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
+
+useVirtualTime();
 
 for (const contract of [overviewContract, jobListContract]) {
   contract("memory", memoryStore);

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { SpanStatusCode } from "@opentelemetry/api";
-import { expect, it, onTestFinished, vi } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import {
   createScheduler,
   defineWork,
@@ -12,8 +12,10 @@ import {
 import { sqliteStore } from "../../src/sqlite.ts";
 import { installSdk } from "../support/opentelemetry.ts";
 import { connectionTo, newFile } from "../support/sqlite.ts";
+import { eventually } from "../support/time.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
 
-vi.setConfig({ testTimeout: 30_000 });
+useVirtualTime();
 
 type Connection = ReturnType<typeof connectionTo>;
 
@@ -118,11 +120,11 @@ it.each(CASES)("an attempt that %s is reported as %s", async (_, outcome, type, 
   await scheduler.enqueue({ work: "mail", id: "job", backoffLimit: 0 });
   await scheduler.start();
   if (meanwhile !== undefined) {
-    await expect.poll(() => hasStarted, { timeout: 20_000 }).toBe(true);
+    await eventually(() => hasStarted).toBe(true);
     await scheduler.counts();
     await meanwhile(scheduler, own);
   }
-  await expect.poll(sdk.spans, { timeout: 20_000 }).toHaveLength(1);
+  await eventually(sdk.spans).toHaveLength(1);
   const [span] = sdk.spans();
   const messaging = {
     "messaging.system": "mesh",

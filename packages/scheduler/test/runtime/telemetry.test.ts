@@ -17,7 +17,7 @@ import { createScheduler, type Handlers, type SchedulerEvent } from "../../src/i
 import { withTelemetry } from "../../src/monitor/telemetry.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import { memoryStore } from "../../src/testing.ts";
-import { settled } from "../contracts/jobs.ts";
+import { waitUntil } from "../support/time.ts";
 
 const spans = new InMemorySpanExporter();
 trace.setGlobalTracerProvider(
@@ -38,7 +38,7 @@ async function started<W extends Handlers>(work: W) {
   onTestFinished(() => scheduler.stop());
   await scheduler.start();
   const ended = (count: number) =>
-    settled(() => events.filter(({ type }) => /succeeded|failed/.test(type)).length === count);
+    waitUntil(() => events.filter(({ type }) => /succeeded|failed/.test(type)).length === count);
   return { scheduler, events, ended };
 }
 

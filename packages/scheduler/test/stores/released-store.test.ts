@@ -13,6 +13,9 @@ import {
   releasedBasicContract,
   type TestDatabase,
 } from "../contracts/released-store.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
+
+useVirtualTime();
 
 const SCHEMA = `
   select sql from sqlite_master where sql is not null and name not like 'sqlite_%'

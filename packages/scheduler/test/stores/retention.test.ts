@@ -9,6 +9,9 @@ import {
   retentionContract,
   retentionWorld,
 } from "../contracts/retention.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
+
+useVirtualTime();
 
 const sqlite = (now: () => number) => sqliteStore(":memory:", { now });
 

@@ -12,6 +12,9 @@ import { jobContract, type StoreUnderTest } from "../contracts/jobs.ts";
 import { manageContract } from "../contracts/manage.ts";
 import { prefetchContract } from "../contracts/prefetch.ts";
 import { scheduleContract } from "../contracts/schedules.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
+
+useVirtualTime();
 
 const memory = async (): Promise<StoreUnderTest> => {
   const store = memoryStore(Date.now);

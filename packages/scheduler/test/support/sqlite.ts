@@ -3,8 +3,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
-import { onTestFinished } from "vitest";
+import { onTestFinished, vi } from "vitest";
 import { createScheduler } from "../../src/index.ts";
+import { realTimers } from "../../src/stores/sqlite/commits.ts";
 import type { Store } from "../../src/stores/store.ts";
 
 export function newFile(): string {
@@ -44,4 +45,14 @@ export function inOtherProcess(
     own.close();`;
   const options = { cwd: import.meta.dirname, encoding: "utf8", stdio: "pipe" } as const;
   return JSON.parse(execFileSync(process.execPath, ["-e", program, file, sql], options));
+}
+
+/** Calls `action` when a store first yields to the event loop because the file is locked. */
+export function onLockWait(action: () => void): void {
+  const { setTimeout } = realTimers;
+  const spy = vi.spyOn(realTimers, "setTimeout").mockImplementationOnce((...given) => {
+    action();
+    return setTimeout(...given);
+  });
+  onTestFinished(() => spy.mockRestore());
 }

@@ -6,7 +6,7 @@ import {
   type SchedulerOptions,
 } from "../../src/index.ts";
 import { memoryStore } from "../../src/testing.ts";
-import { settled } from "../contracts/jobs.ts";
+import { waitUntil } from "./time.ts";
 
 /** A started scheduler that records its events and stops with the test. */
 export async function started(
@@ -20,9 +20,9 @@ export async function started(
   onTestFinished(() => scheduler.stop());
   await scheduler.start({ concurrency });
   const reaches = (id: string, status: string) =>
-    settled(async () => (await scheduler.job(id))?.status === status, `${id} being ${status}`);
+    waitUntil(async () => (await scheduler.job(id))?.status === status, `${id} being ${status}`);
   const eventOf = async (wanted: SchedulerEvent["type"]) => {
-    await settled(() => events.some(({ type }) => type === wanted), wanted);
+    await waitUntil(() => events.some(({ type }) => type === wanted), wanted);
     return events.find(({ type }) => type === wanted) as SchedulerEvent;
   };
   return { scheduler, store, events, reaches, eventOf };

@@ -2,6 +2,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
 import type { JobContext } from "../../src/index.ts";
 import { gate, started } from "../support/started.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
+
+useVirtualTime();
 
 async function busy() {
   const end = gate();

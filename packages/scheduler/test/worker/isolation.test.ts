@@ -3,8 +3,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, vi } from "vitest";
 import { type JobContext, type Store, StoreError } from "../../src/index.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";
-import { settled } from "../contracts/jobs.ts";
 import { gate, started } from "../support/started.ts";
+import { waitUntil } from "../support/time.ts";
+import { blockEventLoop, useVirtualTime } from "../support/virtual-time.ts";
+
+useVirtualTime();
 
 const hang = () => new Promise(() => {});
 
@@ -105,7 +108,7 @@ describe("an expired lease", () => {
     const end = gate();
     const aborted: boolean[] = [];
     const block = async ({ signal }: JobContext) => {
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 700);
+      blockEventLoop(700);
       await end.opened;
       aborted.push(signal.aborted);
     };
@@ -113,9 +116,11 @@ describe("an expired lease", () => {
     await scheduler.enqueue({ work: "block", id: "a" });
     expect((await eventOf("worker.blocked")).message).toContain("while running block");
     const leaseLeft = async () => Number(await store.nextDueAt(["block"], "claimed")) - Date.now();
-    await settled(async () => (await leaseLeft()) > 1_000);
+    await waitUntil(async () => (await leaseLeft()) > 1_000);
     const listings = async () => (await store.flow?.workers()) ?? [];
-    await settled(async () => (await listings()).some((one) => one.expiresAt - one.seenAt > 1_000));
+    await waitUntil(async () =>
+      (await listings()).some((one) => one.expiresAt - one.seenAt > 1_000),
+    );
     end.open();
     await reaches("a", "succeeded");
     expect(aborted).toEqual([false]);

@@ -1,14 +1,14 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Handlers } from "../../src/index.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import type { Store } from "../../src/stores/store.ts";
 import { memoryStore } from "../../src/testing.ts";
-import { settled } from "../contracts/jobs.ts";
+import { newFile } from "../support/sqlite.ts";
+import { waitUntil } from "../support/time.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
 
-const wait = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+useVirtualTime();
 
 /** A memory store, and what one process sees of it: `broken` calls fail. */
 function sharedStore() {
@@ -19,7 +19,7 @@ function sharedStore() {
     return [
       name,
       async (...values: unknown[]) => {
-        await wait(5);
+        await sleep(5);
         if (broken.has(name)) throw new Error("away");
         return call(...values);
       },
@@ -40,12 +40,6 @@ function schedulerOf<W extends Handlers>(
   return { scheduler, said };
 }
 
-const temporaryFile = (): string => {
-  const folder = mkdtempSync(join(tmpdir(), "mesh-scheduler-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return join(folder, "jobs.db");
-};
-
 it.each(["succeeds", "fails"])(
   "a handler whose Job another process has taken over, and that %s, says nothing of it",
   async (end) => {
@@ -55,38 +49,38 @@ it.each(["succeeds", "fails"])(
     const stale = async ({ attempt, signal }: { attempt: number; signal: AbortSignal }) => {
       attempts.push(attempt);
       signal.addEventListener("abort", () => codes.push(signal.reason.code));
-      await wait(1_300);
+      await sleep(1_300);
       if (end === "fails") throw new Error("too late");
     };
     const options = { leaseSeconds: 0.5 };
     const first = schedulerOf(seen, { a: stale }, options).scheduler;
     await first.start({ concurrency: 1 });
-    await wait(50);
+    await sleep(50);
     broken.add("keepJobs");
     // The deadline passes while the other process has the Job.
     await first.enqueue({ work: "a", id: "one", attemptDeadlineSeconds: 1 });
     const fresh = async ({ attempt }: { attempt: number }) => {
       attempts.push(attempt);
-      await wait(900);
+      await sleep(900);
     };
     const second = schedulerOf(store, { a: fresh }, options).scheduler;
     await second.start();
-    await wait(1_350);
+    await sleep(1_350);
     expect(codes).toEqual(["leaseLost"]);
     expect(await second.job("one")).toMatchObject({ status: "running" });
-    await settled(async () => (await second.job("one"))?.endedAt);
+    await waitUntil(async () => (await second.job("one"))?.endedAt);
     expect(attempts).toEqual([1, 2]);
   },
 );
 
 it("work that was done while the store was away is not done again because the process stops", async () => {
   const { store, broken, seen } = sharedStore();
-  const first = schedulerOf(seen, { a: () => wait(20) }, { graceSeconds: 0.5 });
+  const first = schedulerOf(seen, { a: () => sleep(20) }, { graceSeconds: 0.5 });
   await first.scheduler.start();
-  await wait(50);
+  await sleep(50);
   await first.scheduler.enqueue({ work: "a", id: "one" });
   broken.add("saveJobs");
-  await wait(100);
+  await sleep(100);
   setTimeout(() => broken.clear(), 460);
   await first.scheduler.stop();
   const second = schedulerOf(store, {}).scheduler;
@@ -96,20 +90,20 @@ it("work that was done while the store was away is not done again because the pr
 
 it("a clock that steps forward, as after a sleep, takes no Job from a living process", async () => {
   let ahead = 0;
-  const store = sqliteStore(temporaryFile(), { now: () => Date.now() + ahead });
+  const store = sqliteStore(newFile(), { now: () => Date.now() + ahead });
   const attempts: number[] = [];
   const isStopped: boolean[] = [];
   const slow = async ({ attempt, signal }: { attempt: number; signal: AbortSignal }) => {
     attempts.push(attempt);
-    await wait(1_500);
+    await sleep(1_500);
     isStopped.push(signal.aborted);
   };
   const { scheduler } = schedulerOf(store, { slow }, { leaseSeconds: 1.5 });
   await scheduler.start();
   await scheduler.enqueue({ work: "slow", id: "one" });
-  await wait(100);
+  await sleep(100);
   ahead = 60_000;
-  await settled(async () => (await scheduler.job("one"))?.endedAt);
+  await waitUntil(async () => (await scheduler.job("one"))?.endedAt);
   expect([attempts, isStopped]).toEqual([[1], [false]]);
 });
 
@@ -127,9 +121,9 @@ it("a Job that another process cancels hears of it at once", async () => {
   });
   await scheduler.start();
   await scheduler.enqueue({ work: "wait", id: "one" });
-  await settled(async () => (await scheduler.job("one"))?.status === "running");
+  await waitUntil(async () => (await scheduler.job("one"))?.status === "running");
   await createScheduler({ store }).cancel("one");
-  await wait(50);
+  await sleep(50);
   expect(isAborted).toBe(true);
 });
 
@@ -138,17 +132,17 @@ it("places that a refused Job held are free for others at once", async () => {
   const done: string[] = [];
   const { scheduler } = schedulerOf(seen, { a: ({ runId }) => done.push(runId) });
   await scheduler.start({ concurrency: 1 });
-  await wait(50);
+  await sleep(50);
   broken.add("insertJobs");
   const refused = scheduler.enqueue({ work: "a", id: "refused" });
   await createScheduler({ store }).enqueue({ work: "a", id: "other" });
   await expect(refused).rejects.toThrow("away");
-  await wait(100);
+  await sleep(100);
   expect(done).toEqual(["other"]);
 });
 
 it("a file is free when its scheduler has stopped, whatever was still under way", async () => {
-  const file = temporaryFile();
+  const file = newFile();
   const first = schedulerOf(sqliteStore(file), { a: () => undefined }).scheduler;
   const enqueued = first.enqueue({ work: "a" }).catch(() => undefined);
   await first.stop();
@@ -159,14 +153,14 @@ it("a file is free when its scheduler has stopped, whatever was still under way"
 it("a scheduler whose store opens only after it was stopped does not start", async () => {
   const store = memoryStore(Date.now);
   await createScheduler({ store }).enqueue({ work: "a", id: "one" });
-  const late: Store = { ...store, open: () => wait(5_500).then(() => undefined) };
+  const late: Store = { ...store, open: () => sleep(5_500).then(() => undefined) };
   const done: string[] = [];
   const work = { a: ({ runId }: { runId: string }) => done.push(runId) };
   const { scheduler } = schedulerOf(late, work, { graceSeconds: 0 });
   const started = scheduler.start();
-  await wait(50);
+  await sleep(50);
   await scheduler.stop();
   await started;
-  await wait(100);
+  await sleep(100);
   expect(done).toEqual([]);
-}, 15_000);
+});

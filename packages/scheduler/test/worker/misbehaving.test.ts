@@ -1,7 +1,11 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Handlers, type SchedulerEvent } from "../../src/index.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";
-import { settled } from "../contracts/jobs.ts";
+import { waitUntil } from "../support/time.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
+
+useVirtualTime();
 
 const getter = Object.defineProperty(new Error("hidden"), "message", {
   get() {
@@ -48,11 +52,11 @@ describe("a handler that misbehaves harms only its own Job", () => {
     const scheduler = createScheduler({ store, work: { a: ({ runId }) => ran.push(runId) } });
     await Promise.all([scheduler.start(), scheduler.stop()]);
     await scheduler.enqueue({ work: "a", id: "one" });
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await sleep(50);
     expect(ran).toEqual([]);
     await Promise.all([scheduler.stop(), scheduler.start()]);
     onTestFinished(() => scheduler.stop());
-    await settled(() => ran.length === 1);
+    await waitUntil(() => ran.length === 1);
   });
 
   it("one that listens to events and fails, at once or later, stops no Job", async () => {
@@ -69,7 +73,7 @@ describe("a handler that misbehaves harms only its own Job", () => {
     await scheduler.start();
     await scheduler.enqueue({ work: "quick" });
     await scheduler.enqueue({ work: "quick" });
-    await settled(() => heard.length === 2);
+    await waitUntil(() => heard.length === 2);
   });
 
   it("it returns what is no JSON: the value is not kept, and the Job has succeeded", async () => {
@@ -95,7 +99,7 @@ describe("a handler that misbehaves harms only its own Job", () => {
     const { scheduler, store, events } = await started({ hang: () => new Promise(() => {}) });
     await scheduler.enqueue({ work: "hang", id: "a", attemptDeadlineSeconds: 1 });
     await scheduler.enqueue({ work: "hang", id: "b" });
-    await settled(() => events.some(({ type }) => type === "job.notStopping"));
+    await waitUntil(() => events.some(({ type }) => type === "job.notStopping"));
     expect(events.find(({ type }) => type === "job.notStopping")).toMatchObject({
       jobId: "a",
       message: "a was asked to stop, because its deadline has passed, and still runs",

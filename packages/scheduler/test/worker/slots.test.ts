@@ -1,11 +1,13 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Handlers, type SchedulerOptions } from "../../src/index.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import type { Store } from "../../src/stores/store.ts";
 import { memoryStore } from "../../src/testing.ts";
-import { settled } from "../contracts/jobs.ts";
+import { waitUntil } from "../support/time.ts";
+import { blockEventLoop, useVirtualTime } from "../support/virtual-time.ts";
 
-const wait = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+useVirtualTime();
 
 async function started<W extends Handlers>(
   work: W,
@@ -15,7 +17,7 @@ async function started<W extends Handlers>(
   onTestFinished(() => scheduler.stop());
   await scheduler.start({ concurrency });
   // The first claim is over, so that only a notification starts what is enqueued next.
-  await wait(50);
+  await sleep(50);
   return scheduler;
 }
 
@@ -29,7 +31,7 @@ function slowStore(insertMs = 0) {
       ? call
       : async (...values: unknown[]) => {
           calls.push(name);
-          if (name === "insertJobs") await wait(insertMs);
+          if (name === "insertJobs") await sleep(insertMs);
           return call(...values);
         },
   ]);
@@ -42,10 +44,10 @@ it("a scheduler with nothing to do leaves its store alone", async () => {
   const scheduler = await started({ a: ({ runId }) => done.push(runId) }, { store });
   await scheduler.enqueue({ work: "a" });
   await scheduler.enqueue({ work: "a", startAt: Date.now() + 3_600_000 });
-  await settled(() => done.length === 1);
-  await wait(100);
+  await waitUntil(() => done.length === 1);
+  await sleep(100);
   calls.length = 0;
-  await wait(300);
+  await sleep(300);
   expect(calls).toEqual([]);
 });
 
@@ -54,7 +56,7 @@ it("a Job that is for later takes no place from one that is due", async () => {
   const scheduler = await started({ a: ({ runId }) => done.push(runId) }, { concurrency: 1 });
   await scheduler.enqueue({ work: "a", id: "later", startAt: Date.now() + 3_600_000 });
   for (const id of ["one", "two"]) await scheduler.enqueue({ work: "a", id });
-  await settled(() => done.length === 2);
+  await waitUntil(() => done.length === 2);
 });
 
 it("no handler begins once the scheduler has stopped, whatever the store was doing", async () => {
@@ -62,10 +64,10 @@ it("no handler begins once the scheduler has stopped, whatever the store was doi
   const done: string[] = [];
   const scheduler = await started({ a: ({ runId }) => done.push(runId) }, { store });
   const enqueued = scheduler.enqueue({ work: "a", id: "one" });
-  await wait(50);
+  await sleep(50);
   await scheduler.stop();
   await enqueued;
-  await wait(50);
+  await sleep(50);
   expect(done).toEqual([]);
   expect(await store.loadJobs([{ namespace: "default", id: "one" }])).toMatchObject([
     { status: "pending", worker: undefined },
@@ -78,16 +80,15 @@ it("a handler that outlives its scheduler no longer decides its Job", async () =
   const slow = () => new Promise<string>((resolve) => ends.push(resolve));
   const first = await started({ slow }, { store, graceSeconds: 0.05 });
   await first.enqueue({ work: "slow", id: "one" });
-  await settled(() => ends.length === 1);
+  await waitUntil(() => ends.length === 1);
   await first.stop();
   const second = await started({ slow }, { store });
-  await settled(() => ends.length === 2);
+  await waitUntil(() => ends.length === 2);
   ends[0]?.("first");
-  // No condition shows that a write was not made.
-  await wait(50);
+  await sleep(50);
   expect(await second.job("one")).toMatchObject({ status: "running" });
   ends[1]?.("second");
-  await settled(async () => (await second.job("one"))?.status === "succeeded");
+  await waitUntil(async () => (await second.job("one"))?.status === "succeeded");
 });
 
 it("a handler that blocks its process for longer than the lease fails no Job by that", async () => {
@@ -95,13 +96,13 @@ it("a handler that blocks its process for longer than the lease fails no Job by 
   const block = async ({ signal }: { signal: AbortSignal }) => {
     calls += 1;
     if (calls > 1) return;
-    for (const until = Date.now() + 400; Date.now() < until; );
-    await wait(100);
+    blockEventLoop(400);
+    await sleep(100);
     signal.throwIfAborted();
   };
   const scheduler = await started({ block }, { leaseSeconds: 0.2 });
   await scheduler.enqueue({ work: "block", id: "one", backoffLimit: 0 });
-  await settled(async () => (await scheduler.job("one"))?.endedAt);
+  await waitUntil(async () => (await scheduler.job("one"))?.endedAt);
   expect(await scheduler.job("one")).toMatchObject({ status: "succeeded" });
 });
 
@@ -118,8 +119,8 @@ it("after a clock that was ahead, Jobs go on at once, but for those that asked f
     await scheduler.enqueue({ work: "a", id: "later", startAt: start + 2 * 3_600_000 });
     ahead = 0;
     await scheduler.start();
-    await settled(() => done.length > 0);
-    await wait(50);
+    await waitUntil(() => done.length > 0);
+    await sleep(50);
     expect(done).toEqual(["now"]);
   }
 });

@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
-import { expect, it, onTestFinished } from "vitest";
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, it, onTestFinished, vi } from "vitest";
 import type { JobRecord } from "../../../src/model/records.ts";
 import { postgresStore } from "../../../src/postgres.ts";
 import { pooledCalls } from "../../../src/stores/postgres/calls.ts";
@@ -9,6 +10,17 @@ import {
   type PostgresClient,
   type PostgresPool,
 } from "../../../src/stores/postgres/pool.ts";
+import { useVirtualTime } from "../../support/virtual-time.ts";
+
+useVirtualTime();
+
+/** The store captures its timers on load, so this loads a copy that has the fake ones. */
+async function storeOnVirtualTime(pool: PostgresPool) {
+  vi.resetModules();
+  onTestFinished(() => void vi.resetModules());
+  const copy = await import("../../../src/postgres.ts");
+  return copy.postgresStore(pool);
+}
 
 const HOUR = 3_600_000;
 
@@ -41,16 +53,12 @@ it("a connection that breaks in the moment in which it is handed over ends no pr
 });
 
 it("the database's clock is followed, and waiting for a client is no part of it", async () => {
-  const clock = databaseClock(
-    pooledCalls(
-      poolOf((_, over) => setTimeout(over, 300)),
-      "mesh",
-    ),
-  );
+  const busyPool = poolOf((_, over) => setTimeout(over, 300));
+  const clock = databaseClock(pooledCalls(busyPool, "mesh"));
   onTestFinished(clock.stop);
-  expect(Math.abs(clock.now() - Date.now())).toBeLessThan(100);
+  expect(clock.now()).toBe(Date.now());
   await clock.start();
-  expect(Math.abs(clock.now() - Date.now() - HOUR)).toBeLessThan(100);
+  expect(Math.abs(clock.now() - Date.now() - HOUR)).toBeLessThanOrEqual(1);
 });
 
 it("leases are kept although the connection for news is gone without a word", async () => {
@@ -67,10 +75,10 @@ it("leases are kept although the connection for news is gone without a word", as
       callback(undefined, client as unknown as PostgresClient);
     },
   };
-  const store = postgresStore(pool);
+  const store = await storeOnVirtualTime(pool);
   await store.open();
   onTestFinished(store.onNews(() => undefined));
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  await sleep(20);
   isSilent = true;
   const job = { namespace: "default", id: "one", version: 1 } as JobRecord;
   expect(await store.keepJobs([job], 30_000)).toEqual([{ namespace: "default", id: "one" }]);

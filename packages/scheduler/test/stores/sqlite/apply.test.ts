@@ -1,12 +1,11 @@
-import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../../../src/index.ts";
 import { sqliteStore } from "../../../src/sqlite.ts";
-import { temporaryFolder } from "../../support/examples.ts";
+import { newFile } from "../../support/sqlite.ts";
 
 it("apply commits and rolls back with the caller's SQLite transaction", async () => {
-  const file = join(temporaryFolder(), "service.db");
+  const file = newFile();
   const transaction = new DatabaseSync(file, { timeout: 5_000 });
   onTestFinished(() => transaction.close());
   const scheduler = createScheduler({ store: sqliteStore(file, { driver: DatabaseSync }) });

@@ -3,13 +3,13 @@ import { once } from "node:events";
 import { copyFileSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { monitorEventLoopDelay } from "node:perf_hooks";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { afterAll, expect, it, onTestFinished } from "vitest";
 import { createScheduler, isStoreError } from "../../../src/index.ts";
 import { sqliteStore } from "../../../src/sqlite.ts";
-import { settled } from "../../contracts/jobs.ts";
 import { fixture } from "../../contracts/released-store.ts";
+import { connectionTo, onLockWait } from "../../support/sqlite.ts";
+import { waitUntil } from "../../support/time.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "mesh-scheduler-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -94,25 +94,24 @@ it("the Jobs of a process that died are taken over as soon as the file is opened
   const after = createScheduler({ store, work: { a: () => undefined } });
   onTestFinished(() => after.stop());
   await after.start();
-  await settled(async () => (await after.job(id))?.status === "succeeded");
+  await waitUntil(async () => (await after.job(id))?.status === "succeeded");
 });
 
-it("a transaction of the caller's that takes its time stops nobody but writers", async () => {
+it("a write that waits for the caller's transaction does not block the event loop", async () => {
   const file = newFile();
-  const scheduler = createScheduler({ store: sqliteStore(file) });
+  const store = sqliteStore(file);
+  const scheduler = createScheduler({ store });
   onTestFinished(() => scheduler.stop());
   await scheduler.schedules();
-  const own = new DatabaseSync(file);
+  const own = connectionTo(file);
   own.exec("begin immediate");
-  const enqueued = scheduler.enqueue({ work: "a" });
-  const delay = monitorEventLoopDelay({ resolution: 1 });
-  delay.enable();
-  await new Promise((resolve) => setTimeout(resolve, 300));
-  delay.disable();
-  expect(delay.max / 1e6).toBeLessThan(150);
-  own.exec("commit");
-  own.close();
-  expect(await enqueued).toMatchObject({ isNew: true });
+  onLockWait(() => own.exec("commit"));
+  expect(await scheduler.enqueue({ work: "a" })).toMatchObject({ isNew: true });
+  // SQLite's own wait is synchronous.
+  const rows = await store.database?.transact((run) =>
+    run("select * from pragma_busy_timeout", []),
+  );
+  expect(rows?.[0]?.timeout).toBeLessThan(150);
 });
 
 it("a run that failed before the ledger knew of failures is found after an upgrade", async () => {

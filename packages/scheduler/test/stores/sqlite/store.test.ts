@@ -2,7 +2,7 @@ import { symlinkSync } from "node:fs";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { lockSqlite, migrationSql, sqliteStore } from "../../../src/sqlite.ts";
-import { connectionTo, newFile, schedulerOn } from "../../support/sqlite.ts";
+import { connectionTo, newFile, onLockWait, schedulerOn } from "../../support/sqlite.ts";
 
 vi.setConfig({ testTimeout: 30_000 });
 
@@ -132,7 +132,7 @@ it("the store opens, waits for a lock and closes under fake timers", async () =>
   const file = newFile();
   const own = connectionTo(file);
   own.exec("begin immediate");
-  setTimeout(() => own.exec("commit"), 100);
+  onLockWait(() => own.exec("commit"));
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const store = sqliteStore(file);
