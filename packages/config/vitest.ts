@@ -24,7 +24,18 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
   cron: ["zone-data", "crontab.prop"],
   jobs: ["explorer"],
   concurrency: ["explorer"],
-  scheduler: ["docs/recipes", "docs/readme", "http/document", "worker/leases"],
+  scheduler: [
+    "docs/recipes",
+    "docs/readme",
+    "http/document",
+    "simulator",
+    "schedules/simulator-laws",
+    "volume",
+    "exchange/statements",
+    "runtime/gauges-volume",
+    "stores/size",
+    "stores/sqlite/exit",
+  ],
   fleet: ["observability/health", "laws.prop", "db/backup", "db/cost", "upgrade/released-data"],
   cli: ["dev/session", "commands/run", "commands/problems", "commands/recovery"],
 };
@@ -54,8 +65,7 @@ export function testOptions(name: string): ViteUserConfig {
       name,
       ...selection(name),
       // A process per file would load the dependencies again each time; see vitest-setup.ts.
-      // The scheduler needs one: its SQLite store adopts the driver that the process has loaded.
-      isolate: name === "scheduler",
+      isolate: false,
       setupFiles: [at("./vitest-setup.ts")],
       reporters: ["default", "json"],
       testTimeout: 60_000,

@@ -1,13 +1,14 @@
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
 import { postgresStore } from "../src/postgres.ts";
-import { clockedContract } from "../test/contracts/virtual-clock.ts";
+import type { StoreAt } from "../test/contracts/flow.ts";
+import { clockedContract, manyHandlersContract } from "../test/contracts/virtual-clock.ts";
 
 const connectionString = process.env.MESH_TEST_POSTGRES_URL;
 let serial = 0;
 
 describe.skipIf(connectionString === undefined)("on a virtual clock", () => {
-  clockedContract("PostgreSQL", (now) => {
+  const postgres: StoreAt = (now) => {
     const pool = new pg.Pool({ connectionString });
     const schema = `clocked_${process.pid}_${++serial}`;
     onTestFinished(async () => {
@@ -15,5 +16,7 @@ describe.skipIf(connectionString === undefined)("on a virtual clock", () => {
       await pool.end();
     });
     return postgresStore(pool, { schema, now });
-  });
+  };
+  clockedContract("PostgreSQL", postgres);
+  manyHandlersContract("PostgreSQL", postgres);
 });

@@ -1,9 +1,14 @@
 import { postgresStore } from "../src/postgres.ts";
-import { jobListContract } from "../test/contracts/job-list.ts";
-import { overviewContract } from "../test/contracts/overview.ts";
+import { jobListContract, jobListVolumeContract } from "../test/contracts/job-list.ts";
+import { overviewContract, overviewVolumeContract } from "../test/contracts/overview.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
-for (const contract of [overviewContract, jobListContract]) {
+for (const contract of [
+  overviewContract,
+  overviewVolumeContract,
+  jobListContract,
+  jobListVolumeContract,
+]) {
   contract("PostgreSQL", (now) => {
     const { newPool, schema } = postgresFixture();
     return postgresStore(newPool(), { schema, now });

@@ -2,10 +2,10 @@ import pg from "pg";
 import { postgresStore } from "../src/postgres.ts";
 import { placedContract } from "../test/contracts/assignments.ts";
 import { overviewContract } from "../test/contracts/attention.ts";
-import { enqueueManyContract } from "../test/contracts/enqueue-many.ts";
-import { handlerContract } from "../test/contracts/handlers.ts";
+import { enqueueManyContract, enqueueManyVolumeContract } from "../test/contracts/enqueue-many.ts";
+import { handlerContract, handlerVolumeContract } from "../test/contracts/handlers.ts";
 import { jobContract, type StoreUnderTest } from "../test/contracts/jobs.ts";
-import { manageContract } from "../test/contracts/manage.ts";
+import { manageContract, manageVolumeContract } from "../test/contracts/manage.ts";
 import { prefetchContract } from "../test/contracts/prefetch.ts";
 import { scheduleContract } from "../test/contracts/schedules.ts";
 
@@ -42,9 +42,12 @@ const make = async (): Promise<StoreUnderTest> => {
 
 jobContract("PostgreSQL", make);
 manageContract("PostgreSQL", make);
+manageVolumeContract("PostgreSQL", make);
 placedContract("PostgreSQL", make);
 handlerContract("PostgreSQL", make);
+handlerVolumeContract("PostgreSQL", make);
 overviewContract("PostgreSQL", make);
 scheduleContract("PostgreSQL", make);
 enqueueManyContract("PostgreSQL", make);
+enqueueManyVolumeContract("PostgreSQL", make);
 prefetchContract("PostgreSQL", make);

@@ -67,8 +67,6 @@ export function enqueueManyContract(name: string, make: () => Promise<StoreUnder
       await expect(scheduler.enqueueMany(Array(10_001).fill(good))).rejects.toMatchObject({
         code: "limitExceeded",
       });
-      const large = Array(400).fill({ ...good, input: "x".repeat(200_000) });
-      await expect(scheduler.enqueueMany(large)).rejects.toThrow("64 MiB");
       // @ts-expect-error each input is checked against its own handler
       () => scheduler.enqueueMany([good, { work: "count", input: "one" }]);
       expect(await stored()).toBe(0);
@@ -85,5 +83,18 @@ export function enqueueManyContract(name: string, make: () => Promise<StoreUnder
       await waitUntil(() => seen.length === 3);
       expect([await stored(), seen]).toEqual([3, ["commit", "commit", "commit"]]);
     });
+  });
+}
+
+/** The size limit of a list. */
+export function enqueueManyVolumeContract(name: string, make: () => Promise<StoreUnderTest>): void {
+  it(`enqueueMany on ${name} stores nothing of a list that is too large`, async () => {
+    const { store, end } = await make();
+    onTestFinished(end);
+    const scheduler = createScheduler({ store });
+    onTestFinished(() => scheduler.stop());
+    const large = Array(400).fill({ work: "mail", input: "x".repeat(200_000) });
+    await expect(scheduler.enqueueMany(large)).rejects.toThrow("64 MiB");
+    expect(await store.listJobs({ limit: 1 })).toEqual([]);
   });
 }

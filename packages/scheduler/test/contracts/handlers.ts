@@ -19,37 +19,16 @@ import { gate, started } from "../support/started.ts";
 import { eventually, waitUntil } from "../support/time.ts";
 import type { StoreUnderTest } from "./jobs.ts";
 
+type Make = () => Promise<StoreUnderTest>;
+
 const fail = () => {
   throw new Error("failed");
 };
 
 /** Results, steps, dependencies and the rest of what handlers can use, on every store. */
-export function handlerContract(name: string, make: () => Promise<StoreUnderTest>): void {
-  /** A worker, and a client that has no handlers. */
-  async function setUp(work: JobHandlers, middleware?: Middleware[]) {
-    const under = await make();
-    onTestFinished(() => under.end());
-    const { store } = under;
-    const client = createScheduler({ store });
-    onTestFinished(() => client.stop());
-    const runtime = runtimeOf({ store, onEvent: () => {} });
-    const load = (id: string) => store.loadJobs([{ namespace: "default", id }]);
-    return {
-      ...(await started(work, { store, middleware })),
-      client,
-      load,
-      transact: under.transact ?? ((_, run) => run({})),
-      run: async (fields = {}) =>
-        client.waitFor((await client.enqueue({ work: "a", ...fields })).id),
-      expire: () => passTime(runtime),
-      async takeLease(id: string) {
-        await sendEvents(
-          runtime,
-          (await load(id)).map((record) => endOf({ record }, LOST, store.now())),
-        );
-      },
-    } satisfies Pick<StoreUnderTest, "transact"> & Record<string, unknown>;
-  }
+export function handlerContract(name: string, make: Make): void {
+  const setUp = (work: JobHandlers, middleware?: Middleware[]) =>
+    workerAndClient(make, work, middleware);
 
   describe(`handlers on ${name}`, () => {
     it.each([
@@ -292,20 +271,8 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
       await waitUntil(async () => (await store.jobData?.settle(1)) === undefined);
     });
 
-    it("keeps steps across a retry, which also frees any number of dependents", async () => {
-      let charges = 0;
-      const a = ({ step, attempt }: JobContext) =>
-        step("s", () => ++charges).then(() => attempt === 1 && fail());
-      const { client, run, store } = await setUp({ a });
-      await run({ id: "p" });
-      await client.enqueueMany(Array(2_100).fill({ work: "other", after: ["p"] }));
-      await client.retry("p");
-      await waitUntil(
-        async () =>
-          (await store.listJobs({ limit: 3_000 })).filter(({ dueAt }) => dueAt).length === 2_100,
-      );
-      expect(charges).toBe(1);
-    });
+    it("keeps steps across a retry, which also releases the dependents", () =>
+      expectRetryToRelease(3, make));
 
     it("lets a function clone its context, and a definition copy it", async () => {
       const { run } = await setUp({
@@ -409,4 +376,50 @@ export function handlerContract(name: string, make: () => Promise<StoreUnderTest
       expect(order).toEqual(["all a", "own a", "/own", "/all", "all b"]);
     });
   });
+}
+
+/** More dependents than one pass releases. */
+export function handlerVolumeContract(name: string, make: Make): void {
+  it(`a retry on ${name} releases any number of dependents`, () =>
+    expectRetryToRelease(2_100, make));
+}
+
+/** A worker, and a client that has no handlers. */
+async function workerAndClient(make: Make, work: JobHandlers, middleware?: Middleware[]) {
+  const under = await make();
+  onTestFinished(() => under.end());
+  const { store } = under;
+  const client = createScheduler({ store });
+  onTestFinished(() => client.stop());
+  const runtime = runtimeOf({ store, onEvent: () => {} });
+  const load = (id: string) => store.loadJobs([{ namespace: "default", id }]);
+  return {
+    ...(await started(work, { store, middleware })),
+    client,
+    load,
+    transact: under.transact ?? ((_, run) => run({})),
+    run: async (fields = {}) => client.waitFor((await client.enqueue({ work: "a", ...fields })).id),
+    expire: () => passTime(runtime),
+    async takeLease(id: string) {
+      await sendEvents(
+        runtime,
+        (await load(id)).map((record) => endOf({ record }, LOST, store.now())),
+      );
+    },
+  } satisfies Pick<StoreUnderTest, "transact"> & Record<string, unknown>;
+}
+
+async function expectRetryToRelease(dependents: number, make: Make): Promise<void> {
+  let charges = 0;
+  const a = ({ step, attempt }: JobContext) =>
+    step("s", () => ++charges).then(() => attempt === 1 && fail());
+  const { client, run, store } = await workerAndClient(make, { a });
+  await run({ id: "p" });
+  await client.enqueueMany(Array(dependents).fill({ work: "other", after: ["p"] }));
+  await client.retry("p");
+  await waitUntil(
+    async () =>
+      (await store.listJobs({ limit: 3_000 })).filter(({ dueAt }) => dueAt).length === dependents,
+  );
+  expect(charges).toBe(1);
 }

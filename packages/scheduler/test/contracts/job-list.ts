@@ -27,39 +27,6 @@ async function withSteps(make: MakeStore) {
 }
 
 function listing(make: MakeStore): void {
-  it("groups failures by error, and retries exactly those that were confirmed", async () => {
-    const { scheduler, enqueue, get, post, steps, clock } = await withSteps(make);
-    await enqueue(700, (i) => failing(`order ${i}: HTTP ${i % 7 ? 503 : 429}`));
-    await scheduler.enqueue({ ...failing("order 1: HTTP 503"), startAt: START + 1000 });
-    await scheduler.runDue({ concurrency: 100 });
-    const error = "Error: order *: HTTP 503";
-    expect(await get("queue/failures")).toMatchObject({
-      groups: [{ error, count: 600, handlers: ["mail"] }, { count: 100 }],
-      others: 0,
-    });
-    const filter = { status: "failed", error };
-    const { count, asOf } = await post("queue/retry", { ...filter, dryRun: "true" });
-    expect(count).toBe(600);
-    clock.now += 1000;
-    await scheduler.runDue();
-    expect((await get("queue/totals", { since: iso(clock.now) })).counts.failed).toBe(1);
-    expect(await steps("queue/retry", { ...filter, asOf })).toEqual([500, 100]);
-    expect((await get("queue/totals")).counts).toMatchObject({ pending: 600, failed: 101 });
-  });
-
-  it("says when it has read only the newest failures, and still counts all for a retry", async () => {
-    const { scheduler, enqueue, get, post } = await withSteps(make);
-    await enqueue(1600, () => failing("down"));
-    await scheduler.runDue({ concurrency: 200 });
-    expect(await get("queue/failures")).toMatchObject({
-      groups: [{ count: 1500 }],
-      searchedBackTo: iso(START),
-    });
-    expect(await get("attention")).toMatchObject([{ count: 1000, countIsExact: false }]);
-    const query = { status: "failed", error: "Error: down", dryRun: "true" };
-    expect((await post("queue/retry", query)).count).toBe(1600);
-  });
-
   it("cancels a group in steps, but no Job that came after the confirmation", async () => {
     const { enqueue, get, post, steps, clock } = await withSteps(make);
     await enqueue(1200, (i) => ({ work: "mail", group: i % 2 ? "acme" : "other" }));
@@ -98,28 +65,6 @@ function listing(make: MakeStore): void {
     expect((await get("queue/jobs", { search: '"n": 1003' })).items).toHaveLength(1);
     expect(await steps("queue/cancel", { ...filter, dryRun: "true" })).toEqual([2]);
     expect(await steps("queue/cancel", filter)).toEqual([2]);
-  });
-
-  it("says where a count or a search stops, and finds an id at any age", async () => {
-    const { scheduler, store, enqueue, get, steps, clock } = await withSteps(make);
-    await scheduler.enqueue({ work: "mail", id: "oldest", input: { to: "ada@example.com" } });
-    clock.now += 1;
-    await enqueue(21_000, () => ({ work: "mail", group: "acme" }));
-    expect(await get("queue/totals", { group: "acme" })).toMatchObject(
-      store.database
-        ? { counts: { pending: 20_000 }, capped: expect.arrayContaining(["pending"]) }
-        : { counts: { pending: 21_000 }, capped: [] },
-    );
-    const counts = await steps("queue/cancel", { status: "pending", dryRun: "true" });
-    expect(counts.reduce((a, b) => a + b)).toBe(21_001);
-    let page = await get("queue/jobs", { search: "ADA@" });
-    expect(page).toMatchObject({ items: [], searchedBackTo: iso(clock.now) });
-    while (page.cursor) page = await get("queue/jobs", { search: "ADA@", cursor: page.cursor });
-    expect(page).toEqual({
-      items: [expect.objectContaining({ inputPreview: '{"to":"ada@example.com"}' })],
-    });
-    expect((await get("queue/jobs", { search: "oldest" })).items).toMatchObject([{ id: "oldest" }]);
-    expect((await get("queue/jobs", { search: "oldest", status: "failed" })).items).toEqual([]);
   });
 
   it("refuses bad filters and read-only users, and changes nothing", async () => {
@@ -239,5 +184,67 @@ function redacting(make: MakeStore): void {
     await post("schedules/nightly/trigger");
     await scheduler.runDue();
     expect(seen).toEqual(Array(7).fill(input));
+  });
+}
+
+/** The Job list at the bounds of its counts and searches. */
+export function jobListVolumeContract(name: string, make: MakeStore): void {
+  describe(`the dashboard's list of many Jobs on ${name}`, () => {
+    it("groups failures by error, and retries exactly those that were confirmed", async () => {
+      const { scheduler, enqueue, get, post, steps, clock } = await withSteps(make);
+      await enqueue(700, (i) => failing(`order ${i}: HTTP ${i % 7 ? 503 : 429}`));
+      await scheduler.enqueue({ ...failing("order 1: HTTP 503"), startAt: START + 1000 });
+      await scheduler.runDue({ concurrency: 100 });
+      const error = "Error: order *: HTTP 503";
+      expect(await get("queue/failures")).toMatchObject({
+        groups: [{ error, count: 600, handlers: ["mail"] }, { count: 100 }],
+        others: 0,
+      });
+      const filter = { status: "failed", error };
+      const { count, asOf } = await post("queue/retry", { ...filter, dryRun: "true" });
+      expect(count).toBe(600);
+      clock.now += 1000;
+      await scheduler.runDue();
+      expect((await get("queue/totals", { since: iso(clock.now) })).counts.failed).toBe(1);
+      expect(await steps("queue/retry", { ...filter, asOf })).toEqual([500, 100]);
+      expect((await get("queue/totals")).counts).toMatchObject({ pending: 600, failed: 101 });
+    });
+
+    it("says when it has read only the newest failures, and still counts all for a retry", async () => {
+      const { scheduler, enqueue, get, post } = await withSteps(make);
+      await enqueue(1600, () => failing("down"));
+      await scheduler.runDue({ concurrency: 200 });
+      expect(await get("queue/failures")).toMatchObject({
+        groups: [{ count: 1500 }],
+        searchedBackTo: iso(START),
+      });
+      expect(await get("attention")).toMatchObject([{ count: 1000, countIsExact: false }]);
+      const query = { status: "failed", error: "Error: down", dryRun: "true" };
+      expect((await post("queue/retry", query)).count).toBe(1600);
+    });
+
+    it("says where a count or a search stops, and finds an id at any age", async () => {
+      const { scheduler, store, enqueue, get, steps, clock } = await withSteps(make);
+      await scheduler.enqueue({ work: "mail", id: "oldest", input: { to: "ada@example.com" } });
+      clock.now += 1;
+      await enqueue(21_000, () => ({ work: "mail", group: "acme" }));
+      expect(await get("queue/totals", { group: "acme" })).toMatchObject(
+        store.database
+          ? { counts: { pending: 20_000 }, capped: expect.arrayContaining(["pending"]) }
+          : { counts: { pending: 21_000 }, capped: [] },
+      );
+      const counts = await steps("queue/cancel", { status: "pending", dryRun: "true" });
+      expect(counts.reduce((a, b) => a + b)).toBe(21_001);
+      let page = await get("queue/jobs", { search: "ADA@" });
+      expect(page).toMatchObject({ items: [], searchedBackTo: iso(clock.now) });
+      while (page.cursor) page = await get("queue/jobs", { search: "ADA@", cursor: page.cursor });
+      expect(page).toEqual({
+        items: [expect.objectContaining({ inputPreview: '{"to":"ada@example.com"}' })],
+      });
+      expect((await get("queue/jobs", { search: "oldest" })).items).toMatchObject([
+        { id: "oldest" },
+      ]);
+      expect((await get("queue/jobs", { search: "oldest", status: "failed" })).items).toEqual([]);
+    });
   });
 }

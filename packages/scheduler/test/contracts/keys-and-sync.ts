@@ -5,6 +5,7 @@ import {
   type JobContext,
   type SchedulerEvent,
 } from "../../src/index.ts";
+import { sqliteStore } from "../../src/sqlite.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 import type { StoreAt } from "./flow.ts";
 
@@ -169,4 +170,17 @@ export function syncContract(name: string, storeAt?: StoreAt): void {
       expect(await names()).toHaveLength(1);
     });
   });
+}
+
+/** Syncs the same `count` schedules twice to SQLite. */
+export async function expectUnchangedSyncToWriteNothing(count: number): Promise<void> {
+  const store = sqliteStore(":memory:");
+  const scheduler = createScheduler({ store });
+  onTestFinished(() => scheduler.stop());
+  const changes = () => store.database?.run("select total_changes()", []);
+  const list = Array.from({ length: count }, (_, i) => hourly("digest", `${i}`));
+  await scheduler.sync(list, owner);
+  const before = await changes();
+  expect(await scheduler.sync(list, owner)).toMatchObject({ unchanged: count });
+  expect(await changes()).toEqual(before);
 }

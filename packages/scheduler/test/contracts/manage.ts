@@ -115,17 +115,6 @@ function listing(make: Make): void {
       { group: "acme", priority: 3 },
     ]);
   });
-
-  it("says that a search reached its bound, and continues from the cursor", async () => {
-    const { scheduler } = await open(make);
-    await scheduler.enqueue({ work: "ok", id: "0-needle" });
-    for (let i = 0; i < 4; i += 1) await scheduler.enqueueMany(Array(5000).fill({ work: "ok" }));
-    let page = await scheduler.jobs({ search: "-needle" });
-    expect(page).toEqual({ items: [], isPartial: true, cursor: expect.any(String) });
-    while (page.cursor) page = await scheduler.jobs({ search: "-needle", cursor: page.cursor });
-    expect(page.items).toMatchObject([{ id: "0-needle" }]);
-    expect(await scheduler.cancelMany({ search: "-needle" })).toEqual({ count: 1 });
-  }, 60_000);
 }
 
 function counting(make: Make): void {
@@ -276,17 +265,6 @@ function retryingRuns(make: Make): void {
 }
 
 function retryingMany(make: Make): void {
-  it("retries each Job once, although they fail again between its batches", async () => {
-    const { scheduler, racing, calls, drain } = await open(make);
-    await scheduler.enqueueMany(Array(600).fill(ONCE));
-    await drain();
-    expect(await scheduler.retryMany({ dryRun: true })).toEqual({ count: 600 });
-    const slow = racing(() => scheduler.enqueue(ONCE).then(drain));
-    expect(await slow.retryMany({ work: "flaky" })).toEqual({ count: 600 });
-    await drain();
-    expect(calls.filter(({ attempt }) => attempt > 1)).toHaveLength(600);
-  }, 60_000);
-
   it("selects by failure time, so a repeated call leaves new failures alone", async () => {
     const { scheduler, connect, store, drain, ids } = await open(make);
     const { id } = await connect({ now: () => store.now() - 120_000 }).enqueue(ONCE);
@@ -339,5 +317,32 @@ function cancellingMany(make: Make): void {
       loadJobs: (keys) => store.keepJobs(started, 60_000).then(() => store.loadJobs(keys)),
     });
     expect(await waiting.cancelMany({ status: "pending" })).toEqual({ count: 1 });
+  });
+}
+
+/** Searches and bulk changes of more Jobs than one page holds. */
+export function manageVolumeContract(name: string, make: Make): void {
+  describe(`many Jobs on ${name}`, () => {
+    it("says that a search reached its bound, and continues from the cursor", async () => {
+      const { scheduler } = await open(make);
+      await scheduler.enqueue({ work: "ok", id: "0-needle" });
+      for (let i = 0; i < 4; i += 1) await scheduler.enqueueMany(Array(5000).fill({ work: "ok" }));
+      let page = await scheduler.jobs({ search: "-needle" });
+      expect(page).toEqual({ items: [], isPartial: true, cursor: expect.any(String) });
+      while (page.cursor) page = await scheduler.jobs({ search: "-needle", cursor: page.cursor });
+      expect(page.items).toMatchObject([{ id: "0-needle" }]);
+      expect(await scheduler.cancelMany({ search: "-needle" })).toEqual({ count: 1 });
+    }, 60_000);
+
+    it("retries each Job once, although they fail again between its batches", async () => {
+      const { scheduler, racing, calls, drain } = await open(make);
+      await scheduler.enqueueMany(Array(600).fill(ONCE));
+      await drain();
+      expect(await scheduler.retryMany({ dryRun: true })).toEqual({ count: 600 });
+      const slow = racing(() => scheduler.enqueue(ONCE).then(drain));
+      expect(await slow.retryMany({ work: "flaky" })).toEqual({ count: 600 });
+      await drain();
+      expect(calls.filter(({ attempt }) => attempt > 1)).toHaveLength(600);
+    }, 60_000);
   });
 }

@@ -114,20 +114,6 @@ function overview(make: MakeStore): void {
     ]);
   });
 
-  it("estimates the causes of a large backlog, says so, and keeps small handlers exact", async () => {
-    const { scheduler, enqueue, get } = await serviceOn(make);
-    await enqueue(30_000, (i) => ({ work: "big", group: i >= 10_000 && i % 2 ? "acme" : `t${i}` }));
-    await enqueue(3, () => ({ work: "small", startAt: START + HOUR }));
-    await scheduler.pauseWork("big", { group: "acme" });
-    const { backlog, handlers }: Overview = await get("queue/overview");
-    expect(backlog.summary).toMatch(
-      /^30,003 queued: about [\d,]+ with no worker for big, about [\d,]+ paused in group acme, 3 delayed$/,
-    );
-    expect(Math.abs(Number(backlog.causes[1]?.count) - 10_000)).toBeLessThan(1_000);
-    expect(handlers.map(({ backlog }) => backlog.isEstimate)).toEqual([true, false]);
-    expect(handlers[0]?.groups[0]?.group).toEqual(acme);
-  });
-
   it("links a waiting Job to what blocks it", async () => {
     const work = { single: { concurrency: { global: 1 }, handler: hang } };
     const { scheduler, get } = await serviceOn(make, { work });
@@ -207,5 +193,27 @@ function charts(make: MakeStore): void {
     Object.assign(store, { monitor });
     await scheduler.runDue();
     expect((await get("queue/activity")).total.succeeded).toBe(1);
+  });
+}
+
+/** The overview of a backlog that is too large to read. */
+export function overviewVolumeContract(name: string, make: MakeStore): void {
+  describe(`the overview of many Jobs on ${name}`, () => {
+    it("estimates the causes of a large backlog, says so, and keeps small handlers exact", async () => {
+      const { scheduler, enqueue, get } = await serviceOn(make);
+      await enqueue(30_000, (i) => ({
+        work: "big",
+        group: i >= 10_000 && i % 2 ? "acme" : `t${i}`,
+      }));
+      await enqueue(3, () => ({ work: "small", startAt: START + HOUR }));
+      await scheduler.pauseWork("big", { group: "acme" });
+      const { backlog, handlers }: Overview = await get("queue/overview");
+      expect(backlog.summary).toMatch(
+        /^30,003 queued: about [\d,]+ with no worker for big, about [\d,]+ paused in group acme, 3 delayed$/,
+      );
+      expect(Math.abs(Number(backlog.causes[1]?.count) - 10_000)).toBeLessThan(1_000);
+      expect(handlers.map(({ backlog }) => backlog.isEstimate)).toEqual([true, false]);
+      expect(handlers[0]?.groups[0]?.group).toEqual(acme);
+    });
   });
 }

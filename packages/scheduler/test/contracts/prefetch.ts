@@ -29,7 +29,11 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
     await client.enqueueMany(jobs);
     const all = () => store.listJobs({ limit: 10_000 });
     const allSucceed = () =>
-      waitUntil(async () => (await all()).every(({ status }) => status === "succeeded"));
+      waitUntil(async () =>
+        Object.values(await client.counts()).every(({ succeeded: _, ...others }) =>
+          Object.values(others).every((jobs) => jobs === 0),
+        ),
+      );
     return { original: under.store, store, client, reserved, all, allSucceed };
   }
 

@@ -266,7 +266,10 @@ export function clockedContract(name: string, make: MakeStore): void {
       await eventually(() => heard).toContain("jobs");
     });
   });
+}
 
+/** Claims and lease queries for a long list of handlers. */
+export function manyHandlersContract(name: string, make: MakeStore): void {
   it(`${name}: 1000 handlers all get their Jobs`, async () => {
     const { deploy, store, clock } = await worldOf(make);
     const service = deploy();

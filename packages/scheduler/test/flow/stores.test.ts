@@ -14,5 +14,6 @@ flowContract("memory", memoryStore);
 flowContract("SQLite", sqlite);
 combinationContract("memory", memoryStore);
 combinationContract("SQLite", sqlite);
-flowLaws("memory", memoryStore, 60);
-flowLaws("SQLite", sqlite, 60);
+// volume.test.ts runs more cases.
+flowLaws("memory", memoryStore, 15);
+flowLaws("SQLite", sqlite, 15);

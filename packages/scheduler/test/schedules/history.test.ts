@@ -1,6 +1,6 @@
 import { sqliteStore } from "../../src/sqlite.ts";
 import { memoryStore } from "../../src/testing.ts";
-import { historyContract, manyFailuresContract } from "../contracts/history.ts";
+import { historyContract } from "../contracts/history.ts";
 
 const sqlite = (now: () => number) => sqliteStore(":memory:", { now });
 
@@ -11,5 +11,3 @@ historyContract("a store without the optional calls", (now) => ({
   loadSchedules: undefined,
   listOldRuns: undefined,
 }));
-manyFailuresContract("memory", memoryStore);
-manyFailuresContract("SQLite", sqlite);

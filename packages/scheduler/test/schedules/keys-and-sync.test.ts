@@ -1,7 +1,13 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../../src/index.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
-import { hourly, keysContract, owner, syncContract } from "../contracts/keys-and-sync.ts";
+import {
+  expectUnchangedSyncToWriteNothing,
+  hourly,
+  keysContract,
+  owner,
+  syncContract,
+} from "../contracts/keys-and-sync.ts";
 
 for (const contract of [keysContract, syncContract]) {
   contract("the test scheduler");
@@ -15,14 +21,7 @@ function setUp() {
   return { scheduler, query: (text: string) => store.database?.run(text, []) };
 }
 
-it("10 000 unchanged schedules write nothing", async () => {
-  const { scheduler, query } = setUp();
-  const list = Array.from({ length: 10_000 }, (_, i) => hourly("digest", `${i}`));
-  await scheduler.sync(list, owner);
-  const before = await query("select total_changes()");
-  expect(await scheduler.sync(list, owner)).toMatchObject({ unchanged: 10_000 });
-  expect(await query("select total_changes()")).toEqual(before);
-});
+it("unchanged schedules write nothing", () => expectUnchangedSyncToWriteNothing(20));
 
 it("a schedule gets back the key that a rollback dropped", async () => {
   const { scheduler, query } = setUp();

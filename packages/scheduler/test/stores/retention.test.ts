@@ -1,10 +1,8 @@
 import { expect, it } from "vitest";
 import { applyRetention } from "../../src/jobs/maintenance.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
-import type { Store } from "../../src/stores/store.ts";
 import { memoryStore } from "../../src/testing.ts";
 import {
-  DAY,
   deleteExpiredContract,
   retentionContract,
   retentionWorld,
@@ -42,23 +40,4 @@ it.each([
   };
   const next = await applyRetention({ ...runtime, store: { ...store, deleteExpired } });
   expect(next).toBe(clock.now + pauseMs);
-});
-
-it("of four replicas that start with a shorter retention, one goes on rewriting", async () => {
-  const { store, clock, runtime, succeeded } = await retentionWorld(sqlite);
-  const job = succeeded("job", 30 * 86_400);
-  await store.insertJobs(Array.from({ length: 3_000 }, (_, i) => ({ ...job, id: `job-${i}` })));
-  clock.now += 2 * DAY;
-  let written = 0;
-  const saveJobs: Store["saveJobs"] = (writes) => {
-    written += writes.filter(({ next }) => next !== undefined).length;
-    return store.saveJobs(writes);
-  };
-  const replica = async () => {
-    const own = { ...runtime, store: { ...store, saveJobs }, retention: { jobSeconds: 86_400 } };
-    while ((await applyRetention(own)) === clock.now);
-  };
-  await Promise.all([1, 2, 3, 4].map(replica));
-  expect(await store.listJobs({ limit: 1 })).toEqual([]);
-  expect(written).toBeLessThanOrEqual(3_000 + 3 * 500);
 });

@@ -1,0 +1,63 @@
+// The parts of the store contracts that need thousands of Jobs, or many random cases.
+
+import { expect, it } from "vitest";
+import type { Store } from "../src/index.ts";
+import { applyRetention } from "../src/jobs/maintenance.ts";
+import { sqliteStore } from "../src/sqlite.ts";
+import { memoryStore } from "../src/testing.ts";
+import { enqueueManyVolumeContract } from "./contracts/enqueue-many.ts";
+import { exchangeLaws } from "./contracts/exchange-laws.ts";
+import type { StoreAt } from "./contracts/flow.ts";
+import { flowLaws } from "./contracts/flow-laws.ts";
+import { handlerVolumeContract } from "./contracts/handlers.ts";
+import { manyFailuresContract } from "./contracts/history.ts";
+import { jobListVolumeContract } from "./contracts/job-list.ts";
+import { expectUnchangedSyncToWriteNothing } from "./contracts/keys-and-sync.ts";
+import { manageVolumeContract } from "./contracts/manage.ts";
+import { overviewVolumeContract } from "./contracts/overview.ts";
+import { DAY, retentionWorld } from "./contracts/retention.ts";
+import { manyHandlersContract } from "./contracts/virtual-clock.ts";
+import { memory, sqlite } from "./support/stores.ts";
+import { useVirtualTime } from "./support/virtual-time.ts";
+
+useVirtualTime();
+
+for (const [name, make] of Object.entries({ memory, SQLite: sqlite })) {
+  enqueueManyVolumeContract(name, make);
+  handlerVolumeContract(name, make);
+  manageVolumeContract(name, make);
+}
+
+const sqliteAt: StoreAt = (now) => sqliteStore(":memory:", { now });
+
+for (const [name, storeAt] of Object.entries({ memory: memoryStore, SQLite: sqliteAt })) {
+  overviewVolumeContract(name, storeAt);
+  jobListVolumeContract(name, storeAt);
+  manyFailuresContract(name, storeAt);
+  manyHandlersContract(name, storeAt);
+  flowLaws(name, storeAt, 60);
+}
+
+exchangeLaws("memory", memoryStore, 60);
+exchangeLaws("SQLite", sqliteAt, 100);
+
+it("10 000 unchanged schedules write nothing", () => expectUnchangedSyncToWriteNothing(10_000));
+
+it("of four replicas that start with a shorter retention, one goes on rewriting", async () => {
+  const { store, clock, runtime, succeeded } = await retentionWorld(sqliteAt);
+  const job = succeeded("job", 30 * 86_400);
+  await store.insertJobs(Array.from({ length: 3_000 }, (_, i) => ({ ...job, id: `job-${i}` })));
+  clock.now += 2 * DAY;
+  let written = 0;
+  const saveJobs: Store["saveJobs"] = (writes) => {
+    written += writes.filter(({ next }) => next !== undefined).length;
+    return store.saveJobs(writes);
+  };
+  const replica = async () => {
+    const own = { ...runtime, store: { ...store, saveJobs }, retention: { jobSeconds: 86_400 } };
+    while ((await applyRetention(own)) === clock.now);
+  };
+  await Promise.all([1, 2, 3, 4].map(replica));
+  expect(await store.listJobs({ limit: 1 })).toEqual([]);
+  expect(written).toBeLessThanOrEqual(3_000 + 3 * 500);
+});
