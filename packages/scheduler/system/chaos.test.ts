@@ -6,7 +6,7 @@ import { expect, it } from "vitest";
 const program = fileURLToPath(new URL("../chaos/run.mjs", import.meta.url));
 const url = process.env.MESH_TEST_POSTGRES_URL;
 
-/** The program exits with 1 where a law was broken, and this rejects with what it said. */
+/** Rejects with the program's output if it exits with 1, which means that a law was broken. */
 async function keepsLaws(...more: readonly string[]): Promise<void> {
   const given = [program, "--seed", "7", "--kills", "3", ...more];
   const { stdout } = await promisify(execFile)(process.execPath, given, { timeout: 220_000 }).catch(
@@ -18,6 +18,8 @@ async function keepsLaws(...more: readonly string[]): Promise<void> {
 it("a SQLite file keeps every law, whenever its process is killed", () =>
   keepsLaws("--store", "sqlite"));
 
-it.skipIf(url === undefined)("PostgreSQL keeps every law, whoever is killed, itself included", () =>
-  keepsLaws("--store", "postgres", "--url", String(url), "--crashes", "2", "--round-trip", "0"),
+it.skipIf(url === undefined)(
+  "PostgreSQL keeps every law, whether a worker or the server is killed",
+  () =>
+    keepsLaws("--store", "postgres", "--url", String(url), "--crashes", "2", "--round-trip", "0"),
 );

@@ -2,7 +2,7 @@ import pg from "pg";
 import { describe, onTestFinished } from "vitest";
 import { postgresStore } from "../src/postgres.ts";
 import type { StoreAt } from "../test/contracts/flow.ts";
-import { clockedContract, manyHandlersContract } from "../test/contracts/virtual-clock.ts";
+import { manyHandlersContract, virtualClockContract } from "../test/contracts/virtual-clock.ts";
 
 const connectionString = process.env.MESH_TEST_POSTGRES_URL;
 let serial = 0;
@@ -17,6 +17,6 @@ describe.skipIf(connectionString === undefined)("on a virtual clock", () => {
     });
     return postgresStore(pool, { schema, now });
   };
-  clockedContract("PostgreSQL", postgres);
+  virtualClockContract("PostgreSQL", postgres);
   manyHandlersContract("PostgreSQL", postgres);
 });

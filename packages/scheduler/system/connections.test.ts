@@ -21,11 +21,11 @@ async function poolerUrl() {
 
 /** Waits for a payload that polling cannot produce. */
 async function expectDelivery(store: Store, admin: pg.Pool, schema: string) {
-  const heard: string[] = [];
-  onTestFinished(store.onNews((news) => heard.push(news)));
+  const received: string[] = [];
+  onTestFinished(store.onNews((topic) => received.push(topic)));
   await waitUntil(async () => {
     await admin.query(`notify ${schema}_news, 'marker'`);
-    return heard.includes("marker");
+    return received.includes("marker");
   }, "a notification");
 }
 
@@ -108,7 +108,7 @@ it("an exhausted pool is named, and no request stays in its queue", async () => 
   expect(pool.options.connectionTimeoutMillis).toBeUndefined();
 });
 
-it("a connect that never answers times out and frees its place in the pool", async () => {
+it("a connection attempt without a response times out and frees its pool slot", async () => {
   const server = createServer((socket) => socket.resume()).listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
   await once(server, "listening");
@@ -170,9 +170,11 @@ it("behind PgBouncer a scheduler warns once, polls, and leaves no LISTEN", async
   const { scheduler, store } = newScheduler(newPool({ connectionString }));
   await scheduler.start();
   await waitUntil(() => codes("store.warning").length > 0);
-  const heard: string[] = [];
-  onTestFinished(store.onNews((news) => heard.push(news)));
-  await waitUntil(() => ["jobs", "changes", "schedules"].every((news) => heard.includes(news)));
+  const received: string[] = [];
+  onTestFinished(store.onNews((topic) => received.push(topic)));
+  await waitUntil(() =>
+    ["jobs", "changes", "schedules"].every((topic) => received.includes(topic)),
+  );
   const pool = newPool({ connectionString });
   const web = newScheduler(pool).scheduler;
   for (let i = 0; i < 30; i += 1) await web.enqueue({ work: "mail" });

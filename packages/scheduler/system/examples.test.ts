@@ -11,7 +11,7 @@ import { freshDatabase } from "./fresh-database.ts";
 describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)(
   "the first example of the README",
   () => {
-    it("is a service that runs as it stands, and that ends when it is asked to", async () => {
+    it("runs unchanged as a service, and exits on SIGTERM", async () => {
       const [code = ""] = examplesOf("packages/scheduler/README.md");
       const file = join(temporaryFolder(), "service.mjs");
       const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2022 };
@@ -30,11 +30,14 @@ describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)(
         printed += chunk;
       });
 
-      const ask = (headers: Record<string, string>) =>
+      const get = (headers: Record<string, string>) =>
         fetch(`http://127.0.0.1:${port}/jobs/api/schedules`, { headers }).catch(() => undefined);
-      await waitUntil(async () => (await ask({}))?.status === 401, "an answer without a key");
-      const answer = await ask({ authorization: "Bearer key" });
-      expect(await answer?.json()).toMatchObject([{ name: "nightly", namespace: "default" }]);
+      await waitUntil(
+        async () => (await get({}))?.status === 401,
+        "a response to a request without a key",
+      );
+      const response = await get({ authorization: "Bearer key" });
+      expect(await response?.json()).toMatchObject([{ name: "nightly", namespace: "default" }]);
       await waitUntil(() => printed.includes("report invoice-17 { kind: 'one' }"), "the report");
       expect(printed).toMatch(/policy: Allow[\s\S]*due: nothing/);
       service.kill("SIGTERM");

@@ -4,7 +4,7 @@ import { onTestFinished } from "vitest";
 const serverUrl = process.env.MESH_TEST_POSTGRES_URL;
 let serial = 0;
 
-/** The address of a database of its own, for what uses the schema that everybody gets. */
+/** Returns the URL of a new database, for tests that use the default schema. */
 export async function freshDatabase(options = ""): Promise<string> {
   const name = `examples_${process.pid}_${++serial}`;
   const server = new pg.Client({ connectionString: serverUrl });

@@ -115,7 +115,7 @@ it("serializable transactions of callers migrate at once and keep their settings
   await expectMigrated(fixture, [1, 2, 3, 4]);
 });
 
-it("a restricted role is told of missing grants and due migrations, then works", async () => {
+it("a restricted role gets errors for missing grants and due migrations, then works", async () => {
   const { admin, schema, newPool, newScheduler, codes } = await atStepTwo();
   const role = `App-${schema}`;
   await admin.query(`create role "${role}" login`);

@@ -26,7 +26,7 @@ const tables = async (): Promise<unknown[]> => {
   return (await pool.query(text, [schema])).rows.map(({ tablename }) => tablename);
 };
 
-it("several processes that start at once make the tables once", async () => {
+it("several processes that start at once create the tables once", async () => {
   await Promise.all(Array.from({ length: 5 }, open));
   expect(await tables()).toEqual(
     expect.arrayContaining(["jobs", "ledger", "schedules", "workers"]),

@@ -8,9 +8,9 @@ import { postgresFixture } from "./postgres-fixture.ts";
 const url = process.env.MESH_TEST_POSTGRES_URL;
 
 it.skipIf(url === undefined)(
-  "many Jobs after a quiet time read no whole tables, although the plans are those of empty ones",
+  "a burst of Jobs scans no table, although the plans were cached for empty ones",
   async () => {
-    // The plan of the first time is kept, as it is otherwise after six times.
+    // Caches the first plan, as PostgreSQL otherwise does after five executions.
     const options = "-c plan_cache_mode=force_generic_plan";
     const pool = new pg.Pool({ connectionString: url, options });
     const schema = `plans_${process.pid}`;

@@ -7,7 +7,7 @@ import { waitUntil } from "../test/support/time.ts";
 const url = process.env.MESH_TEST_POSTGRES_URL;
 let serial = 0;
 
-/** Pools on a schema that is not there yet. */
+/** Pools on a schema that does not exist yet. */
 function poolsOf(count: number, max = 3) {
   serial += 1;
   const schema = `pools_${process.pid}_${serial}`;
@@ -20,7 +20,7 @@ function poolsOf(count: number, max = 3) {
 }
 
 it.skipIf(url === undefined)(
-  "transactions that hold every client can enqueue, also as the first calls of all",
+  "transactions that hold every client can enqueue, also as the store's first calls",
   async () => {
     const [{ pool, store }] = poolsOf(1) as [ReturnType<typeof poolsOf>[number]];
     const web = createScheduler({ store });
@@ -70,15 +70,15 @@ it.skipIf(url === undefined)(
 );
 
 it.skipIf(url === undefined)(
-  "an open transaction stops only those who ask for its Job, and nobody from stopping",
+  "an open transaction blocks only an enqueue of the same id, and does not block stop",
   async () => {
     const [{ pool, store }] = poolsOf(1, 8) as [ReturnType<typeof poolsOf>[number]];
     const scheduler = createScheduler({ store, work: { mail: () => undefined }, graceSeconds: 0 });
     await scheduler.start();
     const client = await pool.connect();
     await client.query("begin");
-    await scheduler.enqueue({ work: "mail", id: "held" }, { transaction: client });
-    const same = scheduler.enqueue({ work: "mail", id: "held" });
+    await scheduler.enqueue({ work: "mail", id: "uncommitted" }, { transaction: client });
+    const same = scheduler.enqueue({ work: "mail", id: "uncommitted" });
     const other = await scheduler.enqueue({ work: "mail", id: "free" });
     expect(other.isNew).toBe(true);
     await scheduler.stop();
@@ -90,7 +90,7 @@ it.skipIf(url === undefined)(
 );
 
 it.skipIf(url === undefined)(
-  "a pooler that forgets prepared statements stops nothing",
+  "calls succeed after a pooler discards prepared statements",
   async () => {
     const [{ pool, store }] = poolsOf(1) as [ReturnType<typeof poolsOf>[number]];
     const scheduler = createScheduler({ store });

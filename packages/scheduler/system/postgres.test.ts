@@ -1,7 +1,7 @@
 import pg from "pg";
 import { postgresStore } from "../src/postgres.ts";
-import { placedContract } from "../test/contracts/assignments.ts";
-import { overviewContract } from "../test/contracts/attention.ts";
+import { assignmentContract } from "../test/contracts/assignments.ts";
+import { attentionContract } from "../test/contracts/attention.ts";
 import { enqueueManyContract, enqueueManyVolumeContract } from "../test/contracts/enqueue-many.ts";
 import { handlerContract, handlerVolumeContract } from "../test/contracts/handlers.ts";
 import { jobContract, type StoreUnderTest } from "../test/contracts/jobs.ts";
@@ -43,10 +43,10 @@ const make = async (): Promise<StoreUnderTest> => {
 jobContract("PostgreSQL", make);
 manageContract("PostgreSQL", make);
 manageVolumeContract("PostgreSQL", make);
-placedContract("PostgreSQL", make);
+assignmentContract("PostgreSQL", make);
 handlerContract("PostgreSQL", make);
 handlerVolumeContract("PostgreSQL", make);
-overviewContract("PostgreSQL", make);
+attentionContract("PostgreSQL", make);
 scheduleContract("PostgreSQL", make);
 enqueueManyContract("PostgreSQL", make);
 enqueueManyVolumeContract("PostgreSQL", make);

@@ -15,7 +15,7 @@ const url = process.env.MESH_TEST_POSTGRES_URL;
 const SCHEDULES = 20;
 const MINUTES = 30;
 
-/** Another process that runs schedules and Jobs; what it does is in its journal. */
+/** Starts a process that runs schedules and Jobs, and records them in its journal. */
 async function startProcess(schema: string, journal: string): Promise<ChildProcess> {
   const place = { kind: "postgres", url, schema };
   const options = { place, journal, seed: 1, leaseSeconds: 30, operators: 0 };
@@ -70,7 +70,7 @@ it.skipIf(url === undefined)(
     const due = rows.map(({ row }) => row.jobId);
     expect(due.length).toBeGreaterThanOrEqual(SCHEDULES * MINUTES);
     expect(created.flat().sort()).toEqual(due.sort());
-    // Otherwise one of them had nothing to do, and this shows nothing.
+    // The test proves nothing if one process was idle.
     for (const own of created) expect(own.length).toBeGreaterThan(0);
   },
 );

@@ -48,7 +48,7 @@ describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)("a Job in a tr
     await expect(recipe.placeOrder("taken")).rejects.toThrow();
     await recipe.placeOrder("new");
     const jobs = async () => (await pool.query("select id, status from mesh.jobs")).rows;
-    // The commit wakes the worker: it would look by itself only after 10 seconds.
+    // The commit wakes the worker: its next poll is only after 10 seconds.
     const done = [{ id: "order-new", status: "succeeded" }];
     await expect.poll(jobs, { timeout: 3_000 }).toEqual(done);
     expect((await pool.query("select id from orders order by id")).rows).toHaveLength(2);

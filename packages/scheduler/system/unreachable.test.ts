@@ -16,12 +16,12 @@ afterAll(async () => {
   await client.end();
 });
 
-/** A way to PostgreSQL that can be cut, and mended again under the same address. */
-async function cuttable() {
+/** A proxy for PostgreSQL that can be stopped, and restarted on the same port. */
+async function startProxy() {
   const sockets = new Set<Socket>();
   let server: Server | undefined;
   let port = 0;
-  const mend = async (): Promise<void> => {
+  const restore = async (): Promise<void> => {
     server = createServer((incoming) => {
       const outgoing = connect(Number(address.port), address.hostname);
       for (const [from, to] of [[incoming, outgoing] as const, [outgoing, incoming] as const]) {
@@ -38,20 +38,20 @@ async function cuttable() {
     for (const socket of sockets) socket.destroy();
     sockets.clear();
   };
-  /** What is connected now gets no answer any more, and no error either. */
+  /** Current connections get no further response, and no error either. */
   const silence = (): void => {
     for (const socket of sockets) socket.unpipe().resume();
   };
-  await mend();
+  await restore();
   onTestFinished(cut);
   const url = new URL(address);
   url.port = String(port);
-  return { url: url.href, cut, mend, silence };
+  return { url: url.href, cut, restore, silence };
 }
 
-it("a database that goes away is waited for, and nothing that was done is done again", async () => {
-  const { url, cut, mend } = await cuttable();
-  // As most people write it: nobody listens for errors of the pool.
+it("a worker waits out a database outage, and repeats no finished attempt", async () => {
+  const { url, cut, restore } = await startProxy();
+  // Like most services, this has no listener for the pool's errors.
   const pool = new pg.Pool({ connectionString: url });
   const events: SchedulerEvent[] = [];
   const attempts: number[] = [];
@@ -86,8 +86,8 @@ it("a database that goes away is waited for, and nothing that was done is done a
   await sleep(2_500);
   expect(saw("job.succeeded")).toEqual([]);
 
-  await mend();
-  await waitUntil(() => saw("job.succeeded").length === 1, "the report of what ended meanwhile");
+  await restore();
+  await waitUntil(() => saw("job.succeeded").length === 1, "the result from the outage");
   await scheduler.enqueue({ work: "quick" });
   await waitUntil(() => saw("job.succeeded").length === 2, "new work");
   await waitUntil(() => saw("store.reachable").length > 0);
@@ -99,8 +99,8 @@ it("a database that goes away is waited for, and nothing that was done is done a
   await pool.end();
 });
 
-it("a scheduler can be stopped while its database is away, and another takes over", async () => {
-  const { url, cut } = await cuttable();
+it("a scheduler can be stopped during a database outage, and another takes over", async () => {
+  const { url, cut } = await startProxy();
   const pool = new pg.Pool({ connectionString: url });
   const aborted: string[] = [];
   const options = { leaseSeconds: 2, graceSeconds: 1 };
@@ -108,7 +108,7 @@ it("a scheduler can be stopped while its database is away, and another takes ove
     ...options,
     store: postgresStore(pool, { schema }),
     work: {
-      held: ({ signal }: { signal: AbortSignal }) =>
+      leased: ({ signal }: { signal: AbortSignal }) =>
         new Promise<void>((done) => {
           signal.addEventListener("abort", () => {
             aborted.push((signal.reason as Error).message);
@@ -118,7 +118,7 @@ it("a scheduler can be stopped while its database is away, and another takes ove
     },
   });
   await first.start();
-  const { id } = await first.enqueue({ work: "held" });
+  const { id } = await first.enqueue({ work: "leased" });
   const direct = new pg.Pool({ connectionString: address.href });
   const claimed = `select 1 from ${schema}.jobs where id = '${id}' and worker is not null`;
   await waitUntil(async () => (await direct.query(claimed)).rowCount === 1);
@@ -132,7 +132,7 @@ it("a scheduler can be stopped while its database is away, and another takes ove
   const second = createScheduler({
     ...options,
     store: postgresStore(direct, { schema }),
-    work: { held: ({ attempt }: { attempt: number }) => attempts.push(attempt) },
+    work: { leased: ({ attempt }: { attempt: number }) => attempts.push(attempt) },
   });
   await second.start();
   await waitUntil(() => attempts.length === 1);
@@ -141,8 +141,8 @@ it("a scheduler can be stopped while its database is away, and another takes ove
   await direct.end();
 });
 
-it("connections that are gone without a word are replaced", async () => {
-  const { url, silence } = await cuttable();
+it("connections that stop responding are replaced", async () => {
+  const { url, silence } = await startProxy();
   const pool = new pg.Pool({ connectionString: url });
   const direct = new pg.Pool({ connectionString: address.href });
   const attempts: number[] = [];
@@ -164,7 +164,7 @@ it("connections that are gone without a word are replaced", async () => {
   await expect
     .poll(statuses, { timeout: 60_000, interval: 250 })
     .toEqual(ids.map(() => "succeeded"));
-  // Nothing was done again: the process lived, and knew what it had done.
+  // No attempt was repeated, because the process kept its results.
   expect(attempts).toHaveLength(40);
   await scheduler.stop();
   await other.stop();

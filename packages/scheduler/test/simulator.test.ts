@@ -63,7 +63,7 @@ describe("the simulator", () => {
   });
 });
 
-describe("the fixes that --undo takes back", () => {
+describe("the fixes that --undo reverts", () => {
   it.each(Object.entries(DEFECTS))("%s is in the source", (_, defect) => {
     expect(sourceWith(defect).contents).not.toBe(readFileSync(sourceWith(defect).path, "utf8"));
   });
@@ -128,7 +128,7 @@ it.each([2, 4, 9])("the test scheduler agrees with a worker on seed %i", async (
   expect([journal.calls.length > 0, difference]).toEqual([true, undefined]);
 });
 
-describe("a law notices a journal that was altered", () => {
+describe("a law detects an altered journal", () => {
   let journal: Journal;
   beforeAll(async () => {
     const a = { ordered: true, rateLimit: { starts: 1, perSeconds: 1 } };

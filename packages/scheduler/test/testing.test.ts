@@ -8,8 +8,8 @@ const nightly = {
   jobTemplate: { work: "report", backoffLimit: 1 },
 } as const;
 
-describe("a scheduler with a clock of its own", () => {
-  it("a night whose 02:30 comes twice runs twice by the letter, and once on demand (C8, C9)", async () => {
+describe("the test scheduler", () => {
+  it("a repeated 02:30 runs twice by default, and once with dst: Once (C8, C9)", async () => {
     const starts: string[] = [];
     const work = {
       report: ({ scheduledAt }: { scheduledAt?: Date | undefined }) =>
@@ -27,7 +27,7 @@ describe("a scheduler with a clock of its own", () => {
     expect(test.now).toEqual(new Date("2026-10-26T00:00Z"));
   });
 
-  it("retries wait as long as their backoff says, in the time of the test", async () => {
+  it("retries wait for their backoff, in virtual time", async () => {
     const times: string[] = [];
     const test = createTestScheduler({
       now: "2026-10-13T00:00Z",
@@ -54,7 +54,7 @@ describe("a scheduler with a clock of its own", () => {
     );
   });
 
-  it("what was missed while nobody ran is told to the one run that stands for it (D8)", async () => {
+  it("the run that replaces missed occurrences gets their count (D8)", async () => {
     const missed: unknown[] = [];
     const test = createTestScheduler({
       now: "2026-10-13T00:00Z",
@@ -68,7 +68,7 @@ describe("a scheduler with a clock of its own", () => {
     expect(missed).toEqual([{ since: new Date("2026-10-13T00:01Z"), count: 59 }]);
   });
 
-  it("nothing is kept for ever (S2a)", async () => {
+  it("retention deletes every kind of record (S2a)", async () => {
     const test = createTestScheduler({
       now: "2026-10-01T00:00Z",
       work: { report: () => undefined },
@@ -79,7 +79,7 @@ describe("a scheduler with a clock of its own", () => {
     const runs = await test.runs({ limit: 1000 });
     expect(runs).toHaveLength(73);
     expect(runs.filter(({ startedAt }) => startedAt !== undefined)).toHaveLength(24);
-    // What the Job's record said stays in the ledger.
+    // The ledger keeps the status of a deleted Job.
     expect(new Set(runs.map(({ status }) => status))).toEqual(new Set(["succeeded"]));
     const old = await test.why("nightly", { at: "2026-10-08T12:00Z" });
     expect(old).toBe("2026-10-08T12:00Z: created nightly-202610081200; it succeeded");
@@ -88,7 +88,7 @@ describe("a scheduler with a clock of its own", () => {
     expect(await test.runs()).toEqual([]);
   });
 
-  it("an error can end the retries by an exit code of its own", async () => {
+  it("an error can end the retries with its exit code", async () => {
     const test = createTestScheduler({
       now: "2026-10-13T00:00Z",
       work: {
@@ -106,7 +106,7 @@ describe("a scheduler with a clock of its own", () => {
     expect(await test.job("other")).toMatchObject({ status: "failed", attempts: 3 });
   });
 
-  it("what an edit passes over is told, and explained", async () => {
+  it("an occurrence that an edit skips emits an event, and is explained", async () => {
     const test = createTestScheduler({
       now: "2026-10-13T00:00Z",
       work: { report: () => undefined },
@@ -132,7 +132,7 @@ describe("a scheduler with a clock of its own", () => {
     expect(test.events.map(({ type }) => type)).toEqual(["job.succeeded"]);
   });
 
-  it("an occurrence is explained by any instant of its minute, also after it was done again", async () => {
+  it("an occurrence is explained by any instant of its minute, also after a rerun", async () => {
     const test = createTestScheduler({
       now: "2026-10-13T00:00Z",
       work: { report: () => undefined },
@@ -146,12 +146,12 @@ describe("a scheduler with a clock of its own", () => {
     expect(why).toMatch(/created nightly-202610130100, on time; it succeeded/);
   });
 
-  it("a clock that goes back is refused, for the test would say nothing", async () => {
+  it("runUntil refuses an instant in the past", async () => {
     const test = createTestScheduler({ now: "2026-10-13T00:00Z", work: {} });
     await expect(test.runUntil("2026-10-12T00:00Z")).rejects.toThrow("only goes forward");
   });
 
-  it("what supersedes a run that waits for its retry starts at once (D7)", async () => {
+  it("a run that supersedes one in backoff starts at once (D7)", async () => {
     const starts: string[] = [];
     const test = createTestScheduler({
       now: "2026-10-13T00:00Z",
@@ -173,7 +173,7 @@ describe("a scheduler with a clock of its own", () => {
     expect(starts).toEqual(["2026-10-13T00:05:00.000Z", "2026-10-13T00:10:00.000Z"]);
   });
 
-  it("a schedule keeps as many ended runs as it says, of each kind (D1)", async () => {
+  it("a schedule keeps finished runs up to the history limit of each outcome (D1)", async () => {
     const test = createTestScheduler({
       now: "2026-10-13T00:00Z",
       work: {
@@ -197,7 +197,7 @@ describe("a scheduler with a clock of its own", () => {
       "kept-202610130009",
       "kept-202610130008",
     ]);
-    // What became of the others is still known.
+    // The ledger still has the outcomes of the others.
     expect(runs.map(({ status }) => status)).toHaveLength(10);
     expect(runs.at(-1)?.status).toBe("failed");
   });

@@ -43,7 +43,7 @@ exchangeLaws("SQLite", sqliteAt, 100);
 
 it("10 000 unchanged schedules write nothing", () => expectUnchangedSyncToWriteNothing(10_000));
 
-it("of four replicas that start with a shorter retention, one goes on rewriting", async () => {
+it("of four replicas that start with a shorter retention, only one continues to rewrite", async () => {
   const { store, clock, runtime, succeeded } = await retentionWorld(sqliteAt);
   const job = succeeded("job", 30 * 86_400);
   await store.insertJobs(Array.from({ length: 3_000 }, (_, i) => ({ ...job, id: `job-${i}` })));

@@ -170,44 +170,44 @@ describe("a locked row", () => {
 describe("a notification from another process", () => {
   async function listen() {
     const world = await setUp();
-    const heard: unknown[] = [];
-    onTestFinished(world.store.onNews((news, works) => news === "jobs" && heard.push(works)));
+    const received: unknown[] = [];
+    onTestFinished(world.store.onNews((topic, works) => topic === "jobs" && received.push(works)));
     // PostgreSQL loses what is sent before the connection listens.
-    const ready = () => world.notify('jobs other ["ready"]').then(() => heard);
+    const ready = () => world.notify('jobs other ["ready"]').then(() => received);
     await expect.poll(ready, WAIT).toContainEqual(["ready"]);
     await world.notify('jobs other ["last"]');
-    await expect.poll(() => heard.at(-1), WAIT).toEqual(["last"]);
-    heard.length = 0;
+    await expect.poll(() => received.at(-1), WAIT).toEqual(["last"]);
+    received.length = 0;
     const { newPool, schema } = world;
     const producer = createScheduler({ store: postgresStore(newPool(), { schema }) });
     onTestFinished(() => producer.stop());
-    return { ...world, heard, producer };
+    return { ...world, received, producer };
   }
 
   it("names its handlers, also from a caller's transaction", async () => {
-    const { heard, producer, admin } = await listen();
+    const { received, producer, admin } = await listen();
     await producer.enqueueMany([{ work: "a" }, { work: "b" }]);
-    await expect.poll(() => heard, WAIT).toEqual([["a", "b"]]);
+    await expect.poll(() => received, WAIT).toEqual([["a", "b"]]);
     const transaction = await admin.connect();
     onTestFinished(() => transaction.release(true));
     await transaction.query("begin");
     await producer.enqueue({ work: "c" }, { transaction });
     await transaction.query("commit");
-    await expect.poll(() => heard.at(-1), WAIT).toEqual(["c"]);
+    await expect.poll(() => received.at(-1), WAIT).toEqual(["c"]);
   });
 
   it("stands for all handlers if their names do not fit", async () => {
-    const { heard, producer } = await listen();
+    const { received, producer } = await listen();
     await producer.enqueueMany(
       Array.from({ length: 300 }, (_, i) => ({ work: `${"long".repeat(10)}-${i}` })),
     );
-    await expect.poll(() => heard, WAIT).toEqual([undefined]);
+    await expect.poll(() => received, WAIT).toEqual([undefined]);
   });
 
   it("stands for all handlers without a list of names, as from an earlier release", async () => {
-    const { heard, notify } = await listen();
+    const { received, notify } = await listen();
     const payloads = ["jobs", "jobs other", "jobs other [", "jobs other 7"];
     for (const payload of payloads) await notify(payload);
-    await expect.poll(() => heard, WAIT).toEqual(payloads.map(() => undefined));
+    await expect.poll(() => received, WAIT).toEqual(payloads.map(() => undefined));
   });
 });

@@ -29,15 +29,15 @@ export function cluster(limits: FlowLimits, connectionString = serverUrl) {
   const { schema, admin, newPool } = postgresFixture();
   const started: string[] = [];
   const running: { name: string; end(error?: Error): void }[] = [];
-  let isHeld = (_name: string) => true;
+  let isBlocked = (_name: string) => true;
   const handler = ({ input: name }: JobContext<string>) =>
     new Promise<void>((resolve, reject) => {
       started.push(name);
-      if (!isHeld(name)) resolve();
+      if (!isBlocked(name)) resolve();
       else running.push({ name, end: (error) => (error ? reject(error) : resolve()) });
     });
   const finishAll = () => {
-    isHeld = () => false;
+    isBlocked = () => false;
     for (const { end } of running.splice(0)) end();
   };
   const newScheduler = (options: Omit<SchedulerOptions<JobHandlers>, "store">) => {
@@ -68,8 +68,8 @@ export function cluster(limits: FlowLimits, connectionString = serverUrl) {
     finishAll,
     running: names,
     /** Lets the other attempts succeed as soon as they start. */
-    holdOnly(pattern: RegExp) {
-      isHeld = (name) => pattern.test(name);
+    blockOnly(pattern: RegExp) {
+      isBlocked = (name) => pattern.test(name);
     },
     /** Ends the oldest attempt with this name. */
     finish(name: string, error?: Error) {

@@ -19,7 +19,7 @@ describe.skipIf(!serverUrl).each([
 
   it("a full group with an older, more urgent backlog starves no other", async () => {
     const queue = cluster(limits);
-    queue.holdOnly(/^full/);
+    queue.blockOnly(/^full/);
     await queue.enqueue(jobsOf("full", 3_000).map((job) => ({ ...job, priority: 9 })));
     await queue.enqueue(oneEach(50));
     await queue.start(2);
@@ -122,7 +122,7 @@ describe.skipIf(!serverUrl)("limits across stores", () => {
 
   it("a group that is never blocked still takes turns with a small one", async () => {
     const queue = cluster({ concurrency: { global: 1 } });
-    queue.holdOnly(/^small/);
+    queue.blockOnly(/^small/);
     await queue.enqueue([...jobsOf("large", 500), ...jobsOf("small", 1)]);
     await queue.start(3);
     await queue.expectRunning("small-0");

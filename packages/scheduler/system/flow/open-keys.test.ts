@@ -14,12 +14,12 @@ describe.skipIf(!serverUrl)("keys in open transactions", () => {
     "60 enqueues that wait for a locked %s (%i of them) delay no other",
     async (kind, keys) => {
       const queue = cluster({});
-      const held = Array.from({ length: 60 }, (_, i) => KINDS[kind](`key-${i % keys}`));
+      const locked = Array.from({ length: 60 }, (_, i) => KINDS[kind](`key-${i % keys}`));
       const transaction = await queue.begin();
-      await queue.enqueue(held, transaction);
+      await queue.enqueue(locked, transaction);
       const add = (fields: object) => queue.client.enqueue({ work: "task", ...fields });
       let ended = 0;
-      const waiting = held.map((fields) => add(fields).finally(() => ended++));
+      const waiting = locked.map((fields) => add(fields).finally(() => ended++));
       for (const key of ["first", "second"]) {
         const others = await Promise.all([{}, ...kinds.map((one) => KINDS[one](key))].map(add));
         expect(others.map(({ isNew }) => isNew)).toEqual([true, true, true, true]);

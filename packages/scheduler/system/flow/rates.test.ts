@@ -93,7 +93,7 @@ describe.skipIf(!serverUrl)("rate limits across stores", () => {
     await queue.expectRunning("a-0", "b-0");
   });
 
-  it("a pause during a run holds every worker back until its instant", async () => {
+  it("a pause during a run blocks every worker until it ends", async () => {
     const queue = cluster({ concurrency: { global: 1 } });
     await queue.start(3);
     await queue.enqueue(jobsOf("a", 2));

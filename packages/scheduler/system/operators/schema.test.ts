@@ -142,7 +142,7 @@ it("a worker whose schema was swapped with another claims nothing there", async 
   });
 });
 
-it("a restricted role is told of a rename and of a sequence that it may not advance", async () => {
+it("a restricted role gets errors for a rename and for a sequence that it may not advance", async () => {
   const { admin, schema: before } = postgresFixture();
   const { schema, newPool } = postgresFixture();
   const role = `${schema}_app`;

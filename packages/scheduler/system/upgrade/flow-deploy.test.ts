@@ -61,7 +61,12 @@ it("limits, order and pauses hold while 9348852 works and restarts beside the wo
       const priority = (sequence * 3) % 5;
       const jobs = await client.enqueueMany([
         { work: "ordered", group: "shared", priority, input: { group: "shared", sequence } },
-        { work: "ranked", group: "held", priority, input: { group: "held", priority, sequence } },
+        {
+          work: "ranked",
+          group: "paused",
+          priority,
+          input: { group: "paused", priority, sequence },
+        },
       ]);
       const input = { debounceKey: "shared", sequence };
       const debounce = { key: "shared", seconds: 0.02, maxSeconds: 0.05 };
@@ -82,19 +87,19 @@ it("limits, order and pauses hold while 9348852 works and restarts beside the wo
     for (let round = 0; round < 3; round += 1) await enqueueShared();
     await expect.poll(missing, WAIT).toEqual([]);
   };
-  const held = () => attempts().filter(({ group }) => group === "held");
+  const paused = () => attempts().filter(({ group }) => group === "paused");
 
   const old = await start(previous, "old");
-  await oldClient.pauseWork("ranked", { group: "held" });
+  await oldClient.pauseWork("ranked", { group: "paused" });
   const fresh = await start(current, "new");
   await workTogether("old", "new");
   expect(await old.kill("SIGTERM")).toBe(0);
   await workTogether("new");
   const restarted = await start(previous, "restarted");
   await workTogether("new", "restarted");
-  expect(held()).toEqual([]);
-  await oldClient.resumeWork("ranked", { group: "held" });
-  await expect.poll(held, WAIT).toHaveLength(sequence);
+  expect(paused()).toEqual([]);
+  await oldClient.resumeWork("ranked", { group: "paused" });
+  await expect.poll(paused, WAIT).toHaveLength(sequence);
 
   // The last process to stop may leave a debounced Job, which an idle worker finishes.
   const exits = await Promise.all([fresh, restarted].map((service) => service.kill("SIGTERM")));
@@ -106,7 +111,7 @@ it("limits, order and pauses hold while 9348852 works and restarts beside the wo
   expect(flowViolations([...(journal() as Entry[]), ...sent], LIMITS)).toEqual([]);
   const runs = attempts().map(({ run }) => run);
   expect([new Set(runs).size, await count("mesh.jobs")]).toEqual([runs.length, runs.length]);
-  const ranks = held() as unknown as { priority: number; sequence: number }[];
+  const ranks = paused() as unknown as { priority: number; sequence: number }[];
   expect(ranks).toEqual(
     ranks.toSorted((a, b) => b.priority - a.priority || a.sequence - b.sequence),
   );

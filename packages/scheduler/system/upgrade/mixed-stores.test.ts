@@ -99,8 +99,8 @@ describe.each<[Name, Name]>([
     await holder.claim();
     const other = await open(second);
     await other.scheduler.cancel("b");
-    const held = await holder.store.listJobs({ only: "active", limit: 9 });
-    expect(idsOf(await holder.store.keepJobs(held, 5_000))).toEqual(["a", "b"]);
+    const leased = await holder.store.listJobs({ only: "active", limit: 9 });
+    expect(idsOf(await holder.store.keepJobs(leased, 5_000))).toEqual(["a", "b"]);
     clock.now += 4_999;
     expect(await other.claim()).toEqual([]);
     expect(await other.store.lapsedJobs(["task"], 9)).toEqual([]);
@@ -124,7 +124,7 @@ it("finishing the upgrade keeps leases and assignments, and locks out e67ec33", 
   const { open, admin, schema } = await sharedSchema();
   const [old, current] = [await open("previous"), await open("current")];
   for (const [i, take] of [old.claim, old.place, current.claim, current.place].entries()) {
-    await old.enqueue(`held-${i}`);
+    await old.enqueue(`active-${i}`);
     expect(await take()).toHaveLength(1);
   }
   await old.enqueue("waiting");

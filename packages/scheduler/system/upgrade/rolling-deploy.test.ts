@@ -127,9 +127,9 @@ it("e67ec33 restarts on the migrated schema, and only Jobs of killed processes r
 it("after a rollback, e67ec33 finishes the Jobs of a killed new worker", async () => {
   const { client, start, kill, addBacklog, waitFor, finish } = await deployment();
   await addBacklog(3_000);
-  await client.enqueue({ id: "held", work: "long", input: 3_000 });
+  await client.enqueue({ id: "leased", work: "long", input: 3_000 });
   await start(current, "killed");
-  await waitFor("ran", "killed", "held");
+  await waitFor("ran", "killed", "leased");
   await kill("killed");
   await start(previous, "old");
 

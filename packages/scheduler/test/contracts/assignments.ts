@@ -7,9 +7,9 @@ import type { JobRecord } from "../../src/model/records.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { StoreUnderTest } from "./jobs.ts";
 
-/** What every store has to keep of Jobs that are done elsewhere. */
-export function placedContract(name: string, make: () => Promise<StoreUnderTest>): void {
-  describe(`${name}: work elsewhere`, () => {
+/** How every store assigns Jobs to remote workers. */
+export function assignmentContract(name: string, make: () => Promise<StoreUnderTest>): void {
+  describe(`${name}: remote assignments`, () => {
     let under: StoreUnderTest;
     beforeAll(async () => {
       under = await make();
@@ -24,7 +24,7 @@ export function placedContract(name: string, make: () => Promise<StoreUnderTest>
       await under.store.insertJobs(jobs);
       return jobs;
     };
-    const placeAll = (work: string, worker: string) =>
+    const assignAll = (work: string, worker: string) =>
       under.store.placeJobs({ works: [work], limit: 100 }, (jobs) =>
         jobs.map((job) => ({ job, worker })),
       );
@@ -35,25 +35,25 @@ export function placedContract(name: string, make: () => Promise<StoreUnderTest>
       return { record, state, event };
     };
 
-    it("[C31-13] each Job goes to one worker, however many ask at the same time", async () => {
+    it("[C31-13] each Job is assigned to one worker under concurrent requests", async () => {
       await insert("each", 20);
       const workers = ["a", "b", "c", "d"];
-      const placed = await Promise.all(workers.map((worker) => placeAll("each", worker)));
-      const ids = placed.flat().map(({ id }) => id);
-      // What one has locked, others pass over: it is theirs at the next look.
-      const rest = (await placeAll("each", "a")).map(({ id }) => id);
+      const results = await Promise.all(workers.map((worker) => assignAll("each", worker)));
+      const ids = results.flat().map(({ id }) => id);
+      // Locked Jobs are skipped, and found by the next poll.
+      const rest = (await assignAll("each", "a")).map(({ id }) => id);
       expect(new Set([...ids, ...rest]).size).toBe(20);
       expect(ids.length + rest.length).toBe(20);
-      const held = await under.store.placedJobs(workers);
-      expect(held).toHaveLength(20);
+      const assigned = await under.store.placedJobs(workers);
+      expect(assigned).toHaveLength(20);
       const counts = await under.store.placedWorks(workers);
       expect(counts.reduce((sum, { count }) => sum + count, 0)).toBe(20);
       expect(await under.store.placedJobs([])).toEqual([]);
     });
 
-    it("a Job with a worker waits until that says that it runs", async () => {
+    it("an assigned Job is pending until its worker reports it as running", async () => {
       await insert("begins", 1);
-      const [job] = await placeAll("begins", "w1");
+      const [job] = await assignAll("begins", "w1");
       const state = readJob(job as JobRecord);
       expect([state.job.status, currentTask(state).actualStatus]).toEqual(["pending", "assigned"]);
       expect(currentTask(state).nodeId).toBe("w1");
@@ -64,7 +64,7 @@ export function placedContract(name: string, make: () => Promise<StoreUnderTest>
 
     it("several reports of one Job are one write", async () => {
       await insert("batch", 1);
-      const [job] = (await placeAll("batch", "w2")) as [JobRecord];
+      const [job] = (await assignAll("batch", "w2")) as [JobRecord];
       const running = end(job, { status: "running" });
       const { taskId } = running.event;
       const at = under.store.now();
@@ -81,9 +81,9 @@ export function placedContract(name: string, make: () => Promise<StoreUnderTest>
       expect(await under.store.placedJobs(["w2"])).toEqual([]);
     });
 
-    it("a Job that is to stop is found, until its worker has stopped it", async () => {
+    it("a Job with a stop request is listed until its worker has stopped it", async () => {
       await insert("stops", 2);
-      const [job] = (await placeAll("stops", "w3")) as [JobRecord];
+      const [job] = (await assignAll("stops", "w3")) as [JobRecord];
       const toStop = () => under.store.placedJobs(["w3"], { isToStop: true });
       expect(await toStop()).toEqual([]);
       const event = { type: "cancelRequested", at: under.store.now() } as const;
@@ -96,7 +96,7 @@ export function placedContract(name: string, make: () => Promise<StoreUnderTest>
       expect(await under.store.placedJobs(["w3"])).toHaveLength(1);
     });
 
-    it("an ended Job gives its id to a new one, once, and keeps all else", async () => {
+    it("a finished Job is replaced once, and is kept under another id", async () => {
       const [first] = (await insert("again", 1)) as [JobRecord];
       const event = { type: "cancelRequested", at: under.store.now() } as const;
       await sendEvents(runtime(), [{ record: first, state: readJob(first), event }]);
@@ -104,7 +104,7 @@ export function placedContract(name: string, make: () => Promise<StoreUnderTest>
       const next = { ...first, run: '{"uid":"2"}' };
       const replaced = [1, 2].map(() => under.store.replaceJob(ended, "again-0.1", next));
       expect((await Promise.all(replaced)).sort()).toEqual([false, true]);
-      // What was meant for the first never reaches the second.
+      // An event for the old Job does not reach the new one.
       const late = { type: "deleteRequested", at: under.store.now() } as const;
       const stale = { record: first, state: readJob(first), event: late };
       expect(await sendEvents(runtime(), [stale])).toEqual([undefined]);

@@ -14,16 +14,16 @@ import type { StoreUnderTest } from "./jobs.ts";
 
 const MINUTE = 60_000;
 
-/** What every store has to find for the page. */
-export function overviewContract(name: string, make: () => Promise<StoreUnderTest>): void {
-  describe(`what the page shows, ${name}`, () => {
+/** The dashboard's queries about schedules and failures, on every store. */
+export function attentionContract(name: string, make: () => Promise<StoreUnderTest>): void {
+  describe(`dashboard queries on ${name}`, () => {
     let under: StoreUnderTest;
     beforeAll(async () => {
       under = await make();
     });
     afterAll(() => under.end());
 
-    /** A namespace with a clock of its own, in which each minute's work does as it is told. */
+    /** A namespace with its own clock, whose handler fails when the test asks for it. */
     const open = (namespace: string) => {
       const noon = Date.parse("2026-10-13T12:00Z");
       let now = noon + 30_000;
@@ -59,7 +59,7 @@ export function overviewContract(name: string, make: () => Promise<StoreUnderTes
       return { runtime, until, apply, attention, noon };
     };
 
-    it("failures need a person until a run succeeds", async () => {
+    it("failures need attention until a run succeeds", async () => {
       const { until, apply, attention } = open("failing");
       await apply();
       await until(1);
@@ -72,7 +72,7 @@ export function overviewContract(name: string, make: () => Promise<StoreUnderTes
       expect(await attention()).toEqual([]);
     });
 
-    it("what is done again settles its own occurrence, a later run all before it", async () => {
+    it("a rerun resolves its own occurrence, and a later run all earlier ones", async () => {
       const { runtime, until, apply, attention } = open("nights");
       await apply();
       await until(1);
@@ -92,7 +92,7 @@ export function overviewContract(name: string, make: () => Promise<StoreUnderTes
       expect(await attention()).toEqual([]);
     });
 
-    it("a failure that was done again long after it is settled", async () => {
+    it("a much later rerun resolves a failure", async () => {
       const { runtime, until, apply, attention } = open("long-ago");
       await apply();
       await until(1);
@@ -104,7 +104,7 @@ export function overviewContract(name: string, make: () => Promise<StoreUnderTes
       expect(await attention()).toMatchObject([expect.stringMatching(/^failed 28 /)]);
     });
 
-    it("a Job of its own needs a person until the same work is done", async () => {
+    it("a standalone Job needs attention until its rerun succeeds", async () => {
       const { runtime, until, attention } = open("single");
       const enqueue = async (id: string) => {
         const job = { work: "single", id, backoffLimit: 0 };
@@ -128,7 +128,7 @@ export function overviewContract(name: string, make: () => Promise<StoreUnderTes
       expect(await attention()).toMatchObject([expect.stringMatching(/^failed 1/)]);
     });
 
-    it("what was missed needs a person until it is done, and is done once", async () => {
+    it("missed occurrences need attention until a backfill, which runs each once", async () => {
       const { runtime, until, apply, attention, noon } = open("missing");
       await apply({ missed: "None" });
       await until(1);
@@ -140,7 +140,7 @@ export function overviewContract(name: string, make: () => Promise<StoreUnderTes
       const span = { from: noon + 2 * MINUTE, to: noon + 10 * MINUTE };
       const twice = [backfill(runtime, key, span, "a"), backfill(runtime, key, span, "b")];
       const [made, again] = await Promise.all(twice);
-      // Whichever is first makes all of them.
+      // The first call creates all of them.
       const id = again?.length === 0 ? "a" : "b";
       const names = [2, 3, 4, 5].map((minute) => `each-b${id}-20261013120${minute}`);
       expect([made, again]).toEqual(id === "a" ? [names, []] : [[], names]);
@@ -157,7 +157,7 @@ export function overviewContract(name: string, make: () => Promise<StoreUnderTes
       });
     });
 
-    it("what went wrong is found by itself: failed runs, missed occurrences, or both", async () => {
+    it("runs can be filtered by failed, missed, or both", async () => {
       const { until, apply, noon } = open("wrong");
       await apply({ missed: "None" });
       await until(1);
@@ -183,7 +183,7 @@ export function overviewContract(name: string, make: () => Promise<StoreUnderTes
       expect(await find("failed", "missed")).toEqual([last, missed, first]);
     });
 
-    it("a backfill can be only of what was missed, and can be looked at first", async () => {
+    it("a backfill can be limited to missed occurrences, and previewed", async () => {
       const { runtime, until, apply, noon } = open("filled");
       const key = { namespace: "filled", name: "each" };
       await apply({ missed: "None" });
@@ -227,7 +227,7 @@ export function overviewContract(name: string, make: () => Promise<StoreUnderTes
       expect(whole).toContainEqual(["succeeded", 2, undefined]);
     });
 
-    it("pages of schedules go through all namespaces, and Jobs know their schedule", async () => {
+    it("schedules are paged across namespaces, and Jobs name their schedule", async () => {
       const { runtime, until, apply } = open("paged");
       await apply({ name: "a-b" });
       await apply({ name: "b" });

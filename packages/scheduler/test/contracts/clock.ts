@@ -99,8 +99,8 @@ export function clockContract(name: string, newStore: () => Promise<SteppedStore
       const { store, scheduler, stepBack, heartbeat, secondsLeft } = await setUp();
       await scheduler.enqueue({ work: "mail", id: "long" });
       await heartbeat("dead", 30_000);
-      await heartbeat("patient", 900_000);
-      await store.claimJobs({ ...claim, worker: "patient", leaseMs: 900_000 });
+      await heartbeat("long-lease", 900_000);
+      await store.claimJobs({ ...claim, worker: "long-lease", leaseMs: 900_000 });
       await stepBack();
       expect(await secondsLeft("long")).toBeGreaterThanOrEqual(900);
       expect(await secondsLeft("long")).toBeLessThanOrEqual(910);

@@ -15,7 +15,7 @@ type Options = Partial<SchedulerOptions<JobHandlers>>;
 const START = Date.UTC(2026, 9, 13, 12);
 const DAY = 86_400;
 
-/** What holds where ids, keys, dependencies, deadlines and retries meet, on every store. */
+/** How ids, keys, dependencies, deadlines and retries interact, on every store. */
 export function combinationContract(name: string, storeAt: StoreAt): void {
   /** One handler `a`, which fails while `service.isDown`. The clock moves only with `setTime`. */
   function setUp(options: Options = {}) {
@@ -192,7 +192,7 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
   describe(`${name}: a unique Job whose handler is still stopping`, () => {
     const unique = { work: "a", unique: "k" };
 
-    it.each(["enqueue", "rerun", "retry"] as const)("holds back the next %s", async (call) => {
+    it.each(["enqueue", "rerun", "retry"] as const)("blocks the next %s", async (call) => {
       const [begun, cleanedUp] = [gate(), gate()];
       const log: unknown[] = [];
       async function a({ input, attempt }: JobContext) {

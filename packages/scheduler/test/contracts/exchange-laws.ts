@@ -40,13 +40,13 @@ const stepArbitrary = fc.record({
   priority: between(-1, 1),
   n: between(0, 5),
   slots: fc.constantFrom(1, 2, 3, 5, 8, 1_000, 1_000),
-  /** What becomes of each running Job in an exchange. */
+  /** The outcome of each running Job in an exchange. */
   ends: fc.array(fc.constantFrom("runs", "stopped", "stopped", "failed"), { maxLength: 8 }),
 });
 
 type Step = typeof stepArbitrary extends fc.Arbitrary<infer T> ? T : never;
 
-/** The exchange of a store, judged by the pure functions of `@mesh/concurrency`. */
+/** The exchange of a store, checked against the pure functions of `@mesh/concurrency`. */
 export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): void {
   it(`on ${name} an exchange picks the Jobs that the limits allow, in order`, async () => {
     const clock = { now: START };
@@ -185,9 +185,9 @@ async function model(store: Store, queues: ReadonlyMap<string, FlowLimits>) {
     });
     const groups = Array.from(
       groupBy(own, ({ group }) => group ?? ""),
-      ([group, members]) => {
+      ([group, queued]) => {
         const { count } = decideStarts({ ...facts, group: group ? usage(work, group) : undefined });
-        return (group && facts.limits.ordered ? members.slice(0, 1) : members)
+        return (group && facts.limits.ordered ? queued.slice(0, 1) : queued)
           .filter((job) => !isRunning(job) && !isBehindKey(job))
           .filter((job) => positionOf(job).dueAt <= facts.now)
           .sort((a, b) => compareQueued(positionOf(a), positionOf(b)))

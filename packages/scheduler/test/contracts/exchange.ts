@@ -185,18 +185,19 @@ function stalls(storeAt: StoreAt): void {
       work === "debounced" ? { work, debounce: { key: "k", seconds: 0 } } : { work, group: "g" },
     );
     await producer.enqueueMany(jobs);
-    // Another worker holds a Job of each queue that is not paused.
+    // Another worker has leased a Job of each queue that is not paused.
     await run(jobs.length - 2, jobs.length);
     await producer.enqueueMany(jobs);
-    const asked: number[] = [];
+    const requests: number[] = [];
     hooks.exchange = (request) => {
-      asked.push(performance.now());
+      requests.push(performance.now());
       return exchange(request);
     };
     const work = Object.entries(queues).map(([name, limits]) => [name, { ...limits, handler }]);
     await newScheduler(Object.fromEntries(work), 1).start();
     // A stall is reported by the first claim after a lease.
-    const claimsAfterLease = () => asked.filter((at) => at > (asked[1] as number) + 1_000).length;
+    const claimsAfterLease = () =>
+      requests.filter((at) => at > (requests[1] as number) + 1_000).length;
     await eventually(claimsAfterLease).toBeGreaterThan(2);
     expect([count("worker.stalled"), count("job.succeeded")]).toEqual([0, 0]);
   });
@@ -256,7 +257,7 @@ function notifications(storeAt: StoreAt): void {
     ["without names wakes every queue", undefined, ["a", "b"]],
   ])("%s", async (_, names, expected) => {
     const { store, exchange } = await exchangeWorld(storeAt);
-    const asked: string[][] = [];
+    const requests: string[][] = [];
     let listener: Parameters<Store["onNews"]>[0] = handler;
     const watched: Store = {
       ...store,
@@ -267,7 +268,7 @@ function notifications(storeAt: StoreAt): void {
       queues: {
         ...(store.queues as QueueStore),
         exchange: (request) =>
-          exchange(request).finally(() => asked.push(request.queues.map(({ name }) => name))),
+          exchange(request).finally(() => requests.push(request.queues.map(({ name }) => name))),
       },
     };
     const definitions = definitionsOf(watched, { a: handler, b: handler });
@@ -277,9 +278,9 @@ function notifications(storeAt: StoreAt): void {
     const options = workerOptions(runtime, definitions.handlers, { concurrency: 5 });
     const background = startBackground(runtime, { ...options, clock });
     onTestFinished(() => background.stop(0));
-    await eventually(() => asked).toEqual([["a", "b"]]);
+    await eventually(() => requests).toEqual([["a", "b"]]);
     listener("jobs", names);
-    await eventually(() => asked).toEqual([["a", "b"], expected]);
+    await eventually(() => requests).toEqual([["a", "b"], expected]);
   });
 }
 
@@ -288,10 +289,10 @@ export function sqlExchangeContract(name: string, storeAt: StoreAt): void {
   it(`on ${name} a notification names the handlers of new Jobs`, async () => {
     const { store, newScheduler } = await exchangeWorld(storeAt);
     const scheduler = newScheduler({});
-    const heard: unknown[] = [];
-    onTestFinished(store.onNews((news, works) => news === "jobs" && heard.push(works)));
+    const received: unknown[] = [];
+    onTestFinished(store.onNews((topic, works) => topic === "jobs" && received.push(works)));
     await scheduler.enqueueMany([{ work: "a" }, { work: "b" }, { work: "a" }]);
-    await eventually(() => heard).toContainEqual(["a", "b"]);
+    await eventually(() => received).toContainEqual(["a", "b"]);
   });
 
   it(`on ${name} a prefetched Job does not start after its deadline`, async () => {
@@ -326,7 +327,7 @@ export function sqlExchangeContract(name: string, storeAt: StoreAt): void {
       return { ...world, driver };
     }
 
-    it("are healed by a started worker", async () => {
+    it("are repaired by a started worker", async () => {
       const { newScheduler, count } = await setUp();
       await newScheduler({ a: handler, b: { ordered: true, handler } }).start();
       await eventually(() => count("job.succeeded")).toBe(10);

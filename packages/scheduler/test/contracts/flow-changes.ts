@@ -13,7 +13,7 @@ const OTHER = { starts: 1, perSeconds: 100 };
 const handler = (): void => undefined;
 const atMost = (global: number) => ({ handler, concurrency: { global } });
 
-/** What becomes of limits and defaults while workers of several versions come and go. */
+/** How limits and defaults change as workers of several versions start and stop. */
 export function flowChangesContract(name: string, storeAt: StoreAt): void {
   /** A store that outlives its schedulers, on a clock that only the test moves. */
   async function setUp() {
@@ -62,10 +62,10 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
 
     it("notifies the others when a worker leaves", async () => {
       const { store, list } = await setUp();
-      const heard: string[] = [];
-      onTestFinished(store.onNews((news) => heard.push(news)));
+      const received: string[] = [];
+      onTestFinished(store.onNews((topic) => received.push(topic)));
       // PostgreSQL loses what is sent before the connection listens.
-      await eventually(() => list("leaving", -1).then(() => heard)).toContain("changes");
+      await eventually(() => list("leaving", -1).then(() => received)).toContain("changes");
     });
 
     it("falls back to the latest worker that has the handler, and keeps the last limits", async () => {
@@ -130,8 +130,8 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
         if (checks !== undefined && checks++ === 0) await list("previous", HOUR_MS);
         return found;
       };
-      const deaf = { ...withFlow(store, { workers }), onNews: () => () => {} };
-      await started({ a: atMost(2) }, { store: deaf, leaseSeconds: 1 });
+      const polling = { ...withFlow(store, { workers }), onNews: () => () => {} };
+      await started({ a: atMost(2) }, { store: polling, leaseSeconds: 1 });
       checks = 0;
       await flow.saveHandlers([{ work: "a" }]);
       await eventually(() => checks).toBeGreaterThan(2);

@@ -43,7 +43,7 @@ const stepArbitrary = fc.record({
   n: between(0, 5),
 });
 
-/** The laws of flow control under random commands, judged by a model that knows no rule's code. */
+/** The laws of flow control under random commands, checked against an independent model. */
 export function flowLaws(name: string, storeAt: StoreAt, numRuns: number): void {
   it(`on ${name} no limit is exceeded, order holds, nothing is stuck, and whyJob agrees with the claim`, async () => {
     const clock = { now: Date.UTC(2026, 0) };

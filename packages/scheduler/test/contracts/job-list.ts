@@ -57,7 +57,7 @@ function listing(make: MakeStore): void {
     expect(await steps("queue/cancel", { status: "running" })).toEqual([1]);
   });
 
-  it("selects queued Jobs by what holds them back, or by text copied from their input", async () => {
+  it("selects queued Jobs by their wait reason, or by text copied from their input", async () => {
     const { enqueue, get, steps } = await withSteps(make);
     await enqueue(5, (i) => ({ work: "mail", startAt: START + i - 2, input: { n: 1000 + i } }));
     const filter = { status: "pending", waiting: "delayed" };
@@ -174,7 +174,7 @@ function redacting(make: MakeStore): void {
     expect((await get("queue/failures")).groups).toHaveLength(2);
   });
 
-  it("leaves stored Jobs whole, and shows the dashboard's own changes at once", async () => {
+  it("leaves stored Jobs unredacted, and shows the dashboard's own changes at once", async () => {
     const { scheduler, get, post, seen } = await opened();
     const [{ error }] = (await get("queue/failures", {}, scheduler)).groups;
     await post("queue/retry", { status: "failed", error }, scheduler);
@@ -210,7 +210,7 @@ export function jobListVolumeContract(name: string, make: MakeStore): void {
       expect((await get("queue/totals")).counts).toMatchObject({ pending: 600, failed: 101 });
     });
 
-    it("says when it has read only the newest failures, and still counts all for a retry", async () => {
+    it("reports that it read only the newest failures, and still counts all for a retry", async () => {
       const { scheduler, enqueue, get, post } = await withSteps(make);
       await enqueue(1600, () => failing("down"));
       await scheduler.runDue({ concurrency: 200 });
@@ -223,7 +223,7 @@ export function jobListVolumeContract(name: string, make: MakeStore): void {
       expect((await post("queue/retry", query)).count).toBe(1600);
     });
 
-    it("says where a count or a search stops, and finds an id at any age", async () => {
+    it("reports where a count or a search stops, and finds an id at any age", async () => {
       const { scheduler, store, enqueue, get, steps, clock } = await withSteps(make);
       await scheduler.enqueue({ work: "mail", id: "oldest", input: { to: "ada@example.com" } });
       clock.now += 1;

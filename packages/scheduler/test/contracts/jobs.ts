@@ -19,7 +19,7 @@ import { waitUntil } from "../support/time.ts";
 export interface StoreUnderTest {
   /** The store, open. */
   readonly store: Store;
-  /** Runs a caller's own transaction, which `end` commits or undoes. */
+  /** Runs a caller's transaction, which ends with `end`. */
   transact?(
     end: "commit" | "rollback",
     work: (transaction: unknown) => Promise<void>,
@@ -27,7 +27,7 @@ export interface StoreUnderTest {
   end(): Promise<void>;
 }
 
-/** Starts schedulers that end with the test, and keeps what they say. */
+/** Starts schedulers that record their events and stop with the test. */
 export const starterOf =
   (store: () => Store) =>
   async <W extends Handlers>(
@@ -42,7 +42,7 @@ export const starterOf =
     return { scheduler, events };
   };
 
-/** What every store has to keep of Jobs, whatever is behind it. */
+/** The life cycle of Jobs, on every store. */
 export function jobContract(name: string, make: () => Promise<StoreUnderTest>): void {
   describe(name, () => {
     let under: StoreUnderTest;
@@ -53,7 +53,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
 
     const started = starterOf(() => under.store);
 
-    it("a Job is done once, however often its id is enqueued", async () => {
+    it("a Job runs once, however often its id is enqueued", async () => {
       const done: unknown[] = [];
       const { scheduler, events } = await started({
         mail: ({ input, runId }: { input: string; runId: string }) => done.push([runId, input]),
@@ -68,7 +68,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(done).toEqual([["invoice-17", "a"]]);
     });
 
-    it("a failure is retried as often as its Job says, and what it threw is kept", async () => {
+    it("a failure is retried up to backoffLimit, and each error is stored", async () => {
       const attempts: number[] = [];
       const { scheduler, events } = await started({
         fail: ({ attempt }: { attempt: number }) => {
@@ -86,7 +86,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       );
     });
 
-    it("a cancelled Job hears of it, and so does one whose deadline passes", async () => {
+    it("a cancellation and a deadline each abort the handler's signal", async () => {
       const reasons: string[] = [];
       const { scheduler, events } = await started({
         wait: ({ signal }: { signal: AbortSignal }) =>
@@ -112,7 +112,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(reasons).toEqual(["cancelled", "deadline"]);
     });
 
-    it("a process that stops gives its work back, and that costs no attempt", async () => {
+    it("a stopping process releases its Jobs, which costs no attempt", async () => {
       const first = await started(
         { slow: ({ signal }: { signal: AbortSignal }) => until(signal) },
         { graceSeconds: 5 },
@@ -128,11 +128,11 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       });
       await waitUntil(() => second.events.some(({ type }) => type === "job.succeeded"));
       expect(readJob((await recordOf()) as never).job).toMatchObject({ attempts: 1 });
-      // It is as if it had never begun.
+      // The released attempt does not count.
       expect(attempts).toEqual([1]);
     });
 
-    it("the work of a dead process is taken over when its lease ends", async () => {
+    it("the Job of a dead process is reclaimed when its lease expires", async () => {
       const store = under.store;
       const dead = createScheduler({ store, work: { orphan: () => undefined } });
       onTestFinished(() => dead.stop());
@@ -144,14 +144,14 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       await waitUntil(() => events.some(({ type }) => type === "job.succeeded"));
     });
 
-    it("a scheduler that is stopped twice leaves the store to the others", async () => {
+    it("stopping a scheduler twice leaves the store open for its other users", async () => {
       const scheduler = createScheduler({ store: under.store });
       await scheduler.schedules();
       await Promise.all([scheduler.stop(), scheduler.stop()]);
       expect(await under.store.loadJobs([{ namespace: "default", id: "none" }])).toEqual([]);
     });
 
-    it("the lease of a Job that has ended is not prolonged", async () => {
+    it("the lease of a finished Job is not renewed", async () => {
       const store = under.store;
       const { scheduler, events } = await started({ quick: () => undefined });
       const { id } = await scheduler.enqueue({ work: "quick" });
@@ -162,7 +162,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(await store.loadJobs(ended)).toEqual(ended);
     });
 
-    it("a process that always has something to do takes over the work of a dead one, too", async () => {
+    it("a process that is never idle also reclaims the Job of a dead one", async () => {
       const store = under.store;
       const caller = createScheduler({ store, work: { abandoned: () => undefined } });
       onTestFinished(() => caller.stop());
@@ -195,7 +195,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(done).toEqual(["first", "same"]);
     });
 
-    it("of two events of one Job at once, the second is sent to what the first has made of it", async () => {
+    it("of two concurrent events of a Job, the second applies to the result of the first", async () => {
       const { store } = under;
       const caller = createScheduler({ store });
       onTestFinished(() => caller.stop());
@@ -215,11 +215,11 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(events.map(({ type }) => type)).toEqual(["job.succeeded"]);
     });
 
-    it("a Job that failed by its deadline stays failed, whatever its handler says later", async () => {
+    it("a Job that failed by its deadline stays failed when its handler returns later", async () => {
       const { open, opened } = gate();
-      const work = { deaf: () => opened };
+      const work = { stubborn: () => opened };
       const { scheduler, events } = await started(work);
-      const { id } = await scheduler.enqueue({ work: "deaf", activeDeadlineSeconds: 1 });
+      const { id } = await scheduler.enqueue({ work: "stubborn", activeDeadlineSeconds: 1 });
       await waitUntil(() => events.some(({ type }) => type === "job.failed"));
       open();
       await scheduler.stop({ drainSeconds: 60 });
@@ -227,7 +227,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(events.map(({ type }) => type)).toEqual(["job.failed"]);
     });
 
-    it("no kind of work waits for the backlog of another", async () => {
+    it("no handler waits for the backlog of another", async () => {
       const done: string[] = [];
       const work = {
         slow: () => sleep(10).then(() => done.push("slow")),
@@ -244,7 +244,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(done.indexOf("mail")).toBeLessThan(5);
     });
 
-    it("whenever a handler ends, the next Job begins, and never more than there are places", async () => {
+    it("a free slot starts the next Job, and the concurrency is never exceeded", async () => {
       let busy = 0;
       let most = 0;
       const work = {
@@ -262,7 +262,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(most).toBe(5);
     });
 
-    it("of two processes with different work, each does what it knows", async () => {
+    it("two processes with different handlers each run their own Jobs", async () => {
       const done: string[] = [];
       const work = {
         draw: ({ runId }: { runId: string }) => done.push(`draws ${runId}`),
@@ -278,7 +278,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(done.sort()).toEqual(["draws own-0", "draws own-3", "prints own-1", "prints own-2"]);
     });
 
-    it("a Job that cannot be read is put off, and those beside it are done", async () => {
+    it("an unreadable Job is postponed, and the others run", async () => {
       const store = under.store;
       const work = { read: ({ runId }: { runId: string }) => done.push(runId) };
       const done: string[] = [];
@@ -298,7 +298,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(after?.worker).toBeUndefined();
     });
 
-    it("a write that somebody else was quicker with is refused, and only that one", async () => {
+    it("only the write with a stale version is refused", async () => {
       const store = under.store;
       const scheduler = createScheduler({ store, work: { a: () => undefined } });
       onTestFinished(() => scheduler.stop());
@@ -330,9 +330,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(counts).toEqual([0, 1]);
     });
 
-    it("a Job that is there already can be enqueued in the caller's transaction, too", async ({
-      skip,
-    }) => {
+    it("enqueue returns an existing Job in the caller's transaction too", async ({ skip }) => {
       if (under.transact === undefined) return skip("there are no transactions in memory");
       const { scheduler, events } = await started({ a: () => undefined });
       const job = { work: "a", id: "twice" } as const;

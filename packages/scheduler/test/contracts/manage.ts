@@ -323,7 +323,7 @@ function cancellingMany(make: Make): void {
 /** Searches and bulk changes of more Jobs than one page holds. */
 export function manageVolumeContract(name: string, make: Make): void {
   describe(`many Jobs on ${name}`, () => {
-    it("says that a search reached its bound, and continues from the cursor", async () => {
+    it("reports that a search reached its bound, and continues from the cursor", async () => {
       const { scheduler } = await open(make);
       await scheduler.enqueue({ work: "ok", id: "0-needle" });
       for (let i = 0; i < 4; i += 1) await scheduler.enqueueMany(Array(5000).fill({ work: "ok" }));

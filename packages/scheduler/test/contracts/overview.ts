@@ -199,7 +199,7 @@ function charts(make: MakeStore): void {
 /** The overview of a backlog that is too large to read. */
 export function overviewVolumeContract(name: string, make: MakeStore): void {
   describe(`the overview of many Jobs on ${name}`, () => {
-    it("estimates the causes of a large backlog, says so, and keeps small handlers exact", async () => {
+    it("marks the causes of a large backlog as estimates, and keeps small handlers exact", async () => {
       const { scheduler, enqueue, get } = await serviceOn(make);
       await enqueue(30_000, (i) => ({
         work: "big",

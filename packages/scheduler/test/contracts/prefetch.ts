@@ -215,23 +215,26 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       ["no options", {}, []],
       ["a priority", { priority: 5 }, []],
       ["a group", { group: "g" }, [{ group: { name: "g" }, queued: 3, running: 0 }]],
-    ])("shows a reserved Job with %s as queued, and says until when", async (_, fields, groups) => {
-      const { store, client } = await backlog(3, fields);
-      const request = { works: ["a"], worker: "dead", limit: 3, leaseMs: 600_000 };
-      const [first] = (await store.reserveJobs?.(request, () => true)) ?? [];
-      expect(await client.whyJob("j0")).toMatchObject({ reason: "noWorker" });
-      const { reaches } = await started({ a: () => {} }, { store });
-      await client.enqueue({ work: "a", id: "next", ...fields });
-      await reaches("next", "succeeded");
-      expect(await client.whyJob("j0")).toEqual({
-        reason: "workersBusy",
-        message: expect.stringContaining("j0 was prefetched"),
-        until: new Date(first?.record.reservedUntil as number),
-      });
-      expect((await readOverview(store)).handlers).toMatchObject([
-        { counts: { pending: 3, running: 0 }, backlog: { queued: 3 }, groups },
-      ]);
-    });
+    ])(
+      "shows a reserved Job with %s as queued, with the end of its reservation",
+      async (_, fields, groups) => {
+        const { store, client } = await backlog(3, fields);
+        const request = { works: ["a"], worker: "dead", limit: 3, leaseMs: 600_000 };
+        const [first] = (await store.reserveJobs?.(request, () => true)) ?? [];
+        expect(await client.whyJob("j0")).toMatchObject({ reason: "noWorker" });
+        const { reaches } = await started({ a: () => {} }, { store });
+        await client.enqueue({ work: "a", id: "next", ...fields });
+        await reaches("next", "succeeded");
+        expect(await client.whyJob("j0")).toEqual({
+          reason: "workersBusy",
+          message: expect.stringContaining("j0 was prefetched"),
+          until: new Date(first?.record.reservedUntil as number),
+        });
+        expect((await readOverview(store)).handlers).toMatchObject([
+          { counts: { pending: 3, running: 0 }, backlog: { queued: 3 }, groups },
+        ]);
+      },
+    );
 
     it("charges nothing for the reservations of a dead worker", async () => {
       const { store, allSucceed } = await backlog(100, { countsLost: true });

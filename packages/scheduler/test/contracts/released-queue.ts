@@ -38,7 +38,7 @@ const TIMELINE = {
 
 const MAIL = ["mail-urgent 1", "mail-c 1", "mail-a 1", "mail-b 1", "mail-low 1"];
 /** These wait for a resume or a retry. */
-const HELD = [...MAIL, "sync-initech 1", "order-reopened 2", "order-failed 2", "after-failed 1"];
+const BLOCKED = [...MAIL, "sync-initech 1", "order-reopened 2", "order-failed 2", "after-failed 1"];
 
 /** Each attempt of a row ends before the next one starts. */
 const SEQUENCES = [
@@ -133,7 +133,7 @@ export function releasedQueueContract(released: ReleasedStore) {
   });
 
   it("two workers finish every Job once, within its limits and order, from its steps", async () => {
-    // A claim that was slow looks behind its cursor again only after some time has passed.
+    // After a slow claim, the cursor is only rewound once some time has passed.
     const running = await setUp("11:50", { isClockRunning: true });
     const { connect, attempts, overlaps, steps, problems } = running;
     const scheduler = connect();
@@ -148,7 +148,7 @@ export function releasedQueueContract(released: ReleasedStore) {
     await eventually(unfinished).toEqual([]);
 
     expect(attempts.toSorted()).toEqual(
-      [AFTER_LEASES, ...Object.values(TIMELINE), HELD].flat().sort(),
+      [AFTER_LEASES, ...Object.values(TIMELINE), BLOCKED].flat().sort(),
     );
     for (const sequence of SEQUENCES) {
       const inSequence = (attempt: string) => sequence.includes(attempt);

@@ -119,7 +119,7 @@ export function retentionContract(name: string, make: MakeStore): void {
       expect(await store.listJobs({ only: "failed", limit: 2 })).toHaveLength(1);
     });
 
-    it("a damaged Job is reported and kept, and a deeply nested input is no obstacle", async () => {
+    it("a damaged Job is reported and kept, and one with a deeply nested input is deleted", async () => {
       const { store, clock, runtime, events, succeeded, ids } = await retentionWorld(make);
       const job = succeeded("plain", 1, { ttlSecondsAfterFinished: 1 });
       const nested = `{"input":${"[".repeat(30_000)}${"]".repeat(30_000)},${job.spec.slice(1)}`;

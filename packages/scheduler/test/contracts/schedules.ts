@@ -8,7 +8,7 @@ import type { Store } from "../../src/stores/store.ts";
 import { waitUntil } from "../support/time.ts";
 import { type StoreUnderTest, starterOf } from "./jobs.ts";
 
-/** What every store has to keep of schedules, whatever is behind it. */
+/** The life cycle of schedules, on every store. */
 export function scheduleContract(name: string, make: () => Promise<StoreUnderTest>): void {
   describe(`schedules, ${name}`, () => {
     let under: StoreUnderTest;
@@ -36,7 +36,7 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
       expect(due).toEqual(["due-202610131202", "due-202610131201"]);
     });
 
-    it("the run that Replace takes the place of is deleted, its record included (D6, J9)", async () => {
+    it("a run that Replace replaces is deleted, its record included (D6, J9)", async () => {
       const store = under.store;
       const events: SchedulerEvent[] = [];
       const onEvent = (event: SchedulerEvent) => void events.push(event);
@@ -84,13 +84,13 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
       }
     });
 
-    it("while all are held back nothing starts, and afterwards all of it does", async () => {
+    it("nothing starts while all schedules are suspended, and they catch up afterwards", async () => {
       const { store } = under;
-      const job: CronJob = { name: "held", schedule: "* * * * *", jobTemplate: { work: "none" } };
+      const job: CronJob = { name: "paused", schedule: "* * * * *", jobTemplate: { work: "none" } };
       const past = { ...store, now: () => store.now() - 180_000 };
       await applySchedule(runtimeOf({ store: past }), job, "default");
       const runtime = runtimeOf({ store, onEvent: () => undefined });
-      const key = { namespace: "default", name: "held" };
+      const key = { namespace: "default", name: "paused" };
       onTestFinished(async () => {
         await resumeAll(runtime);
         await removeSchedule(runtime, key);
@@ -113,7 +113,7 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
       expect(await runs()).toBeGreaterThanOrEqual(2);
     });
 
-    it("a decision that lost its race to another process is not told", async () => {
+    it("a decision that lost a race with another process emits no event", async () => {
       const store = under.store;
       const events: SchedulerEvent[] = [];
       const job: CronJob = { name: "raced", schedule: "* * * * *", jobTemplate: { work: "none" } };
@@ -139,7 +139,7 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
       expect(events.filter(({ schedule }) => schedule === "raced")).not.toEqual([]);
     });
 
-    it("schedules can be triggered, done again, suspended, resumed and removed", async () => {
+    it("schedules can be triggered, rerun, suspended, resumed and removed", async () => {
       const seen: unknown[] = [];
       const { scheduler, events } = await started({
         report: ({ scheduledAt }: { scheduledAt?: Date | undefined }) => seen.push(scheduledAt),

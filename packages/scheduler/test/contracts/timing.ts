@@ -83,7 +83,7 @@ export function timingContract(name: string, storeAt: StoreAt): void {
       await expect(enqueued).rejects.toThrow("use s:202610230000s15");
     });
 
-    it("goes on after an occurrence whose id an earlier Job has", async () => {
+    it("continues after an occurrence whose id an earlier Job has", async () => {
       const { scheduler, apply, runAt } = setUp();
       await scheduler.enqueue({ work: "a", id: "s-202610230000s15" });
       await runAt(0);
@@ -107,7 +107,7 @@ export function timingContract(name: string, storeAt: StoreAt): void {
       expect(await scheduler.withoutRun("s", { from: at(0), to: at(7 * DAY) })).toEqual([]);
     });
 
-    it("tells an excluded date from the outage around it, also once it is no longer excluded", async () => {
+    it("distinguishes an excluded date from the outage around it, also once it is no longer excluded", async () => {
       const { scheduler, apply, runAt } = setUp();
       await apply({ everySeconds: 1, excludedDates: ["2026-10-24"] });
       expect(await runAt(3 * DAY)).toEqual([3 * DAY]);

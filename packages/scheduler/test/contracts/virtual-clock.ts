@@ -20,7 +20,7 @@ const hourly = { name: "hourly", schedule: "0 * * * *", jobTemplate: { work: "w"
 
 type MakeStore = (now: () => number) => Store;
 
-/** An empty store on a virtual clock; `deploy` gives a process with settings of its own. */
+/** An empty store on a virtual clock; `deploy` returns a process with its own settings. */
 async function worldOf(make: MakeStore) {
   const clock = { now: START };
   const store = make(() => clock.now);
@@ -58,8 +58,8 @@ async function worldOf(make: MakeStore) {
   return { clock, store, keys, deploy };
 }
 
-/** What every store keeps over days, on a clock that the tests set. */
-export function clockedContract(name: string, make: MakeStore): void {
+/** Retention, reused ids and backfills on every store, on a virtual clock. */
+export function virtualClockContract(name: string, make: MakeStore): void {
   describe(`${name}: retention`, () => {
     it.each([
       ["a TTL longer than keepDays", 30, 7, 7, 30],
@@ -245,7 +245,7 @@ export function clockedContract(name: string, make: MakeStore): void {
       expect(await batches(HOUR / 3)).toEqual(order.map((id) => [id]));
     });
 
-    it("says why a run waits, passes over a cancelled one, and queues a rerun", async () => {
+    it("explains why a run waits, skips a cancelled one, and queues a rerun", async () => {
       const { service, batches, ids } = await backfilled({});
       const why = await service.why("hourly", { at: "2026-10-13T00:00Z" });
       expect(why).toContain("it waits for the other runs of its schedule");
@@ -256,14 +256,14 @@ export function clockedContract(name: string, make: MakeStore): void {
 
     it("wakes the workers for each run that it releases", async () => {
       const { service, store } = await backfilled({});
-      const heard: string[] = [];
-      onTestFinished(store.onNews((news) => heard.push(news)));
+      const received: string[] = [];
+      onTestFinished(store.onNews((topic) => received.push(topic)));
       await service.finish(await service.claim());
       // Lets the notifications of the calls so far arrive.
       await sleep(200);
-      heard.length = 0;
+      received.length = 0;
       await service.claim();
-      await eventually(() => heard).toContain("jobs");
+      await eventually(() => received).toContain("jobs");
     });
   });
 }

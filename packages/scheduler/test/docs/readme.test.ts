@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { examplesOf, recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
 
-/** Node.js 20 has no SQLite of its own; the package here is the same. */
+/** Node.js 20 has no built-in SQLite, and this package has the same API. */
 const examples = [
   ...examplesOf("packages/scheduler/README.md"),
   ...examplesOf("docs/library/observability.md"),
@@ -14,7 +14,7 @@ const examples = [
 const alone = examples.filter((code) => !code.includes("@mesh/scheduler/postgres"));
 
 describe("the examples of the README and the manual", () => {
-  it("compile as they stand", () => {
+  it("compile unchanged", () => {
     const folder = temporaryFolder();
     const files = examples.map((code, i) => {
       const file = join(folder, `example-${i}.ts`);
@@ -27,10 +27,10 @@ describe("the examples of the README and the manual", () => {
   it.each(alone.map((code, i) => [i + 1, code] as const))("example %i runs", async (i, code) => {
     const folder = temporaryFolder();
     const file = join(folder, `example-${i}.ts`);
-    // A worker cannot change its folder, so the file of the database gets one.
+    // A test cannot change the working directory, so the database gets an absolute path.
     writeFileSync(file, code.replaceAll('"service.db"', JSON.stringify(join(folder, "a.db"))));
     await import(/* @vite-ignore */ file);
   });
 
-  it("there are some that run here", () => expect(alone.length).toBeGreaterThanOrEqual(2));
+  it("include some that need no PostgreSQL", () => expect(alone.length).toBeGreaterThanOrEqual(2));
 });

@@ -20,10 +20,10 @@ const installed = Object.entries(others).filter(
   ([name]) => !/Prisma|postgres\.js|TypeORM|SQLite/.test(name),
 );
 
-const elsewhere = "External tasks";
+const externalTasks = "External tasks";
 
 describe("the recipes", () => {
-  it("compile as they stand", () => {
+  it("compile unchanged", () => {
     const folder = temporaryFolder();
     writeFileSync(join(folder, "scheduler.ts"), shared);
     const written = installed.map(([, code], i) => {
@@ -35,11 +35,11 @@ describe("the recipes", () => {
     expect(typeErrors(written)).toEqual([]);
   }, 120_000);
 
-  it("work that goes on elsewhere is found again by another process, and ended when cancelled", async () => {
+  it("an external task is resumed by another process, and deleted on cancellation", async () => {
     const tasks = new Map<string, string>();
-    const asked: string[] = [];
+    const requests: string[] = [];
     const service = createServer(({ method, url = "" }, response) => {
-      if (method !== "GET") asked.push(`${method} ${url}`);
+      if (method !== "GET") requests.push(`${method} ${url}`);
       if (method === "PUT" && !tasks.has(url)) tasks.set(url, "running");
       response.end(JSON.stringify({ status: tasks.get(url) }));
     });
@@ -47,7 +47,7 @@ describe("the recipes", () => {
     onTestFinished(() => void service.close());
     process.env.BATCH_URL = `http://127.0.0.1:${(service.address() as AddressInfo).port}`;
     const file = join(temporaryFolder(), "a.ts");
-    writeFileSync(file, others[elsewhere] ?? "");
+    writeFileSync(file, others[externalTasks] ?? "");
     const work = (await import(/* @vite-ignore */ file)) as Handlers;
     const store = memoryStore(Date.now);
     const schedulers = [1, 2].map(() => createScheduler({ store, work }));
@@ -59,15 +59,15 @@ describe("the recipes", () => {
     await waitUntil(() => tasks.size === 1);
     await first.stop();
     await second.start();
-    await waitUntil(() => asked.length === 2);
+    await waitUntil(() => requests.length === 2);
     const [film = ""] = tasks.keys();
     tasks.set(film, "succeeded");
     await waitUntil(async () => (await second.job("film"))?.status === "succeeded");
     await second.enqueue({ work: "encode", id: "other", input: {} });
     await waitUntil(() => tasks.size === 2);
     await second.cancel("other");
-    await waitUntil(() => asked.length === 4);
+    await waitUntil(() => requests.length === 4);
     const [, other] = tasks.keys();
-    expect(asked).toEqual([`PUT ${film}`, `PUT ${film}`, `PUT ${other}`, `DELETE ${other}`]);
+    expect(requests).toEqual([`PUT ${film}`, `PUT ${film}`, `PUT ${other}`, `DELETE ${other}`]);
   });
 });

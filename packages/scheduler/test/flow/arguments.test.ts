@@ -38,7 +38,7 @@ it.each([
   expect(await store.listJobs({ limit: 1 })).toEqual([]);
 });
 
-it("pauses and questions that could have no effect are refused", async () => {
+it("pauses and queries that could have no effect are refused", async () => {
   await expect(scheduler.pauseWork("report", { namespace: "a" })).rejects.toThrow("add a group");
   await expect(scheduler.pauseWork("report", { until: new Date(1e12) })).rejects.toThrow("future");
   await expect(scheduler.whyJob("none")).rejects.toMatchObject({ code: "notFound" });

@@ -8,7 +8,7 @@ import { recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
 
 const { Authorization: shared = "", ...frameworks } = recipesOf("docs/library/dashboard.md");
 
-/** What the examples find in every project. */
+/** The project files that the examples import. */
 const own = {
   "app.module.ts": `import { Module } from "@nestjs/common";
     export class AppModule {}
@@ -18,9 +18,9 @@ const own = {
     }`,
 };
 
-type Ask = (path: string, init: RequestInit) => Response | Promise<Response>;
+type Send = (path: string, init: RequestInit) => Response | Promise<Response>;
 
-async function serve(listener: RequestListener): Promise<Ask> {
+async function serve(listener: RequestListener): Promise<Send> {
   const server = createServer(listener);
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
   onTestFinished(() => void server.close());
@@ -29,7 +29,7 @@ async function serve(listener: RequestListener): Promise<Ask> {
 }
 
 /** How a request reaches what each example exports. */
-const reach: Readonly<Record<string, (example: never) => Promise<Ask>>> = {
+const reach: Readonly<Record<string, (example: never) => Promise<Send>>> = {
   Express: ({ app }: { app: RequestListener }) => serve(app),
   async NestJS({ app }: { app: { init(): Promise<void>; getHttpAdapter(): never } }) {
     await app.init();
@@ -39,13 +39,13 @@ const reach: Readonly<Record<string, (example: never) => Promise<Ask>>> = {
     await app.ready();
     return serve(app.routing);
   },
-  Hono: async ({ app }: { app: { request: Ask } }) => app.request,
+  Hono: async ({ app }: { app: { request: Send } }) => app.request,
   async "Next.js and other routers with a function for each method"(
     methods: Record<string, (request: Request) => Promise<Response>>,
   ) {
     return (path, init) => {
-      const answer = methods[init.method ?? "GET"] as (request: Request) => Promise<Response>;
-      return answer(new Request(`http://localhost${path}`, init));
+      const handle = methods[init.method ?? "GET"] as (request: Request) => Promise<Response>;
+      return handle(new Request(`http://localhost${path}`, init));
     };
   },
 };
@@ -58,8 +58,8 @@ function write(folder: string, files: Readonly<Record<string, string>>): readonl
   });
 }
 
-describe("the examples of the page's document", () => {
-  it("compile as they stand", () => {
+describe("the examples of the dashboard guide", () => {
+  it("compile unchanged", () => {
     const folder = temporaryFolder();
     write(folder, { ...own, "scheduler.ts": shared });
     const examples = Object.values(frameworks).map((code, i) => [`example-${i}.ts`, code]);
@@ -67,27 +67,32 @@ describe("the examples of the page's document", () => {
     expect(typeErrors(write(folder, Object.fromEntries(examples)))).toEqual([]);
   }, 120_000);
 
-  it.each(Object.entries(reach))("%s serves the page, to whom it allows", async (name, open) => {
-    const folder = temporaryFolder();
-    const scheduler = shared.replace('"service.db"', JSON.stringify(join(folder, "a.db")));
-    write(folder, { ...own, "scheduler.ts": scheduler, "a.ts": frameworks[name] ?? "" });
-    const ask = await open((await import(/* @vite-ignore */ join(folder, "a.ts"))) as never);
-    const { scheduler: one } = (await import(/* @vite-ignore */ join(folder, "scheduler.ts"))) as {
-      readonly scheduler: Scheduler;
-    };
-    onTestFinished(() => one.stop());
-    const jobTemplate = { work: "mail" };
-    await one.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate });
+  it.each(Object.entries(reach))(
+    "%s serves the dashboard to authorized users",
+    async (name, open) => {
+      const folder = temporaryFolder();
+      const scheduler = shared.replace('"service.db"', JSON.stringify(join(folder, "a.db")));
+      write(folder, { ...own, "scheduler.ts": scheduler, "a.ts": frameworks[name] ?? "" });
+      const send = await open((await import(/* @vite-ignore */ join(folder, "a.ts"))) as never);
+      const { scheduler: one } = (await import(
+        /* @vite-ignore */ join(folder, "scheduler.ts")
+      )) as {
+        readonly scheduler: Scheduler;
+      };
+      onTestFinished(() => one.stop());
+      const jobTemplate = { work: "mail" };
+      await one.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate });
 
-    expect((await ask("/jobs/api/schedules", {})).status).toBe(401);
-    const post = { method: "POST", headers: { "content-type": "application/json" } };
-    const as = (cookie: string) => ({ headers: { ...post.headers, cookie } });
-    const page = await ask("/jobs/", as("user=bob"));
-    expect(page.headers.get("content-security-policy")).toContain("default-src 'none'");
-    expect(await page.text()).toContain('src="page.js"');
-    const trigger = "/jobs/api/schedules/nightly/trigger";
-    expect((await ask(trigger, { ...post, ...as("user=bob") })).status).toBe(403);
-    const triggered = await ask(trigger, { ...post, ...as("user=ada") });
-    expect(await triggered.json()).toEqual({ jobId: expect.stringMatching(/^nightly-/) });
-  });
+      expect((await send("/jobs/api/schedules", {})).status).toBe(401);
+      const post = { method: "POST", headers: { "content-type": "application/json" } };
+      const as = (cookie: string) => ({ headers: { ...post.headers, cookie } });
+      const page = await send("/jobs/", as("user=bob"));
+      expect(page.headers.get("content-security-policy")).toContain("default-src 'none'");
+      expect(await page.text()).toContain('src="page.js"');
+      const trigger = "/jobs/api/schedules/nightly/trigger";
+      expect((await send(trigger, { ...post, ...as("user=bob") })).status).toBe(403);
+      const triggered = await send(trigger, { ...post, ...as("user=ada") });
+      expect(await triggered.json()).toEqual({ jobId: expect.stringMatching(/^nightly-/) });
+    },
+  );
 });

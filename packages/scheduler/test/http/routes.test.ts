@@ -12,49 +12,49 @@ async function service(authorize?: (request: Request) => boolean) {
   const scheduler = createScheduler({ store, work: { report: () => undefined }, authorize });
   const jobTemplate = { work: "report" };
   await scheduler.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate });
-  const ask = async (path: string, init?: RequestInit): Promise<[number, unknown]> => {
-    const answer = await scheduler.handler(new Request(`https://example.com/jobs${path}`, init));
-    return [answer.status, await answer.json()];
+  const send = async (path: string, init?: RequestInit): Promise<[number, unknown]> => {
+    const response = await scheduler.handler(new Request(`https://example.com/jobs${path}`, init));
+    return [response.status, await response.json()];
   };
-  return { scheduler, store, ask };
+  return { scheduler, store, send };
 }
 
 describe("the API", () => {
-  it("nobody may use it unless `authorize` says so", async () => {
+  it("denies access unless `authorize` grants it", async () => {
     const open = await service();
-    expect(await open.ask("/api/schedules")).toMatchObject([403, {}]);
-    const asked: string[] = [];
-    const { ask } = await service((request) => {
-      asked.push(request.url);
+    expect(await open.send("/api/schedules")).toMatchObject([403, {}]);
+    const urls: string[] = [];
+    const { send } = await service((request) => {
+      urls.push(request.url);
       return request.headers.get("x-key") === "k";
     });
-    expect(await ask("/api/schedules")).toMatchObject([401, {}]);
-    const [status, schedules] = await ask("/api/schedules", { headers: { "x-key": "k" } });
+    expect(await send("/api/schedules")).toMatchObject([401, {}]);
+    const [status, schedules] = await send("/api/schedules", { headers: { "x-key": "k" } });
     expect([status, schedules]).toMatchObject([200, [{ name: "nightly", namespace: "default" }]]);
-    expect(asked).toHaveLength(2);
+    expect(urls).toHaveLength(2);
   });
 
-  it("a form of another site changes nothing, although it has the user's cookies", async () => {
-    const { ask, scheduler } = await service(() => true);
+  it("a cross-site form changes nothing, although it has the user's cookies", async () => {
+    const { send, scheduler } = await service(() => true);
     for (const type of ["text/plain", "application/x-www-form-urlencoded"]) {
       const form = { method: "POST", headers: { "content-type": type } };
-      expect(await ask("/api/schedules/nightly/trigger", form)).toMatchObject([415, {}]);
+      expect(await send("/api/schedules/nightly/trigger", form)).toMatchObject([415, {}]);
     }
     expect(await scheduler.runs()).toEqual([]);
   });
 
-  it("triggers, repeats, cancels, suspends and explains", async () => {
-    const { ask } = await service(() => true);
-    const post = (path: string) => ask(path, { method: "POST", headers: JSON_TYPE });
+  it("triggers, reruns, cancels, suspends and explains", async () => {
+    const { send } = await service(() => true);
+    const post = (path: string) => send(path, { method: "POST", headers: JSON_TYPE });
     const [, triggered] = await post("/api/schedules/nightly/trigger");
     const { jobId } = triggered as { jobId: string };
-    expect(await ask("/api/runs?schedule=nightly&limit=1")).toMatchObject([200, [{ jobId }]]);
+    expect(await send("/api/runs?schedule=nightly&limit=1")).toMatchObject([200, [{ jobId }]]);
     expect(await post(`/api/runs/${jobId}/rerun`)).toMatchObject([200, {}]);
-    expect(await ask(`/api/jobs/${jobId}`)).toMatchObject([200, { status: "pending" }]);
+    expect(await send(`/api/jobs/${jobId}`)).toMatchObject([200, { status: "pending" }]);
     expect(await post(`/api/jobs/${jobId}/cancel`)).toEqual([200, { cancelled: true }]);
-    expect(await ask("/api/jobs/nobody")).toMatchObject([404, {}]);
+    expect(await send("/api/jobs/nobody")).toMatchObject([404, {}]);
     expect(await post("/api/schedules/nightly/suspend")).toEqual([200, {}]);
-    const [, { why }] = (await ask("/api/schedules/nightly/why")) as [number, { why: string }];
+    const [, { why }] = (await send("/api/schedules/nightly/why")) as [number, { why: string }];
     expect(why).toContain("suspended");
     expect(await post("/api/schedules/nightly/resume")).toMatchObject([200, {}]);
   });
@@ -68,62 +68,63 @@ describe("the API", () => {
       const url = `https://example.com${below}/api/${path}`;
       return (await scheduler.handler(new Request(url, init))).json();
     };
-    const isHeld = async (name: string) => (await scheduler.why(name)).startsWith("all schedules");
+    const isSuspended = async (name: string) =>
+      (await scheduler.why(name)).startsWith("all schedules");
     await post("schedules/api/suspend");
-    expect(await isHeld("nightly")).toBe(false);
+    expect(await isSuspended("nightly")).toBe(false);
     expect(await scheduler.schedules()).toMatchObject([{ spec: { suspended: true } }, {}]);
     await post("suspend-all");
     await post("schedules/api/resume");
-    expect(await isHeld("nightly")).toBe(true);
+    expect(await isSuspended("nightly")).toBe(true);
     expect(await post("schedules/api/trigger")).toMatchObject({
       jobId: expect.stringMatching(/^api-/),
     });
   });
 
-  it("a wrong request is told what is wrong with it", async () => {
-    const { ask, store } = await service(() => true);
+  it("an invalid request gets a status and a message that name the error", async () => {
+    const { send, store } = await service(() => true);
     const post = { method: "POST", headers: JSON_TYPE };
-    const of = async (answer: Promise<[number, unknown]>) => {
-      const [status, body] = await answer;
+    const of = async (response: Promise<[number, unknown]>) => {
+      const [status, body] = await response;
       return `${status} ${(body as { error: { message: string } }).error.message}`;
     };
-    expect(await of(ask("/api/other"))).toBe("404 no route matches /jobs/api/other");
-    expect(await of(ask("/api/schedules", post))).toBe("405 use GET here");
-    expect(await of(ask("/api/schedules/none/why"))).toMatch(/^404 there is no schedule none/);
-    expect(await of(ask("/api/runs?since=yesterday"))).toMatch(/^400 since must be/);
-    expect(await of(ask("/api/runs?limit=1e9"))).toMatch(/^400 limit must be/);
-    expect(await of(ask("/api/schedules/%E0%A4%A/why"))).toMatch(/^400 /);
+    expect(await of(send("/api/other"))).toBe("404 no route matches /jobs/api/other");
+    expect(await of(send("/api/schedules", post))).toBe("405 use GET here");
+    expect(await of(send("/api/schedules/none/why"))).toMatch(/^404 there is no schedule none/);
+    expect(await of(send("/api/runs?since=yesterday"))).toMatch(/^400 since must be/);
+    expect(await of(send("/api/runs?limit=1e9"))).toMatch(/^400 limit must be/);
+    expect(await of(send("/api/schedules/%E0%A4%A/why"))).toMatch(/^400 /);
     store.listRuns = async () => {
       throw new StoreError("unreachable", "PostgreSQL cannot be reached", "start it");
     };
-    expect(await of(ask("/api/runs"))).toMatch(/^503 PostgreSQL cannot be reached/);
+    expect(await of(send("/api/runs"))).toMatch(/^503 PostgreSQL cannot be reached/);
   });
 
-  it("has its page also below an `/api/` of the service", async () => {
+  it("serves the dashboard when it is mounted below `/api/`", async () => {
     const { scheduler } = await service(() => true);
     const typeOf = async (path: string): Promise<string | null> => {
-      const answer = await scheduler.handler(new Request(`https://example.com/api/jobs${path}`));
-      return answer.headers.get("content-type");
+      const response = await scheduler.handler(new Request(`https://example.com/api/jobs${path}`));
+      return response.headers.get("content-type");
     };
     expect(await typeOf("/")).toMatch(/^text\/html/);
     expect(await typeOf("/page.js")).toMatch(/^text\/javascript/);
     expect(await typeOf("/api/schedules")).toMatch(/^application\/json/);
   });
 
-  it("is served by whatever calls a function with request and response", async () => {
+  it("works as a Node.js request listener", async () => {
     const { scheduler } = await service(({ headers }) => headers.get("cookie") === "a=b");
     const server = createServer(toExpress(scheduler.handler));
     await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
     onTestFinished(() => void server.close());
     const { port } = server.address() as AddressInfo;
     const url = `http://127.0.0.1:${port}/jobs/api/schedules`;
-    const answer = await fetch(url, { headers: { cookie: "a=b" } });
-    expect(answer.headers.get("content-type")).toMatch(/json/);
-    expect(await answer.json()).toMatchObject([{ name: "nightly" }]);
+    const response = await fetch(url, { headers: { cookie: "a=b" } });
+    expect(response.headers.get("content-type")).toMatch(/json/);
+    expect(await response.json()).toMatchObject([{ name: "nightly" }]);
     expect((await fetch(url)).status).toBe(401);
   });
 
-  it("a page that was closed before its answer began is told no news", async () => {
+  it("cancels the stream of a client that disconnects before the response", async () => {
     let cancelled = (): void => undefined;
     const isCancelled = new Promise<void>((done) => {
       cancelled = done;
@@ -162,8 +163,8 @@ describe("errors of the API", () => {
     ["jobs/%E0", {}],
     ["runs?outcome=failed", {}],
   ])("%s is refused and changes nothing: %j", async (path, init) => {
-    const { ask, scheduler } = await service(() => true);
-    expect(await ask(`/api/${path}`, init)).toMatchObject([
+    const { send, scheduler } = await service(() => true);
+    expect(await send(`/api/${path}`, init)).toMatchObject([
       400,
       { error: { code: "invalidArgument" } },
     ]);
@@ -171,16 +172,16 @@ describe("errors of the API", () => {
   });
 
   it("an empty object as body and a token for `authorize` are accepted", async () => {
-    const { ask } = await service(({ url }) => url.endsWith("secret=k"));
+    const { send } = await service(({ url }) => url.endsWith("secret=k"));
     expect(
-      await ask("/api/schedules/nightly/suspend?_=1&secret=k", { ...post, body: "{ }" }),
+      await send("/api/schedules/nightly/suspend?_=1&secret=k", { ...post, body: "{ }" }),
     ).toEqual([200, {}]);
   });
 
   it("the code decides the status, not the class or the message", async () => {
-    const { ask, store } = await service(() => true);
-    expect(await ask("/api/jobs/a")).toMatchObject([404, { error: { code: "notFound" } }]);
+    const { send, store } = await service(() => true);
+    expect(await send("/api/jobs/a")).toMatchObject([404, { error: { code: "notFound" } }]);
     store.loadJobs = () => Promise.reject(new TypeError("there is no such property"));
-    expect(await ask("/api/jobs/a")).toMatchObject([500, { error: { code: "internal" } }]);
+    expect(await send("/api/jobs/a")).toMatchObject([500, { error: { code: "internal" } }]);
   });
 });

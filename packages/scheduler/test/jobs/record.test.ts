@@ -11,7 +11,7 @@ it("a Job is read from its columns as it was created", () => {
   expect(readJob(newRecord(created, {}))).toEqual({ ...rest, job: expected });
 });
 
-it("an attempt that follows after the clock was set back is due at once, not when it was", () => {
+it("a retry is due at once after the clock was set back", () => {
   const spec = { name: "a", work: "a", backoffLimit: 1 };
   const ahead = 3_600_000;
   const record = newRecord(createJob(spec, { jobId: "a", namespace: "default", now: ahead }), {});

@@ -10,7 +10,7 @@ const jobTemplate = { work: "report" };
 const nightly: CronJob = { name: "nightly", schedule: "0 2 * * *", jobTemplate };
 const at = (time: string) => ({ at: `2026-10-${time}Z` });
 
-it("a run is told although its evidence is gone, whatever was edited since", async () => {
+it("a run is explained after an edit, and after its evidence has expired", async () => {
   const test = createTestScheduler({ now: "2026-10-01T00:00Z", work });
   await test.apply(nightly);
   await test.runUntil("2026-10-05T12:00Z");
@@ -25,7 +25,7 @@ it("a run is told although its evidence is gone, whatever was edited since", asy
   );
 });
 
-it("what an edit passed over is told as what it is, also of a minute in between", async () => {
+it("occurrences skipped by a resume are explained, also for a minute between them", async () => {
   const test = createTestScheduler({ now: "2026-10-01T00:00Z", work });
   await test.apply(nightly);
   await test.suspend("nightly");
@@ -39,7 +39,7 @@ it("what an edit passed over is told as what it is, also of a minute in between"
   );
 });
 
-it("a run that somebody triggered is told for its minute", async () => {
+it("a triggered run is explained for its minute", async () => {
   const test = createTestScheduler({ now: "2026-10-01T00:00:13.456Z", work });
   await test.apply(nightly);
   const id = await test.trigger("nightly");
@@ -47,7 +47,7 @@ it("a run that somebody triggered is told for its minute", async () => {
   expect(await test.why("nightly", at("01T00:00:13"))).toContain(`${id} was triggered: it succe`);
 });
 
-it("a run that a pause of all schedules has held says so, also when that is long over", async () => {
+it("a run that suspendAll delayed is explained, also long after the resume", async () => {
   const test = createTestScheduler({ now: "2026-10-01T00:00Z", work });
   await test.apply(nightly);
   await test.runUntil("2026-10-01T01:59Z");
@@ -67,7 +67,7 @@ it("a run that a pause of all schedules has held says so, also when that is long
   expect(await test.why("nightly", at("02T02:00"))).toMatch(/, on time; it succeeded after/);
 });
 
-it("a run for an occurrence that had none does it afterwards, and not again", async () => {
+it("a run for a skipped occurrence is explained as a backfill", async () => {
   const test = createTestScheduler({ now: "2026-10-01T00:00Z", work });
   await test.apply(nightly);
   await test.suspend("nightly");
@@ -102,7 +102,7 @@ it("a suspended schedule that is triggered every day keeps no more than others",
   expect((await test.runs()).length).toBeLessThanOrEqual(11);
 });
 
-/** A schedule whose runs nobody does, decided as its clock says. */
+/** A schedule without workers, on a virtual clock. */
 async function decided(spec: Partial<CronJob>) {
   const clock = { now: Date.parse("2026-10-01T00:00Z") };
   const store = memoryStore(() => clock.now);
@@ -119,7 +119,7 @@ async function decided(spec: Partial<CronJob>) {
   return { store, events, apply, pass };
 }
 
-it("occurrences that are left out while the schedule waits for a run are told", async () => {
+it("occurrences that are superseded while the schedule waits emit events", async () => {
   const { store, events, pass } = await decided({ concurrencyPolicy: "Supersede" });
   await pass(1);
   await store.claimJobs({ works: ["report"], worker: "one", limit: 1, leaseMs: 1e9 });
@@ -129,7 +129,7 @@ it("occurrences that are left out while the schedule waits for a run are told", 
   expect(types.filter((type) => type === "run.superseded").length).toBeGreaterThan(2);
 });
 
-it("a run that began under Allow is known to the policy that follows, behind any backlog", async () => {
+it("a run that started under Allow is tracked by the next policy, behind any backlog", async () => {
   const { store, apply, pass } = await decided({});
   await pass(1);
   const request = { works: ["report"], worker: "one", leaseMs: 1e9 };
@@ -141,7 +141,7 @@ it("a run that began under Allow is known to the policy that follows, behind any
   expect(JSON.parse(schedule?.runs ?? "")).toContain(long?.id);
 });
 
-it("a run that cannot be read here is active, and is listed", async () => {
+it("an unreadable run counts as active", async () => {
   const { store, events, pass } = await decided({ concurrencyPolicy: "Skip" });
   await pass(1);
   const [before] = await store.claimJobs({

@@ -21,7 +21,7 @@ type Connection = ReturnType<typeof connectionTo>;
 
 interface Case extends Omit<WorkDefinition, "handler"> {
   readonly handler: (context: JobContext, own: Connection) => unknown;
-  /** What happens once the handler has started. */
+  /** What the test does once the handler has started. */
   readonly meanwhile?: (scheduler: Scheduler, own: Connection) => unknown;
 }
 

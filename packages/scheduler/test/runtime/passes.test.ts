@@ -15,18 +15,18 @@ function timed(start: string) {
   return { clock, store, events, runtime };
 }
 
-it("a Job whose work no process knows waits, and that is said once", async () => {
+it("a Job without a handler in any process waits, and is reported once", async () => {
   const { clock, store, events, runtime } = timed("2026-10-13T00:00Z");
   const web = createScheduler({ store, work: { report: () => undefined } });
   await web.enqueue({ work: "report", id: "a" });
-  const look = unknownWork(runtime, new Map());
-  await look();
+  const check = unknownWork(runtime, new Map());
+  await check();
   clock.now += 59_000;
-  await look();
+  await check();
   expect(events).toEqual([]);
   for (let i = 0; i < 3; i += 1) {
     clock.now += 60_000;
-    await look();
+    await check();
   }
   expect(events).toMatchObject([
     {
@@ -36,7 +36,7 @@ it("a Job whose work no process knows waits, and that is said once", async () =>
         "Jobs have been waiting for the work report since 2026-10-13T00:00:00.000Z: no worker claims them",
     },
   ]);
-  // A process that knows it need not be told.
+  // A process that has the handler reports nothing.
   await unknownWork(runtime, new Map([["report", () => undefined]]))();
   expect(events).toHaveLength(1);
   expect(await store.loadJobs([{ namespace: "default", id: "a" }])).toMatchObject([
@@ -44,7 +44,7 @@ it("a Job whose work no process knows waits, and that is said once", async () =>
   ]);
 });
 
-it("`why` says that this process has no handler for what a run waits for", async () => {
+it("`why` names the handler that this process lacks", async () => {
   const test = createTestScheduler({ now: "2026-10-13T00:00Z", work: {} });
   const jobTemplate = { work: "report" };
   await test.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate });
@@ -54,7 +54,7 @@ it("`why` says that this process has no handler for what a run waits for", async
   );
 });
 
-it("a schedule that cannot be read stops no other, is listed, and can be made anew", async () => {
+it("an unreadable schedule blocks no other, is listed, and can be recreated", async () => {
   const { clock, store, events, runtime } = timed("2026-10-13T00:00Z");
   const scheduler = createScheduler({ store, work: { report: () => undefined } });
   const spec = { schedule: "* * * * *", jobTemplate: { work: "report" } };
@@ -90,7 +90,7 @@ it("a schedule that cannot be read stops no other, is listed, and can be made an
   expect(await ids()).toContain("bad-202610130003");
 });
 
-it("a Job that cannot be read does not keep others from their deadlines", async () => {
+it("an unreadable Job does not delay the deadlines of others", async () => {
   const { clock, store, events, runtime } = timed("2026-10-13T00:00Z");
   const web = createScheduler({ store, work: { report: () => undefined } });
   const late = { work: "report", activeDeadlineSeconds: 10 } as const;
@@ -107,7 +107,7 @@ it("a Job that cannot be read does not keep others from their deadlines", async 
   ]);
 });
 
-it("schedules that were resumed by a clock that was ahead are not held back again", async () => {
+it("schedules that were resumed while the clock was ahead are not suspended again", async () => {
   let aheadMs = 365 * 86_400_000;
   const store = sqliteStore(":memory:", { now: () => Date.now() + aheadMs });
   await store.open();
@@ -124,7 +124,7 @@ it("schedules that were resumed by a clock that was ahead are not held back agai
   expect(await store.pause()).toBeDefined();
 });
 
-it("after a clock that was ahead, a schedule goes on at once, and nothing runs twice", async () => {
+it("after a clock that was ahead, a schedule continues at once, and nothing runs twice", async () => {
   const { clock, events, runtime } = timed("2026-10-13T12:00:30Z");
   const jobTemplate = { work: "report" };
   await applySchedule(runtime, { name: "tick", schedule: "* * * * *", jobTemplate }, "default");

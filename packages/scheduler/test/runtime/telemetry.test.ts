@@ -45,7 +45,7 @@ async function started<W extends Handlers>(work: W) {
 const named = (name: string): ReadableSpan[] =>
   spans.getFinishedSpans().filter((span) => span.name === name);
 
-it("each attempt is a span of its own, linked to the one that enqueued the Job", async () => {
+it("each attempt has its own span, linked to the one that enqueued the Job", async () => {
   const { scheduler, ended } = await started({
     report: async ({ attempt }: { attempt: number }) => {
       tracer.startSpan("query").end();
@@ -95,7 +95,7 @@ it.each([
   expect(named("work report")[0]?.events[0]?.attributes?.["exception.type"]).toBe(type);
 });
 
-it("a run that somebody triggers is linked to that, and one of the clock to nothing", async () => {
+it("a triggered run is linked to the caller's span, if there is one", async () => {
   const { scheduler, ended } = await started({ report: () => undefined });
   const jobTemplate = { work: "report" };
   await scheduler.apply({ name: "nightly", schedule: "0 2 1 1 *", jobTemplate });
@@ -107,13 +107,13 @@ it("a run that somebody triggers is linked to that, and one of the clock to noth
   });
   await ended(2);
   const runs = named("work report");
-  // The click woke the worker, but the work is no part of it.
+  // The trigger woke the worker, but its span is not the parent.
   expect(runs.map(({ parentSpanContext }) => parentSpanContext)).toEqual([undefined, undefined]);
   const links = runs.map((span) => span.links.map((link) => link.context.spanId));
   expect(links).toEqual([[], [named("click")[0]?.spanContext().spanId]]);
 });
 
-it("events are counted and attempts are timed, also by an SDK that comes later", async () => {
+it("events are counted and attempts are timed, also by an SDK that is registered later", async () => {
   const { scheduler, ended } = await started({ report: () => undefined });
   await scheduler.enqueue({ work: "report" });
   await ended(1);

@@ -14,7 +14,7 @@ const call = (afterMs: number, method: Method, ...args: unknown[]): Step => ({
 const brokenLaws = (journal: Journal) =>
   Object.entries(SCHEDULE_LAWS).flatMap(([name, law]) => ([...law(journal)].length ? name : []));
 
-describe("a law about schedules notices a journal that was altered", () => {
+describe("a law about schedules detects an altered journal", () => {
   let journal: Journal;
   beforeAll(async () => {
     const jobTemplate = { work: "a", input: { calls: [{ ms: 300 }] } };

@@ -17,7 +17,7 @@ const minutely = (i: number) => ({
   jobTemplate: { work: "report", backoffLimit: 3 },
 });
 
-it("a run that went as expected takes at most 1500 bytes, with all that explains it (S2a)", async () => {
+it("a normal run takes at most 1500 bytes, including its ledger row and evidence (S2a)", async () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-size-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const file = join(folder, "jobs.db");

@@ -1,5 +1,5 @@
-import { placedContract } from "../contracts/assignments.ts";
-import { overviewContract } from "../contracts/attention.ts";
+import { assignmentContract } from "../contracts/assignments.ts";
+import { attentionContract } from "../contracts/attention.ts";
 import { enqueueManyContract } from "../contracts/enqueue-many.ts";
 import { handlerContract } from "../contracts/handlers.ts";
 import { jobContract } from "../contracts/jobs.ts";
@@ -17,10 +17,10 @@ for (const [name, make] of Object.entries({ memory, sqlite })) {
   scheduleContract(name, make);
   handlerContract(name, make);
   manageContract(name, make);
-  placedContract(name, make);
-  overviewContract(name, make);
+  assignmentContract(name, make);
+  attentionContract(name, make);
 }
-overviewContract("a store without the optional calls", async () => {
+attentionContract("a store without the optional calls", async () => {
   const { store, end } = await memory();
   return { store: { ...store, loadSchedules: undefined, listSuccesses: undefined }, end };
 });

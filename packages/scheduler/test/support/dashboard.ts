@@ -12,7 +12,7 @@ type Query = Record<string, string | undefined>;
 
 export const START = Date.parse("2026-10-13T12:00Z");
 
-/** A service on a clock that the test sets. Each `get` or `post` goes to a new replica, uncached. */
+/** A service on a virtual clock. Each `get` or `post` goes to a new replica, uncached. */
 export async function serviceOn(make: MakeStore, options: Options = {}) {
   const clock = { now: START };
   const store = make(() => clock.now);

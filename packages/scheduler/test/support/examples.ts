@@ -6,7 +6,7 @@ import { onTestFinished } from "vitest";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
 
-/** The TypeScript that a document shows, block by block. */
+/** The TypeScript code blocks of a document. */
 export function examplesOf(path: string): readonly string[] {
   const text = readFileSync(join(root, path), "utf8");
   return [...text.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, code]) => code as string);
@@ -28,7 +28,7 @@ export function temporaryFolder(): string {
   return folder;
 }
 
-/** What the compiler says of these files, each with the types that their user gets. */
+/** The compiler's diagnostics for these files, with the types that a user gets. */
 export function typeErrors(files: readonly string[]): readonly string[] {
   const { config } = ts.readConfigFile(
     join(root, "packages/config/tsconfig.app.json"),

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 const SOURCES = join(import.meta.dirname, "../../src");
 
 /**
- * Runs a program in a process of its own, and returns the lines that it printed. If the process
+ * Runs a program in its own process, and returns the lines that it printed. If the process
  * outlives the program, the last line names what keeps it alive.
  */
 export async function runScript(

@@ -27,7 +27,7 @@ describe("ids", () => {
     "sms-447701011230",
     "nightly-202602300200",
     "nightly:202610130200",
-  ])("%s runs as a Job of its own", async (id) => {
+  ])("%s runs as a standalone Job", async (id) => {
     const test = fresh();
     await test.apply(nightly);
     await test.enqueue({ work: "report", id });
@@ -172,7 +172,7 @@ describe("input", () => {
     [/of Order\s+help/, new (class Order {})()],
     [/a function\s+help/, () => 1],
     [/NaN\s+help: .*finite/, Number.NaN],
-  ])("what JSON cannot hold is named: %s", async (message, value) => {
+  ])("a value that JSON cannot represent is named: %s", async (message, value) => {
     await expect(fresh().enqueue({ work: "report", input: { value } })).rejects.toThrow(message);
   });
 

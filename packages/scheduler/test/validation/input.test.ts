@@ -12,7 +12,7 @@ const big = "ж".repeat(140_000);
 const cyclic: Record<string, unknown> = {};
 cyclic.self = cyclic;
 
-describe("what callers get wrong is refused at once, and says how to mend it", () => {
+describe("invalid input is refused at once, with the fix", () => {
   it.each<[options: object, message: RegExp]>([
     [{ work }, /store is missing/],
     [{ store: {}, work }, /\/store: must be what postgresStore\(pool\) or sqliteStore\(file\)/],
@@ -47,7 +47,7 @@ describe("what callers get wrong is refused at once, and says how to mend it", (
     expect(() => postgresStore(pool as never)).toThrow(message);
   });
 
-  it("a pool is no transaction: what it stores would stay after a rollback", async () => {
+  it("a pool is refused as a transaction, because its writes would survive a rollback", async () => {
     const pool = { query: async () => ({ rows: [] }), waitingCount: 0, connect() {}, on() {} };
     const scheduler = createScheduler({ store: postgresStore(pool as never) });
     const enqueued = scheduler.enqueue({ work: "report" }, { transaction: pool });
@@ -93,7 +93,7 @@ describe("what callers get wrong is refused at once, and says how to mend it", (
     expect(await test.schedules()).toEqual([]);
   });
 
-  it("a namespace is a label, and a list has a length", async () => {
+  it("an invalid namespace, limit or cursor", async () => {
     const test = fresh();
     const wrong = { namespace: "a/b" };
     await expect(test.enqueue({ work: "report" }, wrong)).rejects.toThrow(/namespace must be/);

@@ -42,7 +42,7 @@ it.each([
   ["SIGTERM"],
   [{ signal: "SIGTERM" }],
   [new Event("abort")],
-])("stop(%o) aborts and gives the Job back, also during a longer drain", async (given) => {
+])("stop(%o) aborts and releases the Job, also during a longer drain", async (given) => {
   const { scheduler, codes } = await busy();
   await Promise.all([scheduler.stop({ drainSeconds: 600 }), scheduler.stop(given as never)]);
   expect(codes).toEqual(["stopping"]);

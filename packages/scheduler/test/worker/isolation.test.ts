@@ -16,15 +16,15 @@ describe("AsyncLocalStorage", () => {
 
   it("is empty in handlers, abort listeners and onEvent, whoever started or enqueued", async () => {
     const seen: unknown[] = [];
-    const look = () => void seen.push(request.getStore());
+    const record = () => void seen.push(request.getStore());
     const wait = ({ signal }: JobContext) => {
-      look();
+      record();
       request.enterWith("a handler");
-      signal.addEventListener("abort", look);
+      signal.addEventListener("abort", record);
       return sleep(10_000, undefined, { signal });
     };
     const { scheduler, reaches } = await request.run("boot", () =>
-      started({ wait }, { onEvent: look }),
+      started({ wait }, { onEvent: record }),
     );
     const ids = ["a", "b", "c"];
     await Promise.all(

@@ -10,7 +10,7 @@ import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
 
-/** A memory store, and what one process sees of it: `broken` calls fail. */
+/** A memory store, and one process's view of it, in which the `broken` calls fail. */
 function sharedStore() {
   const store = memoryStore(Date.now);
   const broken = new Set<keyof Store>();
@@ -20,7 +20,7 @@ function sharedStore() {
       name,
       async (...values: unknown[]) => {
         await sleep(5);
-        if (broken.has(name)) throw new Error("away");
+        if (broken.has(name)) throw new Error("unreachable");
         return call(...values);
       },
     ];
@@ -33,15 +33,15 @@ function schedulerOf<W extends Handlers>(
   work: W,
   options: { leaseSeconds?: number; graceSeconds?: number } = {},
 ) {
-  const said: string[] = [];
-  const onEvent = ({ type }: { type: string }) => void said.push(type);
+  const eventTypes: string[] = [];
+  const onEvent = ({ type }: { type: string }) => void eventTypes.push(type);
   const scheduler = createScheduler({ store, work, onEvent, ...options });
   onTestFinished(() => scheduler.stop());
-  return { scheduler, said };
+  return { scheduler, eventTypes };
 }
 
 it.each(["succeeds", "fails"])(
-  "a handler whose Job another process has taken over, and that %s, says nothing of it",
+  "a handler that %s after another process has reclaimed its Job changes nothing",
   async (end) => {
     const { store, broken, seen } = sharedStore();
     const codes: string[] = [];
@@ -73,7 +73,7 @@ it.each(["succeeds", "fails"])(
   },
 );
 
-it("work that was done while the store was away is not done again because the process stops", async () => {
+it("a result from an outage is stored during the grace period of a stop", async () => {
   const { store, broken, seen } = sharedStore();
   const first = schedulerOf(seen, { a: () => sleep(20) }, { graceSeconds: 0.5 });
   await first.scheduler.start();
@@ -85,10 +85,10 @@ it("work that was done while the store was away is not done again because the pr
   await first.scheduler.stop();
   const second = schedulerOf(store, {}).scheduler;
   expect(await second.job("one")).toMatchObject({ status: "succeeded" });
-  expect(first.said).not.toContain("job.notStopping");
+  expect(first.eventTypes).not.toContain("job.notStopping");
 });
 
-it("a clock that steps forward, as after a sleep, takes no Job from a living process", async () => {
+it("a clock that steps forward, as after a sleep, expires no lease of a live process", async () => {
   let ahead = 0;
   const store = sqliteStore(newFile(), { now: () => Date.now() + ahead });
   const attempts: number[] = [];
@@ -107,7 +107,7 @@ it("a clock that steps forward, as after a sleep, takes no Job from a living pro
   expect([attempts, isStopped]).toEqual([[1], [false]]);
 });
 
-it("a Job that another process cancels hears of it at once", async () => {
+it("a cancellation by another process aborts the handler at once", async () => {
   const store = memoryStore(Date.now);
   let isAborted = false;
   const { scheduler } = schedulerOf(store, {
@@ -127,7 +127,7 @@ it("a Job that another process cancels hears of it at once", async () => {
   expect(isAborted).toBe(true);
 });
 
-it("places that a refused Job held are free for others at once", async () => {
+it("the slot reserved for a failed insert is freed at once", async () => {
   const { store, broken, seen } = sharedStore();
   const done: string[] = [];
   const { scheduler } = schedulerOf(seen, { a: ({ runId }) => done.push(runId) });
@@ -136,12 +136,12 @@ it("places that a refused Job held are free for others at once", async () => {
   broken.add("insertJobs");
   const refused = scheduler.enqueue({ work: "a", id: "refused" });
   await createScheduler({ store }).enqueue({ work: "a", id: "other" });
-  await expect(refused).rejects.toThrow("away");
+  await expect(refused).rejects.toThrow("unreachable");
   await sleep(100);
   expect(done).toEqual(["other"]);
 });
 
-it("a file is free when its scheduler has stopped, whatever was still under way", async () => {
+it("a stop releases the SQLite file, even with a call in progress", async () => {
   const file = newFile();
   const first = schedulerOf(sqliteStore(file), { a: () => undefined }).scheduler;
   const enqueued = first.enqueue({ work: "a" }).catch(() => undefined);

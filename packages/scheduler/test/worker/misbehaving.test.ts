@@ -18,7 +18,7 @@ revoke();
 const thrown: readonly [what: string, value: unknown, message: RegExp][] = [
   ["null", null, /^null$/],
   ["nothing", undefined, /^undefined$/],
-  ["a text", "no paper", /^no paper$/],
+  ["a string", "no paper", /^no paper$/],
   ["a symbol", Symbol("odd"), /^Symbol\(odd\)$/],
   ["a map without a prototype", Object.create(null), /has no text/],
   ["a revoked proxy", revoked, /has no text/],
@@ -46,7 +46,7 @@ describe("a handler that misbehaves harms only its own Job", () => {
     expect(failed?.reason).not.toContain("\0");
   });
 
-  it("one that stops the scheduler while it starts gets it stopped", async () => {
+  it("a stop during a start leaves the scheduler stopped", async () => {
     const store = memoryStore(Date.now);
     const ran: string[] = [];
     const scheduler = createScheduler({ store, work: { a: ({ runId }) => ran.push(runId) } });
@@ -59,13 +59,13 @@ describe("a handler that misbehaves harms only its own Job", () => {
     await waitUntil(() => ran.length === 1);
   });
 
-  it("one that listens to events and fails, at once or later, stops no Job", async () => {
-    const heard: string[] = [];
+  it("an onEvent listener that rejects stops no Job", async () => {
+    const received: string[] = [];
     const scheduler = createScheduler({
       store: memoryStore(Date.now),
       work: { quick: () => undefined },
       async onEvent({ type }) {
-        heard.push(type);
+        received.push(type);
         throw new Error("nobody listens");
       },
     });
@@ -73,10 +73,10 @@ describe("a handler that misbehaves harms only its own Job", () => {
     await scheduler.start();
     await scheduler.enqueue({ work: "quick" });
     await scheduler.enqueue({ work: "quick" });
-    await waitUntil(() => heard.length === 2);
+    await waitUntil(() => received.length === 2);
   });
 
-  it("it returns what is no JSON: the value is not kept, and the Job has succeeded", async () => {
+  it("it returns a value that is not JSON: the Job succeeds without a result", async () => {
     const cyclic: unknown[] = [];
     cyclic.push(cyclic, 1n, () => 0);
     const test = createTestScheduler({ now: "2026-10-13T00:00Z", work: { odd: () => cyclic } });
@@ -95,7 +95,7 @@ describe("a handler that misbehaves harms only its own Job", () => {
     return { scheduler, store, events };
   }
 
-  it("it hangs and ignores its signal: that is said, and stopping does not wait for it", async () => {
+  it("it hangs and ignores its signal: that is reported, and stop does not wait for it", async () => {
     const { scheduler, store, events } = await started({ hang: () => new Promise(() => {}) });
     await scheduler.enqueue({ work: "hang", id: "a", attemptDeadlineSeconds: 1 });
     await scheduler.enqueue({ work: "hang", id: "b" });

@@ -21,7 +21,7 @@ async function started<W extends Handlers>(
   return scheduler;
 }
 
-/** A store whose calls are counted, and whose inserts take their time. */
+/** A store whose calls are counted, and whose inserts are slow. */
 function slowStore(insertMs = 0) {
   const store = memoryStore(Date.now);
   const calls: string[] = [];
@@ -38,7 +38,7 @@ function slowStore(insertMs = 0) {
   return { calls, store: { ...Object.fromEntries(counted), onNews: store.onNews } as Store };
 }
 
-it("a scheduler with nothing to do leaves its store alone", async () => {
+it("an idle scheduler makes no store calls between polls", async () => {
   const { calls, store } = slowStore();
   const done: string[] = [];
   const scheduler = await started({ a: ({ runId }) => done.push(runId) }, { store });
@@ -51,7 +51,7 @@ it("a scheduler with nothing to do leaves its store alone", async () => {
   expect(calls).toEqual([]);
 });
 
-it("a Job that is for later takes no place from one that is due", async () => {
+it("a delayed Job takes no slot from a due one", async () => {
   const done: string[] = [];
   const scheduler = await started({ a: ({ runId }) => done.push(runId) }, { concurrency: 1 });
   await scheduler.enqueue({ work: "a", id: "later", startAt: Date.now() + 3_600_000 });
@@ -59,7 +59,7 @@ it("a Job that is for later takes no place from one that is due", async () => {
   await waitUntil(() => done.length === 2);
 });
 
-it("no handler begins once the scheduler has stopped, whatever the store was doing", async () => {
+it("no handler starts once the scheduler has stopped, whatever the store was doing", async () => {
   const { store } = slowStore(100);
   const done: string[] = [];
   const scheduler = await started({ a: ({ runId }) => done.push(runId) }, { store });
@@ -91,7 +91,7 @@ it("a handler that outlives its scheduler no longer decides its Job", async () =
   await waitUntil(async () => (await second.job("one"))?.status === "succeeded");
 });
 
-it("a handler that blocks its process for longer than the lease fails no Job by that", async () => {
+it("a handler that blocks its process for longer than the lease does not fail its Job", async () => {
   let calls = 0;
   const block = async ({ signal }: { signal: AbortSignal }) => {
     calls += 1;
@@ -106,7 +106,7 @@ it("a handler that blocks its process for longer than the lease fails no Job by 
   expect(await scheduler.job("one")).toMatchObject({ status: "succeeded" });
 });
 
-it("after a clock that was ahead, Jobs go on at once, but for those that asked for later", async () => {
+it("after a clock that was ahead, Jobs start at once, unless they have a startAt", async () => {
   const start = Date.now();
   let ahead = 3_600_000;
   const now = () => Date.now() + ahead;

@@ -17,7 +17,7 @@ const policy = fc.record({
 });
 const instant = fc.integer({ min: 1, max: 10_000 });
 
-it("a first success is stored and announced exactly as the state machine would", () => {
+it("a first success is stored and reported exactly as the state machine would", () => {
   fc.assert(
     fc.property(policy, instant, instant, instant, (fields, createdAt, claimedAt, at) => {
       const runtime = runtimeOf({ store: memoryStore(() => createdAt) });

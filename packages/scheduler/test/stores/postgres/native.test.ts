@@ -16,7 +16,7 @@ function nativeClient(): typeof pg.Client {
   return module.exports;
 }
 
-it("a pool of pg-native is refused, with the way out", async () => {
+it("a pool of pg-native is refused, with the alternative", async () => {
   const native = new pg.Pool({ Client: nativeClient() });
   const refusal = /uses pg-native, which is not supported: pass a new pg\.Pool/;
   expect(() => postgresStore(native)).toThrow(refusal);

@@ -24,36 +24,36 @@ async function storeOnVirtualTime(pool: PostgresPool) {
 
 const HOUR = 3_600_000;
 
-/** A client that only tells the time, an hour ahead of this process. */
-class Teller extends EventEmitter {
+/** A client that only returns the time, an hour ahead of this process. */
+class FakeClient extends EventEmitter {
   async query(): Promise<{ rows: unknown[]; command?: string }> {
     return { rows: [{ at: (Date.now() + HOUR) / 1000 }] };
   }
   release() {}
 }
 
-function poolOf(hand: (client: Teller, over: () => void) => void): PostgresPool {
+function poolOf(prepare: (client: FakeClient, checkOut: () => void) => void): PostgresPool {
   return {
-    query: () => Promise.reject(new Error("is not asked")),
+    query: () => Promise.reject(new Error("unexpected query")),
     on: () => undefined,
     connect(callback) {
-      const client = new Teller();
-      hand(client, () => callback(undefined, client as unknown as PostgresClient));
+      const client = new FakeClient();
+      prepare(client, () => callback(undefined, client as unknown as PostgresClient));
     },
   };
 }
 
-it("a connection that breaks in the moment in which it is handed over ends no process", async () => {
-  const pool = poolOf((client, over) => {
-    over();
+it("a connection that fails as it is checked out does not crash the process", async () => {
+  const pool = poolOf((client, checkOut) => {
+    checkOut();
     // Without a listener this throws, and nobody can catch it.
     client.emit("error", new Error("the server stops"));
   });
-  expect(await connect(pool)).toBeInstanceOf(Teller);
+  expect(await connect(pool)).toBeInstanceOf(FakeClient);
 });
 
-it("the database's clock is followed, and waiting for a client is no part of it", async () => {
-  const busyPool = poolOf((_, over) => setTimeout(over, 300));
+it("the database clock is followed, without the time spent waiting for a client", async () => {
+  const busyPool = poolOf((_, checkOut) => setTimeout(checkOut, 300));
   const clock = databaseClock(pooledCalls(busyPool, "mesh"));
   onTestFinished(clock.stop);
   expect(clock.now()).toBe(Date.now());
@@ -61,17 +61,17 @@ it("the database's clock is followed, and waiting for a client is no part of it"
   expect(Math.abs(clock.now() - Date.now() - HOUR)).toBeLessThanOrEqual(1);
 });
 
-it("leases are kept although the connection for news is gone without a word", async () => {
+it("leases are renewed although the listen connection stops responding", async () => {
   const row = { namespace: "default", id: "one", there: true, step: 1, at: Date.now() / 1000 };
   let isSilent = false;
-  const answer = async () => ({ rows: [row] });
+  const respond = async () => ({ rows: [row] });
   const pool: PostgresPool = {
-    query: answer,
+    query: respond,
     on: () => undefined,
     connect(callback) {
-      const client = new Teller();
+      const client = new FakeClient();
       const isOld = !isSilent;
-      client.query = () => (isSilent && isOld ? new Promise(() => undefined) : answer());
+      client.query = () => (isSilent && isOld ? new Promise(() => undefined) : respond());
       callback(undefined, client as unknown as PostgresClient);
     },
   };
@@ -84,12 +84,12 @@ it("leases are kept although the connection for news is gone without a word", as
   expect(await store.keepJobs([job], 30_000)).toEqual([{ namespace: "default", id: "one" }]);
 });
 
-it("a transaction that the server undoes although nothing failed is no success", async () => {
-  const undone = poolOf((client, over) => {
+it("a transaction that the server rolls back without an error is rejected", async () => {
+  const pool = poolOf((client, checkOut) => {
     client.query = async () => ({ rows: [], command: "ROLLBACK" });
-    over();
+    checkOut();
   });
-  await expect(postgresStore(undone).database?.transact(async () => 1)).rejects.toThrow(
+  await expect(postgresStore(pool).database?.transact(async () => 1)).rejects.toThrow(
     /rolled back/,
   );
 });

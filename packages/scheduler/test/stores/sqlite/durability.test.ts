@@ -107,7 +107,7 @@ it("writes are refused after the database is emptied in place", async () => {
   await expect(enqueue("refused")).rejects.toMatchObject({ code: "damaged" });
 });
 
-it("a store that can warn nobody saves a deleted log, and fails", async () => {
+it("a store without a warning listener saves a deleted log, and fails", async () => {
   const file = newFile();
   const store = sqliteStore(file);
   await store.open();

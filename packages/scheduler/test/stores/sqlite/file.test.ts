@@ -39,7 +39,7 @@ it("a second process on the same file is refused, until the first is dead", asyn
   const file = newFile();
   const hold = `const guard = new (require("@photostructure/sqlite").DatabaseSync)(process.argv[1]);
     guard.exec("pragma locking_mode = exclusive; begin exclusive");
-    console.log("held");
+    console.log("locked");
     setTimeout(() => {}, 20_000);`;
   const other = spawn(process.execPath, ["-e", hold, `${file}-lock`], { cwd: import.meta.dirname });
   onTestFinished(() => void other.kill("SIGKILL"));
@@ -64,7 +64,7 @@ it("a file of a newer release is refused, and left as it is", async () => {
   expect(await failure(file)).toMatch(/written by a newer release .*\nhelp: install that release/);
 });
 
-it("a migration that fails halfway leaves nothing behind, and works once that is mended", async () => {
+it("a migration that fails halfway leaves nothing behind, and works once that is fixed", async () => {
   const file = newFile();
   const own = new DatabaseSync(file);
   own.exec("create table mesh_ledger (mine int)");
@@ -76,14 +76,14 @@ it("a migration that fails halfway leaves nothing behind, and works once that is
   expect(tablesOf(file)).toContain("mesh_jobs");
 });
 
-it("a file that cannot be one says what to do", async () => {
+it("an unusable path or file is refused with help", async () => {
   expect(await failure(join(folder, "none", "jobs.db"))).toMatch(/help: create its directory/);
   const text = newFile();
   writeFileSync(text, "just some text, and long enough to be read as a header".repeat(100));
   expect(await failure(text)).toMatch(/help: choose another file/);
 });
 
-it("the Jobs of a process that died are taken over as soon as the file is opened again", async () => {
+it("the Jobs of a process that died are reclaimed as soon as the file is opened again", async () => {
   const file = newFile();
   const store = sqliteStore(file);
   const before = createScheduler({ store });
@@ -114,7 +114,7 @@ it("a write that waits for the caller's transaction does not block the event loo
   expect(rows?.[0]?.timeout).toBeLessThan(150);
 });
 
-it("a run that failed before the ledger knew of failures is found after an upgrade", async () => {
+it("a run that failed before the ledger recorded failures is found after an upgrade", async () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-upgrade-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const file = join(folder, "jobs.db");

@@ -143,7 +143,7 @@ it.each(CALLS)("%s stores nothing whenever the rollback interrupts it", async (_
   expect(await countStored()).toBe(0);
 });
 
-it("concurrent calls are each held to their own transaction", async () => {
+it("concurrent calls are each bound to their own transaction", async () => {
   const { scheduler, own, countStored } = await setUp();
   const enqueue = (unique: string) =>
     scheduler.enqueue({ work: "mail", unique }, { transaction: own });
