@@ -240,7 +240,7 @@ export function handlerContract(name: string, make: Make): void {
           { work: "a", id: "p", after: ["q"] },
           { work: "a", id: "q" },
         ]),
-      ).rejects.toThrow("there is no Job q");
+      ).rejects.toMatchObject({ code: "notFound" });
       await client.enqueueMany([
         { work: "a", id: "p", ttlSecondsAfterFinished: 0 },
         { work: "slow", id: "q" },

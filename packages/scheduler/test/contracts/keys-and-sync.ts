@@ -96,7 +96,9 @@ export function keysContract(name: string, storeAt?: StoreAt): void {
       const { scheduler } = setUp(storeAt);
       for (const key of ["", "x".repeat(201), "\0", "\ud800", 7, null] as string[]) {
         await expect(scheduler.apply(hourly("d", key))).rejects.toThrow("1 to 200 characters");
-        await expect(scheduler.remove("d", { key })).rejects.toThrow("1 to 200 characters");
+        await expect(scheduler.remove("d", { key })).rejects.toMatchObject({
+          code: "invalidArgument",
+        });
       }
       await expect(scheduler.runs({ key: "a" })).rejects.toThrow("also pass schedule");
       await expect(scheduler.schedules({ key: "a" })).rejects.toThrow("also pass name");

@@ -161,7 +161,7 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
       expect(await scheduler.why("nightly")).toContain("suspended");
       await scheduler.resume("nightly");
       await scheduler.remove("nightly");
-      await expect(scheduler.trigger("nightly")).rejects.toThrow("there is no schedule nightly");
+      await expect(scheduler.trigger("nightly")).rejects.toMatchObject({ code: "notFound" });
     });
   });
 }

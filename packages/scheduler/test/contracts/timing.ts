@@ -206,7 +206,7 @@ export function timingContract(name: string, storeAt: StoreAt): void {
 
     it("is still refused by sync if it never had an occurrence", async () => {
       const never = { ...daily, startAt: at(DAY), endAt: at(0) };
-      await expect(setUp().sync(never)).rejects.toThrow("can never run");
+      await expect(setUp().sync(never)).rejects.toMatchObject({ code: "timing.never" });
     });
   });
 

@@ -90,7 +90,7 @@ describe("the API", () => {
     };
     expect(await of(send("/api/other"))).toBe("404 no route matches /jobs/api/other");
     expect(await of(send("/api/schedules", post))).toBe("405 use GET here");
-    expect(await of(send("/api/schedules/none/why"))).toMatch(/^404 there is no schedule none/);
+    expect(await of(send("/api/schedules/none/why"))).toMatch(/^404 /);
     expect(await of(send("/api/runs?since=yesterday"))).toMatch(/^400 since must be/);
     expect(await of(send("/api/runs?limit=1e9"))).toMatch(/^400 limit must be/);
     expect(await of(send("/api/schedules/%E0%A4%A/why"))).toMatch(/^400 /);

@@ -100,7 +100,7 @@ it("a lock and a store without a scheduler never share a file", async () => {
   lock.close();
   await enqueue("a");
   await expect(lockSqlite(file)).rejects.toThrow(/this process already uses/);
-  await expect(sqliteStore(file).open()).rejects.toThrow(/this process already uses/);
+  await expect(sqliteStore(file).open()).rejects.toMatchObject({ code: "inUse" });
 });
 
 it.each([
