@@ -43,6 +43,5 @@ export {
 export { type JobKey, keyText, type LedgerRecord, type ScheduleRecord } from "./model/records.ts";
 export { randomId } from "./runtime/ids.ts";
 export type { Edited } from "./schedules/edit.ts";
-export type { Run } from "./stores/database.ts";
+export type { Columns, Row, Run } from "./stores/database.ts";
 export type { JobFilter } from "./stores/filters.ts";
-export type { Columns, Row } from "./stores/sql/builder.ts";

@@ -28,11 +28,12 @@ export {
 } from "./model/job-state.ts";
 export type { JobKey, JobRecord, ScheduleRecord } from "./model/records.ts";
 export { keyText } from "./model/records.ts";
+export { type JobTemplate, stateOf } from "./model/schedule.ts";
+export { unclaimed as givenBack } from "./model/writes.ts";
 export { gather } from "./runtime/batcher.ts";
 export type { Runtime } from "./runtime/context.ts";
 export { type Loop, startLoop } from "./runtime/engine-loop.ts";
 export { randomId } from "./runtime/ids.ts";
-export { type JobTemplate, stateOf } from "./schedules/decide.ts";
 export {
   type Applied,
   applySchedule,
@@ -48,19 +49,10 @@ export {
 export { trigger } from "./schedules/manual-runs.ts";
 export { scheduleDecider } from "./schedules/tick.ts";
 export { runtimeOf } from "./service/runtime.ts";
-export type { Database, Run } from "./stores/database.ts";
+export type { Columns, Database, Row, Run } from "./stores/database.ts";
 export type { JobFilter, ListedRun, Trouble } from "./stores/filters.ts";
 export type { News } from "./stores/notifications.ts";
-export {
-  type Columns,
-  changes,
-  insert,
-  members,
-  nameWithin,
-  type Row,
-  recordOf,
-} from "./stores/sql/builder.ts";
+export { changes, insert, members, nameWithin, recordOf } from "./stores/sql/builder.ts";
 export { where } from "./stores/sql/lists.ts";
 export type { Store } from "./stores/store.ts";
 export { checkSize } from "./validation/input.ts";
-export { givenBack } from "./worker/report.ts";

@@ -16,11 +16,20 @@ export type { JobWait } from "./inspect/why-job.ts";
 export type { JobDetails, RunView, ScheduleView } from "./inspect/why-schedule.ts";
 export type { EnqueuedJob, JobView } from "./jobs/enqueue.ts";
 export type { BulkFilter } from "./manage/bulk.ts";
-export { type CallError, type CallErrorCode, isCallError } from "./model/errors.ts";
+export {
+  type CallError,
+  type CallErrorCode,
+  isCallError,
+  isStoreError,
+  PermanentError,
+  StoreError,
+  type StoreErrorCode,
+} from "./model/errors.ts";
 export type { SchedulerEvent } from "./model/events.ts";
 export type {
   CompleteOptions,
   Handler,
+  InputSchema,
   JobContext,
   JobHandlers,
   Middleware,
@@ -28,16 +37,13 @@ export type {
   WorkContext,
 } from "./model/handler.ts";
 export { defineWork, type JobDefaults, type WorkDefinition } from "./model/handler.ts";
-export { PermanentError } from "./model/permanent-error.ts";
+export type { JobTemplate } from "./model/schedule.ts";
 export type { Stored } from "./model/values.ts";
-export type { JobTemplate } from "./schedules/decide.ts";
 export type { Applied, CronJob, CronJobInput, SuspendAll } from "./schedules/edit.ts";
 export type { SchedulerOptions } from "./service/options.ts";
 export type { RunDueOptions, RunDueResult } from "./service/run-due.ts";
 export { createScheduler, type Scheduler } from "./service/scheduler.ts";
 export type { StopOptions } from "./service/stop-options.ts";
-export { isStoreError, StoreError, type StoreErrorCode } from "./stores/errors.ts";
 export type { Trouble } from "./stores/filters.ts";
 export type { Store } from "./stores/store.ts";
 export type { When } from "./validation/input.ts";
-export type { InputSchema } from "./validation/schema.ts";

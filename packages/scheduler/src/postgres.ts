@@ -22,9 +22,10 @@ import {
   lockTable,
   migrationStatement,
 } from "./stores/postgres/migrations/script.ts";
-import { checkRole, checkSchema, quote } from "./stores/postgres/names.ts";
+import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
 import { checkOpen } from "./stores/postgres/transaction.ts";
+import { quoteName } from "./stores/sql/builder.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import type { Store } from "./stores/store.ts";
 import { checkNames } from "./validation/input.ts";
@@ -118,7 +119,7 @@ export function migrationSql(options: { readonly schema?: string | undefined } =
  */
 export function finishUpgradeSql(options: { readonly schema?: string | undefined } = {}): string {
   checkNames("finishUpgradeSql", options, ["schema"]);
-  const schema = quote(checkSchema(options.schema));
+  const schema = quoteName(checkSchema(options.schema));
   const statements = [...lockTable(`${schema}.jobs`, 1_000), ...dropPreviousRelease(schema)];
   return `do $$ begin\n  ${statements.join(";\n  ")};\nend $$;\n`;
 }

@@ -9,14 +9,13 @@ import { type SyncCalls, syncCalls } from "./api/sync.ts";
 import {
   DEFAULT_WAIT_SECONDS,
   type FinishedJob,
-  unknownJob,
   type WaitCalls,
   type WaitOptions,
   waitTimeout,
 } from "./api/wait-for.ts";
 import { definitionsOf } from "./handlers/definitions.ts";
 import { type JobDetails, jobDetails } from "./inspect/why-schedule.ts";
-import { rangeError } from "./model/errors.ts";
+import { rangeError, unknownJob } from "./model/errors.ts";
 import type { SchedulerEvent } from "./model/events.ts";
 import type { JobHandlers } from "./model/handler.ts";
 import type { Runtime } from "./runtime/context.ts";

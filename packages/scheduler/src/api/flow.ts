@@ -1,18 +1,15 @@
 import { FOREVER } from "@mesh/views";
-import { requireFlow } from "../handlers/definitions.ts";
-import type { JobWait } from "../inspect/why-job.ts";
-import { explainJobWait } from "../inspect/why-job.ts";
+import { explainJobWait, type JobWait } from "../inspect/why-job.ts";
 import { groupBy } from "../model/collections.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Scope } from "../stores/flow.ts";
+import { requireFlow } from "../stores/optional.ts";
 import { check, checkNames, namespaceOf, workName } from "../validation/input.ts";
-import type { When } from "../validation/instants.ts";
-import { optionalInstantOf } from "../validation/instants.ts";
-import type { InNamespace } from "./arguments.ts";
-import { checkCallOptions, jobKey } from "./arguments.ts";
+import { optionalInstantOf, type When } from "../validation/instants.ts";
+import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
 
 /** A group of a handler, in its namespace; without `group`, the handler in all namespaces. */
 export interface WorkScope extends InNamespace {

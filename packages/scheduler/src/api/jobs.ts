@@ -1,23 +1,20 @@
-import { requireFlow } from "../handlers/definitions.ts";
-import type { JobReports } from "../inspect/job-data.ts";
-import { jobReports } from "../inspect/job-data.ts";
+import { type JobReports, jobReports } from "../inspect/job-data.ts";
 import { type JobDetails, jobDetails } from "../inspect/why-schedule.ts";
 import { type EnqueuedJob, type JobView, recordOfJob, recordsOfJobs } from "../jobs/enqueue.ts";
 import { type Enqueued, insertJobs, lockOf } from "../jobs/insert.ts";
 import { checkNoOwner, possibleOwner } from "../jobs/reserved-ids.ts";
 import { loadUnreserved, sendEvents } from "../jobs/transitions.ts";
 import { rangeError } from "../model/errors.ts";
-import type { Handler, JobHandlers, Snoozed } from "../model/handler.ts";
+import type { Handler, InputSchema, JobHandlers, Snoozed } from "../model/handler.ts";
 import { readJob } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Stored } from "../model/values.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { requireFlow } from "../stores/optional.ts";
 import { namespaceOf } from "../validation/input.ts";
-import type { InputSchema } from "../validation/schema.ts";
 import type { Worker } from "../worker/worker.ts";
-import type { InNamespace } from "./arguments.ts";
-import { checkCallOptions, jobKey } from "./arguments.ts";
+import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
 import type { JobId } from "./wait-for.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: what a handler takes is its own to say

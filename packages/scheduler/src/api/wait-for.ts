@@ -1,19 +1,13 @@
 import type { Instant } from "@mesh/input";
-import type { JobStatus } from "@mesh/jobs";
-import { isTerminalJob } from "@mesh/jobs";
-import { requireJobData } from "../handlers/attempt.ts";
-import type { JobDetails } from "../inspect/why-schedule.ts";
-import { jobDetails } from "../inspect/why-schedule.ts";
+import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { type JobDetails, jobDetails } from "../inspect/why-schedule.ts";
 import { groupBy } from "../model/collections.ts";
-import { rangeError } from "../model/errors.ts";
-import type { JobKey } from "../model/records.ts";
-import { keyText } from "../model/records.ts";
+import { rangeError, StoreError, unknownJob } from "../model/errors.ts";
+import { type JobKey, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { Loop } from "../runtime/loop.ts";
-import { startLoop } from "../runtime/loop.ts";
-import { StoreError } from "../stores/errors.ts";
-import type { InNamespace } from "./arguments.ts";
-import { jobKey } from "./arguments.ts";
+import { type Loop, startLoop } from "../runtime/loop.ts";
+import { requireJobData } from "../stores/optional.ts";
+import { type InNamespace, jobKey } from "./arguments.ts";
 
 declare const RESULT: unique symbol;
 
@@ -111,9 +105,6 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
     },
   };
 }
-
-export const unknownJob = ({ id, namespace }: JobKey): Error =>
-  rangeError("notFound", `there is no Job ${id} in ${namespace}`);
 
 export const waitTimeout = (id: string, seconds: number): Error =>
   rangeError("timeout", `${id} has not finished after ${seconds} s: wait again, or ask whyJob`);

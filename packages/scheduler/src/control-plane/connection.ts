@@ -1,7 +1,6 @@
-import type { Database, Run } from "../stores/database.ts";
+import type { Columns, Database, Run } from "../stores/database.ts";
 import type { News } from "../stores/notifications.ts";
 import { postgresTarget } from "../stores/postgres/migrations/script.ts";
-import type { Columns } from "../stores/sql/builder.ts";
 import { type MigrationTarget, migrate, needsMigration } from "../stores/sql/migrate.ts";
 import { sqliteTarget } from "../stores/sqlite/migration-sql.ts";
 

@@ -3,7 +3,7 @@ import { assignableAt, currentTask, isTerminalTask, type JobState } from "@mesh/
 import type { RunFacts } from "../model/job-state.ts";
 import { PLACED, TO_STOP } from "../model/phase.ts";
 import type { JobRecord, LedgerRecord, ScheduleRecord } from "../model/records.ts";
-import type { JobTemplate } from "../schedules/decide.ts";
+import type { JobTemplate } from "../model/schedule.ts";
 import { EVIDENCE, LEDGER, SCHEDULE } from "../stores/sql/builder.ts";
 import type { Store } from "../stores/store.ts";
 import type { ControlPlaneSql } from "./statements.ts";

@@ -1,12 +1,5 @@
-import type { Database, Run } from "../stores/database.ts";
-import {
-  type Columns,
-  EVIDENCE,
-  indexedBy,
-  insert,
-  LEDGER,
-  SCHEDULE,
-} from "../stores/sql/builder.ts";
+import type { Columns, Database, Run } from "../stores/database.ts";
+import { EVIDENCE, indexedBy, insert, LEDGER, SCHEDULE } from "../stores/sql/builder.ts";
 
 // The statements of `@mesh/scheduler/control-plane` that `Store` does not cover.
 

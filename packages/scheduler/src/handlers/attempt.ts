@@ -1,8 +1,5 @@
-import { typeError } from "../model/errors.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobDataStore } from "../stores/job-data.ts";
-import type { Store } from "../stores/store.ts";
 
 /** The running attempt that steps, progress, logs and `complete` write for. */
 export interface AttemptHandle {
@@ -14,16 +11,6 @@ export interface AttemptHandle {
 
 /** What `snooze` returns. A step that returns it is left unfinished, and throws it. */
 export const SNOOZE: unknown = /* @__PURE__ */ new Error("the Job is snoozed");
-
-/** Throws for a store of the caller's own that keeps no data of handlers. */
-export function requireJobData({ jobData }: Store): JobDataStore {
-  if (jobData !== undefined) return jobData;
-  const fix = "use postgresStore, sqliteStore or memoryStore";
-  throw typeError(
-    "invalidArgument",
-    `this store does not support steps, progress or dependencies: ${fix}`,
-  );
-}
 
 /** The error of a write by an attempt that no longer has its Job. */
 export function leaseLost(what: string): Error {

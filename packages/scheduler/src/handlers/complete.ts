@@ -5,9 +5,9 @@ import { readJob } from "../model/job-state.ts";
 import type { JobWrite } from "../model/records.ts";
 import { encodeOutcome } from "../model/values.ts";
 import { advanceJob, withResult } from "../model/writes.ts";
+import { requireJobData } from "../stores/optional.ts";
 import { check, whatever } from "../validation/input.ts";
-import type { AttemptHandle } from "./attempt.ts";
-import { leaseLost, requireJobData } from "./attempt.ts";
+import { type AttemptHandle, leaseLost } from "./attempt.ts";
 
 /**
  * Writes the Job's success in the handler's transaction, and returns that write. The version guard

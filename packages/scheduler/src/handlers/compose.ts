@@ -1,3 +1,4 @@
+import { PermanentError } from "../model/errors.ts";
 import type {
   AnyHandler,
   Handler,
@@ -5,7 +6,6 @@ import type {
   Middleware,
   WorkDefinition,
 } from "../model/handler.ts";
-import { PermanentError } from "../model/permanent-error.ts";
 import { parseInput } from "../validation/schema.ts";
 
 const ofDefinitions = /* @__PURE__ */ new WeakSet<Handler>();

@@ -1,17 +1,17 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { typeError } from "../model/errors.ts";
-import type { SchedulerEvent } from "../model/events.ts";
 import type {
   AnyHandler,
-  Handler,
   JobDefaults,
   JobHandlers,
   Middleware,
   WorkDefinition,
 } from "../model/handler.ts";
-import { inNeutralContext } from "../runtime/neutral-context.ts";
-import type { FlowStore, HandlerRecord, WorkerRecord } from "../stores/flow.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
+import type { Definitions } from "../runtime/context.ts";
+import type { HandlerRecord, WorkerRecord } from "../stores/flow.ts";
+import { requireFlow } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { checkInput } from "../validation/schema.ts";
 import { composeHandler } from "./compose.ts";
@@ -22,29 +22,6 @@ const CACHE_MS = 1_000;
 const UNKNOWN_CACHE_MS = 100;
 /** A heartbeat further in the future is left over from before the clock was set back. */
 const MAX_CLOCK_SKEW_MS = 60_000;
-
-/** The handlers of this process, and what workers have stored about the others. */
-export interface Definitions {
-  readonly handlers: ReadonlyMap<string, Handler>;
-  /** Reads the stored handlers, unless these works are given and known well enough. */
-  refresh(works?: readonly string[], transaction?: unknown): Promise<void> | undefined;
-  /** The Job or template with its handler's defaults in the fields that it leaves out. */
-  withDefaults<T extends { readonly work: string }>(job: T): T;
-  /** Rejects for an input that its schema refuses. Undefined if this process knows no schema. */
-  checkInput(
-    job: { readonly work: string; readonly input?: unknown },
-    index?: number,
-  ): Promise<unknown> | undefined;
-  names(): readonly string[];
-  /**
-   * Stores the limits and defaults of this process, and reports those that change. If any stored
-   * ones differ, `select` is given the names of their handlers and returns those to overwrite.
-   */
-  declare(
-    emit: (event: SchedulerEvent) => void,
-    select?: (works: readonly string[]) => Promise<readonly string[]>,
-  ): Promise<void>;
-}
 
 export function definitionsOf(
   { flow, now }: Store,
@@ -158,13 +135,6 @@ export function decideOwnership({ self, workers, isStarting, now }: OwnershipFac
     owned: self.works.filter((work) => !taken.has(work)),
     until: Math.min(...later.map(({ expiresAt }) => expiresAt)),
   };
-}
-
-/** Throws for a store of the caller's own that has no flow control. */
-export function requireFlow({ flow }: Pick<Store, "flow">): FlowStore {
-  if (flow !== undefined) return flow;
-  const fix = "use postgresStore, sqliteStore or memoryStore";
-  throw typeError("invalidArgument", `this store does not support flow control: ${fix}`);
 }
 
 function handlerRecord(

@@ -1,25 +1,11 @@
-import type { Instant } from "@mesh/input";
-import type { TransitionEvent } from "@mesh/jobs";
-import { currentTask, type TaskEnding } from "@mesh/jobs";
-import type { Sending } from "../jobs/transitions.ts";
+import type { AttemptEnding } from "../jobs/transitions.ts";
+import { isPermanentError } from "../model/errors.ts";
 import type { Handler } from "../model/handler.ts";
-import { readJob } from "../model/job-state.ts";
-import { isPermanentError } from "../model/permanent-error.ts";
-import type { JobRecord } from "../model/records.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
 import { exitCodeOf, messageOf } from "../model/thrown.ts";
 import { encodeOutcome } from "../model/values.ts";
-import { inNeutralContext } from "../runtime/neutral-context.ts";
 import { isDefinition } from "./compose.ts";
-import type { AttemptSource } from "./context.ts";
-import { contextOf } from "./context.ts";
-import type { AttemptEnding } from "./tools.ts";
-
-/** An attempt whose process died, or gave it back: it costs the Job no attempt. */
-export const LOST = {
-  status: "failed",
-  reason: "nodeLost",
-  message: "its lease expired: the process died, blocked its event loop or lost the database",
-} as const satisfies TaskEnding;
+import { type AttemptSource, contextOf } from "./context.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
 
@@ -65,19 +51,4 @@ function failureOf(error: unknown): AttemptEnding {
     isPermanent,
     error,
   };
-}
-
-/** The end of the current attempt, as an event of its Job. */
-export function endOf(
-  { record }: { readonly record: JobRecord },
-  { error, result, snoozeUntil: until, completion, ...ending }: AttemptEnding,
-  at: Instant,
-): Sending {
-  const state = readJob(record);
-  const taskId = currentTask(state).id;
-  const event: TransitionEvent =
-    until === undefined
-      ? { type: "taskReported", taskId, at, ...ending }
-      : { type: "taskSnoozed", taskId, at, until };
-  return { record, state, event, error, result, completion };
 }

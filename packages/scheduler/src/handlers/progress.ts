@@ -1,12 +1,11 @@
-import type { Instant } from "@mesh/input";
-import { quote } from "@mesh/input";
+import { type Instant, quote } from "@mesh/input";
 import { typeError } from "../model/errors.ts";
 import type { JobContext } from "../model/handler.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
 import { encodeOutcome, errorOf } from "../model/values.ts";
-import { inNeutralContext } from "../runtime/neutral-context.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
+import { requireJobData } from "../stores/optional.ts";
 import type { AttemptHandle } from "./attempt.ts";
-import { requireJobData } from "./attempt.ts";
 
 const FLUSH_MS = 250;
 const MAX_PROGRESS_BYTES = 4 * 1024;

@@ -1,16 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Diagnostic } from "@mesh/input";
-import { describeProblems, quote } from "@mesh/input";
+import { type Diagnostic, describeProblems, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
 import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
+import { isPermanentError, isStoreError, PermanentError, StoreError } from "../model/errors.ts";
 import { readJob } from "../model/job-state.ts";
-import { isPermanentError, PermanentError } from "../model/permanent-error.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
 import { decodeOutcome, encodeOutcome } from "../model/values.ts";
-import { inNeutralContext } from "../runtime/neutral-context.ts";
-import { isStoreError, StoreError } from "../stores/errors.ts";
+import { requireJobData } from "../stores/optional.ts";
 import { keyName } from "../validation/input.ts";
-import type { AttemptHandle } from "./attempt.ts";
-import { leaseLost, requireJobData, SNOOZE } from "./attempt.ts";
+import { type AttemptHandle, leaseLost, SNOOZE } from "./attempt.ts";
 
 const MAX_STEPS = 1_000;
 const MAX_STEP_BYTES = 64 * 1024;

@@ -1,25 +1,12 @@
-import type { Instant } from "@mesh/input";
-import { mapOf, numberFrom } from "@mesh/input";
-import type { TaskEnding } from "@mesh/jobs";
+import { type Instant, mapOf, numberFrom } from "@mesh/input";
+import type { AttemptEnding } from "../jobs/transitions.ts";
 import type { JobContext, Snoozed } from "../model/handler.ts";
 import type { JobWrite } from "../model/records.ts";
 import { check } from "../validation/input.ts";
-import type { AttemptHandle } from "./attempt.ts";
-import { SNOOZE } from "./attempt.ts";
+import { type AttemptHandle, SNOOZE } from "./attempt.ts";
 import { completeWithin } from "./complete.ts";
 import { reporterOf } from "./progress.ts";
 import { stepsOf } from "./steps.ts";
-
-/** How a handler ended. */
-export type AttemptEnding = TaskEnding & {
-  /** What it threw. */
-  readonly error?: unknown;
-  /** The JSON of the `Outcome` that it returned. */
-  readonly result?: string | undefined;
-  readonly snoozeUntil?: Instant | undefined;
-  /** What `complete` wrote. If that was committed, the rest of this ending has no effect. */
-  readonly completion?: JobWrite | undefined;
-};
 
 /** The functions of a handler's context, which are built when it first calls one. */
 export interface Tools

@@ -1,5 +1,4 @@
-import { isCallError } from "../model/errors.ts";
-import { isStoreError } from "../stores/errors.ts";
+import { isCallError, isStoreError } from "../model/errors.ts";
 
 const CODE_OF_STATUS: Readonly<Record<number, string>> = {
   400: "invalidArgument",

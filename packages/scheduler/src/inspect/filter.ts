@@ -15,10 +15,10 @@ import { storedState } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobPosition, JobScan } from "../stores/manage.ts";
+import { queuedStateOf } from "../stores/monitor.ts";
 import { being, check, namespaceOf, whatever } from "../validation/input.ts";
 import { checkOrder, optionalInstantOf, type When } from "../validation/instants.ts";
 import { lastErrorOf } from "./error-pattern.ts";
-import { hadStatusAt, queuedStateOf } from "./job-state.ts";
 
 /** Selects the Jobs that match every given field. */
 export interface JobsFilter {
@@ -165,4 +165,17 @@ export function parseCursor(cursor: unknown): JobPosition {
   if (isInstant(position.createdAt) && formatCursor(position) === cursor) return position;
   const fix = "pass the cursor of the previous page, or omit it";
   throw typeError("invalidArgument", `cursor ${quote(cursor)} is not valid: ${fix}`);
+}
+
+/** Whether the Job had its present status at an earlier time, too. */
+export function hadStatusAt(record: JobRecord, at: Instant): boolean {
+  const { job, tasks } = storedState(record);
+  if (record.status === "running")
+    return (record.claimedAt ?? tasks?.at(-1)?.startedAt ?? at) <= at;
+  if (record.status !== "pending") return (job?.completedAt ?? record.endedAt ?? at) <= at;
+  const wasQueued = tasks?.some(
+    ({ createdAt, startedAt, finishedAt }) =>
+      createdAt <= at && at < (startedAt ?? finishedAt ?? Infinity),
+  );
+  return wasQueued ?? true;
 }

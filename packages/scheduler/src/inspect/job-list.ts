@@ -4,12 +4,13 @@ import { storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { isInScan, type ScannedJobs } from "../stores/manage.ts";
+import { requireManage } from "../stores/optional.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { cached } from "./cache.ts";
 import { lastErrorOf } from "./error-pattern.ts";
 import { type DashboardFilter, formatCursor, selectionOf } from "./filter.ts";
 import { isoText, jobRow, type Naming, PLAIN } from "./job-page.ts";
-import { countJobs, findJobs, NO_JOBS, requireManage, sumCounts } from "./list.ts";
+import { countJobs, findJobs, NO_JOBS, sumCounts } from "./list.ts";
 
 // The dashboard's Job list: a page, the counts on its tabs, and the failures by error.
 

@@ -1,9 +1,9 @@
 import type { JobStatus } from "@mesh/jobs";
 import { sumOf } from "../model/collections.ts";
-import { typeError } from "../model/errors.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobScan, ManageStore, ScannedJobs } from "../stores/manage.ts";
+import type { JobScan, ScannedJobs } from "../stores/manage.ts";
+import { requireManage } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import {
   type DashboardFilter,
@@ -103,12 +103,6 @@ export async function countJobs(store: Store, namespace: string | undefined): Pr
     counts.set(work, { ...(counts.get(work) ?? NO_JOBS), [status]: count });
   }
   return Object.fromEntries([...counts].sort(([a], [b]) => (a < b ? -1 : 1)));
-}
-
-export function requireManage({ manage }: Store): ManageStore {
-  if (manage !== undefined) return manage;
-  const fix = "use postgresStore, sqliteStore or memoryStore";
-  throw typeError("invalidArgument", `this store cannot list or count Jobs: ${fix}`);
 }
 
 /** A Job that a newer release wrote must not hide the rest of its page. */

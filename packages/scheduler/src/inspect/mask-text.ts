@@ -1,10 +1,9 @@
 import { groupBy } from "../model/collections.ts";
+import type { Scrub } from "../model/values.ts";
 
 // Masks hidden values in free text, such as errors and logs.
 
 export const MASK = "[redacted]";
-
-export type Scrub = (text: string) => string;
 
 /** Shorter values occur in any text by chance. */
 const MIN_LENGTH = 3;

@@ -1,4 +1,5 @@
-import { assignmentScrubber, MASK, type Scrub, valueScrubber } from "./mask-text.ts";
+import type { Scrub } from "../model/values.ts";
+import { assignmentScrubber, MASK, valueScrubber } from "./mask-text.ts";
 
 /** Returns a copy of a JSON value without hidden fields and their values. */
 export type Mask = (value: unknown) => unknown;

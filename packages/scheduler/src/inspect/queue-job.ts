@@ -1,5 +1,5 @@
 import type { JobLink, JobStatus, QueueJobPage } from "@mesh/views";
-import { unknownJob } from "../api/wait-for.ts";
+import { unknownJob } from "../model/errors.ts";
 import { factsOf } from "../model/job-state.ts";
 import { type JobKey, keyText } from "../model/records.ts";
 import { decodeOutcome } from "../model/values.ts";

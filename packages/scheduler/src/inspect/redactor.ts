@@ -1,24 +1,11 @@
 import { groupBy } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
-import { decodeOutcome } from "../model/values.ts";
+import { decodeOutcome, type Scrub } from "../model/values.ts";
+import type { Redactor } from "../runtime/context.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 import type { Store } from "../stores/store.ts";
 import { type Mask, maskFactory } from "./mask.ts";
-import type { Scrub } from "./mask-text.ts";
-
-/** Makes copies for display and search without the fields of the `redact` option. */
-export interface Redactor {
-  /** Loads the Jobs' steps and progress, whose hidden values an error or a result may repeat. */
-  prepare(records: readonly JobRecord[]): Promise<void>;
-  /** Redacts when the copy's text is first read, because most listed Jobs are only counted. */
-  job(record: JobRecord): JobRecord;
-  /** Returns a function that redacts an error of this Job. */
-  textOf(record: JobRecord): Scrub;
-  entries(record: JobRecord, entries: readonly JobDataEntry[]): readonly JobDataEntry[];
-  /** Takes and returns the JSON of a schedule's Job template. */
-  template(json: string): string;
-}
 
 type Texts = Pick<JobRecord, "spec" | "result" | "history">;
 

@@ -1,12 +1,12 @@
 import { decideWait, type FlowLimits, type WaitFacts, type WaitReason } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { requireFlow } from "../handlers/definitions.ts";
 import { decideForJob } from "../jobs/dependencies.ts";
 import { groupBy } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf, readJob } from "../model/job-state.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
+import { requireFlow } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { readUsage } from "../stores/usage.ts";
 

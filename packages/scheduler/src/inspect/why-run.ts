@@ -1,12 +1,11 @@
 import { explainWait, type RunTimes, spreadOffsetMs } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { currentTask, explainFailure, explainJobReason } from "@mesh/jobs";
-import { startsOf } from "../jobs/attempts.ts";
-import { isHeldRun } from "../jobs/blocked-runs.ts";
 import { countAttempts } from "../model/events.ts";
-import { readJob, type WorkState } from "../model/job-state.ts";
+import { readJob, startsOf, type WorkState } from "../model/job-state.ts";
+import { isHeldRun } from "../model/phase.ts";
+import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { stateOf } from "../schedules/decide.ts";
 import type { ListedRun } from "../stores/filters.ts";
 
 export const MINUTE = 60_000;

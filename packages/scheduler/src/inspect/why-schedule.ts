@@ -13,13 +13,12 @@ import {
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf } from "@mesh/jobs";
-import { startsOf } from "../jobs/attempts.ts";
-import { factsOf, readJob, type WorkState } from "../model/job-state.ts";
+import { factsOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import type { JobRecord, ScheduleKey, ScheduleRecord } from "../model/records.ts";
-import { scheduleFields } from "../model/schedule.ts";
+import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { decideFacts, type JobTemplate, stateOf } from "../schedules/decide.ts";
+import { decideFacts } from "../schedules/decide.ts";
 import { pauseText, unknownSchedule } from "../schedules/edit.ts";
 import type { ListedRun } from "../stores/filters.ts";
 import { beginningOf, explainRun, explainWaitOf, MINUTE, utc } from "./why-run.ts";

@@ -1,4 +1,3 @@
-import type { Instant } from "@mesh/input";
 import { archiveTasks, type Task } from "@mesh/jobs";
 import { readJob, type WorkState } from "../model/job-state.ts";
 import { TO_STOP } from "../model/phase.ts";
@@ -11,22 +10,6 @@ import type { Store } from "../stores/store.ts";
 
 /** Older attempts are archived once a history has this many. */
 const MAX_IN_HISTORY = 50;
-
-/** How many attempts have started, and when the first one did. */
-export function startsOf({ job: { archived }, tasks }: WorkState): {
-  readonly count: number;
-  readonly firstAt: Instant | undefined;
-} {
-  const started = tasks.filter(({ startedAt }) => startedAt !== undefined);
-  return {
-    count: (archived?.started ?? 0) + started.length,
-    firstAt: archived?.firstStartedAt ?? started[0]?.startedAt,
-  };
-}
-
-/** The attempt with this `restartCount`, unless it is archived or yet to come. */
-export const taskAt = ({ job, tasks }: WorkState, restartCount: number): Task | undefined =>
-  tasks[restartCount - (job.archived?.count ?? 0)];
 
 /** Whether the next write should archive attempts. A remote worker finds its tasks by index. */
 export const hasLongHistory = ({ worker, dueAt = TO_STOP }: JobRecord, state: WorkState): boolean =>

@@ -9,15 +9,10 @@ import {
 import type { Instant } from "@mesh/input";
 import { transitionJob } from "@mesh/jobs";
 import { delaySecondsOf, factsOf, readJob } from "../model/job-state.ts";
+import { isHeldRun } from "../model/phase.ts";
 import type { JobRecord, JobWrite, ScheduleFacts } from "../model/records.ts";
 import { historyText } from "../model/writes.ts";
 import type { Store } from "../stores/store.ts";
-
-// A backfill, rerun or retry that may not overlap is stored without a due time, so no worker
-// claims it. Each decision of its schedule releases as many as the policy allows.
-
-export const isHeldRun = ({ status, dueAt }: JobRecord): boolean =>
-  status === "pending" && dueAt === undefined;
 
 export const isActiveRequestedRun = (run: JobRecord): boolean =>
   run.dueAt !== undefined &&

@@ -1,20 +1,17 @@
-import type { Dependency, DependencyDecision } from "@mesh/jobs";
-import { decideDependencies } from "@mesh/jobs";
-import { requireJobData } from "../handlers/attempt.ts";
+import { type Dependency, type DependencyDecision, decideDependencies } from "@mesh/jobs";
 import { groupBy } from "../model/collections.ts";
 import { rangeError } from "../model/errors.ts";
 import { factsOf, readJob } from "../model/job-state.ts";
-import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
-import { keyText } from "../model/records.ts";
+import { isHeldRun } from "../model/phase.ts";
+import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { Loop } from "../runtime/loop.ts";
-import { startLoop } from "../runtime/loop.ts";
+import { type Loop, startLoop } from "../runtime/loop.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { Edge, EdgeState } from "../stores/job-data.ts";
+import { requireJobData } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
-import { isHeldRun, releaseHeld } from "./blocked-runs.ts";
-import type { Sending } from "./transitions.ts";
-import { sendEvents } from "./transitions.ts";
+import { releaseHeld } from "./blocked-runs.ts";
+import { type Sending, sendEvents } from "./transitions.ts";
 
 // A Job with `after` is stored without a due time, with one row for each unfinished dependency.
 // Completions know nothing of these rows: a separate pass watches the Jobs that they name.

@@ -1,15 +1,13 @@
-import type { Debounce } from "@mesh/concurrency";
-import { debouncedDueAt } from "@mesh/concurrency";
+import { type Debounce, debouncedDueAt } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { requireFlow } from "../handlers/definitions.ts";
+import { StoreError } from "../model/errors.ts";
 import { factsOf, flowOf, readJob } from "../model/job-state.ts";
-import type { JobRecord } from "../model/records.ts";
-import { keyText } from "../model/records.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
 import { expiryOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { StoreError } from "../stores/errors.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
+import { requireFlow } from "../stores/optional.ts";
 import { edgesOf, findUnknownDependencies, unknownDependency } from "./dependencies.ts";
 
 // Stores new Jobs. A request whose id or key is taken gets the Job that has it.

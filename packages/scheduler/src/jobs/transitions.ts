@@ -1,18 +1,16 @@
 import { setTimeout } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
-import type { TransitionEvent } from "@mesh/jobs";
-import { currentTask } from "@mesh/jobs";
+import { currentTask, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
 import { groupBy } from "../model/collections.ts";
 import { jobEvents, withError } from "../model/events.ts";
-import { factsOf, readJob, type WorkState } from "../model/job-state.ts";
+import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
 import { TO_STOP } from "../model/phase.ts";
-import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
-import { keyText } from "../model/records.ts";
+import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { errorOf } from "../model/values.ts";
 import { type Advance, advanceByAll, type Retention, withResult } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
-import { archiveAttempts, hasLongHistory, taskAt } from "./attempts.ts";
+import { archiveAttempts, hasLongHistory } from "./attempts.ts";
 import { releaseDuringPause } from "./blocked-runs.ts";
 import { keepHistories } from "./history-limits.ts";
 
@@ -216,4 +214,37 @@ export async function loadUnreserved(
     records = await store.loadJobs(keys);
   }
   return records;
+}
+
+/** How a handler ended. */
+export type AttemptEnding = TaskEnding & {
+  /** What it threw. */
+  readonly error?: unknown;
+  /** The JSON of the `Outcome` that it returned. */
+  readonly result?: string | undefined;
+  readonly snoozeUntil?: Instant | undefined;
+  /** What `complete` wrote. If that was committed, the rest of this ending has no effect. */
+  readonly completion?: JobWrite | undefined;
+};
+
+/** An attempt whose process died, or gave it back: it costs the Job no attempt. */
+export const LOST = {
+  status: "failed",
+  reason: "nodeLost",
+  message: "its lease expired: the process died, blocked its event loop or lost the database",
+} as const satisfies TaskEnding;
+
+/** The end of the current attempt, as an event of its Job. */
+export function endOf(
+  { record }: { readonly record: JobRecord },
+  { error, result, snoozeUntil: until, completion, ...ending }: AttemptEnding,
+  at: Instant,
+): Sending {
+  const state = readJob(record);
+  const taskId = currentTask(state).id;
+  const event: TransitionEvent =
+    until === undefined
+      ? { type: "taskReported", taskId, at, ...ending }
+      : { type: "taskSnoozed", taskId, at, until };
+  return { record, state, event, error, result, completion };
 }

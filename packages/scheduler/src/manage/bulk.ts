@@ -8,13 +8,14 @@ import {
   parseCursor,
   selectionOf,
 } from "../inspect/filter.ts";
-import { findJobs, requireManage } from "../inspect/list.ts";
+import { findJobs } from "../inspect/list.ts";
 import { type Sending, sendEvents } from "../jobs/transitions.ts";
 import { sumOf } from "../model/collections.ts";
 import { readJob } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobPosition, JobScan } from "../stores/manage.ts";
+import { requireManage } from "../stores/optional.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 
 /** The argument of `retryMany` and `cancelMany`. */

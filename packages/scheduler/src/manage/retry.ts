@@ -1,6 +1,7 @@
 import { isStateError, type RetryEvent } from "@mesh/jobs";
 import { holdRuns } from "../jobs/blocked-runs.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
+import { isStoreError } from "../model/errors.ts";
 import { deadlineWithoutDelay, factsOf, flowOf } from "../model/job-state.ts";
 import {
   type JobKey,
@@ -9,10 +10,9 @@ import {
   keyText,
   type ScheduleRecord,
 } from "../model/records.ts";
+import { stateOf } from "../model/schedule.ts";
 import { retryWrite } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { stateOf } from "../schedules/decide.ts";
-import { isStoreError } from "../stores/errors.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { Store } from "../stores/store.ts";
 

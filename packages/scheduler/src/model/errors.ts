@@ -1,6 +1,7 @@
 import { hasBrand, setBrand } from "@mesh/input";
+import type { JobKey } from "./records.ts";
 
-const BRAND = /* @__PURE__ */ Symbol.for("@mesh/scheduler/CallError");
+const CALL_ERROR = /* @__PURE__ */ Symbol.for("@mesh/scheduler/CallError");
 
 /** Why a call was refused. Codes are stable; messages are not. */
 export type CallErrorCode =
@@ -18,7 +19,7 @@ export interface CallError extends Error {
 
 /** True for a refused call, also from another copy of this package or another realm. */
 export function isCallError(error: unknown): error is CallError {
-  return hasBrand(error, BRAND);
+  return hasBrand(error, CALL_ERROR);
 }
 
 export function typeError(code: CallErrorCode, message: string): CallError {
@@ -30,6 +31,102 @@ export function rangeError(code: CallErrorCode, message: string): CallError {
 }
 
 function withCode(error: Error, code: CallErrorCode): CallError {
-  setBrand(error, BRAND);
+  setBrand(error, CALL_ERROR);
   return Object.assign(error, { code });
+}
+
+export const unknownJob = ({ id, namespace }: JobKey): Error =>
+  rangeError("notFound", `there is no Job ${id} in ${namespace}`);
+
+const STORE_ERROR = /* @__PURE__ */ Symbol.for("@mesh/scheduler/StoreError");
+
+/** Why the database cannot be used. Codes are stable; messages are not. */
+export type StoreErrorCode =
+  | "noDriver"
+  | "inUse"
+  | "newer"
+  | "full"
+  | "notWritable"
+  | "damaged"
+  | "unreachable"
+  | "notOpen"
+  | "locked"
+  | "poolExhausted"
+  | "permissionDenied"
+  | "missingTables"
+  | "authentication"
+  | "failed";
+
+/** The database cannot be used. `cause` is the driver's error. No write is partial. */
+export class StoreError extends Error {
+  override readonly name = "StoreError";
+  readonly code: StoreErrorCode;
+  /** What is wrong. The message has `help`, too. */
+  readonly reason: string;
+  /** What to do. */
+  readonly help: string;
+
+  constructor(code: StoreErrorCode, reason: string, help: string, cause?: unknown) {
+    super(`${reason}\nhelp: ${help}`, { cause });
+    this.code = code;
+    this.reason = reason;
+    this.help = help;
+    setBrand(this, STORE_ERROR);
+  }
+}
+
+/** Faults of the connection in our words; everything else passes as it is. */
+export function unreachable(error: unknown, database: string, help: string): unknown {
+  if (isStoreError(error) || !isUnreachable(error)) return error;
+  const { message, code } = error as { message?: unknown; code?: unknown };
+  const reason = `${database} cannot be reached: ${String(message || code)}`;
+  return new StoreError("unreachable", reason, help, error);
+}
+
+/** True for a `StoreError`, also one of another copy of this package or another realm. */
+export function isStoreError(error: unknown): error is StoreError {
+  return hasBrand(error, STORE_ERROR);
+}
+
+/** A migration that failed, and was undone. */
+export function migrationError(what: string, error: unknown): unknown {
+  if (isStoreError(error)) return error;
+  const reason = `${what} cannot be created or migrated: ${(error as Error).message}`;
+  const help = "correct that and start again: nothing was changed";
+  return new StoreError("failed", reason, help, error);
+}
+
+/** Codes of Node.js for a broken connection, and PostgreSQL's for one that it ends or refuses. */
+function isUnreachable(error: unknown): boolean {
+  const { code, message } = (error ?? {}) as { code?: unknown; message?: unknown };
+  if (typeof code === "string" && /^(E[A-Z]+|08\w{3}|57P0\d|53300)$/.test(code)) return true;
+  const said = /connection (terminated|ended)|timeout exceeded|read timeout|is not queryable/i;
+  return typeof message === "string" && said.test(message);
+}
+
+/** Somebody else changed a Job that this transaction was about to change: it begins anew. */
+export class LostRaceError extends Error {
+  override readonly name = "LostRaceError";
+  readonly code = "lostRace";
+}
+
+const PERMANENT_ERROR = /* @__PURE__ */ Symbol.for("@mesh/scheduler/PermanentError");
+
+/** Thrown by a handler, fails its Job without a retry. */
+export class PermanentError extends Error {
+  override name = "PermanentError";
+
+  constructor(message?: string, options?: { readonly cause?: unknown }) {
+    super(message, options);
+    setBrand(this, PERMANENT_ERROR);
+  }
+}
+
+/** Also true for an error of another copy of this package. A handler can throw any value. */
+export function isPermanentError(error: unknown): boolean {
+  try {
+    return hasBrand(error, PERMANENT_ERROR);
+  } catch {
+    return false;
+  }
 }

@@ -7,9 +7,7 @@ import {
   isTerminalTask,
   type Transition,
 } from "@mesh/jobs";
-import { startsOf } from "../jobs/attempts.ts";
-import type { WorkSpec, WorkState } from "./job-state.ts";
-import { factsOf } from "./job-state.ts";
+import { factsOf, startsOf, type WorkSpec, type WorkState } from "./job-state.ts";
 import type { JobRecord, ScheduleKey, ScheduleRecord } from "./records.ts";
 import { scheduleFields, scheduleLabel } from "./schedule.ts";
 

@@ -1,5 +1,4 @@
 import type { FlowLimits } from "@mesh/concurrency";
-import type { InputSchema } from "../validation/schema.ts";
 import type { WorkSpec } from "./job-state.ts";
 import type { JobRecord } from "./records.ts";
 import type { Stored } from "./values.ts";
@@ -112,3 +111,21 @@ export type Around = (
   run: () => unknown,
   attempt?: object,
 ) => unknown;
+
+/** The part of Standard Schema v1 that the scheduler uses; zod, valibot and others implement it. */
+export interface InputSchema<Input = unknown, Output = Input> {
+  readonly "~standard": {
+    readonly validate: (value: unknown) => SchemaResult | Promise<SchemaResult>;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+  };
+}
+
+export interface SchemaResult {
+  readonly value?: unknown;
+  readonly issues?:
+    | readonly {
+        readonly message: string;
+        readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+      }[]
+    | undefined;
+}

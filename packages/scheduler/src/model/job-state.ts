@@ -7,6 +7,7 @@ import {
   type JobPolicy,
   type JobState,
   parseJobState,
+  type Task,
   type Transition,
   transitionJob,
 } from "@mesh/jobs";
@@ -225,3 +226,19 @@ export function storedState({ history }: JobRecord): Partial<WorkState> {
     return {};
   }
 }
+
+/** How many attempts have started, and when the first one did. */
+export function startsOf({ job: { archived }, tasks }: WorkState): {
+  readonly count: number;
+  readonly firstAt: Instant | undefined;
+} {
+  const started = tasks.filter(({ startedAt }) => startedAt !== undefined);
+  return {
+    count: (archived?.started ?? 0) + started.length,
+    firstAt: archived?.firstStartedAt ?? started[0]?.startedAt,
+  };
+}
+
+/** The attempt with this `restartCount`, unless it is archived or yet to come. */
+export const taskAt = ({ job, tasks }: WorkState, restartCount: number): Task | undefined =>
+  tasks[restartCount - (job.archived?.count ?? 0)];

@@ -31,3 +31,13 @@ export interface PlacedWork {
   readonly work: string;
   readonly count: number;
 }
+
+// A backfill, rerun or retry that may not overlap is stored without a due time, so no worker
+// claims it. Each decision of its schedule releases as many as the policy allows.
+
+export const isHeldRun = ({ status, dueAt }: JobRecord): boolean =>
+  status === "pending" && dueAt === undefined;
+
+/** Whether a worker can claim the Job, now or later. */
+export const isFree = ({ worker, dueAt }: JobRecord): boolean =>
+  worker === undefined && dueAt !== undefined;

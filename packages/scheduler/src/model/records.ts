@@ -62,10 +62,6 @@ export interface FlowColumns {
   readonly debounceKey?: string | undefined;
 }
 
-/** Whether a worker can claim the Job, now or later. */
-export const isFree = ({ worker, dueAt }: JobRecord): boolean =>
-  worker === undefined && dueAt !== undefined;
-
 /** A change of a Job that was read before. Without `next` its record is removed. */
 export interface JobWrite {
   readonly before: JobRecord;

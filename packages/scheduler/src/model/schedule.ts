@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
-import type { ScheduleKey } from "./records.ts";
+import { parseScheduleState, type ScheduleState } from "@mesh/concurrency";
+import type { WorkSpec } from "./job-state.ts";
+import type { JobKey, ScheduleFacts, ScheduleKey, ScheduleRecord } from "./records.ts";
 
 /** With the separator, these fill the 40 characters that a name may have. */
 const PREFIX_LENGTH = 22;
@@ -30,4 +32,25 @@ export function scheduleFields({ name, declaredName = name, key }: Names): {
 /** A schedule's name and key, for messages. */
 export function scheduleLabel({ name, declaredName = name, key }: Names): string {
   return key === undefined ? name : `${declaredName} (${key})`;
+}
+
+/** The Job that each run of a schedule creates. The schedule supplies its name. */
+export type JobTemplate = Omit<WorkSpec, "name">;
+
+export function stateOf(record: ScheduleRecord): ScheduleState {
+  return parseScheduleState(JSON.parse(record.state));
+}
+
+/** The facts again where other Jobs have the names of new runs; nothing where none have. */
+export function withNames(
+  facts: readonly ScheduleFacts[],
+  taken: readonly JobKey[],
+): readonly ScheduleFacts[] | undefined {
+  if (taken.length === 0) return undefined;
+  return facts.map((one) => ({
+    ...one,
+    namesInUse: taken.flatMap(({ namespace, id }) =>
+      namespace === one.record.namespace ? [id] : [],
+    ),
+  }));
 }

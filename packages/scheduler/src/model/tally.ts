@@ -1,4 +1,5 @@
-import type { Activity, Percentiles } from "@mesh/views";
+import type { Instant } from "@mesh/input";
+import type { Activity, ChartRange, Percentiles } from "@mesh/views";
 
 /** Outcomes and durations, in a form that adds up across processes and periods. It is stored. */
 export interface Tally {
@@ -55,4 +56,32 @@ function percentilesOf(histogram: Histogram): Percentiles | undefined {
     return Number((SHORTEST_MS * 2 ** (Number(bucket) / BUCKETS_PER_DOUBLING)).toPrecision(3));
   };
   return total === 0 ? undefined : { p50: percentile(50), p95: percentile(95) };
+}
+
+/** The `work` of the roll-ups that sum all handlers, so that a chart reads one series. */
+export const ALL_HANDLERS = "";
+
+interface Steps {
+  readonly stepMs: number;
+  readonly count: number;
+}
+
+/** Nothing older is kept, so a handler has at most 324 rows. */
+export const RANGES: Readonly<Record<ChartRange, Steps>> = {
+  hour: { stepMs: 60_000, count: 60 },
+  day: { stepMs: 900_000, count: 96 },
+  week: { stepMs: 3_600_000, count: 168 },
+};
+
+export const stepStart = (at: Instant, stepMs: number): Instant => Math.floor(at / stepMs) * stepMs;
+
+/** The steps up to and including the current one. */
+export const spanOf = ({ stepMs, count }: Steps, now: Instant): RollupSpan => ({
+  stepMs,
+  since: stepStart(now, stepMs) - (count - 1) * stepMs,
+});
+
+export interface RollupSpan {
+  readonly stepMs: number;
+  readonly since: Instant;
 }

@@ -77,3 +77,5 @@ function holdsBufferOver(value: unknown, maxBytes: number): boolean {
     isOver(Object.getOwnPropertyDescriptor(value, key)?.value),
   );
 }
+
+export type Scrub = (text: string) => string;

@@ -1,5 +1,4 @@
 import type { Instant } from "@mesh/input";
-import type { TransitionEvent } from "@mesh/jobs";
 import {
   assignableAt,
   currentTask,
@@ -7,6 +6,7 @@ import {
   isTerminalTask,
   type RetryEvent,
   type Transition,
+  type TransitionEvent,
   transitionJob,
 } from "@mesh/jobs";
 import { factsOf, readJob, storedState, type WorkSpec, type WorkState } from "./job-state.ts";
@@ -245,4 +245,12 @@ const withoutOldMessages = (tasks: WorkState["tasks"]): WorkState["tasks"] =>
 /** Whether both the Job and its last attempt have ended. */
 export function isOver(state: WorkState): boolean {
   return isTerminalJob(state.job.status) && isTerminalTask(currentTask(state).actualStatus);
+}
+
+/** A claimed Job as it was before, to be claimed later. */
+export function unclaimed(record: JobRecord, dueAt: number): JobRecord {
+  const next = { ...record, version: record.version + 1, dueAt };
+  // Without `claimedAt` the claim is a part of `history`, and clearing columns would not undo it.
+  if (record.claimedAt === undefined) return next;
+  return { ...next, status: "pending", worker: undefined, claimedAt: undefined };
 }

@@ -1,10 +1,10 @@
 import { decideBacklog, type FlowLimits, type FlowUsage, type WaitFacts } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { GroupLoad, LimitUse } from "@mesh/views";
-import { requireFlow } from "../handlers/definitions.ts";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import type { LeasedJob, RateStarts } from "../stores/flow.ts";
+import { requireFlow } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import type { Waiting } from "./backlog.ts";
 import type { Census } from "./census.ts";

@@ -1,14 +1,14 @@
 import { FOREVER, type HandlerOverview, type HandlerPause, type Overview } from "@mesh/views";
-import { requireFlow } from "../handlers/definitions.ts";
 import { isoText } from "../inspect/job-page.ts";
 import { countJobs, NO_JOBS, sumCounts } from "../inspect/list.ts";
 import { slotsFor } from "../inspect/why-job.ts";
 import { groupBy } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
-import { activityOf } from "../model/tally.ts";
+import { activityOf, RANGES } from "../model/tally.ts";
 import type { Scope, WorkPause } from "../stores/flow.ts";
+import { requireFlow, requireMonitor } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
-import { RANGES, readRecent, requireMonitor } from "./activity.ts";
+import { readRecent } from "./activity.ts";
 import { backlogOf, type Waiting } from "./backlog.ts";
 import { type Census, takeCensus } from "./census.ts";
 import { readLoad } from "./handler-load.ts";

@@ -1,7 +1,7 @@
 import { groupBy } from "../model/collections.ts";
-import { isStoreError } from "../stores/errors.ts";
+import { isStoreError } from "../model/errors.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
 import { waitAtMost } from "./clock.ts";
-import { inNeutralContext } from "./neutral-context.ts";
 
 const MAX_BATCH = 1000;
 /** A batch that takes longer, for example on a lock, no longer delays the next. */

@@ -1,10 +1,10 @@
 import type { ZoneSource } from "@mesh/cron";
-import type { Definitions } from "../handlers/definitions.ts";
-import type { Redactor } from "../inspect/redactor.ts";
 import type { SchedulerEvent } from "../model/events.ts";
-import type { Around } from "../model/handler.ts";
+import type { Around, Handler } from "../model/handler.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
+import type { Scrub } from "../model/values.ts";
 import type { Retention } from "../model/writes.ts";
+import type { JobDataEntry } from "../stores/job-data.ts";
 import type { Store } from "../stores/store.ts";
 
 /** What all parts of a scheduler share. */
@@ -60,4 +60,40 @@ export interface Recorder {
   count(event: SchedulerEvent): void;
   /** Adds the counts to the stored roll-ups. After an error they are kept for the next call. */
   flush(): Promise<void>;
+}
+
+/** The handlers of this process, and what workers have stored about the others. */
+export interface Definitions {
+  readonly handlers: ReadonlyMap<string, Handler>;
+  /** Reads the stored handlers, unless these works are given and known well enough. */
+  refresh(works?: readonly string[], transaction?: unknown): Promise<void> | undefined;
+  /** The Job or template with its handler's defaults in the fields that it leaves out. */
+  withDefaults<T extends { readonly work: string }>(job: T): T;
+  /** Rejects for an input that its schema refuses. Undefined if this process knows no schema. */
+  checkInput(
+    job: { readonly work: string; readonly input?: unknown },
+    index?: number,
+  ): Promise<unknown> | undefined;
+  names(): readonly string[];
+  /**
+   * Stores the limits and defaults of this process, and reports those that change. If any stored
+   * ones differ, `select` is given the names of their handlers and returns those to overwrite.
+   */
+  declare(
+    emit: (event: SchedulerEvent) => void,
+    select?: (works: readonly string[]) => Promise<readonly string[]>,
+  ): Promise<void>;
+}
+
+/** Makes copies for display and search without the fields of the `redact` option. */
+export interface Redactor {
+  /** Loads the Jobs' steps and progress, whose hidden values an error or a result may repeat. */
+  prepare(records: readonly JobRecord[]): Promise<void>;
+  /** Redacts when the copy's text is first read, because most listed Jobs are only counted. */
+  job(record: JobRecord): JobRecord;
+  /** Returns a function that redacts an error of this Job. */
+  textOf(record: JobRecord): Scrub;
+  entries(record: JobRecord, entries: readonly JobDataEntry[]): readonly JobDataEntry[];
+  /** Takes and returns the JSON of a schedule's Job template. */
+  template(json: string): string;
 }

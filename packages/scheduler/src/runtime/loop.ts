@@ -1,9 +1,9 @@
 import type { Instant } from "@mesh/input";
+import { isStoreError } from "../model/errors.ts";
 import { withError } from "../model/events.ts";
-import { isStoreError } from "../stores/errors.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
 import { type Cancel, type Clock, systemClock } from "./clock.ts";
 import type { Runtime } from "./context.ts";
-import { inNeutralContext } from "./neutral-context.ts";
 
 /** A repeated pass, never run twice at a time. */
 export interface Loop {

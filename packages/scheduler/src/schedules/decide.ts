@@ -4,20 +4,18 @@ import {
   type Decision,
   decideSchedule,
   type Outcome,
-  parseScheduleState,
   recoverClock,
   type ScheduleState,
   stopRequest,
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { activeRun, createJob } from "@mesh/jobs";
-import { endOf, LOST } from "../handlers/execute.ts";
 import {
   decideBesideRequestedRun,
   isActiveRequestedRun,
-  isHeldRun,
   releaseRuns,
 } from "../jobs/blocked-runs.ts";
+import { endOf, LOST } from "../jobs/transitions.ts";
 import {
   jobEvents,
   outcomesOf,
@@ -32,21 +30,20 @@ import {
   type WorkSpec,
   type WorkState,
 } from "../model/job-state.ts";
-import type {
-  JobRecord,
-  JobWrite,
-  LedgerRecord,
-  ScheduleChange,
-  ScheduleFacts,
-  ScheduleRecord,
+import { isFree, isHeldRun } from "../model/phase.ts";
+import {
+  type JobRecord,
+  type JobWrite,
+  KEPT_RUNS,
+  type LedgerRecord,
+  type ScheduleChange,
+  type ScheduleFacts,
+  type ScheduleRecord,
 } from "../model/records.ts";
-import { isFree, KEPT_RUNS } from "../model/records.ts";
+import { type JobTemplate, stateOf } from "../model/schedule.ts";
 import { advanceJob } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { isRecovering } from "../runtime/loop.ts";
-
-/** The Job that each run of a schedule creates. The schedule supplies its name. */
-export type JobTemplate = Omit<WorkSpec, "name">;
 
 /** A schedule that waits for a run looks again after this, should the run's end not be noticed. */
 export const LOOK_AGAIN_MS = 30_000;
@@ -230,8 +227,4 @@ function rowOf({ outcome, firstAt, lastAt, count, countIsExact }: LedgerRecord) 
   return outcome === "create"
     ? ({ outcome, at: lastAt } as const)
     : ({ outcome, firstAt, lastAt, count, countIsExact } as const);
-}
-
-export function stateOf(record: ScheduleRecord): ScheduleState {
-  return parseScheduleState(JSON.parse(record.state));
 }

@@ -16,10 +16,10 @@ import {
 import type { Diagnostic, Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { FOREVER } from "@mesh/views";
-import { isHeldRun } from "../jobs/blocked-runs.ts";
 import { rangeError } from "../model/errors.ts";
 import { passedOverEvent } from "../model/events.ts";
 import type { WorkSpec } from "../model/job-state.ts";
+import { isHeldRun } from "../model/phase.ts";
 import type {
   LedgerRecord,
   Pause,
@@ -28,11 +28,10 @@ import type {
   ScheduleKey,
   ScheduleRecord,
 } from "../model/records.ts";
-import { identityOf, scheduleLabel } from "../model/schedule.ts";
+import { identityOf, type JobTemplate, scheduleLabel, stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { checkCronJob, checkSize } from "../validation/input.ts";
 import { instantOf, optionalInstantOf, type When } from "../validation/instants.ts";
-import { type JobTemplate, stateOf } from "./decide.ts";
 
 /** A schedule and what each of its runs does: the fields of a CronJob manifest. */
 export interface CronJob extends ScheduleSpec {

@@ -9,7 +9,6 @@ import {
 import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
-import { startsOf } from "../jobs/attempts.ts";
 import { holdRuns } from "../jobs/blocked-runs.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
 import { rangeError } from "../model/errors.ts";
@@ -20,6 +19,7 @@ import {
   historyOf,
   newRecord,
   readJob,
+  startsOf,
   type WorkSpec,
 } from "../model/job-state.ts";
 import type {
@@ -31,10 +31,11 @@ import type {
   ScheduleKey,
   ScheduleRecord,
 } from "../model/records.ts";
+import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
 import type { RunFilter } from "../stores/filters.ts";
-import { stateOf, templateOf } from "./decide.ts";
+import { templateOf } from "./decide.ts";
 import { editSchedule, unknownSchedule } from "./edit.ts";
 
 // Runs that somebody asks for: each has a row of its own in the ledger, beside its occurrence's.

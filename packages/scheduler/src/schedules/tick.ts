@@ -1,7 +1,8 @@
 import type { Instant } from "@mesh/input";
-import { isHeldRun, releaseUndecided } from "../jobs/blocked-runs.ts";
+import { releaseUndecided } from "../jobs/blocked-runs.ts";
 import { keepHistoriesOfDecided } from "../jobs/history-limits.ts";
 import { decisionEvents, type SchedulerEvent } from "../model/events.ts";
+import { isHeldRun } from "../model/phase.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
 import { scheduleFields, scheduleLabel } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";

@@ -6,9 +6,9 @@ import { LIST_ROUTES } from "../http/list-routes.ts";
 import { queueRoutes } from "../http/queue-routes.ts";
 import type { ApiParts } from "../http/routes.ts";
 import { PLAIN } from "../inspect/job-page.ts";
-import { createRedactor, type Redactor } from "../inspect/redactor.ts";
+import { createRedactor } from "../inspect/redactor.ts";
 import type { JobRecord } from "../model/records.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { Redactor, Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
 import type { SchedulerOptions } from "./options.ts";
 

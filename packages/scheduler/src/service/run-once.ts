@@ -1,9 +1,8 @@
 import type { Instant } from "@mesh/input";
-import { endOf, runHandler } from "../handlers/execute.ts";
-import type { AttemptEnding } from "../handlers/tools.ts";
+import { runHandler } from "../handlers/execute.ts";
 import { resolveDependencies } from "../jobs/dependencies.ts";
 import { passTime } from "../jobs/maintenance.ts";
-import { sendEvents } from "../jobs/transitions.ts";
+import { type AttemptEnding, endOf, sendEvents } from "../jobs/transitions.ts";
 import type { Handler } from "../model/handler.ts";
 import { readJob } from "../model/job-state.ts";
 import type { Runtime } from "../runtime/context.ts";

@@ -1,9 +1,9 @@
 import type { SchedulerEvent } from "../model/events.ts";
 import type { JobHandlers } from "../model/handler.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
 import { withTelemetry } from "../monitor/telemetry.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { timedId } from "../runtime/ids.ts";
-import { inNeutralContext } from "../runtime/neutral-context.ts";
 import type { Store } from "../stores/store.ts";
 import { createRecorder } from "../worker/recorder.ts";
 import type { SchedulerOptions } from "./options.ts";

@@ -6,7 +6,7 @@ import { type SyncCalls, syncCalls } from "../api/sync.ts";
 import { jobWaiter, type WaitCalls } from "../api/wait-for.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
 import type { JobHandlers } from "../model/handler.ts";
-import { inNeutralContext } from "../runtime/neutral-context.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
 import { checkOptions, checkRunDue, checkStart } from "../validation/input.ts";
 import { enlist } from "../worker/presence.ts";
 import type { Worker } from "../worker/worker.ts";

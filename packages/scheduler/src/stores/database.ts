@@ -1,6 +1,5 @@
 import type { Instant } from "@mesh/input";
 import type { News, NewsListener, StoreWarning } from "./notifications.ts";
-import type { Dialect, Row } from "./sql/builder.ts";
 
 /** Sends one statement; within a transaction, or by itself. */
 export type Run = (text: string, values: readonly unknown[]) => Promise<readonly Row[]>;
@@ -45,3 +44,32 @@ export interface Database extends Dialect {
    */
   notify(news: News, run?: Run, works?: readonly string[]): Promise<void>;
 }
+
+/** The columns of a record: its member, the column, and the type. */
+export type Columns = readonly (readonly [
+  member: string,
+  column: string,
+  type: "text" | "bigint" | "int" | "boolean",
+])[];
+
+/** Rows as the first parameter of a statement: each database takes them in the way that is fast. */
+export interface Rows {
+  readonly columns: Columns;
+  readonly items: readonly object[];
+}
+
+/** What a database says in its own way. */
+export interface Dialect {
+  /** The tables' names, complete. */
+  readonly table: (name: string) => string;
+  readonly isPostgres: boolean;
+  /** The rows of the first parameter, as something to select from. */
+  readonly rows: (columns: Columns) => string;
+  /** What locks the rows of a query: passing over those of others, or waiting for them. */
+  readonly skipLocked: string;
+  readonly locked: string;
+  /** @deprecated Joined to the rows of a statement, it shortens the wait for a lock. */
+  readonly impatient: string;
+}
+
+export type Row = Readonly<Record<string, unknown>>;

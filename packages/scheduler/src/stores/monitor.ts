@@ -1,4 +1,7 @@
 import type { Instant } from "@mesh/input";
+import { factsOf, storedState } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import type { RollupSpan } from "../model/tally.ts";
 import type { Scope } from "./flow.ts";
 
 /** The part of a store behind the dashboard's overview and the metrics. */
@@ -39,10 +42,15 @@ export interface Rollup {
   readonly tally: string;
 }
 
-export interface RollupSpan {
-  readonly stepMs: number;
-  readonly since: Instant;
-}
-
 export const rollupKey = ({ stepMs, at, work }: Omit<Rollup, "tally">): string =>
   `${stepMs} ${at} ${work}`;
+
+/** What a queued Job's own record tells about why it waits. */
+export function queuedStateOf(job: JobRecord, now: Instant): QueuedCount["state"] {
+  if (job.dueAt === undefined) return job.scheduleUid === undefined ? "dependency" : "ordered";
+  if (job.dueAt <= now) return "due";
+  const { snoozedAt, restartCount = 0 } = storedState(job).tasks?.at(-1) ?? {};
+  if (snoozedAt !== undefined) return "snoozed";
+  if (restartCount > 0) return "backoff";
+  return factsOf(job).debounce ? "debounced" : "delayed";
+}

@@ -1,6 +1,5 @@
-import { PLACED } from "../model/phase.ts";
+import { isFree, PLACED } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
-import { isFree } from "../model/records.ts";
 
 /** What may concern those who wait: due Jobs, due schedules, or a change of a claimed Job. */
 export type News = "jobs" | "schedules" | "changes" | "events" | "output";

@@ -1,6 +1,11 @@
 import { groupBy } from "../model/collections.ts";
+import { typeError } from "../model/errors.ts";
 import type { JobRecord, LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { ListedRun, Occurrence, OldRunFilter } from "./filters.ts";
+import type { FlowStore } from "./flow.ts";
+import type { JobDataStore } from "./job-data.ts";
+import type { ManageStore } from "./manage.ts";
+import type { MonitorStore } from "./monitor.ts";
 import type { Store } from "./store.ts";
 
 // Optional reads of a store. For a caller's own store that lacks one, its lists give the result.
@@ -64,4 +69,33 @@ export async function listSuccesses(
   return runs.flatMap(({ row, job }) =>
     (job?.status ?? row.finalStatus) === "succeeded" ? row : [],
   );
+}
+
+/** Throws for a store of the caller's own that has no flow control. */
+export function requireFlow({ flow }: Pick<Store, "flow">): FlowStore {
+  if (flow !== undefined) return flow;
+  const fix = "use postgresStore, sqliteStore or memoryStore";
+  throw typeError("invalidArgument", `this store does not support flow control: ${fix}`);
+}
+
+/** Throws for a store of the caller's own that keeps no data of handlers. */
+export function requireJobData({ jobData }: Store): JobDataStore {
+  if (jobData !== undefined) return jobData;
+  const fix = "use postgresStore, sqliteStore or memoryStore";
+  throw typeError(
+    "invalidArgument",
+    `this store does not support steps, progress or dependencies: ${fix}`,
+  );
+}
+
+export function requireManage({ manage }: Store): ManageStore {
+  if (manage !== undefined) return manage;
+  const fix = "use postgresStore, sqliteStore or memoryStore";
+  throw typeError("invalidArgument", `this store cannot list or count Jobs: ${fix}`);
+}
+
+export function requireMonitor({ monitor }: Store): MonitorStore {
+  if (monitor !== undefined) return monitor;
+  const fix = "use postgresStore, sqliteStore or memoryStore";
+  throw typeError("invalidArgument", `this store has no queue statistics: ${fix}`);
 }

@@ -1,20 +1,4 @@
-/** The part of Standard Schema v1 that the scheduler uses; zod, valibot and others implement it. */
-export interface InputSchema<Input = unknown, Output = Input> {
-  readonly "~standard": {
-    readonly validate: (value: unknown) => SchemaResult | Promise<SchemaResult>;
-    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
-  };
-}
-
-export interface SchemaResult {
-  readonly value?: unknown;
-  readonly issues?:
-    | readonly {
-        readonly message: string;
-        readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
-      }[]
-    | undefined;
-}
+import type { InputSchema, SchemaResult } from "../model/handler.ts";
 
 const MAX_ISSUES = 10;
 

@@ -1,16 +1,22 @@
 import { crashIsolationMs, currentTask, deadlineOf } from "@mesh/jobs";
-import { endOf, LOST, runHandler } from "../handlers/execute.ts";
-import type { AttemptEnding } from "../handlers/tools.ts";
-import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
+import { runHandler } from "../handlers/execute.ts";
+import {
+  type AttemptEnding,
+  endOf,
+  isSameJob,
+  isStartedAnew,
+  LOST,
+  sendEvents,
+} from "../jobs/transitions.ts";
 import { firstSuccessEvent } from "../model/events.ts";
 import type { Handler } from "../model/handler.ts";
 import { readJob, type WorkState } from "../model/job-state.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
 import type { JobRecord } from "../model/records.ts";
+import { stateOf } from "../model/schedule.ts";
 import { errorOf } from "../model/values.ts";
 import { firstSuccess } from "../model/writes.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
-import { inNeutralContext } from "../runtime/neutral-context.ts";
-import { stateOf } from "../schedules/decide.ts";
 import { resultOf } from "./outcome.ts";
 import { recordAttempt } from "./pace.ts";
 import type { Queue } from "./queues.ts";

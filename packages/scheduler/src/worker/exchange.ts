@@ -1,9 +1,9 @@
 import { groupBy } from "../model/collections.ts";
+import { isStoreError } from "../model/errors.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Cancel } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
-import { inNeutralContext } from "../runtime/neutral-context.ts";
 import { exchangeOfMethods, ownExchange } from "../stores/claims.ts";
-import { isStoreError } from "../stores/errors.ts";
 import type { ExchangeResult } from "../stores/exchange.ts";
 import { currentLeaseMs, followsOutage } from "./leases.ts";
 import { recordExchange } from "./pace.ts";

@@ -1,13 +1,11 @@
 import type { Instant } from "@mesh/input";
 import { currentTask, isTerminalTask } from "@mesh/jobs";
-import { endOf, LOST } from "../handlers/execute.ts";
 import { readJobs } from "../jobs/maintenance.ts";
-import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
+import { endOf, isSameJob, isStartedAnew, LOST, sendEvents } from "../jobs/transitions.ts";
 import { readJob } from "../model/job-state.ts";
-import type { JobRecord } from "../model/records.ts";
-import { keyText } from "../model/records.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
+import { unclaimed } from "../model/writes.ts";
 import { abort, isSameAttempt } from "./active-jobs.ts";
-import { givenBack } from "./report.ts";
 import { releaseOf } from "./reserved-jobs.ts";
 import type { Running, WorkerState } from "./state.ts";
 
@@ -170,7 +168,7 @@ export function reclaimer(worker: WorkerState): () => Promise<Instant | undefine
     );
     if (releases.length > 0) await store.saveJobs(releases);
     const leased = records.filter((record) => record.worker !== undefined);
-    const expired = await readJobs(runtime, leased, givenBack);
+    const expired = await readJobs(runtime, leased, unclaimed);
     const at = store.now();
     await sendEvents(
       runtime,

@@ -2,12 +2,21 @@ import type { Instant } from "@mesh/input";
 import type { SchedulerEvent } from "../model/events.ts";
 import { waitMsOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
-import { addDuration, addTally, emptyTally, type Tally } from "../model/tally.ts";
-import { ALL_HANDLERS, RANGES, spanOf, stepStart } from "../monitor/activity.ts";
+import {
+  ALL_HANDLERS,
+  addDuration,
+  addTally,
+  emptyTally,
+  RANGES,
+  type RollupSpan,
+  spanOf,
+  stepStart,
+  type Tally,
+} from "../model/tally.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Recorder, Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
-import { type Rollup, type RollupSpan, rollupKey } from "../stores/monitor.ts";
+import { type Rollup, rollupKey } from "../stores/monitor.ts";
 import type { Store } from "../stores/store.ts";
 
 const FLUSH_MS = 5_000;

@@ -1,13 +1,18 @@
 import { currentTask, lateSuccess } from "@mesh/jobs";
-import { endOf } from "../handlers/execute.ts";
-import type { AttemptEnding } from "../handlers/tools.ts";
-import { taskAt } from "../jobs/attempts.ts";
-import { isSameJob, isStartedAnew, prepareEvent, type Sent } from "../jobs/transitions.ts";
-import { flowOf, readJob } from "../model/job-state.ts";
+import {
+  type AttemptEnding,
+  endOf,
+  isSameJob,
+  isStartedAnew,
+  prepareEvent,
+  type Sent,
+} from "../jobs/transitions.ts";
+import { isStoreError } from "../model/errors.ts";
+import { flowOf, readJob, taskAt } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
+import { unclaimed } from "../model/writes.ts";
 import { sleep } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
-import { isStoreError } from "../stores/errors.ts";
 import { isSimpleUpdate } from "../stores/exchange.ts";
 import type { Running, WorkerState } from "./state.ts";
 
@@ -137,14 +142,6 @@ function emitProblem({ runtime }: WorkerState, { record }: Running, problem: str
   runtime.emit({ type: "job.problem", at: runtime.store.now(), namespace, jobId, work, message });
 }
 
-/** A claimed Job as it was before, to be claimed later. */
-export function givenBack(record: JobRecord, dueAt: number): JobRecord {
-  const next = { ...record, version: record.version + 1, dueAt };
-  // Without `claimedAt` the claim is a part of `history`, and clearing columns would not undo it.
-  if (record.claimedAt === undefined) return next;
-  return { ...next, status: "pending", worker: undefined, claimedAt: undefined };
-}
-
 /**
  * Undoes the claims of Jobs whose work was not done because the process stops: that is no attempt.
  * Returns whether all of them could be given back.
@@ -156,7 +153,7 @@ export async function giveBack(
   const writes = ones.flatMap(({ record }) =>
     record.claimedAt === undefined
       ? []
-      : [{ before: record, next: givenBack(record, record.claimedAt) }],
+      : [{ before: record, next: unclaimed(record, record.claimedAt) }],
   );
   const written = await runtime.store.saveJobs(writes).catch(() => []);
   return written.length === ones.length;

@@ -1,21 +1,20 @@
 import type { Instant } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
-import { endOf } from "../handlers/execute.ts";
 import { readJobs } from "../jobs/maintenance.ts";
-import type { Sending } from "../jobs/transitions.ts";
-import { isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
+import { endOf, isSameJob, isStartedAnew, type Sending, sendEvents } from "../jobs/transitions.ts";
 import { readJob } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
+import { unclaimed } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startAttempt } from "./active-jobs.ts";
 import { deferSuspects } from "./crash-isolation.ts";
-import { giveBack, givenBack } from "./report.ts";
+import { giveBack } from "./report.ts";
 import { checkStart } from "./reserved-jobs.ts";
 import type { WorkerState } from "./state.ts";
 
 /** The event that fails a claimed Job at its deadline. The claim does not count as an attempt. */
 export function expiryOfClaim(record: JobRecord, at: Instant): Sending {
-  return { record, state: readJob(givenBack(record, at)), event: { type: "timeReached", at } };
+  return { record, state: readJob(unclaimed(record, at)), event: { type: "timeReached", at } };
 }
 
 /**
@@ -29,7 +28,7 @@ export async function startLeased(
   since?: number,
 ): Promise<number> {
   const { runtime, leaseMs, clock } = worker;
-  const jobs = await deferSuspects(worker, await readJobs(runtime, records, givenBack));
+  const jobs = await deferSuspects(worker, await readJobs(runtime, records, unclaimed));
   freeSlots();
   const expired: Sending[] = [];
   const released: { readonly record: JobRecord }[] = [];

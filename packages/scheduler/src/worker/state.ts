@@ -1,6 +1,5 @@
 import type { Instant } from "@mesh/input";
-import type { AttemptEnding } from "../handlers/tools.ts";
-import type { Sending, Sent } from "../jobs/transitions.ts";
+import type { AttemptEnding, Sending, Sent } from "../jobs/transitions.ts";
 import type { Handler } from "../model/handler.ts";
 import type { WorkSpec } from "../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import type { AttemptEnding } from "../handlers/tools.ts";
+import type { AttemptEnding } from "../jobs/transitions.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import { isShort, prefetchCount, waitLimitMs } from "./pace.ts";
 import { type Queue, rewind } from "./queues.ts";

@@ -1,9 +1,8 @@
 import { compareQueued, decideStarts, type FlowUsage } from "@mesh/concurrency";
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
-import { endOf } from "../../src/handlers/execute.ts";
 import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
-import { prepareEvent } from "../../src/jobs/transitions.ts";
+import { endOf, prepareEvent } from "../../src/jobs/transitions.ts";
 import { groupBy, sumOf } from "../../src/model/collections.ts";
 import { flowOf } from "../../src/model/job-state.ts";
 import type { JobRecord, JobWrite } from "../../src/model/records.ts";

@@ -7,11 +7,11 @@ import {
   type SchedulerEvent,
   type Store,
 } from "../../src/index.ts";
+import { StoreError } from "../../src/model/errors.ts";
 import { type Clock, systemClock } from "../../src/runtime/clock.ts";
 import { startBackground, workerOptions } from "../../src/service/background.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Database } from "../../src/stores/database.ts";
-import { StoreError } from "../../src/stores/errors.ts";
 import type { Exchange, QueueStore } from "../../src/stores/exchange.ts";
 import { declare, driverOf, START } from "../support/exchange.ts";
 import { gate } from "../support/started.ts";

@@ -1,9 +1,8 @@
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import { definitionsOf } from "../../src/handlers/definitions.ts";
-import { endOf, LOST } from "../../src/handlers/execute.ts";
 import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
-import { sendEvents } from "../../src/jobs/transitions.ts";
+import { endOf, LOST, sendEvents } from "../../src/jobs/transitions.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { StoreAt } from "./flow.ts";

@@ -2,7 +2,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
 import { describe, expect, expectTypeOf, it, onTestFinished } from "vitest";
 import { z } from "zod";
-import { endOf, LOST } from "../../src/handlers/execute.ts";
 import {
   createScheduler,
   defineWork,
@@ -13,7 +12,7 @@ import {
   type Store,
 } from "../../src/index.ts";
 import { passTime } from "../../src/jobs/maintenance.ts";
-import { sendEvents } from "../../src/jobs/transitions.ts";
+import { endOf, LOST, sendEvents } from "../../src/jobs/transitions.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import { gate, started } from "../support/started.ts";
 import { eventually, waitUntil } from "../support/time.ts";

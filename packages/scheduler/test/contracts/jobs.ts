@@ -1,13 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { endOf } from "../../src/handlers/execute.ts";
 import {
   createScheduler,
   type Handlers,
   type Scheduler,
   type SchedulerEvent,
 } from "../../src/index.ts";
-import { sendEvents } from "../../src/jobs/transitions.ts";
+import { endOf, sendEvents } from "../../src/jobs/transitions.ts";
 import { readJob } from "../../src/model/job-state.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";

@@ -39,7 +39,7 @@ describe("AsyncLocalStorage", () => {
   it("is empty although the package was first imported during a request", async () => {
     vi.resetModules();
     await request.run("first", async () => {
-      const { inNeutralContext } = await import("../../src/runtime/neutral-context.ts");
+      const { inNeutralContext } = await import("../../src/model/neutral-context.ts");
       expect(inNeutralContext(() => request.getStore())).toBeUndefined();
       expect(request.getStore()).toBe("first");
     });

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { endOf } from "../../src/handlers/execute.ts";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
+import { endOf } from "../../src/jobs/transitions.ts";
 import { firstSuccessEvent, jobEvents } from "../../src/model/events.ts";
 import { advanceJob, firstSuccess } from "../../src/model/writes.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";

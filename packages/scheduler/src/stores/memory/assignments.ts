@@ -1,7 +1,6 @@
 import type { Instant } from "@mesh/input";
-import { placementOf, successorOf, TO_STOP } from "../../model/phase.ts";
-import type { JobRecord } from "../../model/records.ts";
-import { isFree, keyText } from "../../model/records.ts";
+import { isFree, placementOf, successorOf, TO_STOP } from "../../model/phase.ts";
+import { type JobRecord, keyText } from "../../model/records.ts";
 import { failureGroupOf } from "../filters.ts";
 import type { News } from "../notifications.ts";
 import type { Store } from "../store.ts";

@@ -2,8 +2,8 @@ import { carryStarts, compareQueued } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
-import { TO_STOP } from "../../model/phase.ts";
-import { isFree, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
+import { isFree, TO_STOP } from "../../model/phase.ts";
+import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { ExchangeRequest, ExchangeResult } from "../exchange.ts";
 import type {
   FlowStore,

@@ -1,10 +1,15 @@
 import type { Instant } from "@mesh/input";
-import { queuedStateOf } from "../../inspect/job-state.ts";
 import { groupBy } from "../../model/collections.ts";
 import { flowOf } from "../../model/job-state.ts";
 import type { JobRecord } from "../../model/records.ts";
 import type { FlowStore } from "../flow.ts";
-import { type MonitorStore, type QueuedCount, type Rollup, rollupKey } from "../monitor.ts";
+import {
+  type MonitorStore,
+  type QueuedCount,
+  queuedStateOf,
+  type Rollup,
+  rollupKey,
+} from "../monitor.ts";
 import type { Tables } from "./tables.ts";
 
 export function memoryMonitor(

@@ -1,8 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { isHeldRun } from "../../jobs/blocked-runs.ts";
+import { isFree, isHeldRun } from "../../model/phase.ts";
 import {
-  isFree,
   type JobRecord,
   type JobWrite,
   KEPT_RUNS,
@@ -14,10 +13,10 @@ import {
   type ScheduleFacts,
   type ScheduleRecord,
 } from "../../model/records.ts";
+import { withNames } from "../../model/schedule.ts";
 import { rewoundDelay } from "../../model/writes.ts";
 import { claimMethods } from "../claims.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
-import { withNames } from "../name-conflicts.ts";
 import { type News, notificationsOf } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods, dueBy } from "./assignments.ts";

@@ -1,9 +1,8 @@
 import { performance } from "node:perf_hooks";
+import { inNeutralContext } from "../../model/neutral-context.ts";
 import type { JobRecord } from "../../model/records.ts";
-import { inNeutralContext } from "../../runtime/neutral-context.ts";
-import type { Database } from "../database.ts";
+import type { Database, Row } from "../database.ts";
 import { worksOf } from "../notifications.ts";
-import type { Row } from "../sql/builder.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { insertRows, type JobDriver } from "../sql/jobs.ts";
 import { isFresh } from "./batch-writes.ts";

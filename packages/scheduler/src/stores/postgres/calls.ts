@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
+import { isStoreError, LostRaceError } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
-import { isStoreError, LostRaceError } from "../errors.ts";
 import {
   LOCK_TIMEOUT,
   lockError,

@@ -1,5 +1,5 @@
+import { isStoreError, StoreError, type StoreErrorCode, unreachable } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
-import { isStoreError, StoreError, type StoreErrorCode, unreachable } from "../errors.ts";
 import { expectedIndexes, missingIndexError } from "./indexes.ts";
 import { RENAMED } from "./migrations/011-maintenance.ts";
 

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { groupBy, interleave } from "../../model/collections.ts";
 import type { JobRecord, JobWrite } from "../../model/records.ts";
-import type { Database, Statement } from "../database.ts";
+import type { Database, Row, Statement } from "../database.ts";
 import {
   type Exchange,
   type ExchangeRequest,
@@ -10,7 +10,7 @@ import {
   type ReservedJob,
   storedFlags,
 } from "../exchange.ts";
-import type { Row } from "../sql/builder.ts";
+import { INDEX_ORDER } from "../sql/builder.ts";
 import { takenJob } from "../sql/job-rows.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { byKey, updateRows, writeRows } from "../sql/jobs.ts";
@@ -18,7 +18,7 @@ import { completedOf, completeStatement, isUsualSuccess } from "./batch-writes.t
 import type { Calls } from "./calls.ts";
 import { type Cursor, isRescanDue, positionAt, type Report, readReport, START } from "./cursors.ts";
 import { LOCK_TIMEOUT, sqlStateOf } from "./errors.ts";
-import { INDEX_ORDER, type Session } from "./session.ts";
+import type { Session } from "./session.ts";
 
 /** A result whose row is locked, as by its handler's open transaction, delays claims this long. */
 const RESULT_LOCK_MS = 100;

@@ -1,10 +1,9 @@
-import type { Database } from "../database.ts";
-import type { Dialect } from "../sql/builder.ts";
+import type { Database, Dialect } from "../database.ts";
+import { INDEX_ORDER } from "../sql/builder.ts";
 import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import type { ExpiryDriver } from "../sql/retention.ts";
 import { START } from "./cursors.ts";
 import { sqlStateOf } from "./errors.ts";
-import { INDEX_ORDER } from "./session.ts";
 
 /** Large Jobs end a page early, so that it stays far below the statement timeout. */
 const PAGE_BYTES = 32_000_000;

@@ -1,14 +1,13 @@
 // What a store checks when it opens, because operators change databases: its indexes, sequences and
 // counts, and the encoding. A healthy store needs no privilege beyond reading.
 
+import { StoreError } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
-import { StoreError } from "../errors.ts";
 import type { StoreWarning } from "../notifications.ts";
+import { INDEX_ORDER, quoteName } from "../sql/builder.ts";
 import type { Index } from "../sql/migrate.ts";
 import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "./indexes.ts";
 import { advanceSequences } from "./migrations/011-maintenance.ts";
-import { quote } from "./names.ts";
-import { INDEX_ORDER } from "./session.ts";
 
 /** Rejects if a guarantee cannot hold, warns of what is only slow, and repairs derived data. */
 export async function checkHealth(
@@ -17,7 +16,7 @@ export async function checkHealth(
   warn: (warning: StoreWarning) => void,
 ): Promise<{ readonly isUtf8: boolean }> {
   const indexes = expectedIndexes(schema);
-  const [facts = {}] = await run(inspection(quote(schema), indexes), []);
+  const [facts = {}] = await run(inspection(quoteName(schema), indexes), []);
   const names = String(facts.missing).split(" ");
   const missing = indexes.filter(({ name }) => names.includes(name));
   if (missing.some(({ isUnique }) => isUnique)) throw missingIndexError(schema, missing);
@@ -52,7 +51,7 @@ function inspection(schema: string, indexes: readonly Index[]): string {
 }
 
 async function repair(run: Run, schema: string): Promise<void> {
-  const behind = await run(`${advanceSequences(quote(schema))} ${INDEX_ORDER}`, []);
+  const behind = await run(`${advanceSequences(quoteName(schema))} ${INDEX_ORDER}`, []);
   // The other sequences decide no order of execution.
   if (behind.some(({ owner, value }) => owner === "jobs" && value === null)) {
     const reason =
@@ -62,7 +61,7 @@ async function repair(run: Run, schema: string): Promise<void> {
     throw new StoreError("permissionDenied", reason, help);
   }
   // With triggers disabled, tables can be emptied or loaded without their counts.
-  const [jobs, counts] = [`${quote(schema)}.jobs`, `${quote(schema)}.job_counts`];
+  const [jobs, counts] = [`${quoteName(schema)}.jobs`, `${quoteName(schema)}.job_counts`];
   const [row] = await run(
     `select coalesce(min(count) < 0, false)
         or coalesce(sum(count) > 0, false)

@@ -1,8 +1,8 @@
-import { StoreError } from "../errors.ts";
+import { StoreError } from "../../model/errors.ts";
 import type { StoreWarning } from "../notifications.ts";
+import { quoteName } from "../sql/builder.ts";
 import { type Index, indexesOf } from "../sql/migrate.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
-import { quote } from "./names.ts";
 
 /** The error for missing indexes of which one or more is unique. */
 export function missingIndexError(
@@ -50,7 +50,7 @@ function rebuild(schema: string, missing: readonly Index[]): string {
       ? index.create
       : [
           // An interrupted build leaves an invalid one.
-          `drop index concurrently if exists ${quote(schema)}.${index.name}`,
+          `drop index concurrently if exists ${quoteName(schema)}.${index.name}`,
           index.create.replace("index", "index concurrently").replaceAll(/\s+/g, " "),
         ],
   );

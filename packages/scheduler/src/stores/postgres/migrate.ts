@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
+import { isStoreError, migrationError, StoreError } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
-import { isStoreError, migrationError, StoreError } from "../errors.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { migrate, needsMigration } from "../sql/migrate.ts";
 import type { Calls } from "./calls.ts";

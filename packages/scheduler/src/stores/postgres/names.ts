@@ -1,4 +1,5 @@
 import { rangeError } from "../../model/errors.ts";
+import { quoteName } from "../sql/builder.ts";
 
 /** The key words that cannot name a schema without quotes, as of PostgreSQL 18. */
 const RESERVED = `all analyse analyze and any array as asc asymmetric authorization binary both
@@ -11,11 +12,9 @@ const RESERVED = `all analyse analyze and any array as asc asymmetric authorizat
   tablesample then to trailing true union unique user using variadic verbose when where window
   with`.split(/\s+/);
 
-export const quote = (name: string): string => `"${name.replaceAll('"', '""')}"`;
-
 /** A checked schema name as SQL. Others stay bare: advisory lock keys derive from table names. */
 export const quoteIfReserved = (schema: string): string =>
-  RESERVED.includes(schema) ? quote(schema) : schema;
+  RESERVED.includes(schema) ? quoteName(schema) : schema;
 
 /** The schema's name, or the default. It is safe inside a string literal. */
 export function checkSchema(schema: unknown = "mesh"): string {

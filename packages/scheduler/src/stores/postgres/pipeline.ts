@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Statement } from "../database.ts";
-import type { Row } from "../sql/builder.ts";
+import type { Row, Statement } from "../database.ts";
 import type { PostgresClient } from "./pool.ts";
 import { UNLIMITED_MS } from "./waiting.ts";
 

@@ -1,6 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { typeError } from "../../model/errors.ts";
-import { StoreError } from "../errors.ts";
+import { StoreError, typeError } from "../../model/errors.ts";
 import { connectionError, noResponse, poolExhausted } from "./errors.ts";
 import { UNLIMITED_MS, withTimeout } from "./waiting.ts";
 

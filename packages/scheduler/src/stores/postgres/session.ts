@@ -1,6 +1,6 @@
-import type { Run, Statement } from "../database.ts";
-import { StoreError } from "../errors.ts";
-import type { Row } from "../sql/builder.ts";
+import { StoreError } from "../../model/errors.ts";
+import type { Row, Run, Statement } from "../database.ts";
+import { INDEX_ORDER } from "../sql/builder.ts";
 import { type Encode, withAsciiFallback } from "./encoding.ts";
 import { noResponse, READ_ONLY, sqlStateOf } from "./errors.ts";
 import { type Pipeline, type Result, sendPipeline } from "./pipeline.ts";
@@ -23,12 +23,6 @@ export interface Session {
 /** A process that freezes or loses its network must not keep its locks. */
 const IDLE_TIMEOUT = "set local idle_in_transaction_session_timeout = 10000";
 const ROLLBACK_MS = 1_000;
-
-/**
- * Ends a statement that must read rows in index order. A queue's statistics are always stale, and
- * a plan that was chosen for an empty table would sort the whole backlog at each claim.
- */
-export const INDEX_ORDER = "/* index order */";
 const PIN_PLAN = `select where concat(
   set_config('enable_seqscan', 'off', true),
   set_config('enable_bitmapscan', 'off', true),

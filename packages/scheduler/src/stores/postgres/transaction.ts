@@ -1,6 +1,6 @@
 import { typeError } from "../../model/errors.ts";
-import type { Run } from "../database.ts";
-import { isRows, type Row, storable } from "../sql/builder.ts";
+import type { Row, Run } from "../database.ts";
+import { isRows, storable } from "../sql/builder.ts";
 
 type Result = readonly Row[] | { readonly rows: readonly Row[] };
 type Query = (text: string, values: readonly unknown[]) => PromiseLike<Result>;

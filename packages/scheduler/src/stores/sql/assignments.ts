@@ -1,10 +1,8 @@
 import { interleave } from "../../model/collections.ts";
 import { type PlacedWork, placementOf, successorOf } from "../../model/phase.ts";
-import type { JobRecord } from "../../model/records.ts";
-import { keyText } from "../../model/records.ts";
-import type { Database, Run } from "../database.ts";
+import { type JobRecord, keyText } from "../../model/records.ts";
+import type { Columns, Database, Rows, Run } from "../database.ts";
 import type { Store } from "../store.ts";
-import type { Columns, Rows } from "./builder.ts";
 import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { insertRows, writeJobs } from "./jobs.ts";

@@ -1,17 +1,11 @@
 import type { Instant } from "@mesh/input";
+import type { Columns, Dialect, Row, Rows } from "../database.ts";
 
 // What the statements of both databases are made of. They differ only in how a batch of rows comes
 // in, in how rows are locked, and in the names of types.
 
 /** By which name a statement knows its own table: without the schema. */
 export const nameWithin = (table: string): string => table.replace(/^.*\./, "");
-
-/** The columns of a record: its member, the column, and the type. */
-export type Columns = readonly (readonly [
-  member: string,
-  column: string,
-  type: "text" | "bigint" | "int" | "boolean",
-])[];
 
 export const SCHEDULE_KEY: Columns = [["uid", "uid", "text"]];
 /** What a decision changes of a schedule. */
@@ -69,12 +63,6 @@ export const EVIDENCE: Columns = [
   ["text", "evidence", "text"],
 ];
 
-/** Rows as the first parameter of a statement: each database takes them in the way that is fast. */
-export interface Rows {
-  readonly columns: Columns;
-  readonly items: readonly object[];
-}
-
 export const isRows = (value: unknown): value is Rows =>
   typeof value === "object" && value !== null && "items" in value;
 
@@ -89,20 +77,6 @@ export const storable = (value: unknown): unknown =>
 
 /** Most texts have nothing of the kind, which is found out quickly. */
 const ODD = /[\0\ud800-\udfff]/;
-
-/** What a database says in its own way. */
-export interface Dialect {
-  /** The tables' names, complete. */
-  readonly table: (name: string) => string;
-  readonly isPostgres: boolean;
-  /** The rows of the first parameter, as something to select from. */
-  readonly rows: (columns: Columns) => string;
-  /** What locks the rows of a query: passing over those of others, or waiting for them. */
-  readonly skipLocked: string;
-  readonly locked: string;
-  /** @deprecated Joined to the rows of a statement, it shortens the wait for a lock. */
-  readonly impatient: string;
-}
 
 /**
  * Always true of a text, but PostgreSQL takes it for rare. Where it expects few rows it looks up
@@ -134,8 +108,6 @@ export const insert = ({ rows }: Dialect, into: string, columns: Columns, joined
   `insert into ${into} (${names(columns)})
    select ${values(columns, "i")} from ${rows(columns)} i${joined} where true`;
 
-export type Row = Readonly<Record<string, unknown>>;
-
 /** A row as a record: what the database has no value for is absent. */
 export function recordOf<T>(columns: Columns, row: Row, prefix = ""): T {
   const record: Record<string, unknown> = {};
@@ -152,3 +124,11 @@ export function recordOf<T>(columns: Columns, row: Row, prefix = ""): T {
 export function firstInstant([row]: readonly Row[]): Instant | undefined {
   return (row?.at as Instant | null | undefined) ?? undefined;
 }
+
+/**
+ * Ends a statement that must read rows in index order. A queue's statistics are always stale, and
+ * a plan that was chosen for an empty table would sort the whole backlog at each claim.
+ */
+export const INDEX_ORDER = "/* index order */";
+
+export const quoteName = (name: string): string => `"${name.replaceAll('"', '""')}"`;

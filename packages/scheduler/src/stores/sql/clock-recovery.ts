@@ -6,11 +6,10 @@ import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import type { JobRecord } from "../../model/records.ts";
 import { rewoundDelay } from "../../model/writes.ts";
-import type { Database } from "../database.ts";
+import type { Database, Dialect } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
-import { INDEX_ORDER } from "../postgres/session.ts";
 import type { Store } from "../store.ts";
-import { type Dialect, firstInstant } from "./builder.ts";
+import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
 
 /** The clocks of several machines are never exactly equal. */

@@ -1,5 +1,5 @@
-import { INDEX_ORDER } from "../postgres/session.ts";
-import { type Columns, type Dialect, nameWithin } from "./builder.ts";
+import type { Columns, Dialect } from "../database.ts";
+import { INDEX_ORDER, nameWithin } from "./builder.ts";
 import { JOB_COLUMNS, JOB_INSERT, JOB_KEY } from "./job-rows.ts";
 
 /** A claim that read the clock before a start expired must still find that start. */

@@ -3,7 +3,7 @@ import type { Instant } from "@mesh/input";
 import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
-import type { Database, Run } from "../database.ts";
+import type { Database, Row, Rows, Run } from "../database.ts";
 import type {
   FlowStore,
   FlowTransaction,
@@ -15,7 +15,7 @@ import type {
   WorkPause,
 } from "../flow.ts";
 import type { QueueTransaction } from "../local-claim.ts";
-import { type Row, type Rows, recordOf } from "./builder.ts";
+import { recordOf } from "./builder.ts";
 import { flowStatements, GROUP, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements.ts";
 import { EDGE } from "./job-data-statements.ts";
 import { JOB_KEY, jobOf, takenJob } from "./job-rows.ts";

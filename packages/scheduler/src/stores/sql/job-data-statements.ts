@@ -1,4 +1,5 @@
-import { type Columns, type Dialect, indexedBy } from "./builder.ts";
+import type { Columns, Dialect } from "../database.ts";
+import { indexedBy } from "./builder.ts";
 import { JOB_KEY } from "./job-rows.ts";
 
 export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];

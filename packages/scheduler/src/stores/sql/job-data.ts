@@ -1,8 +1,7 @@
 import { groupBy } from "../../model/collections.ts";
 import type { JobKey, JobRecord } from "../../model/records.ts";
-import type { Database, Run } from "../database.ts";
+import type { Database, Row, Run } from "../database.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
-import type { Row } from "./builder.ts";
 import { EDGE } from "./job-data-statements.ts";
 import { JOB_KEY } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";

@@ -2,8 +2,8 @@ import type { Instant } from "@mesh/input";
 import { isSorted } from "../../model/flow-keys.ts";
 import { PLACED, TO_STOP } from "../../model/phase.ts";
 import type { JobRecord } from "../../model/records.ts";
+import type { Columns, Row } from "../database.ts";
 import type { ReservedJob } from "../exchange.ts";
-import type { Columns, Row } from "./builder.ts";
 
 // `JobRecord` is a released type whose `dueAt` is a due time, a lease end or a remote state. The
 // table has a column for each, and this file is the only place that converts between the two.

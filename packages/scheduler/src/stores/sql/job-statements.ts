@@ -1,6 +1,6 @@
-import { INDEX_ORDER } from "../postgres/session.ts";
+import type { Dialect } from "../database.ts";
 import {
-  type Dialect,
+  INDEX_ORDER,
   indexedBy,
   nameWithin,
   RUN_KEY,

@@ -1,5 +1,5 @@
+import { isFree } from "../../model/phase.ts";
 import {
-  isFree,
   type JobKey,
   type JobRecord,
   type JobWrite,
@@ -7,21 +7,13 @@ import {
   type WaitingWork,
 } from "../../model/records.ts";
 import { claimMethods } from "../claims.ts";
-import type { Database, Run } from "../database.ts";
+import type { Database, Row, Rows, Run } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import type { Scope } from "../flow.ts";
 import { statusAfterRemoval } from "../job-data.ts";
 import { notificationsOf, worksOf } from "../notifications.ts";
 import type { InsertOptions, Store } from "../store.ts";
-import {
-  firstInstant,
-  indexedBy,
-  type Row,
-  type Rows,
-  RUN_KEY,
-  RUN_RESULT,
-  SCHEDULE_KEY,
-} from "./builder.ts";
+import { firstInstant, indexedBy, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
 import { JOB_STATUS } from "./job-data-statements.ts";
 import {
   insertOf,

@@ -1,17 +1,8 @@
 import type { LedgerRecord, ScheduleRecord } from "../../model/records.ts";
-import type { Database, Statement } from "../database.ts";
+import type { Columns, Database, Dialect, Row, Statement } from "../database.ts";
 import type { ListedRun, RunCount, RunFilter, ScheduleFilter, Trouble } from "../filters.ts";
-import { INDEX_ORDER } from "../postgres/session.ts";
 import type { Store } from "../store.ts";
-import {
-  type Columns,
-  type Dialect,
-  LEDGER,
-  type Row,
-  recordOf,
-  SCHEDULE,
-  SCHEDULE_KEY,
-} from "./builder.ts";
+import { INDEX_ORDER, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
 import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { LEDGER_FIELDS, SCHEDULE_FIELDS } from "./schedule-statements.ts";
 

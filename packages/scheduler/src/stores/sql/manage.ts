@@ -1,9 +1,8 @@
 import { sumOf } from "../../model/collections.ts";
-import type { Database, Statement } from "../database.ts";
+import type { Database, Dialect, Statement } from "../database.ts";
 import type { JobPosition, JobScan, ManageStore, StatusCount } from "../manage.ts";
-import { INDEX_ORDER } from "../postgres/session.ts";
 import { type ManageSources, SQLITE_SOURCES } from "../sqlite/dialect.ts";
-import type { Dialect } from "./builder.ts";
+import { INDEX_ORDER } from "./builder.ts";
 import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { where } from "./lists.ts";
 

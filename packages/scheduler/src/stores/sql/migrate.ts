@@ -1,8 +1,9 @@
 // The migration runner. It performs no I/O itself: it yields statements to a driver, because a
 // caller's SQLite transaction must be migrated synchronously and PostgreSQL cannot be.
 
-import { StoreError } from "../errors.ts";
-import { nameWithin, type Row } from "./builder.ts";
+import { StoreError } from "../../model/errors.ts";
+import type { Row } from "../database.ts";
+import { nameWithin } from "./builder.ts";
 
 /** One schema change. Its number, or step, is its position in a list, starting at 1. */
 export interface Migration {

@@ -1,7 +1,6 @@
-import type { Database, Statement } from "../database.ts";
+import type { Columns, Database, Dialect, Statement } from "../database.ts";
 import { type MonitorStore, type QueuedCount, type Rollup, rollupKey } from "../monitor.ts";
-import { INDEX_ORDER } from "../postgres/session.ts";
-import type { Columns, Dialect } from "./builder.ts";
+import { INDEX_ORDER } from "./builder.ts";
 import { sameKeyAheadOf } from "./flow-statements.ts";
 
 const ROLLUP: Columns = [

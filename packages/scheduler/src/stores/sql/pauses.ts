@@ -1,7 +1,7 @@
 import type { Pause } from "../../model/records.ts";
-import type { Database } from "../database.ts";
+import type { Database, Dialect } from "../database.ts";
 import type { Store } from "../store.ts";
-import { type Dialect, PAUSE, recordOf } from "./builder.ts";
+import { PAUSE, recordOf } from "./builder.ts";
 
 /** The store calls for the pause of all schedules. Its table has at most one row. */
 export function pauseMethods(database: Database) {

@@ -1,8 +1,7 @@
 import type { Instant } from "@mesh/input";
-import type { Database } from "../database.ts";
-import { INDEX_ORDER } from "../postgres/session.ts";
+import type { Database, Dialect } from "../database.ts";
 import type { Store } from "../store.ts";
-import { type Dialect, firstInstant, indexedBy } from "./builder.ts";
+import { firstInstant, INDEX_ORDER, indexedBy } from "./builder.ts";
 import { IS_FINISHED, IS_HELD, IS_UNFINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 
 type DeleteExpired = NonNullable<Store["deleteExpired"]>;

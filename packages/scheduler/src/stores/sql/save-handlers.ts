@@ -1,9 +1,9 @@
 import { carryStarts } from "@mesh/concurrency";
 import { groupBy } from "../../model/collections.ts";
-import type { Database } from "../database.ts";
+import type { Columns, Database } from "../database.ts";
 import type { FlowStore, HandlerRecord, RateStarts, Scope } from "../flow.ts";
 import { rateChanges } from "../rate-changes.ts";
-import { type Columns, insert, members, recordOf } from "./builder.ts";
+import { insert, members, recordOf } from "./builder.ts";
 import { flowStatements, GROUP, HANDLER } from "./flow-statements.ts";
 import type { JobDriver } from "./jobs.ts";
 

@@ -1,8 +1,7 @@
 // The statements that decide and edit schedules. `rows(…) i` is a batch of records passed as $1.
 
+import type { Columns, Dialect } from "../database.ts";
 import {
-  type Columns,
-  type Dialect,
   EVIDENCE,
   LEDGER,
   SCHEDULE,

@@ -1,8 +1,8 @@
+import { LostRaceError } from "../../model/errors.ts";
 import type { ScheduleRecord } from "../../model/records.ts";
-import type { Database } from "../database.ts";
-import { LostRaceError } from "../errors.ts";
+import type { Database, Dialect, Row } from "../database.ts";
 import type { Store } from "../store.ts";
-import { type Dialect, type Row, recordOf, SCHEDULE } from "./builder.ts";
+import { recordOf, SCHEDULE } from "./builder.ts";
 import { SCHEDULE_FIELDS, scheduleStatements } from "./schedule-statements.ts";
 import { loadFacts, withAllRuns, writeChanges } from "./schedules.ts";
 

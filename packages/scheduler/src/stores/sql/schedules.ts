@@ -1,32 +1,23 @@
 import type { Instant } from "@mesh/input";
-import type {
-  EditResult,
-  JobKey,
-  KeptRecords,
-  LedgerRecord,
-  ScheduleChange,
-  ScheduleFacts,
-  ScheduleKey,
-  ScheduleRecord,
+import { LostRaceError } from "../../model/errors.ts";
+import {
+  type EditResult,
+  type JobKey,
+  KEPT_RUNS,
+  type KeptRecords,
+  keyText,
+  type LedgerRecord,
+  type ScheduleChange,
+  type ScheduleFacts,
+  type ScheduleKey,
+  type ScheduleRecord,
 } from "../../model/records.ts";
-import { KEPT_RUNS, keyText } from "../../model/records.ts";
-import type { Database, Run, Statement } from "../database.ts";
-import { LostRaceError } from "../errors.ts";
-import { withNames } from "../name-conflicts.ts";
-import type { News } from "../notifications.ts";
-import { notificationsOf } from "../notifications.ts";
+import { withNames } from "../../model/schedule.ts";
+import type { Columns, Database, Row, Run, Statement } from "../database.ts";
+import { type News, notificationsOf } from "../notifications.ts";
 import { checkOpen } from "../postgres/transaction.ts";
 import type { Store } from "../store.ts";
-import {
-  type Columns,
-  EVIDENCE,
-  firstInstant,
-  LEDGER,
-  type Row,
-  recordOf,
-  SCHEDULE,
-  SCHEDULE_KEY,
-} from "./builder.ts";
+import { EVIDENCE, firstInstant, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
 import { insertOf, JOB_INSERT, JOB_KEY } from "./job-rows.ts";
 import { loadJobs, writeJobs } from "./jobs.ts";
 import {

@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import timers from "node:timers";
-import { StoreError } from "../errors.ts";
+import { StoreError } from "../../model/errors.ts";
 import type { Connection } from "./connection.ts";
 import { explained, isBusy } from "./errors.ts";
 

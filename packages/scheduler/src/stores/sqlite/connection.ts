@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
-import { StoreError } from "../errors.ts";
-import type { Row } from "../sql/builder.ts";
+import { StoreError } from "../../model/errors.ts";
+import type { Row } from "../database.ts";
 import { openReadOnly, type SqliteDriver } from "./driver.ts";
 import {
   descriptorsOf,

@@ -1,8 +1,7 @@
 import type { Instant } from "@mesh/input";
-import type { Database, Run } from "../database.ts";
-import { LostRaceError, StoreError } from "../errors.ts";
+import { LostRaceError, StoreError } from "../../model/errors.ts";
+import type { Database, Dialect, Row, Run } from "../database.ts";
 import type { News, NewsListener, StoreWarning } from "../notifications.ts";
-import type { Dialect, Row } from "../sql/builder.ts";
 import { isRows } from "../sql/builder.ts";
 import type { Store } from "../store.ts";
 import { bindCall, checkStillOpen, unbound } from "./bound-call.ts";

@@ -1,6 +1,6 @@
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
-import { StoreError } from "../errors.ts";
+import { StoreError } from "../../model/errors.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 
 /** `DatabaseSync` of `node:sqlite` or `@photostructure/sqlite`, or `better-sqlite3` itself. */

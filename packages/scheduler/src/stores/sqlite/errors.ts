@@ -1,4 +1,4 @@
-import { StoreError, type StoreErrorCode } from "../errors.ts";
+import { StoreError, type StoreErrorCode } from "../../model/errors.ts";
 
 /** What can go wrong with a file, by SQLite's number and name, and how to mend it. */
 const FAULTS: readonly (readonly [

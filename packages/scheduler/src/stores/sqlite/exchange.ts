@@ -1,9 +1,9 @@
 import type { Instant } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
-import type { Database, Run } from "../database.ts";
+import type { Columns, Database, Run } from "../database.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
 import { claimQueues, type QueueTransaction } from "../local-claim.ts";
-import { type Columns, firstInstant } from "../sql/builder.ts";
+import { firstInstant } from "../sql/builder.ts";
 import { claimOperations, takeOperation } from "../sql/flow.ts";
 import { flowStatements, sameKeyAheadOf } from "../sql/flow-statements.ts";
 import { jobStatements } from "../sql/job-statements.ts";

@@ -1,8 +1,7 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord } from "../../model/records.ts";
-import type { Database, Statement } from "../database.ts";
-import type { Row } from "../sql/builder.ts";
+import type { Database, Row, Statement } from "../database.ts";
 import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import type { ExpiryDriver } from "../sql/retention.ts";
 

@@ -1,5 +1,5 @@
+import { StoreError } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
-import { StoreError } from "../errors.ts";
 import type { NewsListener, StoreWarning } from "../notifications.ts";
 import { type Commits, groupCommits, realTimers, untilFree } from "./commits.ts";
 import { type Connection, connect, logStillInUse } from "./connection.ts";

@@ -1,4 +1,4 @@
-import { StoreError } from "../errors.ts";
+import { StoreError } from "../../model/errors.ts";
 import type { SqliteDriver } from "./driver.ts";
 import { explained, isBusy } from "./errors.ts";
 import { descriptorsOf, holdsWriteLock, inodeAt, isSameInode, realPath } from "./inodes.ts";

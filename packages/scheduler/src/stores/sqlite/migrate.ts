@@ -1,4 +1,4 @@
-import { migrationError, StoreError } from "../errors.ts";
+import { migrationError, StoreError } from "../../model/errors.ts";
 import { indexesOf, type MigrationTarget, migrateSync, type Script } from "../sql/migrate.ts";
 import { createStepsTable, sqliteTarget } from "./migration-sql.ts";
 import { MIGRATIONS } from "./migrations.ts";

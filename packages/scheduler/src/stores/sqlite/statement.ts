@@ -1,4 +1,5 @@
-import { isRows, type Row, storable } from "../sql/builder.ts";
+import type { Row } from "../database.ts";
+import { isRows, storable } from "../sql/builder.ts";
 
 /** The methods that the store needs from `node:sqlite` or a compatible driver. */
 export interface SqliteDatabase {

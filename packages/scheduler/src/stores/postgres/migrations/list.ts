@@ -1,4 +1,4 @@
-import { quote } from "../names.ts";
+import { quoteName } from "../../sql/builder.ts";
 import { createTables } from "./001-create-tables.ts";
 import { listsAndPauses } from "./002-lists-and-pauses.ts";
 import { failedRuns } from "./003-failed-runs.ts";
@@ -32,7 +32,7 @@ export const schedulerMigrations = (schema: string): PostgresMigrations => ({
   schema,
   stepsTable: "steps",
   lockKey: `mesh:${schema}`,
-  migrations: MIGRATIONS.map((migration) => migration(quote(schema))),
+  migrations: MIGRATIONS.map((migration) => migration(quoteName(schema))),
   newer: {
     reason: `the schema ${schema} was written by a newer release of @mesh/scheduler`,
     help: "install that release, or a newer one, in every process",

@@ -1,5 +1,5 @@
+import { quoteName } from "../../sql/builder.ts";
 import type { Migration, MigrationTarget } from "../../sql/migrate.ts";
-import { quote } from "../names.ts";
 
 /** All names are without the schema. Statements may use any dollar quote but `$migration$`. */
 export type PostgresMigration = Migration & {
@@ -65,7 +65,7 @@ export function postgresTarget(set: PostgresMigrations): MigrationTarget {
 
 /** One atomic statement that applies the missing steps and leaves all settings as they were. */
 export function migrationStatement(set: PostgresMigrations): string {
-  const schema = quote(set.schema);
+  const schema = quoteName(set.schema);
   return `do $migration$
 declare
   applied_step int;
@@ -88,11 +88,11 @@ $migration$`;
 
 /** Objects are named one by one, because the schema may also hold those of the application. */
 export function grantStatements(set: PostgresMigrations, role: string): readonly string[] {
-  const schema = quote(set.schema);
+  const schema = quoteName(set.schema);
   const declared = (kind: "tables" | "views" | "sequences" | "functions") =>
     set.migrations.flatMap((migration) => migration[kind] ?? []);
   const grant = (privileges: string, name: string): string =>
-    `grant ${privileges} ${schema}.${name} to ${quote(role)}`;
+    `grant ${privileges} ${schema}.${name} to ${quoteName(role)}`;
   const grants = [
     ...declared("views").map((view) => grant("select on", view)),
     ...declared("tables").map((table) => grant("select, insert, update, delete on", table)),
@@ -100,7 +100,7 @@ export function grantStatements(set: PostgresMigrations, role: string): readonly
     ...declared("functions").map((name) => grant("execute on function", name)),
   ];
   return [
-    `grant usage on schema ${schema} to ${quote(role)}`,
+    `grant usage on schema ${schema} to ${quoteName(role)}`,
     grant("select on", set.stepsTable),
     ...grants.map(ifExists),
   ];
@@ -128,7 +128,7 @@ function applyIfPending(
   migration: PostgresMigration,
   step: number,
 ): string {
-  const schema = quote(set.schema);
+  const schema = quoteName(set.schema);
   const locks = (migration.locks ?? []).flatMap((table) =>
     lockTable(`${schema}.${table}`, set.lockTimeoutMs),
   );
@@ -152,7 +152,7 @@ function applyIfPending(
  * the last marker matters, so the others may be dropped.
  */
 function recordedStep(set: PostgresMigrations): string {
-  const recorded = `(select max(step) from ${quote(set.schema)}.${set.stepsTable})`;
+  const recorded = `(select max(step) from ${quoteName(set.schema)}.${set.stepsTable})`;
   const marked = set.migrations.flatMap(({ marker }, i) =>
     marker === undefined ? [] : `case when ${exists(set, marker)} then ${i + 1} end`,
   );
@@ -160,4 +160,4 @@ function recordedStep(set: PostgresMigrations): string {
 }
 
 const exists = ({ schema }: PostgresMigrations, name: string): string =>
-  `to_regclass('${quote(schema)}.${name}') is not null`;
+  `to_regclass('${quoteName(schema)}.${name}') is not null`;
