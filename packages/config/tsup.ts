@@ -15,6 +15,7 @@ export function packageBuild(entry: string[]): Options {
       compilerOptions: {
         paths: {
           "@mesh/input": [sourceOf("input")],
+          "@mesh/jobs/deadlines": [sourceOf("jobs", "deadlines")],
           "@mesh/views": [sourceOf("views")],
           "@mesh/dashboard": [sourceOf("dashboard")],
         },
@@ -29,8 +30,8 @@ export function packageBuild(entry: string[]): Options {
   };
 }
 
-const sourceOf = (name: string): string =>
-  fileURLToPath(new URL(`../${name}/src/index.ts`, import.meta.url));
+const sourceOf = (name: string, entry = "index"): string =>
+  fileURLToPath(new URL(`../${name}/src/${entry}.ts`, import.meta.url));
 
 /** An app: ESM for Node.js, its dependencies resolved at run time. */
 export function appBuild(entry: string[]): Options {

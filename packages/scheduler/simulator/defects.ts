@@ -28,7 +28,7 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   ),
   "after-extends-deadline": inScheduler(
     "jobs/blocked-runs",
-    "now - delaySecondsOf(before) * 1000",
+    "deadlineStartAt(startTimesOf(before), now)",
     "now",
   ),
   "repeated-id-needs-dependency": inScheduler(

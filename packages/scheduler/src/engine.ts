@@ -29,7 +29,7 @@ export {
 export type { JobKey, JobRecord, ScheduleRecord } from "./model/records.ts";
 export { keyText } from "./model/records.ts";
 export { type JobTemplate, stateOf } from "./model/schedule.ts";
-export { unclaimed as givenBack } from "./model/writes.ts";
+export { withoutClaim as givenBack } from "./model/writes.ts";
 export { gather } from "./runtime/batcher.ts";
 export type { Runtime } from "./runtime/context.ts";
 export { type Loop, startLoop } from "./runtime/engine-loop.ts";

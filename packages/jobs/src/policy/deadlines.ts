@@ -45,3 +45,48 @@ export function wakeAt(state: JobState<JobPolicy>): Instant | undefined {
   if (!isTerminalTask(currentTask(state).actualStatus)) return undefined;
   return job.completedAt + ttl * 1000;
 }
+
+// `activeDeadlineSeconds` counts from a Job's creation. For a Job that starts later, a queue stores
+// the requested deadline plus that delay, so that waiting for the start does not use it up.
+
+/** When a Job was created, and when it may start if that is later. */
+export interface StartTimes {
+  readonly createdAt: Instant;
+  readonly startAt?: Instant | undefined;
+}
+
+const delaySecondsOf = ({ createdAt, startAt = createdAt }: StartTimes): number =>
+  Math.max(0, Math.ceil((startAt - createdAt) / 1000));
+
+/** The deadline to store for a requested one. An invalid one is left for `createJob` to refuse. */
+export const deadlineWithDelay = (seconds: number, times: StartTimes): number =>
+  seconds > 0 ? seconds + delaySecondsOf(times) : seconds;
+
+/** The requested deadline of a stored one, or `undefined` if no delay was added. */
+export function deadlineWithoutDelay(stored: number, times: StartTimes): number | undefined {
+  const delaySeconds = delaySecondsOf(times);
+  const seconds = Math.ceil(stored) - delaySeconds;
+  return delaySeconds > 0 && seconds > 0 ? seconds : undefined;
+}
+
+/** The deadline to store so that a Job whose start has moved still has `allowedMs` after it. */
+export const postponedDeadline = (
+  allowedMs: number,
+  { createdAt, startAt = createdAt }: StartTimes,
+): number => Math.max(1, Math.ceil((startAt + allowedMs - createdAt) / 1000));
+
+/** From when the stored deadline of a Job counts that was blocked until `now`. */
+export const deadlineStartAt = (times: StartTimes, now: Instant): Instant =>
+  Math.max(times.createdAt, now - delaySecondsOf(times) * 1000);
+
+/** When an attempt that started at `startedAt` must end, and how long it can last at most. */
+export function attemptLimits(
+  job: Job<JobPolicy>,
+  startedAt: Instant,
+): { readonly endsAt: Instant; readonly maxMs: number } {
+  const { activeDeadlineSeconds = Infinity, attemptDeadlineSeconds = Infinity } = job.spec;
+  return {
+    endsAt: Math.min(deadlineOf(job) ?? Infinity, startedAt + attemptDeadlineSeconds * 1000),
+    maxMs: Math.min(activeDeadlineSeconds, attemptDeadlineSeconds) * 1000,
+  };
+}

@@ -1,10 +1,10 @@
 import type { Instant } from "@mesh/input";
 import { readJobs, wakeJobs } from "../jobs/maintenance.ts";
-import type { PlacedWork } from "../model/phase.ts";
 import type { JobKey, JobRecord, WaitingWork } from "../model/records.ts";
-import { unclaimed } from "../model/writes.ts";
+import { withoutClaim } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Run } from "../stores/database.ts";
+import type { PlacedWork } from "../stores/store.ts";
 import type { JobTransition } from "./jobs.ts";
 import { type ControlPlaneSql, valueRows } from "./statements.ts";
 import type { StoredJob } from "./stored-job.ts";
@@ -78,11 +78,11 @@ export function assignmentOperations(runtime: Runtime, sql: ControlPlaneSql): As
     },
     async release(jobs) {
       const now = store.now();
-      await store.saveJobs(jobs.map((before) => ({ before, next: unclaimed(before, now) })));
+      await store.saveJobs(jobs.map((before) => ({ before, next: withoutClaim(before, now) })));
     },
     list: (worker) => store.placedJobs([worker]),
     listStopping: (worker) => store.placedJobs([worker], { isToStop: true }),
-    readStates: (jobs) => readJobs(runtime, jobs, unclaimed),
+    readStates: (jobs) => readJobs(runtime, jobs, withoutClaim),
     count: (workers) => store.placedWorks(workers),
     async busyWorkers(workers, run) {
       if (workers.length === 0) return new Map();

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { assignableAt, currentTask, isTerminalTask, type JobState } from "@mesh/jobs";
 import type { RunFacts } from "../model/job-state.ts";
-import { PLACED, TO_STOP } from "../model/phase.ts";
+import { remoteMark } from "../model/phase.ts";
 import type { JobRecord, LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { JobTemplate } from "../model/schedule.ts";
 import { EVIDENCE, LEDGER, SCHEDULE } from "../stores/sql/builder.ts";
@@ -69,5 +69,6 @@ function recordOf({ spec, facts, state, ...fields }: ImportedJob): JobRecord {
   if (worker === undefined || isTerminalTask(actualStatus)) {
     return { ...record, history, dueAt: assignableAt(state) };
   }
-  return { ...record, history, worker, dueAt: desiredStatus === "removed" ? TO_STOP : PLACED };
+  const dueAt = remoteMark(desiredStatus === "removed" ? "stopping" : "assigned");
+  return { ...record, history, worker, dueAt };
 }

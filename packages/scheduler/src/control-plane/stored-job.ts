@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { Transition } from "@mesh/jobs";
 import { newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import * as phase from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { randomId } from "../runtime/ids.ts";
 import { checkSize } from "../validation/input.ts";
@@ -31,12 +32,10 @@ export function newStoredJob(
 
 /** Whether the Job waits or is on a worker. A cancelled Job is active until it has stopped. */
 export function isActive(job: StoredJob): boolean {
-  const { dueAt }: JobRecord = job;
-  return dueAt !== undefined;
+  return phase.isActive(job);
 }
 
 /** Whether the Job could be assigned at this instant. */
 export function isDue(job: StoredJob, now: Instant): boolean {
-  const { worker, dueAt = Infinity }: JobRecord = job;
-  return worker === undefined && dueAt <= now;
+  return phase.isDue(job, now);
 }

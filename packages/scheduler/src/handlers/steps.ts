@@ -5,6 +5,7 @@ import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
 import { isPermanentError, isStoreError, PermanentError, StoreError } from "../model/errors.ts";
 import { readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
+import { isActive } from "../model/phase.ts";
 import { decodeOutcome, encodeOutcome } from "../model/values.ts";
 import { requireJobData } from "../stores/optional.ts";
 import { keyName } from "../validation/input.ts";
@@ -128,7 +129,7 @@ async function saveStep(handle: AttemptHandle, name: string, value: string): Pro
     const isOwn =
       stored !== undefined &&
       stored.version > record.version &&
-      stored.dueAt !== undefined &&
+      isActive(stored) &&
       isSameJob(stored, record) &&
       currentTask(readJob(stored)).id === currentTask(readJob(record)).id &&
       !isStartedAnew(readJob(record), readJob(stored));

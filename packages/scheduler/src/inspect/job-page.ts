@@ -4,6 +4,7 @@ import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
 import type { At, Attempt, JobPage, JobRow } from "@mesh/views";
 import { readAttempts } from "../jobs/attempts.ts";
 import { factsOf, readJob, startsOf, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import { dueAtOf } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobFilter } from "../stores/filters.ts";
@@ -110,7 +111,7 @@ export function jobRow(record: JobRecord, naming: Naming): JobRow {
     message: message || undefined,
     group,
     priority,
-    dueAt: record.worker === undefined ? isoIfKnown(record.dueAt) : undefined,
+    dueAt: isoIfKnown(dueAtOf(record)),
   };
 }
 

@@ -4,6 +4,7 @@ import { decideForJob } from "../jobs/dependencies.ts";
 import { groupBy } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf, readJob } from "../model/job-state.ts";
+import { delayOf, dueAtOf } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
 import { requireFlow } from "../stores/optional.ts";
@@ -27,14 +28,15 @@ export async function explainJobWait(
   store: Store,
   record: JobRecord,
 ): Promise<JobWait | undefined> {
-  const { id, work, dueAt } = record;
+  const { id, work } = record;
+  const dueAt = dueAtOf(record);
   if (record.status !== "pending" || record.worker !== undefined) return undefined;
   if (dueAt === undefined && factsOf(record).after) return explainDependencies(store, record);
   if (dueAt === undefined) {
     return { reason: "ordered", message: `${id} waits for an earlier run of its schedule` };
   }
   const flow = requireFlow(store);
-  const { groupKey, debounceKey } = flowOf(record);
+  const { groupKey } = flowOf(record);
   const now = store.now();
   const { limits, handler, group, ahead, pauses } = await flow.transact(async (tx) => {
     const usage = await readUsage(tx, work, await tx.handler(work), now);
@@ -46,21 +48,14 @@ export async function explainJobWait(
   const workers = (await flow.workers()).filter(({ works }) => works.includes(work));
   const byWorker = groupBy(leases, ({ worker }) => worker);
   const slots = slotsFor(work, workers, byWorker);
-  const { tasks, job } = readJob(record);
+  const { job } = readJob(record);
   const { reason, until } = decideWait({
     limits,
     handler,
     group,
     now,
     dueAt,
-    delay:
-      tasks.at(-1)?.snoozedAt !== undefined
-        ? "snoozed"
-        : tasks.length > 1
-          ? "backoff"
-          : debounceKey === undefined
-            ? "delayed"
-            : "debounced",
+    delay: delayOf(record),
     isBehindInGroup: ahead.inGroup !== undefined,
     isBehindSameKey: ahead.sameKey !== undefined,
     workers: slots,
@@ -116,9 +111,9 @@ export function slotsFor(
   return workers
     .filter(({ works }) => works.includes(work))
     .map(({ id, concurrency }) => {
-      const held = leasesByWorker.get(id) ?? [];
-      const running = held.filter((lease) => lease.work === work).length;
-      return { freeSlots: concurrency - held.length, running };
+      const leases = leasesByWorker.get(id) ?? [];
+      const running = leases.filter((lease) => lease.work === work).length;
+      return { freeSlots: concurrency - leases.length, running };
     });
 }
 

@@ -3,7 +3,7 @@ import type { Instant } from "@mesh/input";
 import { currentTask, explainFailure, explainJobReason } from "@mesh/jobs";
 import { countAttempts } from "../model/events.ts";
 import { readJob, startsOf, type WorkState } from "../model/job-state.ts";
-import { isHeldRun } from "../model/phase.ts";
+import { isBlocked } from "../model/phase.ts";
 import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun } from "../stores/filters.ts";
@@ -89,7 +89,7 @@ export function explainRun({ row, job }: ListedRun, works?: readonly string[]): 
     case "running":
       return `it has been running since ${utc(job.claimedAt ?? state.updatedAt)}`;
     case "pending": {
-      if (isHeldRun(job)) return "it waits for the other runs of its schedule to finish";
+      if (isBlocked(job)) return "it waits for the other runs of its schedule to finish";
       const isKnown = works === undefined || works.includes(job.work);
       const why = isKnown ? "" : `: this process has no handler for ${job.work}`;
       const attempt = currentTask(read).restartCount + 1;

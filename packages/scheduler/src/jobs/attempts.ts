@@ -1,6 +1,6 @@
 import { archiveTasks, type Task } from "@mesh/jobs";
 import { readJob, type WorkState } from "../model/job-state.ts";
-import { TO_STOP } from "../model/phase.ts";
+import { isLeased } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import { historyText, KEPT_MESSAGES } from "../model/writes.ts";
 import type { Store } from "../stores/store.ts";
@@ -12,8 +12,8 @@ import type { Store } from "../stores/store.ts";
 const MAX_IN_HISTORY = 50;
 
 /** Whether the next write should archive attempts. A remote worker finds its tasks by index. */
-export const hasLongHistory = ({ worker, dueAt = TO_STOP }: JobRecord, state: WorkState): boolean =>
-  state.tasks.length >= MAX_IN_HISTORY && worker !== undefined && dueAt < TO_STOP;
+export const hasLongHistory = (job: JobRecord, state: WorkState): boolean =>
+  state.tasks.length >= MAX_IN_HISTORY && isLeased(job);
 
 /**
  * Stores the older attempts of a Job, and returns the write without them. If that write is lost,

@@ -8,17 +8,20 @@ import {
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { transitionJob } from "@mesh/jobs";
-import { delaySecondsOf, factsOf, readJob } from "../model/job-state.ts";
-import { isHeldRun } from "../model/phase.ts";
+import { deadlineStartAt } from "@mesh/jobs/deadlines";
+import { factsOf, readJob, startTimesOf, storedState } from "../model/job-state.ts";
+import { asBlocked, isActive, isBlocked, isFinished } from "../model/phase.ts";
 import type { JobRecord, JobWrite, ScheduleFacts } from "../model/records.ts";
 import { historyText } from "../model/writes.ts";
 import type { Store } from "../stores/store.ts";
 
-export const isActiveRequestedRun = (run: JobRecord): boolean =>
-  run.dueAt !== undefined &&
-  (/^(backfill|rerun):/.test(factsOf(run).origin ?? "") || wasReopened(run));
+// A backfill, rerun or retry that may not overlap is stored as blocked. Each decision of its
+// schedule unblocks as many as the policy allows.
 
-const wasReopened = ({ history = "" }: JobRecord): boolean => history.includes('"budget":');
+export const isActiveRequestedRun = (run: JobRecord): boolean =>
+  isActive(run) && (/^(backfill|rerun):/.test(factsOf(run).origin ?? "") || wasReopened(run));
+
+const wasReopened = (run: JobRecord): boolean => storedState(run).job?.budget !== undefined;
 
 /** A decision under the policy that holds beside a backfill or rerun. The spec stays as it is. */
 export function decideBesideRequestedRun(
@@ -34,8 +37,8 @@ export function decideBesideRequestedRun(
   return { ...decision, schedule: { ...decision.schedule, spec } };
 }
 
-/** Nothing is decided while all schedules are suspended, so the end of a run releases the next. */
-export async function releaseDuringPause(store: Store, writes: readonly JobWrite[]): Promise<void> {
+/** Nothing is decided while all schedules are suspended, so the end of a run unblocks the next. */
+export async function unblockDuringPause(store: Store, writes: readonly JobWrite[]): Promise<void> {
   const uids = new Set(
     writes.flatMap(({ endsRun, before }) => (endsRun && before.scheduleUid) || []),
   );
@@ -45,51 +48,50 @@ export async function releaseDuringPause(store: Store, writes: readonly JobWrite
     if (schedule === undefined) continue;
     await store.editSchedule(schedule, (facts) => ({
       answer: undefined,
-      change: facts?.runs.some(isHeldRun)
-        ? { record: facts.record, writes: releaseUndecided(facts, store.now()) }
+      change: facts?.runs.some(isBlocked)
+        ? { record: facts.record, writes: unblockUndecided(facts, store.now()) }
         : undefined,
     }));
   }
 }
 
-/** The writes that release held runs of a schedule whose occurrences are not being decided. */
-export function releaseUndecided(
+/** The writes that unblock blocked runs of a schedule whose occurrences are not being decided. */
+export function unblockUndecided(
   { record, runs }: Pick<ScheduleFacts, "record" | "runs">,
   now: Instant,
 ): readonly JobWrite[] {
-  const active = runs.filter(({ dueAt }) => dueAt !== undefined).length;
+  const active = runs.filter(isActive).length;
   const schedule = parseScheduleState(JSON.parse(record.state));
-  return releaseRuns(schedule, runs.filter(isHeldRun), { active, now });
+  return unblockRuns(schedule, runs.filter(isBlocked), { active, now });
 }
 
-/** The new `jobs` of a schedule, held as far as its policy requires beside its existing `runs`. */
-export function holdRuns(
+/** The new `jobs` of a schedule, blocked as far as its policy requires beside its existing `runs`. */
+export function blockRuns(
   { spec }: ScheduleState,
   { jobs, runs }: { readonly jobs: readonly JobRecord[]; readonly runs: readonly JobRecord[] },
 ): readonly JobRecord[] {
-  const active = runs.filter((run) => run.dueAt !== undefined || isHeldRun(run)).length;
+  const active = runs.filter((run) => !isFinished(run)).length;
   const count = startableRuns(spec.concurrencyPolicy, { active, waiting: jobs.length });
-  return jobs.map((job, i) => (i < count ? job : { ...job, dueAt: undefined, wakeAt: undefined }));
+  return jobs.map((job, i) => (i < count ? job : asBlocked(job)));
 }
 
-/** The writes that release the first of the `held` runs, as far as `active` others allow it. */
-export function releaseRuns(
+/** The writes that unblock the first of the `blocked` runs, as far as `active` others allow it. */
+export function unblockRuns(
   { spec }: ScheduleState,
-  held: readonly JobRecord[],
+  blocked: readonly JobRecord[],
   { active, now }: { readonly active: number; readonly now: Instant },
 ): readonly JobWrite[] {
-  const count = startableRuns(spec.concurrencyPolicy, { active, waiting: held.length });
-  return held.slice(0, count).map((record) => releaseHeld(record, now));
+  const count = startableRuns(spec.concurrencyPolicy, { active, waiting: blocked.length });
+  return blocked.slice(0, count).map((record) => unblock(record, now));
 }
 
-/** The state is recreated, so that the time spent held does not count towards a deadline. */
-export function releaseHeld(before: JobRecord, now: Instant): JobWrite {
-  // The stored deadline includes the wait for `startAt`, which passed while the Job was held.
-  const createdAt = Math.max(before.createdAt, now - delaySecondsOf(before) * 1000);
-  const held = readJob({ ...before, createdAt: now });
-  const { budget } = held.job;
+/** The state is recreated, so that the time spent blocked does not count towards a deadline. */
+export function unblock(before: JobRecord, now: Instant): JobWrite {
+  const createdAt = deadlineStartAt(startTimesOf(before), now);
+  const fresh = readJob({ ...before, createdAt: now });
+  const { budget } = fresh.job;
   const start = budget === undefined ? { createdAt } : { budget: { ...budget, startedAt: now } };
-  const state = { ...held, job: { ...held.job, ...start } };
+  const state = { ...fresh, job: { ...fresh.job, ...start } };
   const { wake } = transitionJob(state, { type: "timeReached", at: now });
   const version = before.version + 1;
   const history = historyText(state);

@@ -2,7 +2,7 @@ import { type Dependency, type DependencyDecision, decideDependencies } from "@m
 import { groupBy } from "../model/collections.ts";
 import { rangeError } from "../model/errors.ts";
 import { factsOf, readJob } from "../model/job-state.ts";
-import { isHeldRun } from "../model/phase.ts";
+import { isBlocked } from "../model/phase.ts";
 import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type Loop, startLoop } from "../runtime/loop.ts";
@@ -10,7 +10,7 @@ import type { FlowTransaction } from "../stores/flow.ts";
 import type { Edge, EdgeState } from "../stores/job-data.ts";
 import { requireJobData } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
-import { releaseHeld } from "./blocked-runs.ts";
+import { unblock } from "./blocked-runs.ts";
 import { type Sending, sendEvents } from "./transitions.ts";
 
 // A Job with `after` is stored without a due time, with one row for each unfinished dependency.
@@ -90,14 +90,14 @@ export async function resolveDependencies(runtime: Runtime): Promise<"more" | "w
   const { settled, hasMore } = found;
   if (settled.length === 0) return hasMore ? "more" : "waiting";
   const keys = [...new Map(settled.map((edge) => [keyText(edge), edge])).values()];
-  const held = (await store.loadJobs(keys)).filter(isHeldRun);
-  const edges = groupBy(await jobData.dependencies(held), keyText);
+  const blocked = (await store.loadJobs(keys)).filter(isBlocked);
+  const edges = groupBy(await jobData.dependencies(blocked), keyText);
   const at = store.now();
   const releases: JobWrite[] = [];
   const cancellations: Sending[] = [];
-  for (const record of held) {
+  for (const record of blocked) {
     const decision = decideDependencies((edges.get(keyText(record)) ?? []).map(dependencyOf));
-    if (decision.action === "start") releases.push(releaseHeld(record, at));
+    if (decision.action === "start") releases.push(unblock(record, at));
     if (decision.action !== "cancel") continue;
     const event = { type: "cancelRequested", at, message: decision.message } as const;
     cancellations.push({ record, state: readJob(record), event });

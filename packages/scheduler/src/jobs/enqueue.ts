@@ -1,16 +1,15 @@
-import type { Debounce } from "@mesh/concurrency";
-import { debouncedDueAt } from "@mesh/concurrency";
-import { type Instant, quote } from "@mesh/input";
+import { type Debounce, debouncedDueAt } from "@mesh/concurrency";
+import { quote } from "@mesh/input";
 import { createJob, type JobPolicy } from "@mesh/jobs";
+import { deadlineWithDelay } from "@mesh/jobs/deadlines";
 import { rangeError, typeError } from "../model/errors.ts";
 import { newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import { asBlocked } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { checkJob, checkSize } from "../validation/input.ts";
 import { optionalInstantOf, type When } from "../validation/instants.ts";
 import { checkIdIsFree } from "./reserved-ids.ts";
-
-type JobPolicyInput = Pick<JobPolicy, "activeDeadlineSeconds">;
 
 /** The argument of `enqueue`. */
 export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
@@ -68,9 +67,11 @@ export function recordOfJob(
     : optionalInstantOf(startAt, "startAt", now);
   checkIdIsFree(id);
   const after = given?.length ? [...new Set(given)] : undefined;
-  const spec: WorkSpec = Object.assign(rest, deadlineFrom(rest, now, at), {
-    name: nameOf(rest.work),
-  });
+  const spec: WorkSpec = Object.assign(rest, { name: nameOf(rest.work) });
+  if (typeof rest.activeDeadlineSeconds === "number") {
+    const times = { createdAt: now, startAt: at };
+    rest.activeDeadlineSeconds = deadlineWithDelay(rest.activeDeadlineSeconds, times);
+  }
   const created = createJob(spec, { jobId: id, namespace, now });
   const record = newRecord(created, {
     startAt: at,
@@ -81,15 +82,7 @@ export function recordOfJob(
     trace: runtime.telemetry?.trace(),
   });
   checkSize(record.spec, job.id ?? `a Job for ${job.work}`);
-  return after === undefined ? record : { ...record, dueAt: undefined, wakeAt: undefined };
-}
-
-/** The deadline of a Job is counted from its creation, and one that starts later needs it later. */
-function deadlineFrom({ activeDeadlineSeconds }: JobPolicyInput, now: Instant, at = now) {
-  if (typeof activeDeadlineSeconds !== "number" || at <= now) return {};
-  // Adding the delay would hide an invalid deadline from `createJob`.
-  if (activeDeadlineSeconds <= 0) return {};
-  return { activeDeadlineSeconds: activeDeadlineSeconds + Math.ceil((at - now) / 1000) };
+  return after === undefined ? record : asBlocked(record);
 }
 
 /** A label for the Job's policy, which the name of a handler need not be. */

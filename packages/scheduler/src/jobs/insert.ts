@@ -1,8 +1,10 @@
 import { type Debounce, debouncedDueAt } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { postponedDeadline } from "@mesh/jobs/deadlines";
 import { StoreError } from "../model/errors.ts";
 import { factsOf, flowOf, readJob } from "../model/job-state.ts";
+import { dueAtOf, isActive, isBlocked } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { expiryOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -44,7 +46,7 @@ export async function insertJobs(
   const { store } = runtime;
   const options = { isOneCall: batch !== "mixed" };
   if (requests.length === 0) return [];
-  if (requests.some(({ flow, dueAt }) => flow?.uniqueKey !== undefined || dueAt === undefined)) {
+  if (requests.some((job) => job.flow?.uniqueKey !== undefined || isBlocked(job))) {
     const locks = batch === undefined ? locksOf(requests) : [];
     const insert = async (tx: FlowTransaction): Promise<readonly Enqueued[]> => {
       if (locks.length > 0) await tx.lockKeys?.(locks);
@@ -106,7 +108,7 @@ function locksOf(requests: readonly JobRecord[]): readonly string[] {
 }
 
 /** Only a Job with an id of the caller's has a uid. */
-const hasOwnId = ({ run }: JobRecord): boolean => run?.includes('"uid"') ?? false;
+const hasOwnId = (job: JobRecord): boolean => factsOf(job).uid !== undefined;
 
 async function insertWithKeys(
   runtime: Runtime,
@@ -201,9 +203,9 @@ async function byId(
 
 /** Under the retention that was stored with the Job, and also under that of this process. */
 function hasExpired({ store, retention }: Runtime, job: JobRecord): boolean {
-  const { status, dueAt, wakeAt = Infinity } = job;
+  const { status, wakeAt = Infinity } = job;
   const now = store.now();
-  if (!isTerminalJob(status as JobStatus) || dueAt !== undefined || wakeAt > now) return false;
+  if (!isTerminalJob(status as JobStatus) || isActive(job) || wakeAt > now) return false;
   try {
     return expiryOf(readJob(job), retention) <= now;
   } catch {
@@ -256,8 +258,10 @@ function merge(waiting: JobRecord, request: JobRecord): JobRecord {
   const dueAt = debouncedDueAt(factsOf(request).debounce as Debounce, times);
   const next = { ...waiting, version: waiting.version + 1, flow: request.flow, dueAt };
   if (request.wakeAt === undefined) return { ...next, spec: request.spec, wakeAt: undefined };
-  const deadline = Math.max(dueAt, times.lastAt) + request.wakeAt - (request.dueAt as Instant);
-  const activeDeadlineSeconds = Math.max(1, Math.ceil((deadline - times.firstAt) / 1000));
+  const activeDeadlineSeconds = postponedDeadline(request.wakeAt - (dueAtOf(request) as Instant), {
+    createdAt: times.firstAt,
+    startAt: Math.max(dueAt, times.lastAt),
+  });
   const spec = JSON.stringify({ ...JSON.parse(request.spec), activeDeadlineSeconds });
   return { ...next, spec, wakeAt: times.firstAt + activeDeadlineSeconds * 1000 };
 }

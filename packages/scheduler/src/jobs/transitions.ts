@@ -4,14 +4,14 @@ import { currentTask, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
 import { groupBy } from "../model/collections.ts";
 import { jobEvents, withError } from "../model/events.ts";
 import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
-import { TO_STOP } from "../model/phase.ts";
+import { isLeased } from "../model/phase.ts";
 import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { errorOf } from "../model/values.ts";
 import { type Advance, advanceByAll, type Retention, withResult } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory } from "./attempts.ts";
-import { releaseDuringPause } from "./blocked-runs.ts";
+import { unblockDuringPause } from "./blocked-runs.ts";
 import { keepHistories } from "./history-limits.ts";
 
 /** A Job with the event that is to be sent to it. */
@@ -67,7 +67,7 @@ export async function sendEvents(
       .concat(conflicts.flatMap(({ sending }) => sending.completion ?? []))
       .filter(({ before }) => before.scheduleUid !== undefined);
     await keepHistories(runtime, ofSchedules);
-    await releaseDuringPause(store, ofSchedules);
+    await unblockDuringPause(store, ofSchedules);
     pending = options?.skipsConflicts ? [] : await reload(runtime, conflicts, results);
   }
   return results;
@@ -127,7 +127,7 @@ function publish(
 ): void {
   const first = (items[0] as Pending).sending;
   const record = write === undefined ? first.record : write.next;
-  const uid = first.record.run?.includes('"uid"') ? factsOf(first.record).uid : undefined;
+  const { uid } = factsOf(first.record);
   let { state } = first;
   items.forEach(({ sending, index }, i) => {
     const step = steps[i] as Advance["step"];
@@ -189,8 +189,7 @@ async function reload(
       return [];
     }
     // A remote worker reports its own start, so only a leased attempt is known by it.
-    const isOfAttempt =
-      "taskId" in event && sending.record.worker && (sending.record.dueAt ?? TO_STOP) < TO_STOP;
+    const isOfAttempt = "taskId" in event && isLeased(sending.record);
     if (isOfAttempt && isStartedAnew(sending.state, state)) {
       results[index] = { record, state, wasIgnored: true };
       return [];

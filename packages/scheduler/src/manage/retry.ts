@@ -1,8 +1,8 @@
 import { isStateError, type RetryEvent } from "@mesh/jobs";
-import { holdRuns } from "../jobs/blocked-runs.ts";
+import { blockRuns } from "../jobs/blocked-runs.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
 import { isStoreError } from "../model/errors.ts";
-import { deadlineWithoutDelay, factsOf, flowOf } from "../model/job-state.ts";
+import { factsOf, flowOf, requestedDeadlineOf } from "../model/job-state.ts";
 import {
   type JobKey,
   type JobRecord,
@@ -109,7 +109,7 @@ export async function reloadJobs(
 
 function writeOrRefusal({ store, retention }: Runtime, record: JobRecord): JobWrite | string {
   try {
-    const deadlineSeconds = deadlineWithoutDelay(record);
+    const deadlineSeconds = requestedDeadlineOf(record);
     const event: RetryEvent = { type: "retryRequested", at: store.now(), deadlineSeconds };
     return retryWrite(record, event, retention) ?? "its attempt is still stopping; try again later";
   } catch (error) {
@@ -184,7 +184,7 @@ function saveRuns(
     const fresh = writes.filter(({ before }) =>
       runs.every(({ id, version }) => id !== before.id || version === before.version),
     );
-    const jobs = holdRuns(stateOf(record), {
+    const jobs = blockRuns(stateOf(record), {
       jobs: fresh.map(({ next }) => next as JobRecord),
       runs,
     });

@@ -11,6 +11,7 @@ import {
   type Transition,
   transitionJob,
 } from "@mesh/jobs";
+import { deadlineWithoutDelay, type StartTimes } from "@mesh/jobs/deadlines";
 import { flowColumns, NO_GROUP } from "./flow-keys.ts";
 import type { FlowColumns, JobRecord } from "./records.ts";
 
@@ -124,24 +125,19 @@ export function flowOf(record: JobRecord): FlowColumns {
 export function waitMsOf(record: JobRecord): number {
   const { createdAt, notBefore = createdAt } =
     record.history === undefined ? { createdAt: record.createdAt } : currentTask(readJob(record));
-  const startAt = record.run?.includes('"startAt"') ? factsOf(record).startAt : undefined;
+  const { startAt } = factsOf(record);
   const dueAt = Math.max(notBefore, startAt ?? notBefore);
   return Math.max(0, (record.claimedAt ?? dueAt) - dueAt);
 }
 
-/** The whole seconds that `enqueue` has added to the Job's deadline for its delay. */
-export function delaySecondsOf(record: JobRecord): number {
-  const { startAt = record.createdAt } = factsOf(record);
-  return Math.max(0, Math.ceil((startAt - record.createdAt) / 1000));
-}
+export const startTimesOf = (record: JobRecord): StartTimes => ({
+  createdAt: record.createdAt,
+  startAt: factsOf(record).startAt,
+});
 
-/** The requested deadline, for a start without the delay. Undefined if it is the spec's. */
-export function deadlineWithoutDelay(record: JobRecord): number | undefined {
-  const { activeDeadlineSeconds = 0 } = readJob(record).job.spec;
-  const delaySeconds = delaySecondsOf(record);
-  const seconds = Math.ceil(activeDeadlineSeconds) - delaySeconds;
-  return delaySeconds > 0 && seconds > 0 ? seconds : undefined;
-}
+/** The deadline that `enqueue` was given. Undefined if it is that of the spec. */
+export const requestedDeadlineOf = (record: JobRecord): number | undefined =>
+  deadlineWithoutDelay(readJob(record).job.spec.activeDeadlineSeconds ?? 0, startTimesOf(record));
 
 /** The state of a record, computed once. */
 export const readJob = once(replayJob);

@@ -1,43 +1,77 @@
+// `JobRecord` is a released type whose `dueAt` is a due time, the end of a lease, one of two marks
+// for remote workers, or absent. Other code asks this file which of these it is.
+
 import type { Instant } from "@mesh/input";
+import { factsOf, storedState } from "./job-state.ts";
 import type { JobRecord } from "./records.ts";
 
-// Jobs that are done elsewhere, by workers that no process of this library is.
+/**
+ * Where a Job is, which its status does not tell: a cancelled Job is leased until it has stopped.
+ *
+ * - `blocked`: no worker may claim it until its dependencies or its schedule's other runs have ended.
+ * - `queued`: a worker may claim it, now or from its due time on.
+ * - `leased`: a worker of this library runs it, and renews its lease.
+ * - `assigned`: a remote worker has it, without a lease.
+ * - `stopping`: its remote worker must stop it.
+ * - `finished`: it has ended, and no worker has it.
+ */
+export type Phase = "blocked" | "queued" | "leased" | "assigned" | "stopping" | "finished";
 
-/** The `dueAt` of a remotely assigned Job, which has no lease, and of one that must stop. */
-export const PLACED: Instant = 8.64e15;
-export const TO_STOP: Instant = PLACED - 1;
+const ASSIGNED: Instant = 8.64e15;
+const STOPPING: Instant = ASSIGNED - 1;
 
-/** A waiting Job, and the worker elsewhere that is to do it. */
-export interface Placement {
-  readonly job: JobRecord;
-  readonly worker: string;
+export function phaseOf({ status, worker, dueAt }: JobRecord): Phase {
+  if (dueAt === undefined) return status === "pending" ? "blocked" : "finished";
+  if (worker === undefined) return "queued";
+  if (dueAt < STOPPING) return "leased";
+  return dueAt === STOPPING ? "stopping" : "assigned";
 }
 
-/** What is stored when a worker elsewhere gets a Job. */
-export function placementOf({ job, worker }: Placement, at: Instant) {
-  const next = { ...job, version: job.version + 1, worker, claimedAt: at, dueAt: PLACED };
-  return { before: job, next };
-}
+export const isBlocked = (job: JobRecord): boolean => phaseOf(job) === "blocked";
+export const isQueued = (job: JobRecord): boolean => phaseOf(job) === "queued";
+export const isLeased = (job: JobRecord): boolean => phaseOf(job) === "leased";
+export const isFinished = (job: JobRecord): boolean => phaseOf(job) === "finished";
 
-/** A Job that takes the id of another: what was meant for that one is too late for this. */
-export const successorOf = (before: JobRecord, job: JobRecord): JobRecord => ({
+/** Queued, or on a worker. */
+export const isActive = (job: JobRecord): boolean => job.dueAt !== undefined;
+/** On a local or a remote worker. */
+export const isClaimed = (job: JobRecord): boolean => isActive(job) && !isQueued(job);
+export const isRemote = (job: JobRecord): boolean => isClaimed(job) && !isLeased(job);
+
+/** When a queued Job may start. */
+export const dueAtOf = (job: JobRecord): Instant | undefined =>
+  isQueued(job) ? job.dueAt : undefined;
+
+export const isDue = (job: JobRecord, now: Instant): boolean => (dueAtOf(job) ?? Infinity) <= now;
+
+/** When the lease of a leased Job ends. */
+export const leaseEndOf = (job: JobRecord): Instant | undefined =>
+  isLeased(job) ? job.dueAt : undefined;
+
+/** The `dueAt` of a Job on a remote worker. */
+export const remoteMark = (phase: "assigned" | "stopping"): Instant =>
+  phase === "assigned" ? ASSIGNED : STOPPING;
+
+/** The Job in the phase `blocked`, in which its deadline does not run. */
+export const asBlocked = (job: JobRecord): JobRecord => ({
   ...job,
-  version: before.version + 1,
+  dueAt: undefined,
+  wakeAt: undefined,
 });
 
-/** How many Jobs of a kind of work a worker elsewhere has. */
-export interface PlacedWork {
-  readonly worker: string;
-  readonly work: string;
-  readonly count: number;
+/** Why a queued Job got its due time. */
+export function delayOf(job: JobRecord): "snoozed" | "backoff" | "debounced" | "delayed" {
+  const { snoozedAt, restartCount = 0 } = storedState(job).tasks?.at(-1) ?? {};
+  if (snoozedAt !== undefined) return "snoozed";
+  if (restartCount > 0) return "backoff";
+  return factsOf(job).debounce ? "debounced" : "delayed";
 }
 
-// A backfill, rerun or retry that may not overlap is stored without a due time, so no worker
-// claims it. Each decision of its schedule releases as many as the policy allows.
-
-export const isHeldRun = ({ status, dueAt }: JobRecord): boolean =>
-  status === "pending" && dueAt === undefined;
-
-/** Whether a worker can claim the Job, now or later. */
-export const isFree = ({ worker, dueAt }: JobRecord): boolean =>
-  worker === undefined && dueAt !== undefined;
+/** What a pending Job's own record tells about why it waits. `queuedColumns` does this in SQL. */
+export function queuedStateOf(
+  job: JobRecord,
+  now: Instant,
+): ReturnType<typeof delayOf> | "dependency" | "ordered" | "due" {
+  if (!isActive(job)) return job.scheduleUid === undefined ? "dependency" : "ordered";
+  return isDue(job, now) ? "due" : delayOf(job);
+}

@@ -10,7 +10,7 @@ import {
   transitionJob,
 } from "@mesh/jobs";
 import { factsOf, readJob, storedState, type WorkSpec, type WorkState } from "./job-state.ts";
-import { PLACED, TO_STOP } from "./phase.ts";
+import { dueAtOf, isRemote, remoteMark } from "./phase.ts";
 import type { JobRecord, JobWrite } from "./records.ts";
 
 /** How long ended Jobs are kept. */
@@ -149,7 +149,7 @@ export function rewoundDelay(
   const notBefore = tasks?.at(-1)?.notBefore;
   if (job === undefined || notBefore === undefined || job.updatedAt <= now + skewMs) return;
   const dueAt = now + Math.max(0, notBefore - job.updatedAt);
-  if (dueAt >= (before.dueAt ?? -Infinity)) return;
+  if (dueAt >= (dueAtOf(before) ?? -Infinity)) return;
   return { before, next: { ...before, version: before.version + 1, dueAt } };
 }
 
@@ -206,7 +206,7 @@ function nextRecord(
   const base = { ...record, version: record.version + 1, status: job.status, wakeAt };
   if (isPlain) return { ...base, dueAt: undefined, endedAt: job.completedAt };
   const { actualStatus, desiredStatus, notBefore } = currentTask(state);
-  const isHeld = !isTerminalTask(actualStatus) && actualStatus !== "pending";
+  const isOnWorker = !isTerminalTask(actualStatus) && actualStatus !== "pending";
   const assignable = assignableAt(state);
   // A Job's times never go back. If the clock did, its delay is counted from now.
   const delayedTo = until ?? now + Math.max(0, (notBefore ?? -Infinity) - job.updatedAt);
@@ -215,8 +215,8 @@ function nextRecord(
   return {
     ...base,
     // The worker keeps its lease until it reports the end.
-    dueAt: isHeld ? leaseOf(record, desiredStatus) : startable && Math.max(startable, startAt),
-    worker: isHeld ? record.worker : undefined,
+    dueAt: isOnWorker ? leaseOf(record, desiredStatus) : startable && Math.max(startable, startAt),
+    worker: isOnWorker ? record.worker : undefined,
     claimedAt: undefined,
     endedAt: undefined,
     history: historyText(state),
@@ -228,8 +228,8 @@ export function historyText({ job: { spec: _, ...job }, tasks }: WorkState): str
   return JSON.stringify({ job, tasks: withoutOldMessages(tasks) });
 }
 
-function leaseOf({ dueAt }: JobRecord, desired: "running" | "removed"): Instant | undefined {
-  return dueAt === PLACED && desired === "removed" ? TO_STOP : dueAt;
+function leaseOf(job: JobRecord, desired: "running" | "removed"): Instant | undefined {
+  return isRemote(job) && desired === "removed" ? remoteMark("stopping") : job.dueAt;
 }
 
 /** Of a Job that is tried thousands of times, each attempt would write all messages again. */
@@ -248,9 +248,21 @@ export function isOver(state: WorkState): boolean {
 }
 
 /** A claimed Job as it was before, to be claimed later. */
-export function unclaimed(record: JobRecord, dueAt: number): JobRecord {
+export function withoutClaim(record: JobRecord, dueAt: number): JobRecord {
   const next = { ...record, version: record.version + 1, dueAt };
   // Without `claimedAt` the claim is a part of `history`, and clearing columns would not undo it.
   if (record.claimedAt === undefined) return next;
   return { ...next, status: "pending", worker: undefined, claimedAt: undefined };
+}
+
+/** A Job that takes the id of another: what was meant for that one is too late for this. */
+export const successorOf = (before: JobRecord, job: JobRecord): JobRecord => ({
+  ...job,
+  version: before.version + 1,
+});
+
+/** The write that gives a queued Job to a remote worker. */
+export function assignmentOf(job: JobRecord, worker: string, at: Instant) {
+  const dueAt = remoteMark("assigned");
+  return { before: job, next: { ...job, version: job.version + 1, worker, claimedAt: at, dueAt } };
 }

@@ -13,7 +13,7 @@ import { activeRun, createJob } from "@mesh/jobs";
 import {
   decideBesideRequestedRun,
   isActiveRequestedRun,
-  releaseRuns,
+  unblockRuns,
 } from "../jobs/blocked-runs.ts";
 import { endOf, LOST } from "../jobs/transitions.ts";
 import {
@@ -30,7 +30,7 @@ import {
   type WorkSpec,
   type WorkState,
 } from "../model/job-state.ts";
-import { isFree, isHeldRun } from "../model/phase.ts";
+import { isActive, isBlocked, isQueued, leaseEndOf } from "../model/phase.ts";
 import {
   type JobRecord,
   type JobWrite,
@@ -46,7 +46,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { isRecovering } from "../runtime/loop.ts";
 
 /** A schedule that waits for a run looks again after this, should the run's end not be noticed. */
-export const LOOK_AGAIN_MS = 30_000;
+export const RECHECK_MS = 30_000;
 
 /** A decision with everything that it changes, not yet stored. */
 export function decideFacts(
@@ -61,13 +61,13 @@ export function decideFacts(
   readonly aheadUntil?: Instant;
 } {
   const state = stateOf(record);
-  const judged: Judged[] = [];
+  const updates: RunUpdate[] = [];
   const active: ActiveRun[] = [];
-  for (const before of runs.filter((run) => !isHeldRun(run))) {
+  for (const before of runs.filter((run) => !isBlocked(run))) {
     const { scheduledAt: occurrenceAt } = factsOf(before);
     try {
-      const one = judgeLease(runtime, before, now);
-      judged.push(one);
+      const one = reclaimIfExpired(runtime, before, now);
+      updates.push(one);
       const run = activeRun(one.state, { occurrenceAt });
       if (run !== undefined) active.push(run);
     } catch {
@@ -83,16 +83,16 @@ export function decideFacts(
     outcome.outcome === "create" ? [runRecord(runtime, record, outcome, schedule, now)] : [],
   );
   const stops = new Set(decision.stopRunIds);
-  const runsNow = judged.map((run) =>
+  const runsNow = updates.map((run) =>
     stops.has(run.before.id)
       ? advance(runtime, run, { type: stopRequest(decision), at: now })
       : run,
   );
   const writes = runsNow.flatMap(({ write }) => write ?? []);
-  // Occurrences go first: held runs fill the gaps between them.
-  const held = runs.filter(isHeldRun);
-  const released = releaseRuns(schedule, held, { active: active.length + created.length, now });
-  const ids = [...active, ...created, ...held].map(({ id }) => id);
+  // Occurrences go first: blocked runs fill the gaps between them.
+  const blocked = runs.filter(isBlocked);
+  const released = unblockRuns(schedule, blocked, { active: active.length + created.length, now });
+  const ids = [...active, ...created, ...blocked].map(({ id }) => id);
   const isAllowed = schedule.spec.concurrencyPolicy === "Allow";
   const ledger = outcomesOf(decision).flatMap((outcome) => ledgerRow(record, outcome, now));
   return {
@@ -100,7 +100,11 @@ export function decideFacts(
     events: runsNow.flatMap(({ events }) => events),
     change: {
       record: {
-        ...nextRecord(record, decision, { now, writes, holdsRuns: held.length > released.length }),
+        ...nextRecord(record, decision, {
+          now,
+          writes,
+          hasBlockedRuns: blocked.length > released.length,
+        }),
         // Allow does not look at them; another policy may be set later.
         runs: JSON.stringify(isAllowed ? ids.slice(-KEPT_RUNS) : ids),
       },
@@ -116,13 +120,13 @@ export function decideFacts(
 
 /** What the columns alone say of a run. */
 function unreadRun(record: JobRecord, occurrenceAt?: Instant): readonly ActiveRun[] {
-  const { id, dueAt } = record;
-  if (dueAt === undefined) return [];
+  const { id } = record;
+  if (!isActive(record)) return [];
   const at = occurrenceAt === undefined ? {} : { occurrenceAt };
-  return [{ id, status: isFree(record) ? "pending" : "running", ...at }];
+  return [{ id, status: isQueued(record) ? "pending" : "running", ...at }];
 }
 
-interface Judged {
+interface RunUpdate {
   readonly before: JobRecord;
   readonly state: WorkState;
   readonly write?: JobWrite | undefined;
@@ -130,11 +134,11 @@ interface Judged {
 }
 
 /** The run of a dead process must neither skip nor hold what is due: its attempt counts as lost. */
-function judgeLease(runtime: Runtime, before: JobRecord, now: Instant): Judged {
+function reclaimIfExpired(runtime: Runtime, before: JobRecord, now: Instant): RunUpdate {
   const state = readJob(before);
-  const { worker, dueAt } = before;
-  const run: Judged = { before, state, events: [] };
-  if (worker === undefined || dueAt === undefined || dueAt > now) return run;
+
+  const run: RunUpdate = { before, state, events: [] };
+  if ((leaseEndOf(before) ?? Infinity) > now) return run;
   // Its worker may be alive, and about to renew the lease or store a result.
   if (isRecovering(runtime)) return run;
   return advance(runtime, run, endOf({ record: before }, LOST, now).event);
@@ -142,9 +146,9 @@ function judgeLease(runtime: Runtime, before: JobRecord, now: Instant): Judged {
 
 function advance(
   { retention }: Runtime,
-  run: Judged,
+  run: RunUpdate,
   event: Parameters<typeof advanceJob>[2],
-): Judged {
+): RunUpdate {
   const { before } = run;
   const { step, write } = advanceJob(run.write?.next ?? before, run.state, event, retention);
   if (write === undefined) return run;
@@ -160,17 +164,21 @@ function nextRecord(
   {
     now,
     writes,
-    holdsRuns,
-  }: { readonly now: Instant; readonly writes: readonly JobWrite[]; readonly holdsRuns: boolean },
+    hasBlockedRuns,
+  }: {
+    readonly now: Instant;
+    readonly writes: readonly JobWrite[];
+    readonly hasBlockedRuns: boolean;
+  },
 ) {
   // A run that nobody has ends with the request to stop: no later end would wake the schedule.
   const hasEnded = writes.some(({ endsRun }) => endsRun);
-  const waitsForRun = (wake.kind === "runEnd" || holdsRuns) && !hasEnded;
-  const runEndAt = hasEnded ? now : now + LOOK_AGAIN_MS;
+  const waitsForRun = (wake.kind === "runEnd" || hasBlockedRuns) && !hasEnded;
+  const runEndAt = hasEnded ? now : now + RECHECK_MS;
   const nextAt = wake.kind === "runEnd" ? runEndAt : wake.kind === "at" ? wake.at : undefined;
   // Nothing says when the Job goes that has the name of the next run.
   const isNameTaken = outcomes.some(({ reason }) => reason === "nameTaken");
-  const wakeAt = isNameTaken || holdsRuns ? Math.min(nextAt ?? Infinity, runEndAt) : nextAt;
+  const wakeAt = isNameTaken || hasBlockedRuns ? Math.min(nextAt ?? Infinity, runEndAt) : nextAt;
   const baseAt = baseOf(schedule);
   const state = JSON.stringify(schedule);
   return { ...record, state, baseAt, wakeAt, waitsForRun, problem: undefined };

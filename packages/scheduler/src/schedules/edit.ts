@@ -19,7 +19,7 @@ import { FOREVER } from "@mesh/views";
 import { rangeError } from "../model/errors.ts";
 import { passedOverEvent } from "../model/events.ts";
 import type { WorkSpec } from "../model/job-state.ts";
-import { isHeldRun } from "../model/phase.ts";
+import { isBlocked } from "../model/phase.ts";
 import type {
   LedgerRecord,
   Pause,
@@ -296,7 +296,7 @@ export function removalOf(
 ): ScheduleRecord {
   const now = store.now();
   // Only held runs need an early decision: a process of an older release would delete it then.
-  const wakeAt = runs.some(isHeldRun) ? now : now + keep.ledgerMs;
+  const wakeAt = runs.some(isBlocked) ? now : now + keep.ledgerMs;
   return { ...record, deletedAt: now, wakeAt, waitsForRun: false };
 }
 

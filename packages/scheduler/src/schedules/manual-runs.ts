@@ -9,16 +9,16 @@ import {
 import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
-import { holdRuns } from "../jobs/blocked-runs.ts";
+import { blockRuns } from "../jobs/blocked-runs.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
 import { rangeError } from "../model/errors.ts";
 import {
-  deadlineWithoutDelay,
   factsOf,
   flowOf,
   historyOf,
   newRecord,
   readJob,
+  requestedDeadlineOf,
   startsOf,
   type WorkSpec,
 } from "../model/job-state.ts";
@@ -208,7 +208,7 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
       `${id} never started, so its dependencies may not have succeeded: enqueue a new Job`,
     );
   }
-  const activeDeadlineSeconds = deadlineWithoutDelay(record) ?? job.activeDeadlineSeconds;
+  const activeDeadlineSeconds = requestedDeadlineOf(record) ?? job.activeDeadlineSeconds;
   for (const again of repeatNames(id, MOST)) {
     const fields = { id: again, unique, activeDeadlineSeconds };
     let next = recordOfJob(runtime, { ...job, ...fields }, namespace);
@@ -232,7 +232,7 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
 }
 
 function underPolicy({ record, runs }: ScheduleFacts, change: ScheduleChange): ScheduleChange {
-  return { ...change, jobs: holdRuns(stateOf(record), { jobs: change.jobs ?? [], runs }) };
+  return { ...change, jobs: blockRuns(stateOf(record), { jobs: change.jobs ?? [], runs }) };
 }
 
 function extraRuns(

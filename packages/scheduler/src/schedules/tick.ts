@@ -1,12 +1,12 @@
 import type { Instant } from "@mesh/input";
-import { releaseUndecided } from "../jobs/blocked-runs.ts";
+import { unblockUndecided } from "../jobs/blocked-runs.ts";
 import { keepHistoriesOfDecided } from "../jobs/history-limits.ts";
 import { decisionEvents, type SchedulerEvent } from "../model/events.ts";
-import { isHeldRun } from "../model/phase.ts";
+import { isBlocked } from "../model/phase.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
 import { scheduleFields, scheduleLabel } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { decideFacts, LOOK_AGAIN_MS } from "./decide.ts";
+import { decideFacts, RECHECK_MS } from "./decide.ts";
 
 /** The most schedules that one transaction decides, and after how many runs it decides no more. */
 const PAGE = 200;
@@ -97,12 +97,12 @@ function decideRemoved(
   { record, runs }: ScheduleFacts,
   { now, expiresAt }: { readonly now: Instant; readonly expiresAt: Instant },
 ): ScheduleChange {
-  if (!runs.some(isHeldRun)) {
+  if (!runs.some(isBlocked)) {
     const next = { ...record, wakeAt: expiresAt, waitsForRun: false };
     return { record: next, isRemoved: expiresAt <= now };
   }
-  const writes = releaseUndecided({ record, runs }, now);
-  return { record: { ...record, wakeAt: now + LOOK_AGAIN_MS, waitsForRun: true }, writes };
+  const writes = unblockUndecided({ record, runs }, now);
+  return { record: { ...record, wakeAt: now + RECHECK_MS, waitsForRun: true }, writes };
 }
 
 function clockEvent(record: ScheduleRecord, at: Instant, until: Instant): SchedulerEvent {

@@ -1,6 +1,4 @@
 import type { Instant } from "@mesh/input";
-import { factsOf, storedState } from "../model/job-state.ts";
-import type { JobRecord } from "../model/records.ts";
 import type { RollupSpan } from "../model/tally.ts";
 import type { Scope } from "./flow.ts";
 
@@ -44,13 +42,3 @@ export interface Rollup {
 
 export const rollupKey = ({ stepMs, at, work }: Omit<Rollup, "tally">): string =>
   `${stepMs} ${at} ${work}`;
-
-/** What a queued Job's own record tells about why it waits. */
-export function queuedStateOf(job: JobRecord, now: Instant): QueuedCount["state"] {
-  if (job.dueAt === undefined) return job.scheduleUid === undefined ? "dependency" : "ordered";
-  if (job.dueAt <= now) return "due";
-  const { snoozedAt, restartCount = 0 } = storedState(job).tasks?.at(-1) ?? {};
-  if (snoozedAt !== undefined) return "snoozed";
-  if (restartCount > 0) return "backoff";
-  return factsOf(job).debounce ? "debounced" : "delayed";
-}

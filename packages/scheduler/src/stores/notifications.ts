@@ -1,4 +1,4 @@
-import { isFree, PLACED } from "../model/phase.ts";
+import { isLeased, isQueued, phaseOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 
 /** What may concern those who wait: due Jobs, due schedules, or a change of a claimed Job. */
@@ -17,17 +17,18 @@ export function notificationsOf(writes: readonly JobWrite[]): readonly News[] {
   const news: News[] = [];
   // A waiting Job that ends may have been the first of an ordered group.
   if (
-    writes.some(({ before, next }) => (next && isFree(next)) || (isFree(before) && !next?.worker))
+    writes.some(
+      ({ before, next }) => (next && isQueued(next)) || (isQueued(before) && !next?.worker),
+    )
   )
     news.push("jobs");
-  if (writes.some(({ before, next }) => before.worker && next && isHeld(next)))
+  if (writes.some(({ before, next }) => before.worker && next && mustBeTold(next)))
     news.push("changes");
   return news;
 }
 
-/** Whether a worker holds the Job and must learn of a change. */
-const isHeld = ({ worker, dueAt }: JobRecord): boolean =>
-  worker !== undefined && dueAt !== undefined && dueAt !== PLACED;
+/** Whether a worker has the Job and must learn of a change. */
+const mustBeTold = (job: JobRecord): boolean => isLeased(job) || phaseOf(job) === "stopping";
 
 /** A condition that slows or delays the store without making a call fail. */
 export interface StoreWarning {

@@ -1,5 +1,6 @@
 import { groupBy } from "../model/collections.ts";
 import { typeError } from "../model/errors.ts";
+import { isFinished } from "../model/phase.ts";
 import type { JobRecord, LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { ListedRun, Occurrence, OldRunFilter } from "./filters.ts";
 import type { FlowStore } from "./flow.ts";
@@ -43,7 +44,7 @@ export function selectOldRuns(
 ): readonly JobRecord[] {
   const statuses = outcome === "succeeded" ? ["succeeded"] : ["failed", "cancelled"];
   return jobs
-    .filter((job) => job.scheduleUid === scheduleUid && job.dueAt === undefined)
+    .filter((job) => job.scheduleUid === scheduleUid && isFinished(job))
     .filter(({ status }) => statuses.includes(status))
     .sort((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? 1 : -1))
     .slice(keep, keep + limit);

@@ -1,5 +1,4 @@
 import type { Instant } from "@mesh/input";
-import type { PlacedWork, Placement } from "../model/phase.ts";
 import type {
   EditResult,
   JobKey,
@@ -234,4 +233,17 @@ export interface InsertOptions {
   readonly hasNewIds?: boolean | undefined;
   /** The store may first delete the Jobs with these ids that have expired under this retention. */
   readonly keepMs?: number | undefined;
+}
+
+/** A waiting Job, and the worker elsewhere that is to do it. */
+export interface Placement {
+  readonly job: JobRecord;
+  readonly worker: string;
+}
+
+/** How many Jobs of a kind of work a worker elsewhere has. */
+export interface PlacedWork {
+  readonly worker: string;
+  readonly work: string;
+  readonly count: number;
 }

@@ -1,4 +1,5 @@
-import { crashIsolationMs, currentTask, deadlineOf } from "@mesh/jobs";
+import { crashIsolationMs, currentTask } from "@mesh/jobs";
+import { attemptLimits } from "@mesh/jobs/deadlines";
 import { runHandler } from "../handlers/execute.ts";
 import {
   type AttemptEnding,
@@ -12,6 +13,7 @@ import { firstSuccessEvent } from "../model/events.ts";
 import type { Handler } from "../model/handler.ts";
 import { readJob, type WorkState } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
+import { leaseEndOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
 import { errorOf } from "../model/values.ts";
@@ -20,7 +22,7 @@ import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
 import { resultOf } from "./outcome.ts";
 import { recordAttempt } from "./pace.ts";
 import type { Queue } from "./queues.ts";
-import { giveBack, noteStored, report, reportInExchange, reportLate } from "./report.ts";
+import { noteStored, releaseClaims, report, reportInExchange, reportLate } from "./report.ts";
 import type { Running, StartingJob, WorkerState } from "./state.ts";
 import { mayHandOver, releaseSuccessors, takeSuccessor } from "./successors.ts";
 
@@ -36,7 +38,7 @@ export function startAttempt(
     controller: undefined,
     abortReason: undefined,
     startedAt,
-    leaseEndsAt: startedAt + (record.dueAt ?? 0) - worker.runtime.store.now(),
+    leaseEndsAt: startedAt + (leaseEndOf(record) ?? 0) - worker.runtime.store.now(),
     isolatedUntil: record.history ? startedAt + crashIsolationMs(readJob(record)) : 0,
     ending: undefined,
     endedAt: undefined,
@@ -186,7 +188,7 @@ function endSpan({ runtime, clock }: WorkerState, attempt: Running): void {
 
 /** Undoes the claim of an interrupted attempt, or else records it as lost. */
 async function release(worker: WorkerState, attempt: Running): Promise<void> {
-  if (!(await giveBack(worker, [attempt])))
+  if (!(await releaseClaims(worker, [attempt])))
     await report(worker, attempt, { ...LOST, completion: attempt.ending?.completion });
 }
 
@@ -270,24 +272,17 @@ async function mustAwaitEnd({ runtime }: WorkerState, attempt: Running): Promise
 function watchDeadline(worker: WorkerState, attempt: Running): void {
   const { now } = worker.runtime.store;
   const first = readJob(attempt.record);
-  const { activeDeadlineSeconds, attemptDeadlineSeconds } = first.job.spec;
-  const maxMs =
-    Math.min(activeDeadlineSeconds || Infinity, attemptDeadlineSeconds ?? Infinity) * 1000;
-  const started = currentTask(first).startedAt ?? now();
-  const end = Math.min(
-    deadlineOf(first.job) ?? Infinity,
-    started + (attemptDeadlineSeconds ?? Infinity) * 1000,
-  );
+  const { endsAt, maxMs } = attemptLimits(first.job, currentTask(first).startedAt ?? now());
   const wait = (): void => {
     // The start is in the future if the clock was set back since the Job's creation.
-    const left = Math.max(0, Math.min(end - now(), maxMs));
+    const left = Math.max(0, Math.min(endsAt - now(), maxMs));
     const next = left > MAX_TIMER_MS ? wait : expire;
     attempt.cancelDeadline = worker.clock.after(left, next);
   };
   const expire = async (): Promise<void> => {
     const { record } = attempt;
     const state = readJob(record);
-    const event = { type: "timeReached", at: Math.max(now(), end) } as const;
+    const event = { type: "timeReached", at: Math.max(now(), endsAt) } as const;
     const sent = await worker.send({ record, state, event }).catch(() => undefined);
     const isTakenOver = sent?.record !== undefined && !isSameAttempt(worker, attempt, sent);
     if (sent?.record !== undefined && !isTakenOver) {
@@ -334,7 +329,7 @@ export async function abortAll(worker: WorkerState): Promise<void> {
   for (const attempt of open) endSpan(worker, attempt);
   // If this fails, other processes reclaim them when their leases expire.
   const sending = sendEvents(runtime, ends).catch(() => []);
-  const [sent] = await Promise.all([sending, giveBack(worker, open)]);
+  const [sent] = await Promise.all([sending, releaseClaims(worker, open)]);
   for (const [i, attempt] of ended.entries()) {
     noteStored(attempt, sent[i]);
     endSpan(worker, attempt);

@@ -1,5 +1,5 @@
 import { crashIsolationMs } from "@mesh/jobs";
-import { unclaimed } from "../model/writes.ts";
+import { withoutClaim } from "../model/writes.ts";
 import type { ClaimedJob, Running, WorkerState } from "./state.ts";
 
 const MIN_DELAY_MS = 500;
@@ -28,7 +28,7 @@ export async function deferSuspects(
   const writes = Array.from(deferred, ({ record }) => ({
     before: record,
     // Spread out, so that one is due soon after the current suspect ends.
-    next: unclaimed(record, store.now() + Math.round(delayMs * (0.5 + worker.clock.random()))),
+    next: withoutClaim(record, store.now() + Math.round(delayMs * (0.5 + worker.clock.random()))),
   }));
   await store.saveJobs(writes);
   return claimed.filter((job) => !deferred.has(job));

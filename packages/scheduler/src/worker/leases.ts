@@ -4,7 +4,7 @@ import { readJobs } from "../jobs/maintenance.ts";
 import { endOf, isSameJob, isStartedAnew, LOST, sendEvents } from "../jobs/transitions.ts";
 import { readJob } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
-import { unclaimed } from "../model/writes.ts";
+import { withoutClaim } from "../model/writes.ts";
 import { abort, isSameAttempt } from "./active-jobs.ts";
 import { releaseOf } from "./reserved-jobs.ts";
 import type { Running, WorkerState } from "./state.ts";
@@ -168,7 +168,7 @@ export function reclaimer(worker: WorkerState): () => Promise<Instant | undefine
     );
     if (releases.length > 0) await store.saveJobs(releases);
     const leased = records.filter((record) => record.worker !== undefined);
-    const expired = await readJobs(runtime, leased, unclaimed);
+    const expired = await readJobs(runtime, leased, withoutClaim);
     const at = store.now();
     await sendEvents(
       runtime,

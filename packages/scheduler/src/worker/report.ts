@@ -10,7 +10,7 @@ import {
 import { isStoreError } from "../model/errors.ts";
 import { flowOf, readJob, taskAt } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
-import { unclaimed } from "../model/writes.ts";
+import { withoutClaim } from "../model/writes.ts";
 import { sleep } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { isSimpleUpdate } from "../stores/exchange.ts";
@@ -146,14 +146,14 @@ function emitProblem({ runtime }: WorkerState, { record }: Running, problem: str
  * Undoes the claims of Jobs whose work was not done because the process stops: that is no attempt.
  * Returns whether all of them could be given back.
  */
-export async function giveBack(
+export async function releaseClaims(
   { runtime }: WorkerState,
   ones: readonly Pick<Running, "record">[],
 ): Promise<boolean> {
   const writes = ones.flatMap(({ record }) =>
     record.claimedAt === undefined
       ? []
-      : [{ before: record, next: unclaimed(record, record.claimedAt) }],
+      : [{ before: record, next: withoutClaim(record, record.claimedAt) }],
   );
   const written = await runtime.store.saveJobs(writes).catch(() => []);
   return written.length === ones.length;

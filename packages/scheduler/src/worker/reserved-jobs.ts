@@ -1,11 +1,12 @@
 import type { Instant } from "@mesh/input";
 import { deadlineOf, decideStart } from "@mesh/jobs";
 import { readJob, type WorkSpec } from "../model/job-state.ts";
+import { leaseEndOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import type { StartingJob, WorkerState } from "./state.ts";
 
-// What can become of a Job that a worker holds and has not started.
+// What can become of a Job that a worker has reserved or claimed, and has not started.
 
 /** This bounds the finished Jobs that a crash repeats. */
 const MAX_UNSTORED = 1_000;
@@ -21,7 +22,7 @@ export function checkStart(
   now: Instant,
 ): ReturnType<typeof decideStart> {
   const deadlineAt = spec.activeDeadlineSeconds && deadlineOf(readJob(record).job);
-  return decideStart({ deadlineAt, heldUntil: record.dueAt as Instant, leaseMs, now });
+  return decideStart({ deadlineAt, heldUntil: leaseEndOf(record) as Instant, leaseMs, now });
 }
 
 /**

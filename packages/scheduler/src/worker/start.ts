@@ -3,18 +3,19 @@ import { currentTask } from "@mesh/jobs";
 import { readJobs } from "../jobs/maintenance.ts";
 import { endOf, isSameJob, isStartedAnew, type Sending, sendEvents } from "../jobs/transitions.ts";
 import { readJob } from "../model/job-state.ts";
+import { isActive } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
-import { unclaimed } from "../model/writes.ts";
+import { withoutClaim } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startAttempt } from "./active-jobs.ts";
 import { deferSuspects } from "./crash-isolation.ts";
-import { giveBack } from "./report.ts";
+import { releaseClaims } from "./report.ts";
 import { checkStart } from "./reserved-jobs.ts";
 import type { WorkerState } from "./state.ts";
 
 /** The event that fails a claimed Job at its deadline. The claim does not count as an attempt. */
 export function expiryOfClaim(record: JobRecord, at: Instant): Sending {
-  return { record, state: readJob(unclaimed(record, at)), event: { type: "timeReached", at } };
+  return { record, state: readJob(withoutClaim(record, at)), event: { type: "timeReached", at } };
 }
 
 /**
@@ -28,7 +29,7 @@ export async function startLeased(
   since?: number,
 ): Promise<number> {
   const { runtime, leaseMs, clock } = worker;
-  const jobs = await deferSuspects(worker, await readJobs(runtime, records, unclaimed));
+  const jobs = await deferSuspects(worker, await readJobs(runtime, records, withoutClaim));
   freeSlots();
   const expired: Sending[] = [];
   const released: { readonly record: JobRecord }[] = [];
@@ -48,9 +49,9 @@ export async function startLeased(
   if (expired.length + released.length === 0) return 0;
   const [sent, isReleased] = await Promise.all([
     sendEvents(runtime, expired),
-    giveBack(worker, released),
+    releaseClaims(worker, released),
   ]);
-  if (!isReleased || sent.some((job) => job?.record?.dueAt !== undefined)) {
+  if (!isReleased || sent.some((job) => job?.record && isActive(job.record))) {
     await endStopping(
       runtime,
       [...expired, ...released].map(({ record }) => record),
@@ -65,7 +66,7 @@ async function endStopping(runtime: Runtime, claimed: readonly JobRecord[]): Pro
   const known = new Map(claimed.map((record) => [keyText(record), record]));
   const stopping = (await runtime.store.loadJobs(claimed)).filter((record) => {
     const own = known.get(keyText(record)) as JobRecord;
-    if (record.dueAt === undefined || !isSameJob(record, own)) return false;
+    if (!isActive(record) || !isSameJob(record, own)) return false;
     const state = readJob(record);
     return currentTask(state).desiredStatus === "removed" && !isStartedAnew(readJob(own), state);
   });

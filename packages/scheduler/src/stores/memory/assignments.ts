@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
-import { isFree, placementOf, successorOf, TO_STOP } from "../../model/phase.ts";
+import { dueAtOf, isClaimed, isQueued, isRemote, phaseOf } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
+import { assignmentOf, successorOf } from "../../model/writes.ts";
 import { failureGroupOf } from "../filters.ts";
 import type { News } from "../notifications.ts";
 import type { Store } from "../store.ts";
@@ -26,7 +27,7 @@ export function dueInTurn(
 ): readonly JobRecord[] {
   const queues = works.map((work) => {
     const own = jobs.filter((job) => job.work === work);
-    return dueBy(own, at, limit, ({ dueAt }) => dueAt);
+    return dueBy(own, at, limit, dueAtOf);
   });
   const longest = Math.max(...queues.map(({ length }) => length));
   const turns = Array.from({ length: longest }, (_, i) => queues.flatMap((one) => one[i] ?? []));
@@ -39,18 +40,18 @@ export function assignmentMethods(
   notify: (news: News) => void,
 ) {
   const placedBy = (workers: readonly string[]) =>
-    [...jobs.values()].filter(
-      ({ worker, dueAt = 0 }) => workers.includes(worker ?? "") && dueAt >= TO_STOP,
-    );
+    [...jobs.values()].filter((job) => isRemote(job) && workers.includes(job.worker ?? ""));
   return {
     async placeJobs({ works, limit }, choose) {
-      const waiting = dueInTurn([...jobs.values()].filter(isFree), works, now(), limit);
-      const placed = choose(waiting).map((one) => placementOf(one, now()).next);
+      const waiting = dueInTurn([...jobs.values()].filter(isQueued), works, now(), limit);
+      const placed = choose(waiting).map(
+        ({ job, worker }) => assignmentOf(job, worker, now()).next,
+      );
       for (const job of placed) jobs.set(keyText(job), job);
       return placed;
     },
     placedJobs: async (workers, { isToStop = false } = {}) =>
-      placedBy(workers).filter(({ dueAt }) => !isToStop || dueAt === TO_STOP),
+      placedBy(workers).filter((job) => !isToStop || phaseOf(job) === "stopping"),
     async placedWorks(workers) {
       const counts = new Map<string, { worker: string; work: string; count: number }>();
       for (const { worker = "", work } of placedBy(workers)) {
@@ -78,7 +79,7 @@ export function assignmentMethods(
             job.createdAt < after.createdAt ||
             (job.createdAt === after.createdAt && job.id < after.id)) &&
           (only !== "failed" || job.status === "failed") &&
-          (only !== "active" || (job.worker !== undefined && job.dueAt !== undefined)),
+          (only !== "active" || isClaimed(job)),
       );
       const newest = own.sort((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? 1 : -1));
       return newest.slice(0, limit);

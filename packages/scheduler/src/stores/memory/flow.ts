@@ -2,7 +2,7 @@ import { carryStarts, compareQueued } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
-import { isFree, TO_STOP } from "../../model/phase.ts";
+import { isActive, isDue, isLeased, isQueued } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { ExchangeRequest, ExchangeResult } from "../exchange.ts";
 import type {
@@ -102,9 +102,6 @@ export function memoryFlow(
 }
 
 const groupOf = ({ flow }: JobRecord): string => flow?.groupKey ?? NO_GROUP;
-const isDue = (job: JobRecord, at: Instant): boolean => isFree(job) && (job.dueAt as Instant) <= at;
-const isLeased = ({ worker, dueAt = TO_STOP }: JobRecord): boolean =>
-  worker !== undefined && dueAt < TO_STOP;
 
 function saveHandlers(
   { handlers, starts }: FlowTables,
@@ -132,7 +129,7 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
   const { jobs, handlers, starts } = tables;
   /** In enqueue order, which a Map keeps. */
   const unfinished = (work: string): readonly JobRecord[] =>
-    [...jobs.values()].filter((job) => job.work === work && job.dueAt !== undefined);
+    [...jobs.values()].filter((job) => job.work === work && isActive(job));
   const sameKeyAhead = (job: JobRecord): JobRecord | undefined => {
     const keyOf = ({ flow }: JobRecord) => flow?.debounceKey ?? flow?.uniqueKey;
     const key = keyOf(job);
@@ -151,7 +148,7 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
       ),
       hasDebouncedJobs: unfinished(work).some(({ flow }) => flow?.debounceKey !== undefined),
       nextDelayedAt: unfinished(work)
-        .filter((job) => isFree(job) && !isDue(job, now()))
+        .filter((job) => isQueued(job) && !isDue(job, now()))
         .reduce((min, { dueAt = min }) => Math.min(min, dueAt), Infinity),
     }),
     async groups(work, after, limit) {
@@ -174,7 +171,7 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
       return new Map(found.map((pause) => [pause.groupKey, pause]));
     },
     async stalledGroups(work, keys) {
-      const waiting = groupBy(unfinished(work).filter(isFree), groupOf);
+      const waiting = groupBy(unfinished(work).filter(isQueued), groupOf);
       return keys.filter((key) => key !== NO_GROUP && (waiting.get(key)?.[0]?.dueAt ?? 0) > now());
     },
     starts: async (work, keys, { through }) =>
@@ -187,7 +184,7 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
     },
     async claim({ work, quotas, isOrdered, worker, leaseMs }) {
       const claimedAt = now();
-      const waiting = groupBy(unfinished(work).filter(isFree), groupOf);
+      const waiting = groupBy(unfinished(work).filter(isQueued), groupOf);
       const lease = (job: JobRecord): JobRecord => {
         const flow = job.flow?.debounceKey ? { ...job.flow, uniqueKey: undefined } : job.flow;
         const claim = { status: "running", worker, claimedAt, dueAt: claimedAt + leaseMs };
@@ -214,7 +211,7 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
       const job = jobs.get(keyText(key));
       if (job === undefined) return {};
       const first = unfinished(job.work).find(
-        (other) => isFree(other) && groupOf(other) === groupOf(job),
+        (other) => isQueued(other) && groupOf(other) === groupOf(job),
       );
       return { inGroup: first === job ? undefined : first?.id, sameKey: sameKeyAhead(job)?.id };
     },
@@ -277,7 +274,7 @@ function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (news
     accepts: (job: JobRecord) => boolean,
   ): Promise<readonly JobKey[]> => {
     const written = records.filter((job) => accepts(job) && jobs.set(keyText(job), job));
-    if (written.some(isFree)) notify("jobs");
+    if (written.some(isQueued)) notify("jobs");
     return written.map(({ namespace, id }) => ({ namespace, id }));
   };
   return {

@@ -1,15 +1,10 @@
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../../model/collections.ts";
 import { flowOf } from "../../model/job-state.ts";
+import { queuedStateOf } from "../../model/phase.ts";
 import type { JobRecord } from "../../model/records.ts";
 import type { FlowStore } from "../flow.ts";
-import {
-  type MonitorStore,
-  type QueuedCount,
-  queuedStateOf,
-  type Rollup,
-  rollupKey,
-} from "../monitor.ts";
+import { type MonitorStore, type QueuedCount, type Rollup, rollupKey } from "../monitor.ts";
 import type { Tables } from "./tables.ts";
 
 export function memoryMonitor(

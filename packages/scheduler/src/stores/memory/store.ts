@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { isFree, isHeldRun } from "../../model/phase.ts";
+import { factsOf } from "../../model/job-state.ts";
+import { dueAtOf, isActive, isFinished, isQueued, leaseEndOf } from "../../model/phase.ts";
 import {
   type JobRecord,
   type JobWrite,
@@ -92,7 +93,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (ne
   };
   const { flow, insertJobs, claim } = memoryFlow({ jobs, ...tables }, now, notify, saveJobs);
   const waitingWorks: Store["waitingWorks"] = async () => {
-    const waiting = [...jobs.values()].filter(({ worker }) => worker === undefined);
+    const waiting = [...jobs.values()].filter(isQueued);
     return [...new Set(waiting.map(({ work }) => work))].flatMap((work) => {
       const since = earliest(waiting.map((job) => (job.work === work ? job.dueAt : undefined)));
       return since === undefined ? [] : [{ work, since }];
@@ -117,7 +118,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (ne
         ({ work, worker }) =>
           worker !== undefined && (options?.ofAllHandlers || works.includes(work)),
       );
-      return dueBy(claimed, now(), limit, ({ dueAt }) => dueAt);
+      return dueBy(claimed, now(), limit, leaseEndOf);
     },
     async nextDueAt(works, of) {
       if (of === "waiting") return nextDueAt(works);
@@ -129,7 +130,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (ne
     async keepJobs(records, leaseMs) {
       const kept = records.filter((job) => {
         const now = jobs.get(keyText(job));
-        return isUnchanged(job, now) && now?.dueAt !== undefined;
+        return isUnchanged(job, now) && now !== undefined && isActive(now);
       });
       for (const job of kept) jobs.set(keyText(job), { ...job, dueAt: now() + leaseMs });
       return kept.map(keyOf);
@@ -183,7 +184,7 @@ function scheduleMethods(tables: Tables, now: () => Instant, notify: (news: News
   const withAllRuns = (record: ScheduleRecord): ScheduleRecord => {
     if ((JSON.parse(record.runs) as unknown[]).length < KEPT_RUNS) return record;
     const unfinished = [...jobs.values()].filter(
-      (job) => job.scheduleUid === record.uid && (job.dueAt !== undefined || isHeldRun(job)),
+      (job) => job.scheduleUid === record.uid && !isFinished(job),
     );
     return { ...record, runs: JSON.stringify(unfinished.map(({ id }) => id)) };
   };
@@ -266,9 +267,9 @@ function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (news: News
     if (isAhead) schedules.set(uid, { ...one, wakeAt: at });
   }
   for (const [key, job] of jobs) {
-    const isOwn = job.run?.includes('"startAt"') ?? false;
-    const isAhead = isFree(job) && !isOwn && Number(job.dueAt) > at && job.createdAt > at;
-    const next = isAhead ? { ...job, dueAt: at } : isFree(job) && rewoundDelay(job, at, 0)?.next;
+    const isOwn = factsOf(job).startAt !== undefined;
+    const isAhead = !isOwn && (dueAtOf(job) ?? at) > at && job.createdAt > at;
+    const next = isAhead ? { ...job, dueAt: at } : isQueued(job) && rewoundDelay(job, at, 0)?.next;
     if (!next) continue;
     jobs.set(key, next);
     notify("jobs");
@@ -285,8 +286,7 @@ function retentionMethods(
     async longKeptJobs({ keepMs, after, limit }) {
       const found = [...tables.jobs.values()].filter(
         (job) =>
-          job.dueAt === undefined &&
-          job.status !== "pending" &&
+          isFinished(job) &&
           job.createdAt <= now() - keepMs &&
           (after === undefined || order(job, after) > 0),
       );

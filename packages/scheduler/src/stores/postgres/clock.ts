@@ -1,5 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
+import { leaseEndOf } from "../../model/phase.ts";
 import type { Run } from "../database.ts";
 import type { Store } from "../store.ts";
 import type { Calls } from "./calls.ts";
@@ -93,8 +94,7 @@ export function withConfirmedExpiry(store: Store, clock: DatabaseClock): Store {
     ...store,
     lapsedJobs: async (...query) =>
       (await confirmed(store.lapsedJobs(...query))).filter(
-        ({ worker, dueAt, reservedUntil }) =>
-          ((worker === undefined ? reservedUntil : dueAt) ?? -Infinity) <= clock.earliest(),
+        (job) => (leaseEndOf(job) ?? job.reservedUntil ?? -Infinity) <= clock.earliest(),
       ),
     wakingJobs: (...query) => confirmed(store.wakingJobs(...query)),
   };

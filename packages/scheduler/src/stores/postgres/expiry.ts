@@ -1,6 +1,6 @@
 import type { Database, Dialect } from "../database.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
-import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
+import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import type { ExpiryDriver } from "../sql/retention.ts";
 import { START } from "./cursors.ts";
 import { sqlStateOf } from "./errors.ts";
@@ -56,7 +56,7 @@ function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): strin
       select pg_try_advisory_xact_lock(hashtextextended($4, 0)) as is_locked),
     due as materialized (
       select ctid, spec, history, run, schedule_uid, created_at, ended_at, wake_at,
-        ${IS_HELD} as is_held,
+        ${IS_CLAIMED} as is_held,
         octet_length(spec) + coalesce(octet_length(history), 0)
           + coalesce(octet_length(result), 0) as bytes
       from ${jobs} j

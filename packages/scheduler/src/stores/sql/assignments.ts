@@ -1,8 +1,8 @@
 import { interleave } from "../../model/collections.ts";
-import { type PlacedWork, placementOf, successorOf } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
+import { assignmentOf, successorOf } from "../../model/writes.ts";
 import type { Columns, Database, Rows, Run } from "../database.ts";
-import type { Store } from "../store.ts";
+import type { PlacedWork, Store } from "../store.ts";
 import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { insertRows, writeJobs } from "./jobs.ts";
@@ -72,7 +72,7 @@ export function assignmentMethods(database: Database) {
       if (works.length === 0) return [];
       return database.transact(async (send) => {
         const due = await lockDue(send, [...new Set(works)], limit);
-        const writes = choose(due).map((one) => placementOf(one, now()));
+        const writes = choose(due).map(({ job, worker }) => assignmentOf(job, worker, now()));
         if (writes.length === 0) return [];
         const written = new Set((await writeJobs(send, ofJobs, writes)).map(keyText));
         return writes.flatMap(({ next }) => (written.has(keyText(next)) ? [next] : []));

@@ -2,6 +2,7 @@ import { compareQueued, type QueuePosition } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
+import { factsOf } from "../../model/job-state.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { Database, Row, Rows, Run } from "../database.ts";
 import type {
@@ -116,7 +117,7 @@ function enqueueOperations(send: Run, { database, driver, sql, ofJobs, works }: 
   /** A statement of its own, so that it sees a cancellation for which the write has waited. */
   const queueBehindStopping = async (jobs: readonly JobRecord[], written: readonly JobKey[]) => {
     const known = new Set(written.map(keyText));
-    const unique = jobs.filter((job) => job.run?.includes('"unique":') && known.has(keyText(job)));
+    const unique = jobs.filter((job) => factsOf(job).unique && known.has(keyText(job)));
     if (unique.length > 0) await send(sql.queueBehindStopping, [keyRows(unique)]);
     return written;
   };

@@ -1,12 +1,11 @@
 import type { Instant } from "@mesh/input";
 import { isSorted } from "../../model/flow-keys.ts";
-import { PLACED, TO_STOP } from "../../model/phase.ts";
+import { dueAtOf, leaseEndOf, phaseOf, remoteMark } from "../../model/phase.ts";
 import type { JobRecord } from "../../model/records.ts";
 import type { Columns, Row } from "../database.ts";
 import type { ReservedJob } from "../exchange.ts";
 
-// `JobRecord` is a released type whose `dueAt` is a due time, a lease end or a remote state. The
-// table has a column for each, and this file is the only place that converts between the two.
+// The table has a column for each meaning of `JobRecord.dueAt`. Only this file converts between them.
 
 /** The select list that `jobOf` reads, for the table alias `j`. */
 export const JOB_COLUMNS = `
@@ -14,8 +13,8 @@ export const JOB_COLUMNS = `
   j.created_at, j.due_at, j.wake_at, j.worker, j.claimed_at, j.ended_at,
   j.lease_expires_at, j.remote_state, j.reserved_until, j.result`;
 
-/** The condition for a Job that a worker holds, local or remote. */
-export const IS_HELD = "(j.lease_expires_at is not null or j.remote_state is not null)";
+/** The condition for a Job on a local or a remote worker. */
+export const IS_CLAIMED = "(j.lease_expires_at is not null or j.remote_state is not null)";
 
 export const IS_FINISHED = "status in ('succeeded', 'failed', 'cancelled')";
 /** Spelled as in the index `jobs_deadlines`: SQLite compares the text, and `not in` is slower. */
@@ -24,7 +23,8 @@ export const IS_UNFINISHED =
 
 /** The record of a row of the jobs table. */
 export function jobOf(row: Row): JobRecord {
-  const remote = row.remote_state === "run" ? PLACED : row.remote_state === "stop" ? TO_STOP : null;
+  const remote =
+    row.remote_state && remoteMark(row.remote_state === "run" ? "assigned" : "stopping");
   return {
     namespace: row.namespace,
     id: row.id,
@@ -58,24 +58,24 @@ export function takenJob(
     until,
   }: { readonly worker: string | undefined; readonly at: Instant; readonly until: Instant },
 ): ReservedJob {
-  const isClaimed = worker !== undefined;
+  const hasLease = worker !== undefined;
   const record = {
     namespace: row.namespace,
     id: row.id,
     version: row.version,
     work: row.work,
-    status: isClaimed ? "running" : "pending",
+    status: hasLease ? "running" : "pending",
     spec: row.spec,
     createdAt: row.created_at,
-    dueAt: isClaimed ? until : row.due_at,
+    dueAt: hasLease ? until : row.due_at,
     wakeAt: row.wake_at ?? undefined,
     worker,
-    claimedAt: isClaimed ? at : undefined,
+    claimedAt: hasLease ? at : undefined,
     endedAt: undefined,
     history: row.history ?? undefined,
     scheduleUid: row.schedule_uid ?? undefined,
     run: row.run ?? undefined,
-    reservedUntil: isClaimed ? undefined : until,
+    reservedUntil: hasLease ? undefined : until,
     result: undefined,
   } as JobRecord;
   return { record, wasAbandoned: Boolean(row.was_abandoned) };
@@ -126,20 +126,18 @@ export const JOB_INSERT: Columns = [
 
 /** The identity of a Job, and every column that can change. */
 export function updateOf(job: JobRecord): Record<string, unknown> {
-  const { worker, dueAt } = job;
-  const heldUntil = worker === undefined ? undefined : dueAt;
-  const remoteState = heldUntil === PLACED ? "run" : heldUntil === TO_STOP ? "stop" : undefined;
+  const phase = phaseOf(job);
   return {
     namespace: job.namespace,
     id: job.id,
     createdAt: job.createdAt,
     version: job.version,
     status: job.status,
-    dueAt: worker === undefined ? dueAt : undefined,
-    leaseExpiresAt: remoteState === undefined ? heldUntil : undefined,
-    remoteState,
+    dueAt: dueAtOf(job),
+    leaseExpiresAt: leaseEndOf(job),
+    remoteState: phase === "assigned" ? "run" : phase === "stopping" ? "stop" : undefined,
     wakeAt: job.wakeAt,
-    worker,
+    worker: job.worker,
     claimedAt: job.claimedAt,
     endedAt: job.endedAt,
     history: job.history,

@@ -1,4 +1,4 @@
-import { isFree } from "../../model/phase.ts";
+import { isQueued } from "../../model/phase.ts";
 import {
   type JobKey,
   type JobRecord,
@@ -108,7 +108,7 @@ export function jobMethods(database: Database, driver: JobDriver) {
           (database.forEnqueue?.(isOneCall) ?? database).run(sql.insert, [insertRows(jobs)])
         : driver.insertWithin(transaction, jobs, options));
       database.grew(added.length);
-      if (transaction === undefined && added.length > 0 && jobs.some(isFree)) {
+      if (transaction === undefined && added.length > 0 && jobs.some(isQueued)) {
         await database.notify("jobs", undefined, worksOf(jobs));
       }
       return added.map(keyOf);

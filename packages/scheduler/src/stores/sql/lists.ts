@@ -3,7 +3,7 @@ import type { Columns, Database, Dialect, Row, Statement } from "../database.ts"
 import type { ListedRun, RunCount, RunFilter, ScheduleFilter, Trouble } from "../filters.ts";
 import type { Store } from "../store.ts";
 import { INDEX_ORDER, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
-import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { LEDGER_FIELDS, SCHEDULE_FIELDS } from "./schedule-statements.ts";
 
 const OCCURRENCE: Columns = [
@@ -68,7 +68,7 @@ export function listStatements({ table, rows }: Dialect) {
     listOldRuns: `select ${JOB_COLUMNS}
       from ${table("jobs")} j
       where schedule_uid = $1 and (case when status = 'succeeded' then 1 else 0 end) = $2
-        and ${IS_FINISHED} and not ${IS_HELD}
+        and ${IS_FINISHED} and not ${IS_CLAIMED}
       order by created_at desc, id desc
       limit $3 offset $4
       ${INDEX_ORDER}`,

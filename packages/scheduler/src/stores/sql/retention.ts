@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import type { Database, Dialect } from "../database.ts";
 import type { Store } from "../store.ts";
 import { firstInstant, INDEX_ORDER, indexedBy } from "./builder.ts";
-import { IS_FINISHED, IS_HELD, IS_UNFINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { IS_CLAIMED, IS_FINISHED, IS_UNFINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 
 type DeleteExpired = NonNullable<Store["deleteExpired"]>;
 
@@ -91,7 +91,7 @@ function retentionStatements({ table, skipLocked, isPostgres }: Dialect) {
     listJobsPastRetention: `select ${JOB_COLUMNS}
       from ${jobs} j ${indexedBy(isPostgres, "jobs_newest")}
       where created_at <= $1 and created_at >= $3 and (created_at, namespace, id) > ($3, $4, $5)
-        and not ${IS_HELD} and ${IS_FINISHED}
+        and not ${IS_CLAIMED} and ${IS_FINISHED}
         and wake_at > coalesce(ended_at, created_at) + $2
       order by created_at, namespace, id
       limit $6 ${inIndexOrder}`,

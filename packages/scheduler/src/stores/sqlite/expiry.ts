@@ -2,7 +2,7 @@ import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Database, Row, Statement } from "../database.ts";
-import { IS_FINISHED, IS_HELD, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
+import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import type { ExpiryDriver } from "../sql/retention.ts";
 
 /** Statements block the event loop, so a page is made of small batches and ends after this time. */
@@ -50,7 +50,7 @@ export function deleteIfExpired(
 }
 
 /** `expiryOf` in model/writes.ts, or null. $2 is the retention. */
-const EXPIRES_AT = `case when not ${IS_HELD} and json_valid(spec)
+const EXPIRES_AT = `case when not ${IS_CLAIMED} and json_valid(spec)
       and (history is null or json_valid(history)) and (run is null or json_valid(run))
     then coalesce(ended_at, json_extract(history, '$.job.completedAt'))
       + coalesce(json_extract(spec, '$.ttlSecondsAfterFinished') * 1000, $2) end`;

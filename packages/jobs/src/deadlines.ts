@@ -1,0 +1,10 @@
+// Not an entry of the published package: `@mesh/scheduler` bundles these functions.
+
+export {
+  attemptLimits,
+  deadlineStartAt,
+  deadlineWithDelay,
+  deadlineWithoutDelay,
+  postponedDeadline,
+  type StartTimes,
+} from "./policy/deadlines.ts";
