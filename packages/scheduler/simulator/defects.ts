@@ -52,10 +52,7 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     "where p.until_at <= excluded.until_at",
   ),
   "ended-schedule-blocks-sync": inScheduler("api/sync", ", { allowEnded: true }"),
-  "history-limit-exceeded": inScheduler(
-    "stores/optional",
-    "if (store.listOldRuns !== undefined) return store.listOldRuns(filter);",
-  ),
+  "history-limit-exceeded": inScheduler("stores/optional", "store.listOldRuns?.(filter) ?? "),
   "resume-drops-spread-run": inScheduleState("isKept ? after : now", "now"),
   "calendar-edit-is-silent": inScheduleState("warnings.length === 0 ? edit :", "true ? edit :"),
 };

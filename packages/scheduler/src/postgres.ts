@@ -74,6 +74,7 @@ export function postgresStore(
       insertWithin: caller.insertWithin,
       notifyAfter: caller.notifyAfter,
       checkOpen: (transaction) => checkOpen(database.within(transaction)),
+      checkHoldsLocks: checkOpen,
       tryLock: async (run, work) =>
         (await run(LOCK_QUEUE, [lockPrefix + work]))[0]?.is_locked === true,
       lock: (run, works) =>

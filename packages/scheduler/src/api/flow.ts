@@ -6,7 +6,7 @@ import { groupKeyOf } from "../model/flow-keys.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Scope } from "../stores/flow.ts";
-import { requireFlow } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import { check, checkNames, namespaceOf, workName } from "../validation/input.ts";
 import { optionalInstantOf, type When } from "../validation/instants.ts";
 import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
@@ -57,13 +57,13 @@ export function flowCalls<W extends JobHandlers>(ready: () => Promise<Runtime>):
       const now = runtime.store.now();
       const until = optionalInstantOf(options.until, "until", now) ?? FOREVER;
       if (until <= now) throw rangeError("invalidArgument", "until must be in the future");
-      await requireFlow(runtime.store).setPause(scope, { until, reason: options.reason });
+      await partsOf(runtime.store).flow.setPause(scope, { until, reason: options.reason });
       announce(runtime, "paused", name, options);
     },
     async resumeWork(name, options = {}) {
       const scope = scopeOf("resumeWork", name, options);
       const runtime = await ready();
-      await requireFlow(runtime.store).setPause(scope, undefined);
+      await partsOf(runtime.store).flow.setPause(scope, undefined);
       announce(runtime, "resumed", name, options);
     },
     async whyJob(id, options) {
@@ -76,7 +76,7 @@ export function flowCalls<W extends JobHandlers>(ready: () => Promise<Runtime>):
     },
     async workers(unexpected?: unknown) {
       checkNames("workers", unexpected, []);
-      const flow = requireFlow((await ready()).store);
+      const { flow } = partsOf((await ready()).store);
       const leases = groupBy(await flow.leases(), ({ worker }) => worker);
       return (await flow.workers()).map(
         ({ id, host, pid, works, concurrency, startedAt, seenAt }) => ({

@@ -11,7 +11,7 @@ import type { JobRecord } from "../model/records.ts";
 import type { Stored } from "../model/values.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { requireFlow } from "../stores/optional.ts";
+import { checkPart } from "../stores/optional.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { Worker } from "../worker/worker.ts";
 import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
@@ -158,7 +158,7 @@ function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecor
     namespace,
     job?.id === undefined ? undefined : runtime.newId(),
   );
-  if (record.flow !== undefined) requireFlow(runtime.store);
+  if (record.flow !== undefined) checkPart(runtime.store, "flow");
   return record;
 }
 

@@ -3,14 +3,17 @@ import { typeError } from "../model/errors.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { CronJobInput, PlannedEdit, PreparedSchedule } from "../schedules/edit.ts";
 import {
+  type CronJobInput,
+  type PlannedEdit,
+  type PreparedSchedule,
   planEdit,
   prepareSchedule,
   removalOf,
   tellPassedOver,
   warningsOf,
 } from "../schedules/edit.ts";
+import { checkPart, partsOf } from "../stores/optional.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { checkCallOptions, type InNamespace } from "./arguments.ts";
 import { unknownHandler } from "./schedules.ts";
@@ -47,17 +50,15 @@ export function syncCalls(ready: () => Promise<Runtime>): SyncCalls {
       checkArguments(schedules, options);
       const runtime = await ready();
       const { store } = runtime;
-      if (store.editSchedules === undefined) {
-        const fix = "use postgresStore, sqliteStore or memoryStore";
-        throw typeError("invalidArgument", `this store does not support sync: ${fix}`);
-      }
+      checkPart(store, "editSchedules");
       const { owner } = options;
       const namespace = namespaceOf(options);
       const list = await prepareAll(runtime, schedules, namespace);
       await runtime.definitions?.refresh();
       const names = list.map(({ identity }) => identity.name);
-      const { steps, removed } = await store.editSchedules({ namespace, owner, names }, (stored) =>
-        planSync(runtime, list, stored, owner),
+      const { steps, removed } = await partsOf(store).editSchedules(
+        { namespace, owner, names },
+        (stored) => planSync(runtime, list, stored, owner),
       );
       const counts = { created: 0, updated: 0, restored: 0, removed, unchanged: 0 };
       for (const { outcome, schedule, passedOver } of steps) {

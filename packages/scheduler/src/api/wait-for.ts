@@ -6,7 +6,7 @@ import { rangeError, StoreError, unknownJob } from "../model/errors.ts";
 import { type JobKey, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type Loop, startLoop } from "../runtime/loop.ts";
-import { requireJobData } from "../stores/optional.ts";
+import { checkPart, partsOf } from "../stores/optional.ts";
 import { type InNamespace, jobKey } from "./arguments.ts";
 
 declare const RESULT: unique symbol;
@@ -51,7 +51,7 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
   const poll = async ({ store }: Runtime): Promise<Instant> => {
     const asked = [...waiters];
     const keys = [...new Map(asked.map(({ key }) => [keyText(key), key])).values()];
-    const open = new Set((await requireJobData(store).unfinished(keys)).map(keyText));
+    const open = new Set((await partsOf(store).jobData.unfinished(keys)).map(keyText));
     const ended = keys.filter((key) => !open.has(keyText(key)));
     const records = groupBy(ended.length === 0 ? [] : await store.loadJobs(ended), keyText);
     for (const { key, settle } of asked.filter((waiter) => !open.has(keyText(waiter.key)))) {
@@ -70,7 +70,7 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
       const key = jobKey("waitFor", id, options);
       const { timeoutSeconds = DEFAULT_WAIT_SECONDS, signal } = options ?? {};
       const runtime = await ready();
-      requireJobData(runtime.store);
+      checkPart(runtime.store, "jobData");
       signal?.throwIfAborted();
       return new Promise((resolve) => {
         const settle: Waiter["settle"] = (outcome) => {

@@ -1,5 +1,8 @@
 import type { Columns, Database, Run } from "../stores/database.ts";
-import { EVIDENCE, indexedBy, insert, LEDGER, SCHEDULE } from "../stores/sql/builder.ts";
+import { postgresDialect } from "../stores/postgres/dialect.ts";
+import { EVIDENCE, insert, LEDGER, SCHEDULE } from "../stores/sql/builder.ts";
+import type { SqlDialect } from "../stores/sql/dialect.ts";
+import { SQLITE_DIALECT } from "../stores/sqlite/dialect.ts";
 
 // The statements of `@mesh/scheduler/control-plane` that `Store` does not cover.
 
@@ -13,7 +16,9 @@ export const valueRows = (values: readonly string[]) => ({
 
 export type ControlPlaneSql = ReturnType<typeof controlPlaneSql>;
 
-export function controlPlaneSql(database: Database) {
+export function controlPlaneSql(given: Database) {
+  const dialect = given.isPostgres ? postgresDialect(given.table) : SQLITE_DIALECT;
+  const database = { ...dialect, ...given };
   return {
     ...jobStatements(database),
     ...scheduleStatements(database),
@@ -25,10 +30,8 @@ export function controlPlaneSql(database: Database) {
   };
 }
 
-function jobStatements({ table, rows, isPostgres }: Database) {
+function jobStatements({ table, rows, bytewise }: SqlDialect) {
   const jobs = table("jobs");
-  // PostgreSQL's default collation may ignore punctuation.
-  const bytewise = isPostgres ? `collate "C"` : "";
   return {
     /** $1 namespace, $2 id, $3 limit. */
     jobIdsFrom: `select id from ${jobs}
@@ -136,8 +139,8 @@ function scheduleStatements(database: Database) {
   };
 }
 
-function historyStatements(database: Database) {
-  const { isPostgres, table } = database;
+function historyStatements(database: SqlDialect) {
+  const { indexedBy, table } = database;
   const ledger = table("ledger");
   return {
     /** $1 schedule uid, $2 after, $3 limit. */
@@ -157,7 +160,7 @@ function historyStatements(database: Database) {
         and not exists (
           select 1 from ${table("jobs")} j
           where j.namespace = s.namespace and j.id = l.job_id and j.created_at >= coalesce((
-            select created_at from ${table("jobs")} ${indexedBy(isPostgres, "jobs_failed")}
+            select created_at from ${table("jobs")} ${indexedBy("jobs_failed")}
             where status = 'failed'
             order by created_at desc limit 1 offset $3), 0))
         and not exists (

@@ -5,7 +5,7 @@ import { readJob } from "../model/job-state.ts";
 import type { JobWrite } from "../model/records.ts";
 import { encodeOutcome } from "../model/values.ts";
 import { advanceJob, withResult } from "../model/writes.ts";
-import { requireJobData } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import { check, whatever } from "../validation/input.ts";
 import { type AttemptHandle, leaseLost } from "./attempt.ts";
 
@@ -30,7 +30,7 @@ export async function completeWithin(
   const write = withResult(advanceJob(record, state, event, retention).write, result);
   if (write?.next?.status === "succeeded") {
     const { transaction } = options;
-    const save = (own: unknown): Promise<boolean> => requireJobData(store).saveWithin(own, write);
+    const save = (own: unknown): Promise<boolean> => partsOf(store).jobData.saveWithin(own, write);
     if (await (store.bindCall?.(transaction, save) ?? save(transaction))) return write;
   }
   throw leaseLost(`${record.id} was not completed`);

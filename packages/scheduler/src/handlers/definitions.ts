@@ -11,7 +11,7 @@ import type {
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Definitions } from "../runtime/context.ts";
 import type { HandlerRecord, WorkerRecord } from "../stores/flow.ts";
-import { requireFlow } from "../stores/optional.ts";
+import { checkPart, partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { checkInput } from "../validation/schema.ts";
 import { composeHandler } from "./compose.ts";
@@ -24,17 +24,19 @@ const UNKNOWN_CACHE_MS = 100;
 const MAX_CLOCK_SKEW_MS = 60_000;
 
 export function definitionsOf(
-  { flow, now }: Store,
+  store: Store,
   work: JobHandlers = {},
   middleware: readonly Middleware[] = [],
 ): Definitions {
+  const { now } = store;
+  const { flow } = partsOf(store);
   const entries = Object.entries(work) as [string, AnyHandler][];
   const definitions = entries.map(
     ([name, given]) =>
       [name, typeof given === "function" ? { handler: given, input: undefined } : given] as const,
   );
   const records = definitions.map(([name, definition]) => handlerRecord(name, definition));
-  if (records.some(({ limits }) => limits)) requireFlow({ flow });
+  if (records.some(({ limits }) => limits)) checkPart(store, "flow");
   const schemas = new Map(definitions.map(([name, { input }]) => [name, input]));
   const own = defaultsByWork(records);
   let stored: typeof own = new Map();
@@ -45,7 +47,7 @@ export function definitionsOf(
     readAt = performance.now();
   };
   const read = async (transaction?: unknown): Promise<void> =>
-    keep((await flow?.handlers(transaction)) ?? []);
+    keep(await flow.handlers(transaction));
   const isKnown = (name: string): boolean =>
     own.has(name) || performance.now() - readAt < (stored.has(name) ? CACHE_MS : UNKNOWN_CACHE_MS);
   return {
@@ -60,7 +62,7 @@ export function definitionsOf(
       if (works?.every(isKnown)) return undefined;
       // A caller's transaction may hold the last connection, so it waits for no other read.
       if (transaction !== undefined) {
-        const records = flow?.handlersSync?.(transaction);
+        const records = flow.handlersSync?.(transaction);
         return records === undefined ? read(transaction) : keep(records);
       }
       reading ??= inNeutralContext(read).finally(() => {
@@ -78,7 +80,7 @@ export function definitionsOf(
     },
     names: () => [...new Set([...own.keys(), ...stored.keys()])],
     async declare(emit, select = async (works) => works) {
-      if (flow === undefined || records.length === 0) return;
+      if (records.length === 0) return;
       const before = new Map(
         (await flow.handlers()).map((record) => [record.work, describe(record)]),
       );

@@ -7,7 +7,7 @@ import { readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { isActive } from "../model/phase.ts";
 import { decodeOutcome, encodeOutcome } from "../model/values.ts";
-import { requireJobData } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import { keyName } from "../validation/input.ts";
 import { type AttemptHandle, leaseLost, SNOOZE } from "./attempt.ts";
 
@@ -70,7 +70,7 @@ export function stepsOf(handle: AttemptHandle, isCompleting: () => boolean): Ste
 }
 
 function stepRunner(handle: AttemptHandle, isCompleting: () => boolean): Step {
-  const data = requireJobData(handle.runtime.store);
+  const data = partsOf(handle.runtime.store).jobData;
   const used = new Set<string>();
   let loading: Promise<Map<string, string | undefined>> | undefined;
   return async (name, run) => {
@@ -124,7 +124,7 @@ async function saveStep(handle: AttemptHandle, name: string, value: string): Pro
   const { store } = handle.runtime;
   const entry = { kind: "step", name, value, at: store.now() } as const;
   let { record } = handle.attempt;
-  while (!(await duringOutage(handle, () => requireJobData(store).writeStep(record, entry)))) {
+  while (!(await duringOutage(handle, () => partsOf(store).jobData.writeStep(record, entry)))) {
     const [stored] = await store.loadJobs([record]);
     const isOwn =
       stored !== undefined &&

@@ -6,7 +6,7 @@ import { groupBy } from "../model/collections.ts";
 import { type JobKey, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun, RunCount, Steps } from "../stores/filters.ts";
-import { loadSchedules } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import { cached } from "./cache.ts";
 import { isoText, type Naming, summaryOf } from "./job-page.ts";
 import { type FailureGroup, findOpenFailures } from "./open-failures.ts";
@@ -35,7 +35,9 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   for (const group of failed) found.push(await failureOf(group, naming));
   const missedBy = groupBy(missed, ({ row }) => row.scheduleUid);
   // Nothing of a removed schedule can be run again, so its problems end with it.
-  const current = new Set((await loadSchedules(store, [...missedBy.keys()])).map(({ uid }) => uid));
+  const current = new Set(
+    (await partsOf(store).loadSchedules([...missedBy.keys()])).map(({ uid }) => uid),
+  );
   for (const [uid, runs] of missedBy) {
     if (current.has(uid)) found.push(await missedOf(runtime, runs));
   }

@@ -1,6 +1,7 @@
 import { logOf } from "../handlers/progress.ts";
 import type { JobRecord } from "../model/records.ts";
 import { decodeOutcome } from "../model/values.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 /** What a Job's handler has reported so far. A field is absent if it has reported nothing. */
@@ -19,8 +20,8 @@ export interface JobReports {
   }[];
 }
 
-export async function jobReports({ jobData }: Store, record: JobRecord): Promise<JobReports> {
-  const entries = (await jobData?.read(record)) ?? [];
+export async function jobReports(store: Store, record: JobRecord): Promise<JobReports> {
+  const entries = await partsOf(store).jobData.read(record);
   const progress = entries.find(({ kind }) => kind === "progress");
   const { lines, dropped } = logOf(entries);
   const steps = entries

@@ -4,7 +4,7 @@ import { storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { isInScan, type ScannedJobs } from "../stores/manage.ts";
-import { requireManage } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { cached } from "./cache.ts";
 import { lastErrorOf } from "./error-pattern.ts";
@@ -68,7 +68,7 @@ export async function readTotals(runtime: Runtime, filter: DashboardFilter): Pro
     return { counts: sumCounts(own.map(([, counts]) => counts)), capped: [], handlers };
   }
   const { scan } = selectionOf(runtime, filter);
-  const tally = await requireManage(store).tally({ ...scan, order: "desc" });
+  const tally = await partsOf(store).manage.tally({ ...scan, order: "desc" });
   const counts = { ...NO_JOBS, ...tally.counts };
   const capped = new Set(tally.next ? (Object.keys(counts) as JobStatus[]) : []);
   if (hasTime) {

@@ -3,7 +3,7 @@ import { sumOf } from "../model/collections.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobScan, ScannedJobs } from "../stores/manage.ts";
-import { requireManage } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import {
   type DashboardFilter,
@@ -72,7 +72,7 @@ export async function findJobs(
   let jobsLeft = size + extra;
   let bytesLeft = MAX_BYTES;
   while (size > 0) {
-    const page = await requireManage(runtime.store).scan({ ...scan, order, after, limit: size });
+    const page = await partsOf(runtime.store).manage.scan({ ...scan, order, after, limit: size });
     await runtime.redactor?.prepare(page.records);
     found.push(...page.records.filter(matches));
     after = found.length > limit ? found[limit - 1] : page.next;
@@ -99,7 +99,7 @@ export function sumCounts(all: readonly JobCounts[string][]): JobCounts[string] 
 
 export async function countJobs(store: Store, namespace: string | undefined): Promise<JobCounts> {
   const counts = new Map<string, JobCounts[string]>();
-  for (const { work, status, count } of await requireManage(store).count(namespace)) {
+  for (const { work, status, count } of await partsOf(store).manage.count(namespace)) {
     counts.set(work, { ...(counts.get(work) ?? NO_JOBS), [status]: count });
   }
   return Object.fromEntries([...counts].sort(([a], [b]) => (a < b ? -1 : 1)));

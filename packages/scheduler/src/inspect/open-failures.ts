@@ -4,7 +4,7 @@ import { factsOf } from "../model/job-state.ts";
 import { type JobKey, type JobRecord, keyText, type LedgerRecord } from "../model/records.ts";
 import { repeatNames } from "../schedules/manual-runs.ts";
 import { failureGroupOf } from "../stores/filters.ts";
-import { listSuccesses, loadSchedules } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 // Finds the failed Jobs whose work has not been done since. They are read in pages, newest first,
@@ -97,12 +97,15 @@ function addFailure(
 async function findUnresolvedRuns(store: Store, failures: readonly Failure[]) {
   const runs = failures.filter(({ job }) => job.scheduleUid !== undefined);
   const bySchedule = groupBy(runs, ({ job }) => job.scheduleUid as string);
-  const schedules = await loadSchedules(store, [...bySchedule.keys()]);
+  const schedules = await partsOf(store).loadSchedules([...bySchedule.keys()]);
   const names = new Map(schedules.map(({ uid, name }) => [uid, name]));
   const occurrences = schedules.flatMap(({ uid, namespace }) =>
     (bySchedule.get(uid) ?? []).map(({ at }) => ({ scheduleUid: uid, namespace, lastAt: at })),
   );
-  const successes = groupBy(await listSuccesses(store, occurrences), (row) => row.scheduleUid);
+  const successes = groupBy(
+    await partsOf(store).listSuccesses(occurrences),
+    (row) => row.scheduleUid,
+  );
   const open: Failure[] = [];
   const settled: string[] = [];
   for (const [uid, own] of bySchedule) {

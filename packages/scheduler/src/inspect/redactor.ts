@@ -4,15 +4,13 @@ import { type JobRecord, keyText } from "../model/records.ts";
 import { decodeOutcome, type Scrub } from "../model/values.ts";
 import type { Redactor } from "../runtime/context.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { type Mask, maskFactory } from "./mask.ts";
 
 type Texts = Pick<JobRecord, "spec" | "result" | "history">;
 
-export function createRedactor(
-  fields: readonly string[],
-  { jobData }: Pick<Store, "jobData">,
-): Redactor {
+export function createRedactor(fields: readonly string[], store: Store): Redactor {
   const maskFor = maskFactory(fields);
   const reports = new WeakMap<JobRecord, readonly Pick<JobDataEntry, "value">[]>();
   const maskOf = (record: JobRecord, entries = reports.get(record) ?? []): Mask => {
@@ -25,8 +23,8 @@ export function createRedactor(
   return {
     async prepare(records) {
       const ended = records.filter(({ history, result }) => history ?? result);
-      if (ended.length === 0 || jobData === undefined) return;
-      const byJob = groupBy(await jobData.values(ended), keyText);
+      if (ended.length === 0) return;
+      const byJob = groupBy(await partsOf(store).jobData.values(ended), keyText);
       for (const record of ended) reports.set(record, byJob.get(keyText(record)) ?? []);
     },
     job(record) {

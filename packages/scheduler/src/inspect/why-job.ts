@@ -7,7 +7,7 @@ import { factsOf, flowOf, readJob } from "../model/job-state.ts";
 import { delayOf, dueAtOf } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
-import { requireFlow } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { readUsage } from "../stores/usage.ts";
 
@@ -35,7 +35,7 @@ export async function explainJobWait(
   if (dueAt === undefined) {
     return { reason: "ordered", message: `${id} waits for an earlier run of its schedule` };
   }
-  const flow = requireFlow(store);
+  const { flow } = partsOf(store);
   const { groupKey } = flowOf(record);
   const now = store.now();
   const { limits, handler, group, ahead, pauses } = await flow.transact(async (tx) => {

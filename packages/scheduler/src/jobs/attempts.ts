@@ -3,6 +3,7 @@ import { readJob, type WorkState } from "../model/job-state.ts";
 import { isLeased } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import { historyText, KEPT_MESSAGES } from "../model/writes.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 // Each attempt reads and writes its Job's history. So that this costs the same however many came
@@ -21,14 +22,14 @@ export const hasLongHistory = (job: JobRecord, state: WorkState): boolean =>
  */
 export async function archiveAttempts(store: Store, write: JobWrite): Promise<JobWrite> {
   const { before, next } = write;
-  if (next?.history === undefined || store.jobData === undefined) return write;
+  if (next?.history === undefined) return write;
   // Every write of this version of the Job archives the same attempts.
   const added = readJob(next).tasks.length - readJob(before).tasks.length;
   const { state, tasks } = archiveTasks(readJob(next), KEPT_MESSAGES + added);
   const name = String(tasks[0]?.restartCount);
   const value = JSON.stringify({ tasks });
   const entry = { kind: "attempts", name, value, at: store.now() } as const;
-  if (!(await store.jobData.writeStep(before, entry))) return write;
+  if (!(await partsOf(store).jobData.writeStep(before, entry))) return write;
   return { ...write, next: { ...next, history: historyText(state) } };
 }
 
@@ -37,7 +38,7 @@ export async function readAttempts(store: Store, record: JobRecord): Promise<rea
   const { job, tasks } = readJob(record);
   if (job.archived === undefined) return tasks;
   const { count } = job.archived;
-  const entries = (await store.jobData?.read(record, "attempts")) ?? [];
+  const entries = await partsOf(store).jobData.read(record, "attempts");
   const older = entries.flatMap(({ value }): readonly Task[] => JSON.parse(value).tasks);
   return [...older.filter(({ restartCount }) => restartCount < count), ...tasks];
 }

@@ -8,7 +8,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { type Loop, startLoop } from "../runtime/loop.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { Edge, EdgeState } from "../stores/job-data.ts";
-import { requireJobData } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { unblock } from "./blocked-runs.ts";
 import { type Sending, sendEvents } from "./transitions.ts";
@@ -73,7 +73,7 @@ const dependencyKeys = (job: JobRecord): readonly JobKey[] =>
 
 /** What is known of a waiting Job's dependencies. Those that have no row any more succeeded. */
 export async function decideForJob(store: Store, job: JobRecord): Promise<DependencyDecision> {
-  return decideDependencies((await requireJobData(store).dependencies([job])).map(dependencyOf));
+  return decideDependencies((await partsOf(store).jobData.dependencies([job])).map(dependencyOf));
 }
 
 const dependencyOf = ({ afterId, status }: EdgeState): Dependency => ({ id: afterId, status });
@@ -84,9 +84,9 @@ const dependencyOf = ({ afterId, status }: EdgeState): Dependency => ({ id: afte
  */
 export async function resolveDependencies(runtime: Runtime): Promise<"more" | "waiting" | "none"> {
   const { store } = runtime;
-  const { jobData } = store;
-  const found = await jobData?.settle(PAGE);
-  if (jobData === undefined || found === undefined) return "none";
+  const { jobData } = partsOf(store);
+  const found = await jobData.settle(PAGE);
+  if (found === undefined) return "none";
   const { settled, hasMore } = found;
   if (settled.length === 0) return hasMore ? "more" : "waiting";
   const keys = [...new Map(settled.map((edge) => [keyText(edge), edge])).values()];

@@ -2,7 +2,7 @@ import { factsOf, historyOf, type RunHistory } from "../model/job-state.ts";
 import type { JobWrite, ScheduleChange } from "../model/records.ts";
 import { removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { listOldRuns, loadSchedules } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 /** Runs are deleted in pages, and only so many at a time that other work does not wait long. */
@@ -19,7 +19,7 @@ export async function keepHistories(
     if (endsRun && before.scheduleUid) limits.set(before.scheduleUid, factsOf(before).history);
   }
   // The limits that a run was created with count only if its schedule was removed.
-  for (const { uid, state } of await loadSchedules(store, [...limits.keys()])) {
+  for (const { uid, state } of await partsOf(store).loadSchedules([...limits.keys()])) {
     limits.set(uid, readHistory(state));
   }
   for (const [uid, history] of limits) await deleteOldRuns(store, uid, history);
@@ -61,7 +61,7 @@ async function deleteOldRuns(
     const keep = history?.[outcome];
     if (keep === undefined) continue;
     for (let page = 0; page < MAX_PAGES; page += 1) {
-      const old = await listOldRuns(store, { scheduleUid, outcome, keep, limit: PAGE });
+      const old = await partsOf(store).listOldRuns({ scheduleUid, outcome, keep, limit: PAGE });
       if (old.length > 0) await store.saveJobs(old.map(removal));
       if (old.length < PAGE) break;
     }

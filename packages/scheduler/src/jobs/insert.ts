@@ -9,7 +9,7 @@ import { type JobRecord, keyText } from "../model/records.ts";
 import { expiryOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
-import { requireFlow } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import { edgesOf, findUnknownDependencies, unknownDependency } from "./dependencies.ts";
 
 // Stores new Jobs. A request whose id or key is taken gets the Job that has it.
@@ -52,7 +52,7 @@ export async function insertJobs(
       if (locks.length > 0) await tx.lockKeys?.(locks);
       return insertWithKeys(runtime, tx, requests);
     };
-    return requireFlow(store).transact(insert, transaction, options);
+    return partsOf(store).flow.transact(insert, transaction, options);
   }
   if (!requests.some(hasOwnId)) {
     await store.insertJobs(requests, transaction, { ...options, hasNewIds: true });

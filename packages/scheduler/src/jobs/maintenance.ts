@@ -3,6 +3,7 @@ import { replayJob } from "../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import { advanceJob, expiryOf, isOver, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/optional.ts";
 import { type RetentionProgress, sweepRetention } from "./retention.ts";
 import { type Sending, sendEvents } from "./transitions.ts";
 
@@ -133,7 +134,7 @@ export function unknownWork(
   const said = new Set<string>();
   return async () => {
     const at = store.now();
-    const workers = (await store.flow?.workers()) ?? [];
+    const workers = await partsOf(store).flow.workers();
     const served = new Set([...handlers.keys(), ...workers.flatMap(({ works }) => works)]);
     for (const work of served) said.delete(work);
     for (const { work, since } of await store.waitingWorks([...served])) {

@@ -3,6 +3,7 @@ import { readJob } from "../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import { expiryOf } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/optional.ts";
 
 const PAGE = 500;
 const MIN_INTERVAL_MS = 5_000;
@@ -44,7 +45,7 @@ export async function sweepRetention(runtime: Runtime): Promise<RetentionProgres
   }
   const shortening = await shortenExpiries(runtime, progress);
   if (shortening !== "done") return shortening;
-  if (await store.pruneHistory?.(keep, PAGE)) return "more";
+  if (await partsOf(store).pruneHistory(keep, PAGE)) return "more";
   progress.sweptAt = now;
   return "done";
 }
@@ -54,7 +55,7 @@ async function shortenExpiries(
   progress: Progress,
 ): Promise<RetentionProgress> {
   const query = { keepMs: retention.jobSeconds * 1000, after: progress.after, limit: PAGE };
-  const records = (await store.longKeptJobs?.(query)) ?? [];
+  const records = await partsOf(store).longKeptJobs(query);
   const writes = records.flatMap((before): JobWrite[] => {
     if (retention.mayShorten?.(before.work) === false) return [];
     try {

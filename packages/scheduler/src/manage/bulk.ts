@@ -15,7 +15,7 @@ import { readJob } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobPosition, JobScan } from "../stores/manage.ts";
-import { requireManage } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 
 /** The argument of `retryMany` and `cancelMany`. */
@@ -76,7 +76,7 @@ export async function bulkStep(
   if (dryRun && isIndexed) {
     const after = cursor === undefined ? undefined : parseCursor(cursor);
     const { scan } = selectionOf(runtime, query);
-    const { counts, next } = await requireManage(runtime.store).tally({ ...scan, order, after });
+    const { counts, next } = await partsOf(runtime.store).manage.tally({ ...scan, order, after });
     return step(sumOf(Object.values(counts), Number), next);
   }
   const limit = dryRun ? Infinity : BATCH;
@@ -92,7 +92,7 @@ async function* batches(
   filter: JobsFilter,
   order: JobScan["order"],
 ): AsyncGenerator<readonly JobRecord[]> {
-  const manage = requireManage(runtime.store);
+  const { manage } = partsOf(runtime.store);
   const { scan, matches } = selectionOf(runtime, filter);
   const newest = await manage.scan({ ...scan, hint: undefined, order: "desc", limit: 1 });
   const createdUntil = newest.records[0]?.createdAt;

@@ -2,7 +2,7 @@ import type { Activity, ActivitySeries, ChartRange } from "@mesh/views";
 import { groupBy } from "../model/collections.ts";
 import { ALL_HANDLERS, activityOf, RANGES, spanOf, type Tally } from "../model/tally.ts";
 import type { Rollup } from "../stores/monitor.ts";
-import { requireMonitor } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 export async function readSeries(
@@ -11,7 +11,7 @@ export async function readSeries(
   work: string = ALL_HANDLERS,
 ): Promise<ActivitySeries> {
   const { stepMs, since } = spanOf(RANGES[range], store.now());
-  const rows = await requireMonitor(store).rollups({ stepMs, since }, work);
+  const rows = await partsOf(store).monitor.rollups({ stepMs, since }, work);
   const tallies = new Map(rows.map((row) => [row.at, [tallyOf(row)]]));
   const starts = Array.from({ length: RANGES[range].count }, (_, i) => since + i * stepMs);
   return {
@@ -27,7 +27,9 @@ export async function readRecent(
   minutes: number,
 ): Promise<ReadonlyMap<string, Activity>> {
   const now = store.now();
-  const rows = await requireMonitor(store).rollups(spanOf({ ...RANGES.hour, count: minutes }, now));
+  const rows = await partsOf(store).monitor.rollups(
+    spanOf({ ...RANGES.hour, count: minutes }, now),
+  );
   const past = rows.filter(({ work, at }) => work !== ALL_HANDLERS && at <= now);
   const byHandler = [...groupBy(past, ({ work }) => work)];
   return new Map(byHandler.map(([work, own]) => [work, activityOf(own.map(tallyOf))]));

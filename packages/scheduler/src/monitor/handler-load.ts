@@ -4,7 +4,7 @@ import type { GroupLoad, LimitUse } from "@mesh/views";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import type { LeasedJob, RateStarts } from "../stores/flow.ts";
-import { requireFlow } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import type { Waiting } from "./backlog.ts";
 import type { Census } from "./census.ts";
@@ -76,7 +76,7 @@ async function readUsages(store: Store, facts: HandlerFacts, limits: FlowLimits)
   };
   for (const { groupKey, count } of census.rows) groupOf(groupKey).queued += count;
   for (const { groupKey } of leases) groupOf(groupKey).running += 1;
-  const flow = requireFlow(store);
+  const { flow } = partsOf(store);
   if (limits.rateLimit) {
     for (const starts of await flow.starts(work)) {
       (starts.groupKey === NO_GROUP ? handler : groupOf(starts.groupKey)).starts.push(starts);

@@ -1,6 +1,7 @@
 import type { BatchObservableResult, Meter, ObservableGauge } from "@opentelemetry/api";
 import { groupBy } from "../model/collections.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/optional.ts";
 import { GAUGES, readGauges, type Sample } from "./gauges.ts";
 import { type Labels, seriesBudget, seriesKey } from "./series.ts";
 
@@ -93,7 +94,11 @@ const attributesOf = ({ labels }: Sample): Labels =>
 async function distinctStores(runtimes: readonly Runtime[]): Promise<readonly Runtime[]> {
   if (runtimes.length < 2) return runtimes;
   const workers = await Promise.all(
-    runtimes.map(({ store }) => store.flow?.workers().catch(() => [])),
+    runtimes.map(({ store }) =>
+      partsOf(store)
+        .flow.workers()
+        .catch(() => []),
+    ),
   );
   const seen = new Set<unknown>();
   return runtimes.filter(({ store }, i) => {

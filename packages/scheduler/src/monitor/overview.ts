@@ -6,7 +6,7 @@ import { groupBy } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { activityOf, RANGES } from "../model/tally.ts";
 import type { Scope, WorkPause } from "../stores/flow.ts";
-import { requireFlow, requireMonitor } from "../stores/optional.ts";
+import { checkPart, partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
 import { backlogOf, type Waiting } from "./backlog.ts";
@@ -17,10 +17,11 @@ const NOTHING_QUEUED: Census = { rows: [], unexamined: 0, isEstimate: false };
 
 /** The state of every handler. It sends one statement at a time, to leave workers their clients. */
 export async function readOverview(store: Store): Promise<Overview> {
-  const flow = requireFlow(store);
+  checkPart(store, "flow");
+  const { flow, monitor } = partsOf(store);
   const counts = new Map(Object.entries(await countJobs(store, undefined)));
   const queued = new Map([...counts].map(([work, { pending }]) => [work, pending]));
-  const censuses = await takeCensus(requireMonitor(store), queued);
+  const censuses = await takeCensus(monitor, queued);
   const leases = await flow.leases();
   const leasesByHandler = groupBy(leases, ({ work }) => work);
   const leasesByWorker = groupBy(leases, ({ worker }) => worker);

@@ -7,6 +7,7 @@ import type { Handler } from "../model/handler.ts";
 import { readJob } from "../model/job-state.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
+import { partsOf } from "../stores/optional.ts";
 import { checkStart } from "../worker/reserved-jobs.ts";
 import { expiryOfClaim } from "../worker/start.ts";
 
@@ -23,7 +24,7 @@ export async function passOnce(
 ): Promise<Instant | undefined> {
   const { store } = runtime;
   const works = [...handlers.keys()];
-  await store.flow?.prune();
+  await partsOf(store).flow.prune();
   const decisions = await decideDue(runtime);
   const times = await passTime(runtime);
   if ((await resolveDependencies(runtime)) === "more") return store.now();

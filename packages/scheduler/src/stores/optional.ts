@@ -1,22 +1,92 @@
+// A caller's own store may lack the parts that were added to `Store` after its first release. This
+// file fills them in once, so that no other code has to ask whether a part is there.
+
 import { groupBy } from "../model/collections.ts";
 import { typeError } from "../model/errors.ts";
 import { isFinished } from "../model/phase.ts";
 import type { JobRecord, LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { ListedRun, Occurrence, OldRunFilter } from "./filters.ts";
-import type { FlowStore } from "./flow.ts";
-import type { JobDataStore } from "./job-data.ts";
-import type { ManageStore } from "./manage.ts";
-import type { MonitorStore } from "./monitor.ts";
 import type { Store } from "./store.ts";
 
-// Optional reads of a store. For a caller's own store that lacks one, its lists give the result.
+type Part = "flow" | "jobData" | "manage" | "monitor";
+type Method =
+  | "editSchedules"
+  | "loadSchedules"
+  | "listOldRuns"
+  | "listSuccesses"
+  | "longKeptJobs"
+  | "pruneHistory";
 
-export async function loadSchedules(
-  store: Store,
-  uids: readonly string[],
-): Promise<readonly ScheduleRecord[]> {
-  if (uids.length === 0) return [];
-  if (store.loadSchedules !== undefined) return store.loadSchedules(uids);
+export type Parts = { readonly [K in Part | Method]-?: NonNullable<Store[K]> };
+
+const completed = new WeakMap<Store, Parts>();
+
+/**
+ * The optional parts of a store. A missing one reads as empty, drops the writes that the scheduler
+ * makes for itself, and refuses what a caller asks for. The store is not copied, because a wrapper
+ * can depend on `this`.
+ */
+export function partsOf(store: Store): Parts {
+  if (!completed.has(store)) completed.set(store, complete(store));
+  return completed.get(store) as Parts;
+}
+
+/** Throws unless the store has this part, for a call that must fail before it does anything. */
+export function checkPart(store: Store, part: Part | "editSchedules"): void {
+  if (store[part] === undefined) refusal(part)();
+}
+
+const LIMITATIONS: Readonly<Record<Part | "editSchedules", string>> = {
+  flow: "does not support flow control",
+  jobData: "does not support steps, progress or dependencies",
+  manage: "cannot list or count Jobs",
+  monitor: "has no queue statistics",
+  editSchedules: "does not support sync",
+};
+
+const refusal = (part: keyof typeof LIMITATIONS) => (): never => {
+  const fix = "use postgresStore, sqliteStore or memoryStore";
+  throw typeError("invalidArgument", `this store ${LIMITATIONS[part]}: ${fix}`);
+};
+
+/** A part that has these methods, and refuses all others. */
+function missing<K extends Part>(part: K, methods: Partial<Parts[K]> = {}): Parts[K] {
+  const get = (own: object, name: PropertyKey): unknown => Reflect.get(own, name) ?? refusal(part);
+  return new Proxy(methods, { get }) as Parts[K];
+}
+
+const none = async (): Promise<never[]> => [];
+const nothing = async (): Promise<undefined> => undefined;
+
+function complete(store: Store): Parts {
+  const writes = { saveHandlers: nothing, saveWorker: nothing, prune: nothing };
+  return {
+    flow:
+      store.flow ??
+      missing("flow", { handlers: none, handlersSync: () => [], workers: none, ...writes }),
+    jobData:
+      store.jobData ??
+      missing("jobData", {
+        read: none,
+        values: none,
+        settle: nothing,
+        writeStep: async () => false,
+      }),
+    manage: store.manage ?? missing("manage"),
+    monitor: store.monitor ?? missing("monitor", { addRollups: nothing }),
+    editSchedules: (scope, edit) =>
+      store.editSchedules?.(scope, edit) ?? refusal("editSchedules")(),
+    loadSchedules: async (uids) =>
+      uids.length === 0 ? [] : (store.loadSchedules?.(uids) ?? loadEach(store, uids)),
+    listOldRuns: (filter) => store.listOldRuns?.(filter) ?? searchOldRuns(store, filter),
+    listSuccesses: async (of) =>
+      of.length === 0 ? [] : (store.listSuccesses?.(of) ?? searchSuccesses(store, of)),
+    longKeptJobs: (query) => store.longKeptJobs?.(query) ?? none(),
+    pruneHistory: async (keep, limit) => store.pruneHistory?.(keep, limit) ?? false,
+  };
+}
+
+async function loadEach(store: Store, uids: readonly string[]): Promise<ScheduleRecord[]> {
   const found: ScheduleRecord[] = [];
   for (const uid of uids) found.push(...(await store.listSchedules({ uid, limit: 1 })));
   return found;
@@ -25,11 +95,7 @@ export async function loadSchedules(
 /** How many rows of the ledger are searched, besides those of the runs that are kept. */
 const SEARCHED_RUNS = 1_000;
 
-export async function listOldRuns(
-  store: Store,
-  filter: OldRunFilter,
-): Promise<readonly JobRecord[]> {
-  if (store.listOldRuns !== undefined) return store.listOldRuns(filter);
+async function searchOldRuns(store: Store, filter: OldRunFilter): Promise<readonly JobRecord[]> {
   const { scheduleUid, keep } = filter;
   const limit = keep + SEARCHED_RUNS;
   const runs = await store.listRuns({ scheduleUid, outcome: "create", limit });
@@ -53,12 +119,10 @@ export function selectOldRuns(
 /** How many of a schedule's newest runs are searched for a success. */
 const NEWEST_RUNS = 20;
 
-export async function listSuccesses(
+async function searchSuccesses(
   store: Store,
   occurrences: readonly Occurrence[],
 ): Promise<readonly LedgerRecord[]> {
-  if (occurrences.length === 0) return [];
-  if (store.listSuccesses !== undefined) return store.listSuccesses(occurrences);
   const runs: ListedRun[] = [];
   for (const [scheduleUid, own] of groupBy(occurrences, (one) => one.scheduleUid)) {
     const times = own.map(({ lastAt }) => lastAt);
@@ -70,33 +134,4 @@ export async function listSuccesses(
   return runs.flatMap(({ row, job }) =>
     (job?.status ?? row.finalStatus) === "succeeded" ? row : [],
   );
-}
-
-/** Throws for a store of the caller's own that has no flow control. */
-export function requireFlow({ flow }: Pick<Store, "flow">): FlowStore {
-  if (flow !== undefined) return flow;
-  const fix = "use postgresStore, sqliteStore or memoryStore";
-  throw typeError("invalidArgument", `this store does not support flow control: ${fix}`);
-}
-
-/** Throws for a store of the caller's own that keeps no data of handlers. */
-export function requireJobData({ jobData }: Store): JobDataStore {
-  if (jobData !== undefined) return jobData;
-  const fix = "use postgresStore, sqliteStore or memoryStore";
-  throw typeError(
-    "invalidArgument",
-    `this store does not support steps, progress or dependencies: ${fix}`,
-  );
-}
-
-export function requireManage({ manage }: Store): ManageStore {
-  if (manage !== undefined) return manage;
-  const fix = "use postgresStore, sqliteStore or memoryStore";
-  throw typeError("invalidArgument", `this store cannot list or count Jobs: ${fix}`);
-}
-
-export function requireMonitor({ monitor }: Store): MonitorStore {
-  if (monitor !== undefined) return monitor;
-  const fix = "use postgresStore, sqliteStore or memoryStore";
-  throw typeError("invalidArgument", `this store has no queue statistics: ${fix}`);
 }

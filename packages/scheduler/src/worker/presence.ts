@@ -3,6 +3,7 @@ import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { decideOwnership } from "../handlers/definitions.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import type { WorkerOptions, WorkerState } from "./state.ts";
 
@@ -22,10 +23,10 @@ export interface Presence {
 type Listed = Pick<WorkerState, "id" | "startedAt" | "works" | "concurrency" | "leaseMs">;
 
 export function presenceOf(store: Store, worker: Listed): Presence {
-  const { flow, now } = store;
+  const { now } = store;
   const save = async (validMs: number): Promise<void> => {
     await saveListing(store, worker, now(), validMs);
-    await flow?.prune();
+    await partsOf(store).flow.prune();
   };
   return {
     beat: (leaseMs = worker.leaseMs) => save(leaseMs).then(() => now() + worker.leaseMs / 3),
@@ -96,20 +97,26 @@ const listedOf = (options: WorkerOptions): Listed => ({
 });
 
 async function readOwnership(
-  { flow, now }: Store,
+  store: Store,
   self: Listed,
   { isStarting }: { readonly isStarting: boolean },
 ): Promise<ReturnType<typeof decideOwnership>> {
-  const workers = (await flow?.workers()) ?? [];
-  return decideOwnership({ self, workers, isStarting, now: now() });
+  const workers = await partsOf(store).flow.workers();
+  return decideOwnership({ self, workers, isStarting, now: store.now() });
 }
 
 async function saveListing(
-  { flow }: Store,
+  store: Store,
   { id, startedAt, works, concurrency }: Listed,
   seenAt: Instant,
   validMs: number,
 ): Promise<void> {
   const identity = { id, host: hostname(), pid: process.pid, startedAt };
-  await flow?.saveWorker({ ...identity, works, concurrency, seenAt, expiresAt: seenAt + validMs });
+  await partsOf(store).flow.saveWorker({
+    ...identity,
+    works,
+    concurrency,
+    seenAt,
+    expiresAt: seenAt + validMs,
+  });
 }

@@ -17,6 +17,7 @@ import { waitAtMost } from "../runtime/clock.ts";
 import type { Recorder, Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
 import { type Rollup, rollupKey } from "../stores/monitor.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 const FLUSH_MS = 5_000;
@@ -64,7 +65,7 @@ export function createRecorder(store: Store): Recorder {
       unstored.clear();
       const kept = Object.values(RANGES).map((steps) => spanOf(steps, store.now()));
       try {
-        await store.monitor?.addRollups(rollupsOf(minutes, kept), merge, kept);
+        await partsOf(store).monitor.addRollups(rollupsOf(minutes, kept), merge, kept);
       } catch (error) {
         for (const { work, at, tally } of minutes) addTally(tallyAt(work, at), tally);
         throw error;

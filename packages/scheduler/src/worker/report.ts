@@ -14,6 +14,7 @@ import { withoutClaim } from "../model/writes.ts";
 import { sleep } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { isSimpleUpdate } from "../stores/exchange.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Running, WorkerState } from "./state.ts";
 
 /** How long a result is kept for a database that is down or locked. */
@@ -132,7 +133,7 @@ export async function reportLate(
 
 async function holdsOthersBack({ runtime }: WorkerState, record: JobRecord): Promise<boolean> {
   if (flowOf(record).debounceKey !== undefined) return true;
-  const handlers = (await runtime.store.flow?.handlers()) ?? [];
+  const handlers = await partsOf(runtime.store).flow.handlers();
   return handlers.some(({ work, limits }) => work === record.work && limits !== undefined);
 }
 

@@ -1,7 +1,7 @@
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Database, Row, Statement } from "../database.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
-import type { JobDriver } from "../sql/jobs.ts";
+import type { JobDriver } from "../sql/dialect.ts";
 
 // The two writes that every Job makes. Their parameters are one list per column, separated by
 // newlines, which costs both sides a fraction of JSON. No valid name contains a newline, and JSON

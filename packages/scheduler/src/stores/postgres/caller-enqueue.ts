@@ -1,10 +1,11 @@
 import { performance } from "node:perf_hooks";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import type { JobRecord } from "../../model/records.ts";
-import type { Database, Row } from "../database.ts";
+import type { Row } from "../database.ts";
 import { worksOf } from "../notifications.ts";
+import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { jobStatements } from "../sql/job-statements.ts";
-import { insertRows, type JobDriver } from "../sql/jobs.ts";
+import { insertRows } from "../sql/jobs.ts";
 import { isFresh } from "./batch-writes.ts";
 import { selectText, within } from "./transaction.ts";
 import { clearTimer, setTimer } from "./waiting.ts";
@@ -32,7 +33,7 @@ export interface CallerEnqueue extends Pick<JobDriver, "insertWithin" | "notifyA
 }
 
 /** Enqueues in transactions of the caller. */
-export function callerEnqueue(database: Database): CallerEnqueue {
+export function callerEnqueue(database: SqlDatabase): CallerEnqueue {
   const watcher = commitWatcher(database);
   const insertMany = `${jobStatements(database).insert}, pg_current_xact_id()::text as xid`;
   /** The caller's connection plans every statement anew, so the common case is kept minimal. */
@@ -78,7 +79,7 @@ export function callerEnqueue(database: Database): CallerEnqueue {
 }
 
 /** Notifies workers when transactions end. After a rollback they merely find nothing. */
-function commitWatcher(database: Database): {
+function commitWatcher(database: SqlDatabase): {
   add(xid: string, works: readonly string[]): void;
   close(): Promise<void>;
 } {

@@ -1,9 +1,10 @@
 import { performance } from "node:perf_hooks";
 import type { Database, Run, Statement } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
-import { fewRows } from "../sql/builder.ts";
+import type { SqlDatabase } from "../sql/dialect.ts";
 import { type Calls, lockRetryMs, pooledCalls } from "./calls.ts";
 import { type DatabaseClock, databaseClock } from "./clock.ts";
+import { postgresDialect } from "./dialect.ts";
 import { inAscii } from "./encoding.ts";
 import { LOCK_TIMEOUT, lockError, noResponse, sqlStateOf } from "./errors.ts";
 import { checkHealth } from "./health.ts";
@@ -22,7 +23,7 @@ export function postgresDatabase(
   schema: string,
   listen: PostgresPool,
   mayMigrate = true,
-): { readonly database: Database; readonly calls: Calls; readonly clock: DatabaseClock } {
+): { readonly database: SqlDatabase; readonly calls: Calls; readonly clock: DatabaseClock } {
   const warningListeners = new Set<(warning: StoreWarning) => void>();
   const warn = (warning: StoreWarning): void => {
     for (const listener of warningListeners) listener(warning);
@@ -37,18 +38,8 @@ export function postgresDatabase(
   /** Counts closes, and departures of the last scheduler: both end a migration's retries. */
   let cancellations = 0;
   let isUtf8 = true;
-  const database: Database = {
-    table: (name) => `${prefix}.${name}`,
-    isPostgres: true,
-    rows: (columns) => {
-      const types = columns.map(([member, , type]) => `"${member}" ${type}`).join(", ");
-      const [key] = columns.flatMap(([member, , type]) => (type === "text" ? `r."${member}"` : []));
-      const all = `select * from json_to_recordset($1::text::json) as r(${types})`;
-      return `(${all} where ${fewRows(key as string)})`;
-    },
-    skipLocked: " for update skip locked",
-    locked: " for update",
-    impatient: ", (select set_config('lock_timeout', '500', true)) soon",
+  const database: SqlDatabase = {
+    ...postgresDialect((name) => `${prefix}.${name}`),
     async open() {
       const before = cancellations;
       const isCancelled = () => cancellations > before && warningListeners.size === 0;

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { groupBy, interleave } from "../../model/collections.ts";
 import type { JobRecord, JobWrite } from "../../model/records.ts";
-import type { Database, Row, Statement } from "../database.ts";
+import type { Row, Statement } from "../database.ts";
 import {
   type Exchange,
   type ExchangeRequest,
@@ -11,6 +11,7 @@ import {
   storedFlags,
 } from "../exchange.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
+import type { SqlDatabase } from "../sql/dialect.ts";
 import { takenJob } from "../sql/job-rows.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { byKey, updateRows, writeRows } from "../sql/jobs.ts";
@@ -44,7 +45,7 @@ interface Memory {
 }
 
 /** Sends the results and the call of the function `claim` together, as one transaction. */
-export function postgresExchange(database: Database, options: ExchangeOptions): Exchange {
+export function postgresExchange(database: SqlDatabase, options: ExchangeOptions): Exchange {
   const { update, leaseStarted } = jobStatements(database);
   const claimText = `select * from ${database.table("claim")}($1) ${INDEX_ORDER}`;
   const memory: Memory = { abandonedUntil: START, limits: new Map() };
@@ -205,7 +206,7 @@ const endsAttempt = ({ before }: JobWrite): boolean => before.worker !== undefin
  * deletes turns that no claim would, those of handlers without waiting Jobs. Turns that were copied
  * from a cluster with higher transaction ids would always be last, so they get a current one.
  */
-export function wakeGroupsStatement({ table }: Database): string {
+export function wakeGroupsStatement({ table }: SqlDatabase): string {
   const turns = table("turns");
   const lastWork = (condition: string): string =>
     `select work from ${turns} where ready_at = 0 and ${condition}

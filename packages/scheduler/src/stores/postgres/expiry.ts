@@ -1,7 +1,7 @@
 import type { Database, Dialect } from "../database.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
+import type { ExpiryDriver } from "../sql/dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
-import type { ExpiryDriver } from "../sql/retention.ts";
 import { START } from "./cursors.ts";
 import { sqlStateOf } from "./errors.ts";
 

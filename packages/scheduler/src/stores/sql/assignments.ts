@@ -1,16 +1,16 @@
 import { interleave } from "../../model/collections.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
 import { assignmentOf, successorOf } from "../../model/writes.ts";
-import type { Columns, Database, Rows, Run } from "../database.ts";
+import type { Columns, Rows, Run } from "../database.ts";
 import type { PlacedWork, Store } from "../store.ts";
-import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import type { SqlDatabase } from "./dialect.ts";
+import { JOB_COLUMNS, jobOf, WORK } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { insertRows, writeJobs } from "./jobs.ts";
 
-const WORK: Columns = [["work", "work", "text"]];
 const WORKER: Columns = [["worker", "worker", "text"]];
 
-function assignmentStatements({ table, rows, isPostgres }: Database) {
+function assignmentStatements({ table, rows, forEachRow, skipLocked }: SqlDatabase) {
   const jobs = table("jobs");
   const ofWorkers = `${rows(WORKER)} i join ${jobs} j on j.worker = i."worker"`;
   const oldest = `select ${JOB_COLUMNS} from ${jobs} j
@@ -20,9 +20,7 @@ function assignmentStatements({ table, rows, isPostgres }: Database) {
     limit $3`;
   return {
     /** Locks up to $3 Jobs of each kind of work that are due at $2. */
-    lockDue: isPostgres
-      ? `select due.* from ${rows(WORK)} i, lateral (${oldest} for update skip locked) due`
-      : oldest,
+    lockDue: `select due.* from ${forEachRow(WORK, oldest + skipLocked)} due`,
 
     assigned: `select ${JOB_COLUMNS} from ${ofWorkers} where j.remote_state is not null`,
 
@@ -41,7 +39,7 @@ function assignmentStatements({ table, rows, isPostgres }: Database) {
 }
 
 /** The store's methods for Jobs that run on remote workers. */
-export function assignmentMethods(database: Database) {
+export function assignmentMethods(database: SqlDatabase) {
   const { run, now } = database;
   const ofJobs = jobStatements(database);
   const sql = assignmentStatements(database);

@@ -78,17 +78,6 @@ export const storable = (value: unknown): unknown =>
 /** Most texts have nothing of the kind, which is found out quickly. */
 const ODD = /[\0\ud800-\udfff]/;
 
-/**
- * Always true of a text, but PostgreSQL takes it for rare. Where it expects few rows it looks up
- * each in an index; else it might read a whole table for them, and it keeps that plan while the
- * table grows.
- */
-export const fewRows = (column: string): string => `${column} = ${column} || ''`;
-
-/** SQLite has no statistics, and would read every Job of a status rather than this index. */
-export const indexedBy = (isPostgres: boolean, index: string): string =>
-  isPostgres ? "" : `indexed by mesh_${index}`;
-
 /** The columns under their members' names; `of` is the table's alias, where it has one. */
 export function members(columns: Columns, of?: string): string {
   const prefix = of === undefined ? "" : `${of}.`;

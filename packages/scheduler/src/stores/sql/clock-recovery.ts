@@ -6,10 +6,10 @@ import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import type { JobRecord } from "../../model/records.ts";
 import { rewoundDelay } from "../../model/writes.ts";
-import type { Database, Dialect } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
+import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
 
 /** The clocks of several machines are never exactly equal. */
@@ -46,7 +46,7 @@ export function watchedClock(read: () => Instant) {
 
 /** The store's `wakeAhead`, and the warnings that it adds to those of the database. */
 export function clockRecovery(
-  database: Database,
+  database: SqlDatabase,
   clock: WatchedClock,
   jobs: Pick<Store, "saveJobs" | "waitingWorks">,
 ): Required<Pick<Store, "wakeAhead" | "onWarning">> {
@@ -123,14 +123,14 @@ export function clockRecovery(
 }
 
 /**
- * Tells, every few seconds, whether `wakeAhead` has work. On PostgreSQL a process writes by the old
- * time until it notices a step of the clock, which can be after the others have recovered from it.
+ * Tells, every few seconds, whether `wakeAhead` has work. In a shared database a process writes by
+ * the old time until it notices a step of the clock, which can be after the others have recovered from it.
  */
-function futureTimestampCheck(database: Database, findAhead: string): () => Promise<boolean> {
+function futureTimestampCheck(database: SqlDatabase, findAhead: string): () => Promise<boolean> {
   let notBefore = -Infinity;
   return async () => {
     const began = performance.now();
-    if (!database.isPostgres || began < notBefore) return false;
+    if (!database.isShared || began < notBefore) return false;
     notBefore = began + MIN_SEARCH_INTERVAL_MS;
     const rows = await database.run(findAhead, [database.now() + SKEW_MS]);
     const waitMs = Math.min(
@@ -143,7 +143,7 @@ function futureTimestampCheck(database: Database, findAhead: string): () => Prom
 }
 
 /** Unless stated otherwise, $1 is now and $2 is now plus the skew. */
-function clockStatements({ table, skipLocked }: Dialect) {
+function clockStatements({ table, skipLocked }: SqlDialect) {
   const [jobs, workers] = [table("jobs"), table("workers")];
   // The listing of a worker that has left expires one lease before its last heartbeat.
   const leaseMs = `abs(w.expires_at - w.seen_at) + ${LEASE_MARGIN_MS}`;

@@ -1,5 +1,6 @@
-import type { Columns, Dialect } from "../database.ts";
+import type { Columns } from "../database.ts";
 import { INDEX_ORDER, nameWithin } from "./builder.ts";
+import type { SqlDialect } from "./dialect.ts";
 import { JOB_COLUMNS, JOB_INSERT, JOB_KEY } from "./job-rows.ts";
 
 /** A claim that read the clock before a start expired must still find that start. */
@@ -24,13 +25,10 @@ export const HANDLER: Columns = [
 ];
 
 /** The statements of `FlowStore` and `FlowTransaction`, by the names of their methods. */
-export function flowStatements(dialect: Dialect) {
-  const { table, rows, isPostgres, skipLocked, locked } = dialect;
+export function flowStatements(dialect: SqlDialect) {
+  const { table, rows, address, seq, skipLocked, locked, among, indexedBy } = dialect;
   const jobs = table("jobs");
   const job = nameWithin(jobs);
-  const [address, seq] = isPostgres ? ["ctid", "seq"] : ["rowid", "rowid"];
-  const among = (query: string): string =>
-    isPostgres ? `= any(array(${query}))` : `in (${query})`;
   const waiting = "due_at is not null and worker is null";
   const sameKeyAhead = sameKeyAheadOf(dialect);
   const firstOfGroup = (column: string, work: string, groupKey: string): string =>
@@ -47,15 +45,13 @@ export function flowStatements(dialect: Dialect) {
   const startable = `due_at <= $3 and worker is null and ${unreserved}
     and (debounce_key is null or (${sameKeyAhead}) is null)`;
   const candidate = `select ${address} as address, priority, due_at, ${seq} as seq from ${jobs} c`;
-  const byPriority = `${candidate} ${isPostgres ? "" : "indexed by mesh_jobs_sorted"}
+  const byPriority = `${candidate} ${indexedBy("jobs_sorted")}
     where work = $2 and lane = 'sorted' and group_key = i."groupKey" and ${startable}
     order by priority desc, due_at, ${seq}
     limit i."count"${skipLocked}`;
   const take = (changes: string, picked: string): string => `update ${jobs}
     set version = version + 1, ${changes}
-    where ${address} ${among(
-      `select address from ${isPostgres ? `${rows(GROUP)} i, lateral` : ""} (${picked}) picked`,
-    )}
+    where ${address} ${among(`select address from ${dialect.forEachRow(GROUP, picked)} picked`)}
     returning namespace, id, version, work, spec, run, history, schedule_uid, created_at, wake_at,
       due_at, was_abandoned, group_key, priority, ${seq} as "seq"`;
   const claim = (picked: string): { readonly lease: string; readonly reserve: string } => ({
@@ -115,7 +111,7 @@ export function flowStatements(dialect: Dialect) {
     /** $2 is the handler. */
     countLeasesOfGroups: `select j.group_key, count(*) as count
       from ${rows(GROUP)} i
-      join ${jobs} j ${isPostgres ? "" : "indexed by mesh_jobs_leases_in_group"}
+      join ${jobs} j ${indexedBy("jobs_leases_in_group")}
         on j.work = $2 and j.group_key = i."groupKey"
       where j.lease_expires_at is not null and j.group_key <> ''
       group by j.group_key`,
@@ -169,7 +165,7 @@ export function flowStatements(dialect: Dialect) {
       from ${jobs} c where c.namespace = $1 and c.id = $2`,
 
     /**
-     * Only for PostgreSQL. An uncommitted row makes other inserts of its key wait, even once it is
+     * Only for a shared database. An uncommitted row makes other inserts of its key wait, even once it is
      * deleted. Advisory locks would overflow the server's lock table in a large import.
      */
     lockKeys: [
@@ -220,7 +216,7 @@ export function flowStatements(dialect: Dialect) {
         and ${job}.version = i."version" - 1 and ${job}.worker is null
       returning ${job}.namespace, ${job}.id`,
 
-    /** Only for PostgreSQL. $2 is now. */
+    /** Only for a shared database. $2 is now. */
     releaseKeys: `update ${jobs} c set unique_key = null
       from ${rows(JOB_KEY)} i
       where c.namespace = i."namespace" and c.id = i."id"
@@ -271,8 +267,8 @@ export function flowStatements(dialect: Dialect) {
 
     saveWorker: `insert into ${table("workers")} (
         id, host, pid, works, concurrency, started_at, seen_at, expires_at
-        ${isPostgres ? ", skips_reserved" : ""})
-      values ($1, $2, $3, $4, $5, $6, $7, $8${isPostgres ? ", true" : ""})
+        ${dialect.isShared ? ", skips_reserved" : ""})
+      values ($1, $2, $3, $4, $5, $6, $7, $8${dialect.isShared ? ", true" : ""})
       on conflict (id) do update
       set concurrency = excluded.concurrency,
         seen_at = excluded.seen_at,
@@ -289,8 +285,7 @@ export function flowStatements(dialect: Dialect) {
 }
 
 /** Of the Job `c`: one with its debounce key that runs, or is earlier and unfinished. */
-export function sameKeyAheadOf({ table, isPostgres }: Dialect): string {
-  const seq = isPostgres ? "seq" : "rowid";
+export function sameKeyAheadOf({ table, seq }: SqlDialect): string {
   return `select o.id from ${table("jobs")} o
     where o.work = c.work and o.debounce_key = c.debounce_key and o.id <> c.id
       and coalesce(o.due_at, o.lease_expires_at) is not null

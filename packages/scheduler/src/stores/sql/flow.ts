@@ -4,7 +4,7 @@ import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import { factsOf } from "../../model/job-state.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
-import type { Database, Row, Rows, Run } from "../database.ts";
+import type { Row, Rows, Run } from "../database.ts";
 import type {
   FlowStore,
   FlowTransaction,
@@ -17,17 +17,18 @@ import type {
 } from "../flow.ts";
 import type { QueueTransaction } from "../local-claim.ts";
 import { recordOf } from "./builder.ts";
+import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { flowStatements, GROUP, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements.ts";
 import { EDGE } from "./job-data-statements.ts";
 import { JOB_KEY, jobOf, takenJob } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
-import { insertRows, type JobDriver, loadJobs, writeJobs } from "./jobs.ts";
+import { insertRows, loadJobs, writeJobs } from "./jobs.ts";
 import { handlerSaver } from "./save-handlers.ts";
 
 type FlowStatements = ReturnType<typeof flowStatements>;
 
 /** Flow control on a SQL database. */
-export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
+export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
   const { run, now } = database;
   const sql = flowStatements(database);
   const ofJobs = jobStatements(database);
@@ -99,7 +100,7 @@ export function sqlFlow(database: Database, driver: JobDriver): FlowStore {
 }
 
 interface EnqueueContext {
-  readonly database: Database;
+  readonly database: SqlDatabase;
   readonly driver: JobDriver;
   readonly sql: FlowStatements;
   readonly ofJobs: JobStatements;
@@ -141,7 +142,7 @@ function enqueueOperations(send: Run, { database, driver, sql, ofJobs, works }: 
       const rows = await send(sql.successors, [keyRows(jobs)]);
       return rows.filter(({ laterId }) => laterId !== null) as never;
     },
-    ...(database.isPostgres && {
+    ...(database.isShared && {
       async lockKeys(names) {
         const rows = { columns: KEY_LOCK, items: names.map((name) => ({ name })) };
         for (const text of sql.lockKeys) await send(text, [rows]);

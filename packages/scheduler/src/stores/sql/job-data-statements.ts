@@ -1,12 +1,19 @@
-import type { Columns, Dialect } from "../database.ts";
-import { indexedBy } from "./builder.ts";
+import type { Columns } from "../database.ts";
+import type { SqlDialect } from "./dialect.ts";
 import { JOB_KEY } from "./job-rows.ts";
 
 export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
 export const JOB_STATUS: Columns = [...JOB_KEY, ["status", "status", "text"]];
 
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
-export function jobDataStatements({ table, rows, isPostgres, skipLocked }: Dialect) {
+export function jobDataStatements({
+  table,
+  rows,
+  seq,
+  skipLocked,
+  rowLock,
+  indexedBy,
+}: SqlDialect) {
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   /** $1 to $4 are the Job's namespace, id, creation time and version; $5 to $8 the entry. */
   const write = (guard: string): string => `insert into ${data} (
@@ -20,14 +27,14 @@ export function jobDataStatements({ table, rows, isPostgres, skipLocked }: Diale
     /** $4 is a kind, or '' for all. */
     read: `select kind, name, value, at from ${data}
       where namespace = $1 and id = $2 and created_at = $3 and $4 in (kind, '')
-      order by ${isPostgres ? "seq" : "rowid"}`,
+      order by ${seq}`,
 
     values: `select d.namespace, d.id, d.value
       from ${rows(JOB_KEY)} i
       join ${data} d on d.namespace = i."namespace" and d.id = i."id"
       where d.kind in ('step', 'progress')`,
 
-    writeStep: write(`version = $4 ${isPostgres ? "for share" : ""}`),
+    writeStep: write(`version = $4 ${rowLock("for share")}`),
 
     writeReport: write("(version = $4 or version = $4 + 1 and status = 'succeeded')"),
 
@@ -63,13 +70,13 @@ export function jobDataStatements({ table, rows, isPostgres, skipLocked }: Diale
       where (namespace, id) in (
         select j.namespace, j.id from ${rows(JOB_KEY)} i
         join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"
-        ${isPostgres ? "for no key update of j skip locked" : ""})
+        ${rowLock("for no key update of j skip locked")})
       returning namespace, id`,
 
     /** $1 is the limit. */
     takeEnded: `update ${jobs} set is_awaited = false
       where (namespace, id) in (
-        select namespace, id from ${jobs} ${indexedBy(isPostgres, "jobs_awaited")}
+        select namespace, id from ${jobs} ${indexedBy("jobs_awaited")}
         where is_awaited and status in ('succeeded', 'cancelled')
         limit $1${skipLocked})
       returning namespace, id, status`,

@@ -1,11 +1,12 @@
 import { groupBy } from "../../model/collections.ts";
 import type { JobKey, JobRecord } from "../../model/records.ts";
-import type { Database, Row, Run } from "../database.ts";
+import type { Row, Run } from "../database.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
+import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { EDGE } from "./job-data-statements.ts";
 import { JOB_KEY } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
-import { type JobDriver, writeAndWake } from "./jobs.ts";
+import { writeAndWake } from "./jobs.ts";
 
 /** No handler has an empty name, so this lock is free for the pass over dependencies. */
 const DEPENDENCY_LOCK = "";
@@ -13,7 +14,7 @@ const DEPENDENCY_LOCK = "";
 const EDGES = 2_000;
 
 /** Steps, reports and dependencies on a SQL database. */
-export function sqlJobData(database: Database, driver: JobDriver): JobDataStore {
+export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataStore {
   const { run } = database;
   const ofJobs = jobStatements(database);
   const sql = ofJobs.data;

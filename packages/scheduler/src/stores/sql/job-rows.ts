@@ -81,6 +81,8 @@ export function takenJob(
   return { record, wasAbandoned: Boolean(row.was_abandoned) };
 }
 
+export const WORK: Columns = [["work", "work", "text"]];
+
 export const JOB_KEY: Columns = [
   ["namespace", "namespace", "text"],
   ["id", "id", "text"],

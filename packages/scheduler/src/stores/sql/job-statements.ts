@@ -1,14 +1,8 @@
 import type { Dialect } from "../database.ts";
-import {
-  INDEX_ORDER,
-  indexedBy,
-  nameWithin,
-  RUN_KEY,
-  RUN_RESULT,
-  SCHEDULE_KEY,
-} from "./builder.ts";
+import { INDEX_ORDER, nameWithin, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
+import type { SqlDialect } from "./dialect.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
-import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, JOB_UPDATE, JOB_WRITE } from "./job-rows.ts";
+import { JOB_COLUMNS, JOB_KEY, JOB_UPDATE, JOB_WRITE } from "./job-rows.ts";
 
 export type JobStatements = ReturnType<typeof jobStatements>;
 
@@ -25,30 +19,15 @@ const NEXT_SKIPPED = "(select min(s.work) from skipped s where s.work > w.work)"
  * planner on the primary key, because many Jobs can share a creation time. After a failover that
  * lost a claim, two workers can have the same version, so the write also compares the worker.
  */
-export function jobStatements(dialect: Dialect) {
-  const { table, rows, isPostgres, skipLocked } = dialect;
+export function jobStatements(dialect: SqlDialect) {
+  const { table, rows, isShared, skipLocked, rowLock } = dialect;
   const jobs = table("jobs");
   // SQLite does not accept an alias in `returning`.
   const job = nameWithin(jobs);
-  const handlers = isPostgres ? "json_array_elements_text($1::json)" : "json_each($1)";
+  const handlers = dialect.jsonValues("$1");
   const nextHandler = (condition: string): string => `(select min(j.work) from ${jobs} j
     where j.work > w.work ${condition} and j.due_at is not null and j.worker is null)`;
-  // PostgreSQL numbers the Jobs in the caller's order, and inserts them in the order of their keys,
-  // so that overlapping batches cannot deadlock.
-  const [seq, batch, lockOrder] = isPostgres
-    ? [
-        ", seq",
-        `(select *, nextval('${jobs}_seq_seq') as seq from ${rows(JOB_INSERT)} r)`,
-        `order by coalesce(case when strpos(i."run", '"uid"') > 0 then i."id" end,
-          i."uniqueKey", i."id") collate "C", i."namespace", seq`,
-      ]
-    : ["", rows(JOB_INSERT), ""];
-  // Without its index a key would conflict with nothing, so the statement names the index.
-  const keyHasIndex = isPostgres
-    ? `and (i."uniqueKey" is null or '${jobs}_unique'::text::regclass is not null)`
-    : `and (i."uniqueKey" is null or not exists (
-      select 1 from ${jobs} ${indexedBy(false, "jobs_unique")}
-      where unique_key is not null and status in ('pending', 'running') and work = ''))`;
+  const { seq, batch, order, hasKeyIndex } = dialect.insertion;
   const insert = `insert into ${jobs} (
       namespace, id, version, work, status, spec, run, history, schedule_uid,
       created_at, due_at, wake_at, worker, claimed_at, ended_at, lease_expires_at, remote_state,
@@ -60,12 +39,13 @@ export function jobStatements(dialect: Dialect) {
       coalesce(i."lane", 'fifo'), coalesce(i."groupKey", ''), coalesce(i."priority", 0),
       i."uniqueKey", i."debounceKey"${seq}
     from ${batch} i
-    where (i."leaseExpiresAt" is null or not ${hasControls(table)}) ${keyHasIndex}
-    ${lockOrder}
+    where (i."leaseExpiresAt" is null or not ${hasControls(table)})
+      and (i."uniqueKey" is null or ${hasKeyIndex})
+    ${order}
     on conflict do nothing
     returning namespace, id`;
   // A handler's transaction may have completed its Job, and be waiting for another handler's.
-  const isUnlocked = isPostgres
+  const isUnlocked = isShared
     ? `(select true from ${jobs} l where l.namespace = i."namespace" and l.id = i."id"
         for no key update skip locked)`
     : "true";
@@ -172,7 +152,7 @@ export function jobStatements(dialect: Dialect) {
     /** Waits for a decision, but not for an edit in a caller's open transaction. */
     lockSchedules: `select uid from ${table("schedules")}
       where uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)
-      order by uid ${isPostgres ? "for key share" : ""}`,
+      order by uid ${rowLock("for key share")}`,
 
     /** $2 is now. Schedules that wait for the end of a run are decided again. */
     wakeSchedules: `update ${table("schedules")}
@@ -180,7 +160,7 @@ export function jobStatements(dialect: Dialect) {
       where uid in (
         select uid from ${table("schedules")}
         where waits_for_run and uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)
-        ${isPostgres ? "for no key update skip locked" : ""})
+        ${rowLock("for no key update skip locked")})
       returning uid`,
   };
 }

@@ -7,17 +7,17 @@ import {
   type WaitingWork,
 } from "../../model/records.ts";
 import { claimMethods } from "../claims.ts";
-import type { Database, Row, Rows, Run } from "../database.ts";
+import type { Row, Rows, Run } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import type { Scope } from "../flow.ts";
 import { statusAfterRemoval } from "../job-data.ts";
 import { notificationsOf, worksOf } from "../notifications.ts";
-import type { InsertOptions, Store } from "../store.ts";
-import { firstInstant, indexedBy, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
+import type { Store } from "../store.ts";
+import { firstInstant, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
+import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { JOB_STATUS } from "./job-data-statements.ts";
 import {
   insertOf,
-  JOB_COLUMNS,
   JOB_INSERT,
   JOB_KEY,
   JOB_UPDATE,
@@ -26,42 +26,13 @@ import {
   updateOf,
 } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
-import { where } from "./lists.ts";
-import type { ExpiryDriver } from "./retention.ts";
-
-/** What each database does in its own way. */
-export interface JobDriver {
-  readonly exchange: Exchange;
-  /** Gives a turn to each of $3 groups after the handler $1 and group $2, and returns them. */
-  readonly wakeGroups: string;
-  readonly deleteExpired: ExpiryDriver;
-  /** Inserts all Jobs or none in a caller's transaction, and wakes workers after its commit. */
-  insertWithin(
-    transaction: unknown,
-    jobs: readonly JobRecord[],
-    options?: InsertOptions,
-  ): Promise<readonly Row[]>;
-  /** Rejects for a connection on which no transaction is open. */
-  checkOpen(transaction: unknown): Promise<void>;
-  /** Where the driver is synchronous, runs a statement in a caller's transaction at once. */
-  sendWithin?(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
-  /** Wakes workers once a caller's transaction has committed. */
-  notifyAfter(transaction: unknown, works: readonly string[]): Promise<void>;
-  /** Excludes other transactions that claim for a handler; absent where only one runs at a time. */
-  tryLock?(run: Run, work: string): Promise<boolean>;
-  /** Waits for the locks of `tryLock`, and holds them until commit. */
-  lock?(run: Run, works: readonly string[]): Promise<unknown>;
-  /** A faster insert for Jobs whose ids cannot exist yet. Undefined if it does not apply. */
-  insertNew?(jobs: readonly JobRecord[]): Promise<unknown> | undefined;
-  /** A faster update for first-attempt successes. Undefined if it does not apply. */
-  complete?(jobs: readonly JobRecord[]): Promise<readonly JobKey[]> | undefined;
-}
+import { newestJobs } from "./manage.ts";
 
 /** A completion in another process sends no notification, so a blocked queue is polled. */
 const BLOCKED_POLL_MS = 250;
 
 /** The store's methods for Jobs that run in the scheduler's own processes. */
-export function jobMethods(database: Database, driver: JobDriver) {
+export function jobMethods(database: SqlDatabase, driver: JobDriver) {
   const sql = jobStatements(database);
   const { run, now } = database;
   const announce = (writes: readonly JobWrite[]): void => {
@@ -127,28 +98,7 @@ export function jobMethods(database: Database, driver: JobDriver) {
       of === "waiting"
         ? claims.nextDueAt(works)
         : firstInstant(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
-    async listJobs({ namespace, only, since, after, except = [], limit }) {
-      const jobs = database.table("jobs");
-      // Each part has an index, and the limit keeps planners from reading by creation time instead.
-      const held = `(select * from ${jobs} where lease_expires_at is not null
-        union all select * from ${jobs} where remote_state is not null limit 1000000000)`;
-      const list = database.isPostgres ? "json_array_elements_text(?::text::json)" : "json_each(?)";
-      const query = where(only === "failed" ? "j.status = 'failed'" : "true", [
-        ["j.namespace = ?", namespace],
-        ["j.created_at >= ?", since],
-        ["(j.created_at, j.id) < (?, ?)", after?.createdAt, after?.id],
-        [
-          `coalesce(j.schedule_uid, j.namespace || ' ' || j.work)
-            not in (select value from ${list})`,
-          except.length === 0 ? undefined : JSON.stringify(except),
-        ],
-      ]);
-      const index = only === "failed" ? indexedBy(database.isPostgres, "jobs_failed") : "";
-      const text = `select ${JOB_COLUMNS} from ${only === "active" ? held : jobs} j ${index}
-        ${query.text}
-        order by created_at desc, id desc limit $${query.values.length + 1}`;
-      return (await run(text, [...query.values, limit])).map(jobOf);
-    },
+    listJobs: async (filter) => (await run(...newestJobs(database, filter))).map(jobOf),
     waitingWorks,
   } satisfies Partial<Store>;
 }
@@ -168,7 +118,7 @@ export async function loadJobs(
 
 /** Most writes are one statement, and need no transaction of their own. */
 async function saveJobs(
-  database: Database,
+  database: SqlDatabase,
   sql: JobStatements,
   driver: JobDriver,
   writes: readonly JobWrite[],
@@ -184,7 +134,7 @@ async function saveJobs(
 
 /** A schedule may wait for the end of its run, so it is locked before the Job is written. */
 export async function writeAndWake(
-  database: Database,
+  database: SqlDatabase,
   run: Run,
   sql: JobStatements,
   writes: readonly JobWrite[],

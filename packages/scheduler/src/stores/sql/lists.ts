@@ -1,8 +1,9 @@
 import type { LedgerRecord, ScheduleRecord } from "../../model/records.ts";
-import type { Columns, Database, Dialect, Row, Statement } from "../database.ts";
+import type { Columns, Row, Statement } from "../database.ts";
 import type { ListedRun, RunCount, RunFilter, ScheduleFilter, Trouble } from "../filters.ts";
 import type { Store } from "../store.ts";
 import { INDEX_ORDER, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
+import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { LEDGER_FIELDS, SCHEDULE_FIELDS } from "./schedule-statements.ts";
 
@@ -13,7 +14,7 @@ const OCCURRENCE: Columns = [
 ];
 
 /** The read-only store calls for schedules and their runs. */
-export function listMethods(database: Database) {
+export function listMethods(database: SqlDatabase) {
   const { run } = database;
   const sql = listStatements(database);
   return {
@@ -50,7 +51,7 @@ export function listMethods(database: Database) {
   } satisfies Partial<Store>;
 }
 
-export function listStatements({ table, rows }: Dialect) {
+export function listStatements({ table, rows }: SqlDialect) {
   /** The ledger has a failure at once, but a success only when its Job is deleted. */
   const hasSucceeded = `coalesce(l.final_status, '') <> 'failed' and 'succeeded' = coalesce(
     (select j.status from ${table("jobs")} j where j.namespace = o.namespace and j.id = l.job_id),
@@ -117,7 +118,7 @@ export function listStatements({ table, rows }: Dialect) {
 // The next two statements omit the filters that are not given. With `$1 is null or …` instead, a
 // prepared statement could not use the filter's index.
 
-function listSchedules({ table }: Dialect, filter: ScheduleFilter): Statement {
+function listSchedules({ table }: SqlDialect, filter: ScheduleFilter): Statement {
   const state = filter.isRemoved ? "s.deleted_at is not null" : "s.deleted_at is null";
   const conditions = where(filter.hasProblem ? `${state} and s.problem is not null` : state, [
     ["s.uid = ?", filter.uid],
@@ -135,7 +136,7 @@ function listSchedules({ table }: Dialect, filter: ScheduleFilter): Statement {
   return [text, values];
 }
 
-function listRuns({ table }: Dialect, filter: RunFilter): Statement {
+function listRuns({ table }: SqlDialect, filter: RunFilter): Statement {
   const { after } = filter;
   const conditions = where(partialIndexCondition(filter), [
     ["l.schedule_uid = ?", filter.scheduleUid],

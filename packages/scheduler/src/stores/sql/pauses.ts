@@ -1,10 +1,10 @@
 import type { Pause } from "../../model/records.ts";
-import type { Database, Dialect } from "../database.ts";
 import type { Store } from "../store.ts";
 import { PAUSE, recordOf } from "./builder.ts";
+import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 
 /** The store calls for the pause of all schedules. Its table has at most one row. */
-export function pauseMethods(database: Database) {
+export function pauseMethods(database: SqlDatabase) {
   const { run, now } = database;
   const sql = pauseStatements(database);
   return {
@@ -25,7 +25,7 @@ export function pauseMethods(database: Database) {
 }
 
 /** $1 is now. */
-function pauseStatements({ table }: Dialect) {
+function pauseStatements({ table }: SqlDialect) {
   const pauses = table("pauses");
   return {
     /** A pause that replaces an active one continues it, and so keeps `began_at`. */

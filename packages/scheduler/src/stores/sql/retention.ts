@@ -1,23 +1,14 @@
-import type { Instant } from "@mesh/input";
-import type { Database, Dialect } from "../database.ts";
 import type { Store } from "../store.ts";
-import { firstInstant, INDEX_ORDER, indexedBy } from "./builder.ts";
+import { firstInstant, INDEX_ORDER } from "./builder.ts";
+import type { ExpiryDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, IS_UNFINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
-
-type DeleteExpired = NonNullable<Store["deleteExpired"]>;
-
-/** A database's own `deleteExpired`. Returns undefined if it cannot read the page. */
-export type ExpiryDriver = (
-  query: Parameters<DeleteExpired>[0],
-  now: Instant,
-) => Promise<Awaited<ReturnType<DeleteExpired>> | undefined>;
 
 /** The size of a page that is left to the caller as a whole. */
 const UNDECIDED = 200;
 
 /** The store calls that find deadlines and expiries, and apply retention settings. */
 export function retentionMethods(
-  database: Database,
+  database: SqlDatabase,
   deletePage: ExpiryDriver,
   saveJobs: Store["saveJobs"],
 ) {
@@ -51,50 +42,49 @@ export function retentionMethods(
   } satisfies Partial<Store>;
 }
 
-function retentionStatements({ table, skipLocked, isPostgres }: Dialect) {
+function retentionStatements({ table, skipLocked, indexedBy }: SqlDialect) {
   const jobs = table("jobs");
   const schedules = table("schedules");
   const ledger = table("ledger");
   const decisions = table("decisions");
-  const inIndexOrder = isPostgres ? INDEX_ORDER : "";
   return {
     /** $1 is now, $2 the limit. */
     waking: {
       all: `select ${JOB_COLUMNS} from ${jobs} j where wake_at <= $1 order by wake_at limit $2`,
 
       deadlines: `select ${JOB_COLUMNS}
-        from ${jobs} j ${indexedBy(isPostgres, "jobs_deadlines")}
+        from ${jobs} j ${indexedBy("jobs_deadlines")}
         where wake_at <= $1 and ${IS_UNFINISHED}
         order by wake_at, created_at
-        limit $2 ${inIndexOrder}`,
+        limit $2 ${INDEX_ORDER}`,
 
       expiries: `select ${JOB_COLUMNS}
-        from ${jobs} j ${indexedBy(isPostgres, "jobs_wake")}
+        from ${jobs} j ${indexedBy("jobs_wake")}
         where wake_at <= $1 and ${IS_FINISHED}
         order by wake_at
-        limit $2 ${inIndexOrder}`,
+        limit $2 ${INDEX_ORDER}`,
     },
 
     nextWake: {
       all: `select wake_at as at from ${jobs} where wake_at is not null
         order by wake_at
-        limit 1 ${inIndexOrder}`,
+        limit 1 ${INDEX_ORDER}`,
 
       deadlines: `select wake_at as at
-        from ${jobs} ${indexedBy(isPostgres, "jobs_deadlines")}
+        from ${jobs} ${indexedBy("jobs_deadlines")}
         where wake_at is not null and ${IS_UNFINISHED}
         order by wake_at, created_at
-        limit 1 ${inIndexOrder}`,
+        limit 1 ${INDEX_ORDER}`,
     },
 
     /** $1 is the newest creation time, $2 the retention, $3 to $5 the cursor, $6 the limit. */
     listJobsPastRetention: `select ${JOB_COLUMNS}
-      from ${jobs} j ${indexedBy(isPostgres, "jobs_newest")}
+      from ${jobs} j ${indexedBy("jobs_newest")}
       where created_at <= $1 and created_at >= $3 and (created_at, namespace, id) > ($3, $4, $5)
         and not ${IS_CLAIMED} and ${IS_FINISHED}
         and wake_at > coalesce(ended_at, created_at) + $2
       order by created_at, namespace, id
-      limit $6 ${inIndexOrder}`,
+      limit $6 ${INDEX_ORDER}`,
 
     /** $1 is the cutoff, $2 the limit. */
     pruneLedger: `delete from ${ledger}

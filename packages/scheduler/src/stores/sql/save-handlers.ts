@@ -1,23 +1,23 @@
 import { carryStarts } from "@mesh/concurrency";
 import { groupBy } from "../../model/collections.ts";
-import type { Columns, Database } from "../database.ts";
+import type { Columns } from "../database.ts";
 import type { FlowStore, HandlerRecord, RateStarts, Scope } from "../flow.ts";
 import { rateChanges } from "../rate-changes.ts";
 import { insert, members, recordOf } from "./builder.ts";
+import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { flowStatements, GROUP, HANDLER } from "./flow-statements.ts";
-import type { JobDriver } from "./jobs.ts";
+import { WORK } from "./job-rows.ts";
 
 /** No handler has a line break in its name, so this lock is free for writes of their records. */
 const HANDLERS_LOCK = "\nhandlers";
 
-const WORK: Columns = [["work", "work", "text"]];
 const START: Columns = [...WORK, ...GROUP];
 
 /**
  * Stores the records of handlers, and converts their counted starts to a changed rate limit in the
  * same transaction. The number of statements does not depend on the number of handlers.
  */
-export function handlerSaver(database: Database, driver: JobDriver): FlowStore["saveHandlers"] {
+export function handlerSaver(database: SqlDatabase, driver: JobDriver): FlowStore["saveHandlers"] {
   const { table, rows, now } = database;
   const sql = {
     ...flowStatements(database),

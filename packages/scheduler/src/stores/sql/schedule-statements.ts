@@ -1,6 +1,6 @@
 // The statements that decide and edit schedules. `rows(…) i` is a batch of records passed as $1.
 
-import type { Columns, Dialect } from "../database.ts";
+import type { Columns } from "../database.ts";
 import {
   EVIDENCE,
   LEDGER,
@@ -9,6 +9,7 @@ import {
   SCHEDULE_EDITED,
   SCHEDULE_KEY,
 } from "./builder.ts";
+import type { SqlDialect } from "./dialect.ts";
 import { JOB_KEY } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 
@@ -35,7 +36,7 @@ export const LEDGER_FIELDS = `l.schedule_uid as "scheduleUid", l.last_at as "las
 
 export type ScheduleStatements = ReturnType<typeof scheduleStatements>;
 
-export function scheduleStatements(dialect: Dialect) {
+export function scheduleStatements(dialect: SqlDialect) {
   return {
     ...readStatements(dialect),
     ...writeStatements(dialect),
@@ -44,7 +45,7 @@ export function scheduleStatements(dialect: Dialect) {
   };
 }
 
-function readStatements({ table, rows, locked, skipLocked, isPostgres }: Dialect) {
+function readStatements({ table, rows, locked, skipLocked, rowLock }: SqlDialect) {
   const jobs = table("jobs");
   const schedules = table("schedules");
   const ledger = table("ledger");
@@ -61,7 +62,7 @@ function readStatements({ table, rows, locked, skipLocked, isPostgres }: Dialect
     lockSchedule: `${getSchedule}${locked}`,
 
     /** Excludes decisions and other edits, but not `for key share`: a caller may hold it long. */
-    lockScheduleForCaller: isPostgres ? `${getSchedule} for no key update` : getSchedule,
+    lockScheduleForCaller: `${getSchedule} ${rowLock("for no key update")}`,
 
     /** $1 is now. */
     lockDueSchedules: `select ${SCHEDULE_FIELDS},
@@ -89,7 +90,7 @@ function readStatements({ table, rows, locked, skipLocked, isPostgres }: Dialect
   };
 }
 
-function writeStatements({ table, rows }: Dialect) {
+function writeStatements({ table, rows }: SqlDialect) {
   const schedules = table("schedules");
   return {
     /**
@@ -137,7 +138,7 @@ function writeStatements({ table, rows }: Dialect) {
 }
 
 /** The ledger of runs, and the evidence of decisions. */
-function historyStatements({ table, rows }: Dialect) {
+function historyStatements({ table, rows }: SqlDialect) {
   const ledger = table("ledger");
   const decisions = table("decisions");
   return {

@@ -1,13 +1,14 @@
 import { LostRaceError } from "../../model/errors.ts";
 import type { ScheduleRecord } from "../../model/records.ts";
-import type { Database, Dialect, Row } from "../database.ts";
+import type { Row } from "../database.ts";
 import type { Store } from "../store.ts";
 import { recordOf, SCHEDULE } from "./builder.ts";
+import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { SCHEDULE_FIELDS, scheduleStatements } from "./schedule-statements.ts";
 import { loadFacts, withAllRuns, writeChanges } from "./schedules.ts";
 
 /** The store call that edits many schedules in one transaction. */
-export function scheduleSyncCalls(database: Database): Pick<Store, "editSchedules"> {
+export function scheduleSyncCalls(database: SqlDatabase): Pick<Store, "editSchedules"> {
   const sql = { ...scheduleStatements(database), ...syncStatements(database) };
   return {
     async editSchedules({ namespace, owner, names }, edit) {
@@ -19,9 +20,9 @@ export function scheduleSyncCalls(database: Database): Pick<Store, "editSchedule
       if (preview.changes.length === 0) return preview.answer;
 
       return database.transact(async (run) => {
-        if (database.isPostgres) {
-          await run(sql.lockNamespace, [`${database.table("schedules")}/${namespace}`]);
-        }
+        // Row locks cannot order two edits that only insert, which would leave both lists.
+        const { lockName, table } = database;
+        if (lockName) await run(lockName, [`${table("schedules")}/${namespace}`]);
         const rows: Row[] = [];
         for (const row of await run(sql.lockNamedOrOwned, values)) {
           rows.push(await withAllRuns(run, sql, row));
@@ -46,20 +47,16 @@ export function scheduleSyncCalls(database: Database): Pick<Store, "editSchedule
   };
 }
 
-function syncStatements({ table, locked, isPostgres }: Dialect) {
-  const names = isPostgres ? "json_array_elements_text($1::text::json)" : "json_each($1)";
+function syncStatements({ table, locked, jsonValues }: SqlDialect) {
   /** $1 is a JSON list of names, $2 is the namespace, $3 the owner. */
   const listNamedOrOwned = `select ${SCHEDULE_FIELDS}
     from ${table("schedules")} s
     where s.namespace = $2
-      and (s.name in (select value from ${names})
+      and (s.name in (select value from ${jsonValues("$1")})
         or (s.owner = $3 and s.deleted_at is null))`;
   return {
     listNamedOrOwned,
 
     lockNamedOrOwned: `${listNamedOrOwned} order by s.uid${locked}`,
-
-    /** Row locks cannot order two edits that only insert, which would leave both lists. */
-    lockNamespace: "select pg_advisory_xact_lock(hashtextextended($1, 0))",
   };
 }

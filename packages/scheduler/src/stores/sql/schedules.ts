@@ -13,11 +13,11 @@ import {
   type ScheduleRecord,
 } from "../../model/records.ts";
 import { withNames } from "../../model/schedule.ts";
-import type { Columns, Database, Row, Run, Statement } from "../database.ts";
+import type { Columns, Row, Run, Statement } from "../database.ts";
 import { type News, notificationsOf } from "../notifications.ts";
-import { checkOpen } from "../postgres/transaction.ts";
 import type { Store } from "../store.ts";
 import { EVIDENCE, firstInstant, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
+import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { insertOf, JOB_INSERT, JOB_KEY } from "./job-rows.ts";
 import { loadJobs, writeJobs } from "./jobs.ts";
 import {
@@ -28,7 +28,7 @@ import {
 } from "./schedule-statements.ts";
 
 /** The store calls that decide and edit schedules. */
-export function scheduleMethods(database: Database) {
+export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
   const sql = scheduleStatements(database);
   const { run, transact, now } = database;
   return {
@@ -63,7 +63,7 @@ export function scheduleMethods(database: Database) {
         await loadSchedule(database, send, sql, { key, query: sql.getSchedule }),
       );
       if (preview.change === undefined) return preview.answer;
-      if (database.isPostgres) await checkOpen(send);
+      if (driver.checkHoldsLocks) await driver.checkHoldsLocks(send);
       return editLocked(database, send, sql, { key, edit, query: sql.lockScheduleForCaller });
     },
   } satisfies Partial<Store>;
@@ -80,7 +80,7 @@ const EDIT_ATTEMPTS = 5;
 
 /** Stores an edit. If another transaction creates the schedule first, edits that one instead. */
 async function editLocked<T>(
-  database: Database,
+  database: SqlDatabase,
   run: Run,
   sql: ScheduleStatements,
   options: Lookup & { readonly edit: (facts: ScheduleFacts | undefined) => EditResult<T> },
@@ -109,7 +109,7 @@ async function editLocked<T>(
 }
 
 async function loadSchedule(
-  database: Database,
+  database: SqlDatabase,
   run: Run,
   sql: ScheduleStatements,
   { key, query }: Lookup,
@@ -145,7 +145,7 @@ async function conflictingKeys(
 
 /** Loads the runs and ledger rows that decisions need, in at most two statements. */
 export async function loadFacts(
-  database: Database,
+  database: SqlDatabase,
   run: Run,
   sql: ScheduleStatements,
   rows: readonly Row[],
@@ -175,7 +175,7 @@ export async function loadFacts(
 
 /** Writes the changes. Throws `LostRaceError` if a Job has changed since it was read. */
 export async function writeChanges(
-  database: Database,
+  database: SqlDatabase,
   run: Run,
   sql: ScheduleStatements,
   options: {

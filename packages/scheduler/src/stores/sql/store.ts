@@ -1,10 +1,10 @@
-import type { Database } from "../database.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods } from "./assignments.ts";
 import { clockRecovery, watchedClock } from "./clock-recovery.ts";
+import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { sqlFlow } from "./flow.ts";
 import { sqlJobData } from "./job-data.ts";
-import { type JobDriver, jobMethods } from "./jobs.ts";
+import { jobMethods } from "./jobs.ts";
 import { listMethods } from "./lists.ts";
 import { sqlManage } from "./manage.ts";
 import { sqlMonitor } from "./monitor.ts";
@@ -14,10 +14,10 @@ import { scheduleSyncCalls } from "./schedule-sync.ts";
 import { scheduleMethods } from "./schedules.ts";
 
 /** The store over a database that speaks SQL. Several schedulers of one process can share it. */
-export function sqlStore(given: Database, driver: JobDriver): Store {
+export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
   const clock = watchedClock(given.now);
   const { now } = clock;
-  const database: Database = { ...given, now };
+  const database: SqlDatabase = { ...given, now };
   let users = 0;
   let opened: Promise<void> | undefined;
   let closed: Promise<void> = Promise.resolve();
@@ -55,7 +55,7 @@ export function sqlStore(given: Database, driver: JobDriver): Store {
     jobData: sqlJobData(database, driver),
     ...assignmentMethods(database),
     ...retentionMethods(database, driver.deleteExpired, jobs.saveJobs),
-    ...scheduleMethods(database),
+    ...scheduleMethods(database, driver),
     monitor: sqlMonitor(database),
     manage: sqlManage(database),
     ...scheduleSyncCalls(database),

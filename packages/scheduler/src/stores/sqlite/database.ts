@@ -1,11 +1,13 @@
 import type { Instant } from "@mesh/input";
 import { LostRaceError, StoreError } from "../../model/errors.ts";
-import type { Database, Dialect, Row, Run } from "../database.ts";
+import type { Database, Row, Run } from "../database.ts";
 import type { News, NewsListener, StoreWarning } from "../notifications.ts";
 import { isRows } from "../sql/builder.ts";
+import type { SqlDatabase } from "../sql/dialect.ts";
 import type { Store } from "../store.ts";
 import { bindCall, checkStillOpen, unbound } from "./bound-call.ts";
 import { realTimers } from "./commits.ts";
+import { SQLITE_DIALECT } from "./dialect.ts";
 import {
   checkedDriver,
   defaultDriver,
@@ -19,28 +21,18 @@ import { type FileUser, type OpenFile, openFile, openFiles } from "./file.ts";
 import { realPath } from "./inodes.ts";
 import { IN_MEMORY, usedByThisProcess } from "./lock.ts";
 import { makeTables } from "./migrate.ts";
-import { ONE_ROW, prepare, type SqliteDatabase } from "./statement.ts";
+import { prepare, type SqliteDatabase } from "./statement.ts";
 import { atomically, checkConnection } from "./transaction.ts";
 
 /** When to poll for what a caller's transaction has written: nothing says when it commits. */
 const POLLS_MS = [0, 5, 20, 100, 500];
-
-/** One process writes at a time, so no row is ever locked. */
-const DIALECT: Dialect = {
-  table: (name) => `mesh_${name}`,
-  isPostgres: false,
-  rows: () => ONE_ROW,
-  skipLocked: "",
-  locked: "",
-  impatient: "",
-};
 
 /** The real path of a file. `node:sqlite` also accepts a URI, which is left as it is. */
 export const pathOf = (file: string): string =>
   file === IN_MEMORY || file.startsWith("file:") ? file : realPath(file);
 
 /** The driver is synchronous, so what runs on a caller's connection need not wait. */
-export interface FileDatabase extends Database {
+export interface FileDatabase extends SqlDatabase {
   readonly bindCall: NonNullable<Store["bindCall"]>;
   sendWithin(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
   /** Polls for what a caller's transaction has written. */
@@ -85,7 +77,7 @@ export function sqliteDatabase(
   };
   const run: Run = (text, values) => transact((send) => send(text, values));
   return {
-    ...DIALECT,
+    ...SQLITE_DIALECT,
     ...lifecycle,
     openWithin: async (transaction) => makeTables(checked(unbound(transaction)), name),
     now,

@@ -1,12 +1,5 @@
-import type { JobScan } from "../manage.ts";
-
-/** The `from` clauses in which the databases differ. */
-export interface ManageSources {
-  /** Rows of `namespace`, `work`, `status` and `count`. */
-  readonly counts: string;
-  /** Jobs `j` that meet the `where` clause: at least the first `count`, with their ties. */
-  jobs(query: JobScan, conditions: string, count: string): string;
-}
+import type { CensusSql, Listing, SqlDialect } from "../sql/dialect.ts";
+import { ONE_ROW } from "./statement.ts";
 
 const BY_STATUS = "mesh_jobs indexed by mesh_jobs_by_status";
 
@@ -25,7 +18,7 @@ const KINDS = `(with recursive k as (
   select * from k) kind`;
 
 /** SQLite counts index entries quickly, while its row triggers would slow down every write. */
-export const SQLITE_SOURCES: ManageSources = {
+const LISTING: Listing = {
   // The limit keeps SQLite from inlining the subquery, which would count everything twice.
   counts: `(select status, work, namespace,
       (select count(*) from ${BY_STATUS}
@@ -33,7 +26,9 @@ export const SQLITE_SOURCES: ManageSources = {
     from ${KINDS}
     limit -1)`,
 
-  jobs({ groupKey, status, work, namespace, hint, order }, conditions, count) {
+  statusPredicate: () => "true",
+
+  jobs(_, { groupKey, status, work, namespace, hint, order }, conditions, count) {
     if (groupKey !== undefined) return `mesh_jobs j indexed by mesh_jobs_by_group ${conditions}`;
     if ((status ?? work ?? namespace) === undefined)
       return `mesh_jobs j indexed by mesh_jobs_newest ${conditions}`;
@@ -48,4 +43,53 @@ export const SQLITE_SOURCES: ManageSources = {
     // Of two bounds on one side, SQLite seeks by the first.
     return `${byKind} where created_at ${bound} and ${conditions.slice("where ".length)}`;
   },
+};
+
+const CENSUS: CensusSql = {
+  isSnoozed: `instr(c.history, '"snoozedAt"') and json_extract(c.history, '$.tasks[#-1].snoozedAt')`,
+  isRetry: `c.history glob '*"restartCount":[1-9]*'`,
+
+  queued: (columns) => `select ${columns} from mesh_jobs c indexed by mesh_jobs_by_status
+    where status = 'pending' and work = i."work"
+    limit $3`,
+
+  // The offset within each stride varies, because Jobs are often enqueued in a cycle.
+  sample: (columns) => `with recursive block(n, start, stride) as (
+      select 0, first, max(10, (last - first) / cast($1 as int) + 1)
+      from (select (select min(rowid) from mesh_jobs) as first,
+        (select max(rowid) from mesh_jobs) as last)
+      union all
+      select n + 1, start + stride, stride from block where n + 1 < $1)
+    select ${columns}
+    from (select start + n * n * 7919 % 1000003 % (stride - 9) as first from block)
+    cross join mesh_jobs c not indexed on c.rowid between first and first + 9
+    where status = 'pending'`,
+};
+
+/** One transaction writes at a time, and a statement runs once for each row of a batch. */
+export const SQLITE_DIALECT: SqlDialect = {
+  table: (name) => `mesh_${name}`,
+  isPostgres: false,
+  isShared: false,
+  rows: () => ONE_ROW,
+  seq: "rowid",
+  address: "rowid",
+  bytewise: "",
+  skipLocked: "",
+  locked: "",
+  impatient: "",
+  rowLock: () => "",
+  indexedBy: (index) => `indexed by mesh_${index}`,
+  among: (query) => `in (${query})`,
+  jsonValues: (parameter) => `json_each(${parameter})`,
+  forEachRow: (_, query) => `(${query})`,
+  insertion: {
+    seq: "",
+    batch: ONE_ROW,
+    order: "",
+    hasKeyIndex: `not exists (select 1 from mesh_jobs indexed by mesh_jobs_unique
+      where unique_key is not null and status in ('pending', 'running') and work = '')`,
+  },
+  listing: LISTING,
+  census: CENSUS,
 };

@@ -1,9 +1,10 @@
 import type { Instant } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
-import type { Columns, Database, Run } from "../database.ts";
+import type { Columns, Run } from "../database.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
 import { claimQueues, type QueueTransaction } from "../local-claim.ts";
 import { firstInstant } from "../sql/builder.ts";
+import type { SqlDatabase } from "../sql/dialect.ts";
 import { claimOperations, takeOperation } from "../sql/flow.ts";
 import { flowStatements, sameKeyAheadOf } from "../sql/flow-statements.ts";
 import { jobStatements } from "../sql/job-statements.ts";
@@ -19,7 +20,7 @@ const WAITING = "due_at is not null and worker is null";
 const RETRY_MS = 250;
 
 /** The statements on `mesh_turns`, and those that find when a queue is due again. */
-export function turnStatements(database: Database) {
+export function turnStatements(database: SqlDatabase) {
   const first = (column: string, lane: string, condition = "true"): string => `(
     select ${column} from mesh_jobs indexed by mesh_jobs_queue
     where work = $1 and lane = '${lane}' and ${WAITING} and ${condition}
@@ -86,7 +87,7 @@ export function turnStatements(database: Database) {
 }
 
 /** Stores the results and claims in one transaction. The database is in this process. */
-export function sqliteExchange(database: Database): Exchange {
+export function sqliteExchange(database: SqlDatabase): Exchange {
   const { now } = database;
   const { update } = jobStatements(database);
   const ofFlow = flowStatements(database);

@@ -2,8 +2,8 @@ import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Database, Row, Statement } from "../database.ts";
+import type { ExpiryDriver } from "../sql/dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
-import type { ExpiryDriver } from "../sql/retention.ts";
 
 /** Statements block the event loop, so a page is made of small batches and ends after this time. */
 const PAGE_MS = 10;

@@ -1,13 +1,13 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it } from "vitest";
 import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
-import type { Database } from "../../../src/stores/database.ts";
+import type { SqlDatabase } from "../../../src/stores/sql/dialect.ts";
 import { flowStatements } from "../../../src/stores/sql/flow-statements.ts";
 import { jobStatements } from "../../../src/stores/sql/job-statements.ts";
 import { listStatements } from "../../../src/stores/sql/lists.ts";
 import { turnStatements } from "../../../src/stores/sqlite/exchange.ts";
 
-const dialect = sqliteStore(":memory:").database as Database;
+const dialect = sqliteStore(":memory:").database as SqlDatabase;
 const ofJobs = jobStatements(dialect);
 const statements = {
   ...ofJobs,

@@ -1,0 +1,126 @@
+import type { Columns } from "../database.ts";
+import type { CensusSql, Listing, SqlDialect } from "../sql/dialect.ts";
+import { JOB_INSERT, WORK } from "../sql/job-rows.ts";
+import { where } from "../sql/lists.ts";
+
+export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
+  const jobs = table("jobs");
+  return {
+    table,
+    isPostgres: true,
+    isShared: true,
+    rows,
+    seq: "seq",
+    address: "ctid",
+    bytewise: `collate "C"`,
+    skipLocked: " for update skip locked",
+    locked: " for update",
+    impatient: ", (select set_config('lock_timeout', '500', true)) soon",
+    lockName: "select pg_advisory_xact_lock(hashtextextended($1, 0))",
+    rowLock: (clause) => clause,
+    indexedBy: () => "",
+    among: (query) => `= any(array(${query}))`,
+    jsonValues: (parameter) => `json_array_elements_text(${parameter}::text::json)`,
+    forEachRow: (columns, query) => `${rows(columns)} i, lateral (${query})`,
+    // Jobs are numbered in the caller's order and inserted in the order of their keys, so that
+    // overlapping batches cannot deadlock.
+    insertion: {
+      seq: ", seq",
+      batch: `(select *, nextval('${jobs}_seq_seq') as seq from ${rows(JOB_INSERT)} r)`,
+      order: `order by coalesce(case when strpos(i."run", '"uid"') > 0 then i."id" end,
+        i."uniqueKey", i."id") collate "C", i."namespace", seq`,
+      hasKeyIndex: `'${jobs}_unique'::text::regclass is not null`,
+    },
+    listing: listing(jobs, table("job_counts")),
+    census: census(jobs),
+  };
+}
+
+function rows(columns: Columns): string {
+  const types = columns.map(([field, , type]) => `"${field}" ${type}`).join(", ");
+  const [key] = columns.flatMap(([field, , type]) => (type === "text" ? `r."${field}"` : []));
+  const all = `select * from json_to_recordset($1::text::json) as r(${types})`;
+  return `(${all} where ${fewRows(key as string)})`;
+}
+
+/**
+ * A condition that is always true of a string, but that the planner expects few rows to meet. It
+ * then looks up each row in an index. Otherwise it might scan a small table, and keep that plan
+ * while the table grows.
+ */
+export const fewRows = (column: string): string => `${column} = ${column} || ''`;
+
+/** Up to this many waiting Jobs are cheap to sort. */
+const SHORT_QUEUE = 10_000;
+/** The predicates of the partial indexes that together hold each unfinished Job once. */
+const CLAIMED = ["lease_expires_at is not null", "remote_state is not null"];
+const BLOCKED = "due_at is null and worker is null and status = 'pending'";
+const QUEUED = "due_at is not null and worker is null";
+
+/** Triggers maintain `counts`; see migration 6. */
+function listing(jobs: string, counts: string): Listing {
+  return {
+    counts,
+
+    jobs: (source, { order }, conditions, count) => `(select * from ${source} ${conditions}
+      order by created_at ${order}
+      fetch first ${count} rows with ties) j`,
+
+    statusPredicate: (status) =>
+      status === "failed" || status === "cancelled" ? `status = '${status}'` : "true",
+
+    // A scan would read a whole index to find that a handler or namespace has no such Job.
+    async isKnownEmpty(run, { work, namespace, status, after }) {
+      if (after !== undefined || (work ?? namespace) === undefined) return false;
+      const { text, values } = where("true", [
+        ["work = ?", work],
+        ["namespace = ?", namespace],
+        ["status = ?", status],
+      ]);
+      const [row] = await run(`select sum(count) as total from ${counts} ${text}`, values);
+      return Number(row?.total) === 0;
+    },
+
+    // Until a vacuum, `jobs_newest` has a dead pending entry for each finished Job, and checking
+    // one reads the table. Workers keep their own indexes clean, so a short queue is read there.
+    async findSource(run, { status }) {
+      if (status !== "pending" && status !== "running") return undefined;
+      const text = `select sum(count)::bigint as total from ${counts} where status = $1`;
+      const [row] = await run(text, [status]);
+      if (Number(row?.total) > SHORT_QUEUE) return undefined;
+      const parts = (status === "running" ? CLAIMED : [...CLAIMED, QUEUED, BLOCKED]).map(
+        (predicate) => `select * from ${jobs} where ${predicate}`,
+      );
+      // The offset keeps the planner from choosing indexes by the outer conditions.
+      return `(${parts.join(" union all ")} offset 0) unfinished`;
+    },
+  };
+}
+
+/** No index has the blocked Jobs by handler, so all handlers share one bound. */
+const MAX_BLOCKED = 20_000;
+
+function census(jobs: string): CensusSql {
+  return {
+    isSnoozed: `strpos(c.history, '"snoozedAt"') > 0 and c.history ~ '"snoozedAt"[^{]*$'`,
+    isRetry: `c.history ~ '"restartCount":[1-9]'`,
+
+    queued: (columns) => `select waiting.* from ${rows(WORK)} i, lateral (
+        select ${columns} from ${jobs} c
+        where work = i."work" and ${QUEUED}
+        order by lane, due_at, seq
+        limit $3) waiting
+      union all
+      select * from (
+        select ${columns} from ${jobs} c
+        where ${BLOCKED}
+        order by created_at
+        limit ${MAX_BLOCKED}) blocked
+      where work = any(array(select i."work" from ${rows(WORK)} i))`,
+
+    sample: (columns) => `select ${columns} from ${jobs} c
+      tablesample system (least(100, 100.0 * $1 / (1 + pg_relation_size('${jobs}') / 8192)))
+      repeatable (0)
+      where status = 'pending'`,
+  };
+}

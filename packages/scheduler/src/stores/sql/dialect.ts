@@ -1,0 +1,111 @@
+// Everything in which the databases differ. The shared SQL asks these interfaces, and never which
+// database it runs on.
+
+import type { Instant } from "@mesh/input";
+import type { JobKey, JobRecord } from "../../model/records.ts";
+import type { Columns, Database, Dialect, Row, Run } from "../database.ts";
+import type { Exchange } from "../exchange.ts";
+import type { JobScan } from "../manage.ts";
+import type { InsertOptions, Store } from "../store.ts";
+
+/** A connection with the whole dialect. `Database` and `Dialect` are the parts that are released. */
+export type SqlDatabase = Database & SqlDialect;
+
+export interface SqlDialect extends Dialect {
+  /** Several transactions write at once, from processes that each have their own clock. */
+  readonly isShared: boolean;
+  /** The column that numbers rows in the order of their insertion. */
+  readonly seq: string;
+  /** The column by which a row is found fastest within one statement. */
+  readonly address: string;
+  /** Follows a string to compare its bytes, whatever the default collation. */
+  readonly bytewise: string;
+  /** Holds a lock on the name $1 until commit. Absent where only one transaction writes. */
+  readonly lockName?: string;
+  /** The locking clause, or nothing where no row is ever locked. */
+  rowLock(clause: string): string;
+  /** Follows a table to name the index that a planner without statistics must use. */
+  indexedBy(index: string): string;
+  /** Follows a value to test whether `query` returns it. */
+  among(query: string): string;
+  /** The strings of a JSON array parameter, as rows with the column `value`. */
+  jsonValues(parameter: string): string;
+  /** The rows of `query` for each row `i` of the first parameter. It needs an alias. */
+  forEachRow(columns: Columns, query: string): string;
+  readonly insertion: Insertion;
+  readonly listing: Listing;
+  readonly census: CensusSql;
+}
+
+/** The parts of the statement that inserts a batch of Jobs `i`. */
+export interface Insertion {
+  /** Appended to the columns and the values: `, seq` unless the database numbers rows itself. */
+  readonly seq: string;
+  readonly batch: string;
+  readonly order: string;
+  /** A condition that fails the statement if the index of unique keys was dropped. */
+  readonly hasKeyIndex: string;
+}
+
+/** How Jobs are listed and counted. */
+export interface Listing {
+  /** Rows of `namespace`, `work`, `status` and `count`. */
+  readonly counts: string;
+  /** Jobs `j` of `source` that meet the `where` clause: at least the first `count`, with ties. */
+  jobs(source: string, query: JobScan, conditions: string, count: string): string;
+  /** The predicate of a partial index for this status, which a statement must repeat. */
+  statusPredicate(status: JobScan["status"]): string;
+  /** Whether a scan is certain to find nothing, where finding that out is cheaper. */
+  isKnownEmpty?(run: Run, query: JobScan): Promise<boolean>;
+  /** A cheaper source than the jobs table for this scan, if there is one. */
+  findSource?(run: Run, query: JobScan): Promise<string | undefined>;
+}
+
+/** How queued Jobs `c` are counted. Both statements select `columns`, with $2 as now. */
+export interface CensusSql {
+  /** Conditions on the last attempt in `c.history`. */
+  readonly isSnoozed: string;
+  readonly isRetry: string;
+  /** Up to $3 Jobs of each handler in $1. */
+  queued(columns: string): string;
+  /** The Jobs in about $1 blocks that are spread over the table. */
+  sample(columns: string): string;
+}
+
+/** The operations that each database implements itself. */
+export interface JobDriver {
+  readonly exchange: Exchange;
+  /** Gives a turn to each of $3 groups after the handler $1 and group $2, and returns them. */
+  readonly wakeGroups: string;
+  readonly deleteExpired: ExpiryDriver;
+  /** Inserts all Jobs or none in a caller's transaction, and wakes workers after its commit. */
+  insertWithin(
+    transaction: unknown,
+    jobs: readonly JobRecord[],
+    options?: InsertOptions,
+  ): Promise<readonly Row[]>;
+  /** Rejects for a connection on which no transaction is open. */
+  checkOpen(transaction: unknown): Promise<void>;
+  /** Rejects if a row lock would not outlast its statement. Absent where no row is locked. */
+  checkHoldsLocks?(run: Run): Promise<void>;
+  /** Where the driver is synchronous, runs a statement in a caller's transaction at once. */
+  sendWithin?(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
+  /** Wakes workers once a caller's transaction has committed. */
+  notifyAfter(transaction: unknown, works: readonly string[]): Promise<void>;
+  /** Excludes other transactions that claim for a handler; absent where only one runs at a time. */
+  tryLock?(run: Run, work: string): Promise<boolean>;
+  /** Waits for the locks of `tryLock`, and holds them until commit. */
+  lock?(run: Run, works: readonly string[]): Promise<unknown>;
+  /** A faster insert for Jobs whose ids cannot exist yet. Undefined if it does not apply. */
+  insertNew?(jobs: readonly JobRecord[]): Promise<unknown> | undefined;
+  /** A faster update for first-attempt successes. Undefined if it does not apply. */
+  complete?(jobs: readonly JobRecord[]): Promise<readonly JobKey[]> | undefined;
+}
+
+type DeleteExpired = NonNullable<Store["deleteExpired"]>;
+
+/** A database's own `deleteExpired`. Returns undefined if it cannot read the page. */
+export type ExpiryDriver = (
+  query: Parameters<DeleteExpired>[0],
+  now: Instant,
+) => Promise<Awaited<ReturnType<DeleteExpired>> | undefined>;
