@@ -10,10 +10,9 @@ export type { FinishedJob, JobId, WaitCalls, WaitOptions } from "./api/wait-for.
 export { toExpress } from "./http/handler.ts";
 export type { Authorize, Permission } from "./http/routes.ts";
 export type { JobsFilter } from "./inspect/filter.ts";
-export type { JobReports } from "./inspect/job-data.ts";
 export type { JobCounts, JobsPage, JobsQuery } from "./inspect/list.ts";
+export type { JobDetails, JobReports, RunView, ScheduleView } from "./inspect/views.ts";
 export type { JobWait } from "./inspect/why-job.ts";
-export type { JobDetails, RunView, ScheduleView } from "./inspect/why-schedule.ts";
 export type { EnqueuedJob, JobView } from "./jobs/enqueue.ts";
 export type { BulkFilter } from "./manage/bulk.ts";
 export {

@@ -14,7 +14,7 @@ import {
   waitTimeout,
 } from "./api/wait-for.ts";
 import { definitionsOf } from "./handlers/definitions.ts";
-import { type JobDetails, jobDetails } from "./inspect/why-schedule.ts";
+import { type JobDetails, jobDetails } from "./inspect/views.ts";
 import { rangeError, unknownJob } from "./model/errors.ts";
 import type { SchedulerEvent } from "./model/events.ts";
 import type { JobHandlers } from "./model/handler.ts";

@@ -1,7 +1,7 @@
 import { FOREVER } from "@mesh/views";
 import { explainJobWait, type JobWait } from "../inspect/why-job.ts";
 import { groupBy } from "../model/collections.ts";
-import { rangeError, typeError } from "../model/errors.ts";
+import { rangeError, typeError, unknownJob } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -70,8 +70,7 @@ export function flowCalls<W extends JobHandlers>(ready: () => Promise<Runtime>):
       const key = jobKey("whyJob", id, options);
       const { store } = await ready();
       const [record] = await store.loadJobs([key]);
-      if (record === undefined)
-        throw rangeError("notFound", `there is no Job ${id} in ${key.namespace}`);
+      if (record === undefined) throw unknownJob(key);
       return explainJobWait(store, record);
     },
     async workers(unexpected?: unknown) {

@@ -1,10 +1,9 @@
-import { type JobReports, jobReports } from "../inspect/job-data.ts";
-import { type JobDetails, jobDetails } from "../inspect/why-schedule.ts";
+import { type JobDetails, type JobReports, jobDetails, jobReports } from "../inspect/views.ts";
 import { type EnqueuedJob, type JobView, recordOfJob, recordsOfJobs } from "../jobs/enqueue.ts";
 import { type Enqueued, insertJobs, lockOf } from "../jobs/insert.ts";
 import { checkNoOwner, possibleOwner } from "../jobs/reserved-ids.ts";
 import { loadUnreserved, sendEvents } from "../jobs/transitions.ts";
-import { rangeError } from "../model/errors.ts";
+import { unknownJob } from "../model/errors.ts";
 import type { Handler, InputSchema, JobHandlers, Snoozed } from "../model/handler.ts";
 import { readJob } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
@@ -140,8 +139,7 @@ export function jobCalls<W extends JobHandlers>(
       const { namespace } = jobKey("cancel", id, options);
       const runtime = await ready();
       const [record] = await loadUnreserved(runtime.store, [{ namespace, id }]);
-      if (record === undefined)
-        throw rangeError("notFound", `there is no Job ${id} in ${namespace}`);
+      if (record === undefined) throw unknownJob({ namespace, id });
       const event = { type: "cancelRequested", at: runtime.store.now() } as const;
       const [sent] = await sendEvents(runtime, [{ record, state: readJob(record), event }]);
       worker()?.renewSoon();

@@ -8,7 +8,7 @@ import {
 } from "../inspect/list.ts";
 import { type BulkFilter, cancelMatching, retryMatching } from "../manage/bulk.ts";
 import { retryJobs } from "../manage/retry.ts";
-import { rangeError } from "../model/errors.ts";
+import { rangeError, unknownJob } from "../model/errors.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type InNamespace, jobKey } from "./arguments.ts";
 
@@ -45,8 +45,7 @@ export function manageCalls(ready: () => Promise<Runtime>, onCancelled?: () => v
       const key = jobKey("retry", id, options);
       const runtime = await ready();
       const records = await runtime.store.loadJobs([key]);
-      if (records.length === 0)
-        throw rangeError("notFound", `there is no Job ${id} in ${key.namespace}`);
+      if (records.length === 0) throw unknownJob(key);
       const { count, refusals } = await retryJobs(runtime, records);
       if (refusals.length > 0)
         throw rangeError("conflict", `${id} cannot be retried: ${refusals[0]}`);

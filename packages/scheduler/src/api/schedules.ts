@@ -1,33 +1,35 @@
 import type { Interval } from "@mesh/concurrency";
-import type { Diagnostic, Instant } from "@mesh/input";
-import { nearestName, problem, quote } from "@mesh/input";
-import type { RunView, ScheduleView } from "../inspect/why-schedule.ts";
-import { explainWhy, runView, scheduleView } from "../inspect/why-schedule.ts";
+import { type Diagnostic, type Instant, nearestName, problem, quote } from "@mesh/input";
+import { type RunView, runView, type ScheduleView, scheduleView } from "../inspect/views.ts";
+import { explainWhy } from "../inspect/why-schedule.ts";
 import { typeError } from "../model/errors.ts";
 import type { ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
-import type { Applied, CronJobInput, Edited, SuspendAll } from "../schedules/edit.ts";
 import {
+  type Applied,
   applySchedule,
+  type CronJobInput,
+  type Edited,
   removeSchedule,
   resume,
   resumeAll,
+  type SuspendAll,
   suspend,
   suspendAll,
 } from "../schedules/edit.ts";
 import { backfill, doAgain, trigger, withoutRun } from "../schedules/manual-runs.ts";
 import type { RunFilter, Trouble } from "../stores/filters.ts";
 import { checkLimit, checkOnly, namespaceOf } from "../validation/input.ts";
-import type { When } from "../validation/instants.ts";
-import { checkOrder, instantOf, optionalInstantOf } from "../validation/instants.ts";
-import type { InNamespace, ScheduleScope } from "./arguments.ts";
+import { checkOrder, instantOf, optionalInstantOf, type When } from "../validation/instants.ts";
 import {
   checkCallOptions,
   checkResumeAll,
   checkTargetOptions,
+  type InNamespace,
   jobKey,
+  type ScheduleScope,
   scheduleKey,
 } from "./arguments.ts";
 /** Filters for `runs`. */

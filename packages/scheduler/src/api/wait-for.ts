@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { type JobDetails, jobDetails } from "../inspect/why-schedule.ts";
+import { type JobDetails, jobDetails } from "../inspect/views.ts";
 import { groupBy } from "../model/collections.ts";
 import { rangeError, StoreError, unknownJob } from "../model/errors.ts";
 import { type JobKey, keyText } from "../model/records.ts";

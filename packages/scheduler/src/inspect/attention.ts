@@ -8,8 +8,9 @@ import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun, RunCount, Steps } from "../stores/filters.ts";
 import { partsOf } from "../stores/optional.ts";
 import { cached } from "./cache.ts";
-import { isoText, type Naming, summaryOf } from "./job-page.ts";
+import { isoText, type Naming } from "./job-page.ts";
 import { type FailureGroup, findOpenFailures } from "./open-failures.ts";
+import { summaryOf } from "./views.ts";
 
 // What the page shows that no single call of a scheduler answers.
 
@@ -60,9 +61,9 @@ async function failureOf(
   const failed = [...failures.values()].sort((a, b) => a.at - b.at);
   const [first, last] = [failed[0], failed.at(-1)];
   if (first === undefined || last === undefined) return undefined;
-  const { attempts, message, silent, exitCode } = summaryOf(last.job);
-  const printed = silent && (await naming.lastLine?.(naming.attemptId(last.job, silent)));
-  const said = [message, printed].filter(Boolean).join(": ");
+  const { attempts, explanation, silentTaskId, exitCode, reason } = summaryOf(last.job);
+  const printed =
+    silentTaskId && (await naming.lastLine?.(naming.attemptId(last.job, silentTaskId)));
   return {
     kind: "failed",
     namespace: last.job.namespace,
@@ -75,8 +76,8 @@ async function failureOf(
     jobId: last.job.id,
     jobIds: failed.slice(-NAMED).map(({ job }) => job.id),
     attempts,
-    exitCode,
-    message: said,
+    exitCode: reason === undefined ? exitCode : undefined,
+    message: [explanation, printed].filter(Boolean).join(": "),
   };
 }
 
@@ -148,7 +149,10 @@ async function findStrips(
     const { outcome, status, reason, firstAt, lastAt } = mark;
     const kind = outcome === "create" ? ((status ?? "succeeded") as JobStatus) : outcome;
     const why = outcome === "create" ? {} : { why: explainReason(reason as OutcomeReason) };
-    const { startedAt, endedAt } = known.get(keyText({ namespace, id: jobId ?? "" })) ?? mark;
+    const summary = known.get(keyText({ namespace, id: jobId ?? "" }));
+    const { startedAt, endedAt } = summary
+      ? { ...summary, startedAt: summary.firstStartedAt }
+      : mark;
     const times = count > 1 || startedAt === undefined ? {} : { startedAt, endedAt };
     return {
       kind,

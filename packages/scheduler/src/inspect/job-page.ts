@@ -1,13 +1,13 @@
 import { scheduleOfRun } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
+import { explainJobReason, type JobStatus } from "@mesh/jobs";
 import type { At, Attempt, JobPage, JobRow } from "@mesh/views";
 import { readAttempts } from "../jobs/attempts.ts";
-import { factsOf, readJob, startsOf, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import { factsOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import { dueAtOf } from "../model/phase.ts";
-import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import type { JobKey, JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobFilter } from "../stores/filters.ts";
+import { summaryOf } from "./views.ts";
 import { whyFacts } from "./why-schedule.ts";
 
 // Jobs as the page shows them.
@@ -27,74 +27,16 @@ export const PLAIN: Naming = { workOf: ({ work }) => work, attemptId: (_, taskId
 export const isoText = (at: Instant): At => new Date(at).toISOString();
 const isoIfKnown = (at: Instant | undefined) => (at === undefined ? undefined : isoText(at));
 
-/** How a Job went: from its first attempt that began to the end of all. */
-interface Summary {
-  readonly attempts?: number | undefined;
-  /** Absent where the failure has a reason, such as a timeout. */
-  readonly exitCode?: number | undefined;
-  /** What its work said last, else why it ended. */
-  readonly message: string;
-  /** The last attempt, where its work left no message: what it printed may say more. */
-  readonly silent?: string | undefined;
-  readonly startedAt?: Instant | undefined;
-  readonly endedAt?: Instant | undefined;
-}
-
-/** Of a Job that cannot be read, only why. */
-export function summaryOf(record: JobRecord): Summary {
-  try {
-    const state = readJob(record);
-    const { job, tasks } = state;
-    const starts = startsOf(state);
-    const ended = tasks.filter(({ finishedAt }) => finishedAt !== undefined);
-    const reason = failureReasonOf(state);
-    // An earlier attempt's message does not explain the last failure.
-    const relevant = job.status === "failed" ? tasks.slice(-1) : [...tasks].reverse();
-    const said = relevant.find((task) => task.message !== undefined)?.message;
-    const cause = [reason && explainJobReason(reason), said].filter(Boolean).join(": ");
-    return {
-      attempts: starts.count,
-      exitCode: reason === undefined ? job.lastExitCode : undefined,
-      message: cause || whyEnded(job, ended),
-      silent: said === undefined ? ended.at(-1)?.id : undefined,
-      startedAt: starts.firstAt,
-      endedAt: job.completedAt,
-    };
-  } catch (error) {
-    return { message: (error as Error).message };
-  }
-}
-
-/** Why a Job ended. Where it was not tried again, that no more attempts were left says nothing. */
-function whyEnded({ reason }: WorkState["job"], ended: WorkState["tasks"]): string {
-  const isOnlyOne = reason === "backoffLimit" && ended.length < 2;
-  return reason === undefined || isOnlyOne ? "" : explainJobReason(reason);
-}
-
 /** The name of the schedule that made a run; it stays in the run's id when the schedule goes. */
 function scheduleNameOf(record: JobRecord): string | undefined {
   if (record.scheduleUid === undefined) return undefined;
   return scheduleOfRun(record.id, factsOf(record).origin) ?? record.id;
 }
 
-/** What runs now, and after it the newest Jobs; or only Jobs that failed, the newest first. */
-export async function jobRows(
-  { store }: Runtime,
-  naming: Naming,
-  filter: JobFilter,
-): Promise<readonly JobRow[]> {
-  const [active, newest] = await Promise.all([
-    filter.only === undefined ? store.listJobs({ ...filter, only: "active" }) : [],
-    store.listJobs(filter),
-  ]);
-  const all = new Map([...active, ...newest].map((job) => [keyText(job), job]));
-  return [...all.values()].map((job) => jobRow(job, naming));
-}
-
 export function jobRow(record: JobRecord, naming: Naming): JobRow {
   const { namespace, id, createdAt } = record;
   const { scheduledAt, startAt } = factsOf(record);
-  const { attempts = 0, message, startedAt, endedAt } = summaryOf(record);
+  const { attempts = 0, explanation, firstStartedAt, endedAt } = summaryOf(record);
   const { group, priority } = JSON.parse(record.spec) as WorkSpec;
   return {
     namespace,
@@ -104,11 +46,11 @@ export function jobRow(record: JobRecord, naming: Naming): JobRow {
     attempts,
     createdAt: isoText(createdAt),
     schedule: scheduleNameOf(record),
-    startedAt: isoIfKnown(startedAt),
+    startedAt: isoIfKnown(firstStartedAt),
     endedAt: isoIfKnown(endedAt),
     startAt: isoIfKnown(startAt),
     occurrenceAt: isoIfKnown(scheduledAt),
-    message: message || undefined,
+    message: explanation || undefined,
     group,
     priority,
     dueAt: isoIfKnown(dueAtOf(record)),

@@ -1,7 +1,9 @@
 import type { JobStatus } from "@mesh/jobs";
+import type { JobRow } from "@mesh/views";
 import { sumOf } from "../model/collections.ts";
-import type { JobRecord } from "../model/records.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
+import type { JobFilter } from "../stores/filters.ts";
 import type { JobScan, ScannedJobs } from "../stores/manage.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
@@ -12,7 +14,8 @@ import {
   parseCursor,
   selectionOf,
 } from "./filter.ts";
-import { type JobDetails, jobDetails } from "./why-schedule.ts";
+import { jobRow, type Naming } from "./job-page.ts";
+import { type JobDetails, jobDetails } from "./views.ts";
 
 /** The argument of `jobs`. */
 export interface JobsQuery extends JobsFilter {
@@ -55,24 +58,32 @@ export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<Jobs
   return { items, cursor: formatCursor(next), ...(items.length < limit && { isPartial: true }) };
 }
 
+interface FindOptions extends Partial<Pick<JobScan, "order" | "after" | "createdUntil">> {
+  /** How many Jobs beyond the limit may be read. */
+  readonly extra?: number;
+}
+
 /** Matching Jobs, unredacted, from a bounded read. A `limit` of `Infinity` returns all it finds. */
 export async function findJobs(
   runtime: Runtime,
   query: DashboardFilter & { readonly cursor?: string | undefined; readonly limit: number },
-  {
-    order = "desc",
-    extra = EXTRA_CANDIDATES,
-  }: { readonly order?: JobScan["order"]; readonly extra?: number } = {},
+  { extra = EXTRA_CANDIDATES, ...bounds }: FindOptions = {},
 ): Promise<ScannedJobs> {
   const { cursor, limit } = query;
   const { scan, matches } = selectionOf(runtime, query);
   const found: JobRecord[] = [];
-  let after = cursor === undefined ? undefined : parseCursor(cursor);
+  let after = cursor === undefined ? bounds.after : parseCursor(cursor);
   let size = Number.isFinite(limit) ? limit + 1 : 100;
   let jobsLeft = size + extra;
   let bytesLeft = MAX_BYTES;
   while (size > 0) {
-    const page = await partsOf(runtime.store).manage.scan({ ...scan, order, after, limit: size });
+    const page = await partsOf(runtime.store).manage.scan({
+      ...scan,
+      order: "desc",
+      ...bounds,
+      after,
+      limit: size,
+    });
     await runtime.redactor?.prepare(page.records);
     found.push(...page.records.filter(matches));
     after = found.length > limit ? found[limit - 1] : page.next;
@@ -123,4 +134,18 @@ function listedJob(record: JobRecord): JobDetails {
       message,
     };
   }
+}
+
+/** What runs now, and after it the newest Jobs; or only Jobs that failed, the newest first. */
+export async function jobRows(
+  { store }: Runtime,
+  naming: Naming,
+  filter: JobFilter,
+): Promise<readonly JobRow[]> {
+  const [active, newest] = await Promise.all([
+    filter.only === undefined ? store.listJobs({ ...filter, only: "active" }) : [],
+    store.listJobs(filter),
+  ]);
+  const all = new Map([...active, ...newest].map((job) => [keyText(job), job]));
+  return [...all.values()].map((job) => jobRow(job, naming));
 }

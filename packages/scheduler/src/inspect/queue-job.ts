@@ -5,8 +5,8 @@ import { type JobKey, keyText } from "../model/records.ts";
 import { decodeOutcome } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
-import { jobReports } from "./job-data.ts";
 import { PLAIN, pageOfJob } from "./job-page.ts";
+import { jobReports } from "./views.ts";
 import { explainJobWait } from "./why-job.ts";
 
 /** A Job's details with what its handler has reported, and why it waits. */

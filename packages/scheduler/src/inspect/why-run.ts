@@ -2,11 +2,12 @@ import { explainWait, type RunTimes, spreadOffsetMs } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { currentTask, explainFailure, explainJobReason } from "@mesh/jobs";
 import { countAttempts } from "../model/events.ts";
-import { readJob, startsOf, type WorkState } from "../model/job-state.ts";
+import { readJob, type WorkState } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun } from "../stores/filters.ts";
+import { summaryOf } from "./views.ts";
 
 export const MINUTE = 60_000;
 /** An instant in UTC, without its seconds if there are none. */
@@ -43,13 +44,9 @@ export async function explainWaitOf(
 function timesOf({ row, job }: ListedRun): RunTimes | undefined {
   if (job === undefined) return undefined;
   const { id, createdAt } = job;
-  try {
-    const state = readJob(job);
-    const startedAt = startsOf(state).firstAt;
-    return { id, dueAt: row.lastAt, createdAt, startedAt, endedAt: state.job.completedAt };
-  } catch {
-    return undefined;
-  }
+  const { attempts, firstStartedAt: startedAt, endedAt } = summaryOf(job);
+  if (attempts === undefined) return undefined;
+  return { id, dueAt: row.lastAt, createdAt, startedAt, endedAt };
 }
 
 /** When a run that somebody asked for began, if it had to wait for that. */

@@ -28,28 +28,18 @@ const BATCH = 500;
 /** How often a Job that keeps changing is tried. */
 const MAX_ROUNDS = 10;
 
-/** Retries the oldest first, so that Jobs run again in their original order. */
-export async function retryMatching(runtime: Runtime, filter: BulkFilter): Promise<number> {
-  const plannedKeys = new Map<string, string>();
-  let count = 0;
-  for await (const records of batches(runtime, { ...filter, status: "failed" }, "asc")) {
-    count += filter.dryRun
-      ? (await planRetries(runtime, records, plannedKeys)).retries.length
-      : (await retryJobs(runtime, records)).count;
-  }
-  return count;
-}
+export const retryMatching = (runtime: Runtime, filter: BulkFilter): Promise<number> =>
+  changeMatching(runtime, { ...filter, status: "failed" }, retrying(runtime, filter));
 
 /** Cancels waiting Jobs first and from the back, so that no cancellation lets another one start. */
 export async function cancelMatching(runtime: Runtime, filter: BulkFilter): Promise<number> {
   const passes = filter.status ? [filter.status] : (["pending", "running"] as const);
   // An attempt that fails between the two passes makes its Job pending again.
   const lastPass = filter.status || filter.dryRun ? [] : (["pending"] as const);
+  const change = cancelling(runtime, filter);
   let count = 0;
   for (const status of [...passes, ...lastPass]) {
-    for await (const records of batches(runtime, { ...filter, status }, "desc")) {
-      count += filter.dryRun ? records.length : await cancelBatch(runtime, records, filter.status);
-    }
+    count += await changeMatching(runtime, { ...filter, status }, change);
   }
   return count;
 }
@@ -64,7 +54,7 @@ export async function bulkStep(
     BulkFilter & { readonly asOf: Instant; readonly cursor?: string | undefined },
 ): Promise<BulkStep> {
   const { status, dryRun, cursor, search, error, waiting, since, until } = query;
-  const order = status === "failed" ? "asc" : "desc";
+  const order = orderOf(query);
   const step = (count: number, next: JobPosition | undefined): BulkStep => ({
     count,
     cursor: next && formatCursor(next),
@@ -81,30 +71,50 @@ export async function bulkStep(
   }
   const limit = dryRun ? Infinity : BATCH;
   const { records, next } = await findJobs(runtime, { ...query, limit }, { order });
-  if (dryRun) return step(records.length, next);
-  if (status === "failed") return step((await retryJobs(runtime, records)).count, next);
-  return step(await cancelBatch(runtime, records, status), next);
+  const change = (status === "failed" ? retrying : cancelling)(runtime, query);
+  return step(dryRun ? records.length : await change(records), next);
 }
 
+/** Failed Jobs are retried oldest first, so that they run again in their original order. */
+const orderOf = ({ status }: JobsFilter): JobScan["order"] =>
+  status === "failed" ? "asc" : "desc";
+
 /** Visits each Job at most once and none newer than the newest at the start, so it always ends. */
-async function* batches(
+async function changeMatching(
   runtime: Runtime,
   filter: JobsFilter,
-  order: JobScan["order"],
-): AsyncGenerator<readonly JobRecord[]> {
-  const { manage } = partsOf(runtime.store);
-  const { scan, matches } = selectionOf(runtime, filter);
-  const newest = await manage.scan({ ...scan, hint: undefined, order: "desc", limit: 1 });
-  const createdUntil = newest.records[0]?.createdAt;
-  if (createdUntil === undefined) return;
+  change: Change,
+): Promise<number> {
+  const { scan } = selectionOf(runtime, filter);
+  const last = { ...scan, hint: undefined, order: "desc", limit: 1 } as const;
+  const [newest] = (await partsOf(runtime.store).manage.scan(last)).records;
+  if (newest === undefined) return 0;
+  const bounds = { order: orderOf(filter), createdUntil: newest.createdAt };
+  let count = 0;
   let after: JobPosition | undefined;
   do {
-    const page = await manage.scan({ ...scan, createdUntil, order, after, limit: BATCH });
-    await runtime.redactor?.prepare(page.records);
-    yield page.records.filter(matches);
+    const page = await findJobs(runtime, { ...filter, limit: BATCH }, { ...bounds, after });
+    count += await change(page.records);
     after = page.next;
   } while (after !== undefined);
+  return count;
 }
+
+/** Changes a batch, and returns how many of its Jobs changed, or would in a dry run. */
+type Change = (records: readonly JobRecord[]) => Promise<number>;
+
+function retrying(runtime: Runtime, { dryRun }: BulkFilter): Change {
+  const plannedKeys = new Map<string, string>();
+  return async (records) =>
+    dryRun
+      ? (await planRetries(runtime, records, plannedKeys)).retries.length
+      : (await retryJobs(runtime, records)).count;
+}
+
+const cancelling =
+  (runtime: Runtime, { dryRun, status }: BulkFilter): Change =>
+  async (records) =>
+    dryRun ? records.length : cancelBatch(runtime, records, status);
 
 /** A reserved Job may have started, so it is cancelled only once that is known. */
 async function cancelBatch(

@@ -38,7 +38,7 @@ export function messageOf(error: unknown): string {
 }
 
 /** The name of a thrown value, and a one-line summary of it. Never throws. */
-export function summaryOf(error: unknown): { readonly name: string; readonly message: string } {
+export function headlineOf(error: unknown): { readonly name: string; readonly message: string } {
   const [message = ""] = truncate(headOf(error), MESSAGE_BYTES).split("\n", 1);
   return { name: nameOf(error), message };
 }

@@ -1,4 +1,4 @@
-import { summaryOf } from "./thrown.ts";
+import { headlineOf } from "./thrown.ts";
 
 /** `T` after a round trip through JSON: a `Date` becomes a string. */
 export type Stored<T> = 0 extends 1 & T
@@ -32,7 +32,7 @@ export function encodeOutcome(value: unknown, maxBytes = MAX_RESULT_BYTES): stri
     return bytes <= maxBytes ? json : tooLarge(`${Math.ceil(bytes / 1024)}`);
   } catch (error) {
     if (error === TOO_LARGE) return tooLarge(`more than ${(MEASURED * maxBytes) / 1024}`);
-    return JSON.stringify({ error: `it is not JSON: ${summaryOf(error).message.slice(0, 500)}` });
+    return JSON.stringify({ error: `it is not JSON: ${headlineOf(error).message.slice(0, 500)}` });
   }
 }
 

@@ -1,7 +1,7 @@
 import { currentTask } from "@mesh/jobs";
 import { NOT_COMMITTED } from "../handlers/tools.ts";
 import { readJob } from "../model/job-state.ts";
-import { messageOf, summaryOf } from "../model/thrown.ts";
+import { headlineOf, messageOf } from "../model/thrown.ts";
 import type { AttemptResult } from "../runtime/context.ts";
 import type { Running } from "./state.ts";
 
@@ -21,7 +21,7 @@ export function resultOf({ ending, stored, abortReason, isInterrupted }: Facts):
   }
   const exception =
     ending !== undefined && "error" in ending
-      ? { ...summaryOf(ending.error), stack: messageOf(ending.error) }
+      ? { ...headlineOf(ending.error), stack: messageOf(ending.error) }
       : undefined;
   if (cause === "deadline") return { outcome: "failed", error: DEADLINE, exception };
   if (cause === "stopping") return { outcome: "interrupted" };

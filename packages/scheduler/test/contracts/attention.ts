@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { attentionOf, stripsOf } from "../../src/inspect/attention.ts";
 import { clearCache } from "../../src/inspect/cache.ts";
-import { jobPage, jobRows, PLAIN } from "../../src/inspect/job-page.ts";
+import { jobPage, PLAIN } from "../../src/inspect/job-page.ts";
+import { jobRows } from "../../src/inspect/list.ts";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import type { Handler } from "../../src/model/handler.ts";
 import type { JobRecord } from "../../src/model/records.ts";

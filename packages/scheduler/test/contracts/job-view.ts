@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Store, type WorkContext } from "../../src/index.ts";
-import { summaryOf } from "../../src/inspect/job-page.ts";
+import { summaryOf } from "../../src/inspect/views.ts";
 import { factsOf, readJob } from "../../src/model/job-state.ts";
 import { WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
 import { waitUntil } from "../support/time.ts";

@@ -1,0 +1,234 @@
+import type { ScheduleSpec, ScheduleState } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
+import { logOf } from "../handlers/progress.ts";
+import { factsOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
+import type { JobRecord, ScheduleRecord } from "../model/records.ts";
+import { type JobTemplate, scheduleFields } from "../model/schedule.ts";
+import { decodeOutcome } from "../model/values.ts";
+import type { ListedRun } from "../stores/filters.ts";
+import { partsOf } from "../stores/optional.ts";
+import type { Store } from "../stores/store.ts";
+
+/** A schedule, as listed by `schedules`. */
+export interface ScheduleView {
+  /** Distinguishes schedules that reused a name. */
+  readonly uid: string;
+  readonly namespace: string;
+  readonly name: string;
+  readonly key?: string | undefined;
+  /** Set with `key`: it stands for the name and key in run ids and in the `after` cursor. */
+  readonly id?: string | undefined;
+  /** Whose `sync` manages it. */
+  readonly owner?: string | undefined;
+  readonly spec: ScheduleSpec;
+  readonly jobTemplate: JobTemplate;
+  readonly createdAt: Date;
+  /** The next evaluation time; absent while suspended or waiting for a run to finish. */
+  readonly nextAt?: Date | undefined;
+  readonly waitsForRun: boolean;
+  /** The error that prevents the schedule from being evaluated. */
+  readonly problem?: string | undefined;
+}
+
+export function scheduleView(record: ScheduleRecord): ScheduleView {
+  const { uid, namespace, name, template, wakeAt, waitsForRun, problem } = record;
+  const { declaredName = name, key, owner } = record;
+
+  // As it is stored: one that cannot be decided is listed, too, with its problem.
+  const { spec, createdAt } = JSON.parse(record.state) as ScheduleState;
+  const declared = { name: declaredName, key };
+  return {
+    uid,
+    namespace,
+    name,
+    spec,
+    ...(key !== undefined && { ...declared, id: name, spec: { ...spec, ...declared } }),
+    ...present({ owner }),
+    jobTemplate: JSON.parse(template) as JobTemplate,
+    createdAt: new Date(createdAt),
+    ...(wakeAt === undefined || waitsForRun ? {} : { nextAt: new Date(wakeAt) }),
+    waitsForRun,
+    ...(problem === undefined ? {} : { problem }),
+  };
+}
+
+/** The outcome of one occurrence, or of consecutive occurrences without a run. */
+export interface RunView {
+  readonly namespace: string;
+  readonly schedule: string;
+  readonly key?: string | undefined;
+  /** `create` if a run was created, otherwise why none was. */
+  readonly outcome: "create" | "skip" | "supersede" | "expire";
+  readonly reason: string;
+  readonly origin: string;
+  readonly firstAt: Date;
+  readonly lastAt: Date;
+  readonly count: number;
+  readonly countIsExact: boolean;
+  readonly decidedAt: Date;
+  readonly jobId?: string | undefined;
+  readonly status?: WorkState["job"]["status"] | undefined;
+  readonly attempts?: number | undefined;
+  readonly exitCode?: number | undefined;
+  /** The message of the last finished attempt, such as its error. */
+  readonly message?: string | undefined;
+  /** When the first attempt began. */
+  readonly startedAt?: Date | undefined;
+  readonly endedAt?: Date | undefined;
+}
+
+export function runView({ row, namespace, schedule, declaredName, key, job }: ListedRun): RunView {
+  const { firstAt, lastAt, decidedAt, scheduleUid: _, finalStatus, finalExitCode, ...rest } = row;
+  const status = finalStatus as RunView["status"];
+  const result = job === undefined ? { status, exitCode: finalExitCode } : resultOfRun(job);
+  return {
+    namespace,
+    ...scheduleFields({ name: schedule, declaredName, key }),
+    ...rest,
+    firstAt: new Date(firstAt),
+    lastAt: new Date(lastAt),
+    decidedAt: new Date(decidedAt),
+    ...present(result),
+  };
+}
+
+function resultOfRun(job: JobRecord) {
+  const { status, attempts, exitCode, message, firstStartedAt, endedAt } = summaryOf(job);
+  const times = { startedAt: dateOf(firstStartedAt), endedAt: dateOf(endedAt) };
+  return { status, attempts, exitCode, message, ...times };
+}
+
+/** A Job's status and attempts. */
+export interface JobDetails {
+  readonly namespace: string;
+  readonly id: string;
+  readonly work: string;
+  readonly input?: unknown;
+  readonly group?: string | undefined;
+  readonly priority?: number | undefined;
+  readonly status: WorkState["job"]["status"];
+  readonly attempts: number;
+  readonly createdAt: Date;
+  /** When the last attempt began. */
+  readonly startedAt?: Date | undefined;
+  readonly endedAt?: Date | undefined;
+  /** The message of the last finished attempt, such as its error. */
+  readonly message?: string | undefined;
+  /** What the handler of a definition returned. */
+  readonly result?: unknown;
+  /** Why that could not be stored. The Job has succeeded all the same. */
+  readonly resultError?: string | undefined;
+  /** The Jobs that had to succeed first. */
+  readonly after?: readonly string[] | undefined;
+}
+
+export function jobDetails(record: JobRecord): JobDetails {
+  const { namespace, id, work, createdAt } = record;
+  const { status, attempts = 0, message, ...times } = summaryOf(record);
+  const [startedAt, endedAt] = [dateOf(times.lastStartedAt), dateOf(times.endedAt)];
+  const { input, group, priority } = readJob(record).job.spec;
+  const { value: result, error: resultError } = decodeOutcome(record.result);
+  return {
+    namespace,
+    id,
+    work,
+    status,
+    attempts,
+    createdAt: new Date(createdAt),
+    ...present({ result, resultError, after: factsOf(record).after }),
+    ...present({ input, group, priority, startedAt, endedAt, message }),
+  };
+}
+
+const dateOf = (at: Instant | undefined): Date | undefined =>
+  at === undefined ? undefined : new Date(at);
+
+function present<T extends object>(value: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
+  return Object.fromEntries(Object.entries(value).filter(([, member]) => member !== undefined)) as {
+    [K in keyof T]?: Exclude<T[K], undefined>;
+  };
+}
+
+/** How a Job went, for every view of it. An unreadable one has only a status and an explanation. */
+interface Summary {
+  readonly status: JobStatus;
+  readonly attempts?: number | undefined;
+  readonly exitCode?: number | undefined;
+  /** Set where a failure has a cause other than its exit code, such as a timeout. */
+  readonly reason?: string | undefined;
+  /** The message of the last finished attempt, or else that reason. */
+  readonly message?: string | undefined;
+  /** The reason with the most relevant message, or else why the Job ended. */
+  readonly explanation: string;
+  /** The last attempt, if it left no message: what it printed may explain more. */
+  readonly silentTaskId?: string | undefined;
+  readonly firstStartedAt?: Instant | undefined;
+  readonly lastStartedAt?: Instant | undefined;
+  readonly endedAt?: Instant | undefined;
+}
+
+export function summaryOf(record: JobRecord): Summary {
+  try {
+    const state = readJob(record);
+    const { job, tasks } = state;
+    const starts = startsOf(state);
+    const ended = tasks.filter(({ finishedAt }) => finishedAt !== undefined);
+    const failure = failureReasonOf(state);
+    const reason = failure && explainJobReason(failure);
+    // An earlier attempt's message does not explain the last failure.
+    const relevant = job.status === "failed" ? tasks.slice(-1) : tasks;
+    const message = relevant.findLast((task) => task.message !== undefined)?.message;
+    return {
+      status: job.status,
+      attempts: starts.count,
+      exitCode: job.lastExitCode,
+      reason,
+      message: ended.at(-1)?.message ?? reason,
+      explanation: [reason, message].filter(Boolean).join(": ") || whyEnded(job, ended),
+      silentTaskId: message === undefined ? ended.at(-1)?.id : undefined,
+      firstStartedAt: starts.firstAt,
+      lastStartedAt: tasks.findLast(({ startedAt }) => startedAt !== undefined)?.startedAt,
+      endedAt: job.completedAt,
+    };
+  } catch (error) {
+    return { status: record.status as JobStatus, explanation: (error as Error).message };
+  }
+}
+
+/** Why a Job ended. After a single attempt, an exhausted retry limit is not worth stating. */
+function whyEnded({ reason }: WorkState["job"], ended: WorkState["tasks"]): string {
+  const isOnlyOne = reason === "backoffLimit" && ended.length < 2;
+  return reason === undefined || isOnlyOne ? "" : explainJobReason(reason);
+}
+
+/** What a Job's handler has reported so far. A field is absent if it has reported nothing. */
+export interface JobReports {
+  /** The latest value of `progress`. */
+  readonly progress?: unknown;
+  /** The newest lines of all attempts, oldest first. */
+  readonly logs?: readonly { readonly at: Date; readonly attempt: number; readonly text: string }[];
+  /** The number of older lines that were dropped. */
+  readonly droppedLogs?: number;
+  /** The finished steps, oldest first. */
+  readonly steps?: readonly {
+    readonly name: string;
+    readonly at: Date;
+    readonly result: unknown;
+  }[];
+}
+
+export async function jobReports(store: Store, record: JobRecord): Promise<JobReports> {
+  const entries = await partsOf(store).jobData.read(record);
+  const progress = entries.find(({ kind }) => kind === "progress");
+  const { lines, dropped } = logOf(entries);
+  const steps = entries
+    .filter(({ kind }) => kind === "step")
+    .map(({ name, at, value }) => ({ name, at: new Date(at), result: decodeOutcome(value).value }));
+  return {
+    ...(progress && { progress: decodeOutcome(progress.value).value }),
+    ...(lines.length > 0 && { logs: lines.map((line) => ({ ...line, at: new Date(line.at) })) }),
+    ...(dropped > 0 && { droppedLogs: dropped }),
+    ...(steps.length > 0 && { steps }),
+  };
+}
