@@ -62,7 +62,25 @@ const layers = {
 
   "packages/declaration": [".", "yaml host", "manifest", "shape", "values", "model"],
 
-  "packages/scheduler": [],
+  "packages/scheduler": [
+    ".",
+    "control-plane",
+    "service",
+    "http",
+    "api",
+    "manage monitor",
+    "inspect",
+    "worker schedules",
+    "handlers",
+    "jobs",
+    "runtime",
+    "stores/postgres stores/sqlite stores/memory",
+    "stores/postgres/migrations stores/sqlite/migrations",
+    "stores/sql",
+    "stores",
+    "validation",
+    "model",
+  ],
 
   "packages/fleet": [],
 

@@ -25,13 +25,15 @@ export type {
   NameSearch,
   TransitionResult,
 } from "./control-plane/jobs.ts";
+export { isActive, isDue, newStoredJob, type StoredJob } from "./control-plane/jobs.ts";
 export type {
   BlockedSchedule,
   FailedRun,
   MonitoringOperations,
-} from "./control-plane/monitoring.ts";
-export type { ScheduleOperations, ScheduleSummary, StoredRun } from "./control-plane/schedules.ts";
-export { isActive, isDue, newStoredJob, type StoredJob } from "./control-plane/stored-job.ts";
+  ScheduleOperations,
+  ScheduleSummary,
+  StoredRun,
+} from "./control-plane/schedules.ts";
 export type { Naming } from "./inspect/job-page.ts";
 export {
   factsOf,
@@ -44,4 +46,4 @@ export { type JobKey, keyText, type LedgerRecord, type ScheduleRecord } from "./
 export { randomId } from "./runtime/ids.ts";
 export type { Edited } from "./schedules/edit.ts";
 export type { Columns, Row, Run } from "./stores/database.ts";
-export type { JobFilter } from "./stores/filters.ts";
+export type { JobFilter } from "./stores/listing.ts";

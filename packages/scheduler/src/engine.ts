@@ -1,3 +1,7 @@
+import type { Instant } from "@mesh/input";
+import type { Runtime } from "./runtime/context.ts";
+import { startLoop as startWakeLoop } from "./runtime/loop.ts";
+
 /**
  * The scheduler's internals, kept for compatibility. This entry gains no exports.
  *
@@ -32,7 +36,6 @@ export { type JobTemplate, stateOf } from "./model/schedule.ts";
 export { withoutClaim as givenBack } from "./model/writes.ts";
 export { gather } from "./runtime/batcher.ts";
 export type { Runtime } from "./runtime/context.ts";
-export { type Loop, startLoop } from "./runtime/engine-loop.ts";
 export { randomId } from "./runtime/ids.ts";
 export {
   type Applied,
@@ -50,9 +53,26 @@ export { trigger } from "./schedules/manual-runs.ts";
 export { scheduleDecider } from "./schedules/tick.ts";
 export { runtimeOf } from "./service/runtime.ts";
 export type { Columns, Database, Row, Run } from "./stores/database.ts";
-export type { JobFilter, ListedRun, Trouble } from "./stores/filters.ts";
+export type { JobFilter, ListedRun, Trouble } from "./stores/listing.ts";
 export type { News } from "./stores/notifications.ts";
 export { changes, insert, members, nameWithin, recordOf } from "./stores/sql/builder.ts";
 export { where } from "./stores/sql/lists.ts";
 export type { Store } from "./stores/store.ts";
 export { checkSize } from "./validation/input.ts";
+
+/** A repeated pass, never run twice at a time. */
+export interface Loop {
+  /** Runs a pass soon; several calls before it starts are one. */
+  look(): void;
+  /** Starts no further pass, and resolves when the last one has ended. */
+  stop(): Promise<void>;
+}
+
+/** Runs `pass` at once, on each `look`, and at the instant that the last pass returned. */
+export function startLoop(
+  runtime: Pick<Runtime, "store" | "emit" | "failing">,
+  pass: () => Promise<Instant | undefined>,
+): Loop {
+  const { wake, stop } = startWakeLoop(runtime, pass);
+  return { look: wake, stop };
+}

@@ -2,8 +2,14 @@ export type { Debounce, FlowLimits, WaitReason } from "@mesh/concurrency";
 export type { Diagnostic, Instant } from "@mesh/input";
 export type { InNamespace, ScheduleScope } from "./api/arguments.ts";
 export type { FlowCalls, PauseOptions, WorkerView, WorkScope } from "./api/flow.ts";
-export type { BatchCalls, Handlers, JobCalls, JobFor, TypedJobView } from "./api/jobs.ts";
-export type { ManageCalls } from "./api/manage.ts";
+export type {
+  BatchCalls,
+  Handlers,
+  JobCalls,
+  JobFor,
+  ManageCalls,
+  TypedJobView,
+} from "./api/jobs.ts";
 export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts";
 export type { SyncCalls, Synced, SyncOptions } from "./api/sync.ts";
 export type { FinishedJob, JobId, WaitCalls, WaitOptions } from "./api/wait-for.ts";
@@ -39,10 +45,9 @@ export { defineWork, type JobDefaults, type WorkDefinition } from "./model/handl
 export type { JobTemplate } from "./model/schedule.ts";
 export type { Stored } from "./model/values.ts";
 export type { Applied, CronJob, CronJobInput, SuspendAll } from "./schedules/edit.ts";
-export type { SchedulerOptions } from "./service/options.ts";
+export type { SchedulerOptions, StopOptions } from "./service/options.ts";
 export type { RunDueOptions, RunDueResult } from "./service/run-due.ts";
 export { createScheduler, type Scheduler } from "./service/scheduler.ts";
-export type { StopOptions } from "./service/stop-options.ts";
-export type { Trouble } from "./stores/filters.ts";
+export type { Trouble } from "./stores/listing.ts";
 export type { Store } from "./stores/store.ts";
 export type { When } from "./validation/input.ts";

@@ -13,7 +13,6 @@ import { worksOf } from "./stores/notifications.ts";
 import { jobStatements } from "./stores/sql/job-statements.ts";
 import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";
-import { endWrites, unbound } from "./stores/sqlite/bound-call.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
 import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
 import { sqliteExchange, turnStatements } from "./stores/sqlite/exchange.ts";
@@ -21,7 +20,7 @@ import { deleteIfExpired, sqliteExpiry } from "./stores/sqlite/expiry.ts";
 import { openFiles } from "./stores/sqlite/file.ts";
 import { takeLock, usedByThisProcess } from "./stores/sqlite/lock.ts";
 import type { SqliteDatabase } from "./stores/sqlite/statement.ts";
-import { checkInTransaction } from "./stores/sqlite/transaction.ts";
+import { checkInTransaction, endWrites, unbound } from "./stores/sqlite/transaction.ts";
 import type { Store } from "./stores/store.ts";
 
 export type { SqliteDriver } from "./stores/sqlite/driver.ts";

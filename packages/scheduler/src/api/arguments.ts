@@ -104,7 +104,7 @@ function optionsIn(given: object, call: Call, target: unknown): object {
 }
 
 /** Throws unless the first argument of a call is a name or an id. */
-export function checkTarget(call: Call, target: unknown, wanted: string): void {
+function checkTarget(call: Call, target: unknown, wanted: string): void {
   if (isString(target)) return;
   throw typeError(
     "invalidArgument",

@@ -20,7 +20,7 @@ import {
   suspendAll,
 } from "../schedules/edit.ts";
 import { backfill, doAgain, trigger, withoutRun } from "../schedules/manual-runs.ts";
-import type { RunFilter, Trouble } from "../stores/filters.ts";
+import type { RunFilter, Trouble } from "../stores/listing.ts";
 import { checkLimit, checkOnly, namespaceOf } from "../validation/input.ts";
 import { checkOrder, instantOf, optionalInstantOf, type When } from "../validation/instants.ts";
 import {

@@ -5,9 +5,8 @@ import { withoutClaim } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Run } from "../stores/database.ts";
 import type { PlacedWork } from "../stores/store.ts";
-import type { JobTransition } from "./jobs.ts";
+import type { JobTransition, StoredJob } from "./jobs.ts";
 import { type ControlPlaneSql, valueRows } from "./statements.ts";
-import type { StoredJob } from "./stored-job.ts";
 
 /** Assigns Jobs to remote workers. An assignment has no lease: the server watches its workers. */
 export interface AssignmentOperations {

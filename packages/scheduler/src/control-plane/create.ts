@@ -10,8 +10,12 @@ import { type Connection, connectionOf, type Topic } from "./connection.ts";
 import { type DashboardOperations, dashboardOperations } from "./dashboard.ts";
 import { type ImportOperations, importOperations } from "./import.ts";
 import { batchedInsert, type JobOperations, jobOperations } from "./jobs.ts";
-import { type MonitoringOperations, monitoringOperations } from "./monitoring.ts";
-import { type ScheduleOperations, scheduleOperations } from "./schedules.ts";
+import {
+  type MonitoringOperations,
+  monitoringOperations,
+  type ScheduleOperations,
+  scheduleOperations,
+} from "./schedules.ts";
 import { controlPlaneSql } from "./statements.ts";
 
 /** These options mean the same as in `createScheduler`. The store is PostgreSQL or SQLite. */

@@ -1,8 +1,8 @@
 import type { Attention } from "@mesh/views";
 import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
 import { liveStreams, pageFile } from "../http/handler.ts";
-import { LIST_ROUTES } from "../http/list-routes.ts";
-import type { ApiRequest } from "../http/request.ts";
+import type { ApiRequest } from "../http/messages.ts";
+import { LIST_ROUTES } from "../http/queue-routes.ts";
 import { type ApiParts, answerApi, type Permission, ROUTES, type Route } from "../http/routes.ts";
 import { attentionOf } from "../inspect/attention.ts";
 import type { Naming } from "../inspect/job-page.ts";

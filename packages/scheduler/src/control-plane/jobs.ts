@@ -1,15 +1,17 @@
 import type { Instant } from "@mesh/input";
-import type { JobEvent } from "@mesh/jobs";
+import type { JobEvent, Transition } from "@mesh/jobs";
 import { applyDeadlines, applyRetention } from "../jobs/maintenance.ts";
 import { sendEvents } from "../jobs/transitions.ts";
-import type { WorkState } from "../model/job-state.ts";
-import { type JobKey, keyText } from "../model/records.ts";
+import { newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import * as phase from "../model/phase.ts";
+import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobFilter } from "../stores/filters.ts";
+import { randomId } from "../runtime/ids.ts";
+import type { JobFilter } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
+import { checkSize } from "../validation/input.ts";
 import type { ControlPlaneSql } from "./statements.ts";
-import type { StoredJob } from "./stored-job.ts";
 
 /** Creates, reads and changes Jobs. */
 export interface JobOperations {
@@ -96,4 +98,38 @@ export function batchedInsert(store: Store): JobOperations["insert"] {
     // Of two Jobs with the same key in one batch, only the first is new.
     return jobs.map((job) => inserted.delete(keyText(job)));
   });
+}
+
+/** A snapshot of a Job. It also carries private fields, so pass it back unchanged. */
+export type StoredJob = Pick<
+  JobRecord,
+  | "namespace"
+  | "id"
+  | "version"
+  | "work"
+  | "status"
+  | "spec"
+  | "createdAt"
+  | "worker"
+  | "scheduleUid"
+  | "run"
+>;
+
+/** Returns a Job to insert, with a random `uid`. Throws if its spec is too large. */
+export function newStoredJob(
+  created: Transition<WorkSpec> & { readonly state: WorkState },
+): StoredJob {
+  const record = newRecord(created, { uid: randomId(6) });
+  checkSize(record.spec, record.id);
+  return record;
+}
+
+/** Whether the Job waits or is on a worker. A cancelled Job is active until it has stopped. */
+export function isActive(job: StoredJob): boolean {
+  return phase.isActive(job);
+}
+
+/** Whether the Job could be assigned at this instant. */
+export function isDue(job: StoredJob, now: Instant): boolean {
+  return phase.isDue(job, now);
 }

@@ -1,5 +1,13 @@
-import type { JobRecord } from "../model/records.ts";
+import { mapOf } from "@mesh/input";
+import { currentTask } from "@mesh/jobs";
+import type { CompleteOptions } from "../model/handler.ts";
+import { readJob } from "../model/job-state.ts";
+import type { JobRecord, JobWrite } from "../model/records.ts";
+import { encodeOutcome } from "../model/values.ts";
+import { advanceJob, withResult } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/optional.ts";
+import { check, whatever } from "../validation/input.ts";
 
 /** The running attempt that steps, progress, logs and `complete` write for. */
 export interface AttemptHandle {
@@ -16,4 +24,31 @@ export const SNOOZE: unknown = /* @__PURE__ */ new Error("the Job is snoozed");
 export function leaseLost(what: string): Error {
   const message = `${what}: the attempt lost its lease, was cancelled or passed its deadline`;
   return Object.assign(new Error(message), { code: "leaseLost" });
+}
+
+/**
+ * Writes the Job's success in the handler's transaction, and returns that write. The version guard
+ * makes it exclusive: once another worker has taken over, it rejects and the handler rolls back.
+ */
+export async function completeWithin(
+  { runtime, attempt: { record } }: AttemptHandle,
+  options: CompleteOptions,
+): Promise<JobWrite> {
+  check(
+    options,
+    mapOf({ transaction: whatever }, { result: whatever }),
+    "complete received invalid options",
+  );
+  const { store, retention } = runtime;
+  const state = readJob(record);
+  const success = { type: "taskReported", status: "stopped", exitCode: 0 } as const;
+  const event = { ...success, taskId: currentTask(state).id, at: store.now() };
+  const result = options.result === undefined ? undefined : encodeOutcome(options.result);
+  const write = withResult(advanceJob(record, state, event, retention).write, result);
+  if (write?.next?.status === "succeeded") {
+    const { transaction } = options;
+    const save = (own: unknown): Promise<boolean> => partsOf(store).jobData.saveWithin(own, write);
+    if (await (store.bindCall?.(transaction, save) ?? save(transaction))) return write;
+  }
+  throw leaseLost(`${record.id} was not completed`);
 }

@@ -1,13 +1,14 @@
 import { createHash } from "node:crypto";
+import { type Instant, mapOf, numberFrom } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
-import type { JobContext } from "../model/handler.ts";
-import type { WorkSpec } from "../model/job-state.ts";
-import { factsOf, readJob } from "../model/job-state.ts";
-import type { JobRecord } from "../model/records.ts";
-import { DEFAULT_NAMESPACE } from "../model/records.ts";
-import type { AttemptHandle } from "./attempt.ts";
-import type { Tools } from "./tools.ts";
-import { toolsOf } from "./tools.ts";
+import type { AttemptEnding } from "../jobs/transitions.ts";
+import type { JobContext, Snoozed } from "../model/handler.ts";
+import { factsOf, readJob, type WorkSpec } from "../model/job-state.ts";
+import { DEFAULT_NAMESPACE, type JobRecord, type JobWrite } from "../model/records.ts";
+import { check } from "../validation/input.ts";
+import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt.ts";
+import { reporterOf } from "./progress.ts";
+import { stepsOf } from "./steps.ts";
 
 /** What an attempt's context is made of. */
 export interface AttemptSource extends AttemptHandle {
@@ -112,4 +113,56 @@ function idempotencyKeyOf(record: JobRecord): string {
   const identity = JSON.stringify([namespace, id, scheduleUid ?? factsOf(record).uid ?? createdAt]);
   const hex = createHash("sha256").update(identity).digest("hex");
   return hex.replace(/^(.{8})(.{4})(.{3})(.{3})(.{12}).*/, "$1-$2-8$3-8$4-$5");
+}
+
+/** The functions of a handler's context, which are built when it first calls one. */
+export interface Tools
+  extends Pick<JobContext, "step" | "progress" | "log" | "snooze" | "complete"> {
+  /** Stores the last steps and reports, and returns the ending as these functions changed it. */
+  finish(
+    ending: AttemptEnding,
+    failureOf: (error: unknown) => AttemptEnding,
+  ): Promise<AttemptEnding>;
+}
+
+export const NOT_COMMITTED =
+  "the handler called complete, but that call failed or its transaction was not committed";
+const snoozeShape = /* @__PURE__ */ mapOf({ seconds: /* @__PURE__ */ numberFrom(0, 366 * 86_400) });
+
+function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
+  const reporter = reporterOf(handle, attemptNumber);
+  let snoozeUntil: Instant | undefined;
+  let completing: Promise<JobWrite | undefined> | undefined;
+  const steps = stepsOf(handle, () => completing !== undefined);
+  return {
+    step: steps.step as Tools["step"],
+    progress: reporter.progress,
+    log: reporter.log,
+    snooze(options) {
+      check(options, snoozeShape, "snooze received invalid options");
+      snoozeUntil = handle.runtime.store.now() + Math.ceil(options.seconds * 1000);
+      return SNOOZE as Snoozed;
+    },
+    async complete(options) {
+      const [earlier, write] = [completing, completeWithin(handle, options)];
+      completing = write.catch(() => earlier);
+      await write;
+      return options.result as never;
+    },
+    async finish(ending, failureOf) {
+      // A middleware or the handler may have wrapped the error that a snoozed step threw.
+      const hasFailed =
+        ending.status !== "stopped" && ending.error !== SNOOZE && !steps.hasSnoozed();
+      // Another attempt may follow, and must not repeat a step that is still running.
+      const lateError = (hasFailed || snoozeUntil !== undefined) && (await steps.close());
+      await reporter.close();
+      const completion = await completing;
+      if (lateError) return { ...failureOf(lateError), completion };
+      if (hasFailed) return { ...ending, completion };
+      // As a failure, it can never count as a late success.
+      if (snoozeUntil !== undefined) return { status: "failed", snoozeUntil, completion };
+      // Returning must not complete a Job whose writes were rolled back.
+      return completing ? { status: "failed", message: NOT_COMMITTED, completion } : ending;
+    },
+  };
 }

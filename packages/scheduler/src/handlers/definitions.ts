@@ -14,7 +14,7 @@ import type { HandlerRecord, WorkerRecord } from "../stores/flow.ts";
 import { checkPart, partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { checkInput } from "../validation/schema.ts";
-import { composeHandler } from "./compose.ts";
+import { composeHandler } from "./execute.ts";
 
 /** How long a process relies on the defaults that workers stored. */
 const CACHE_MS = 1_000;

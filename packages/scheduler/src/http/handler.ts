@@ -3,7 +3,7 @@ import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import { Readable } from "node:stream";
 import { clearCache } from "../inspect/cache.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { NOT_FOR_ROUTES } from "./request.ts";
+import { NOT_FOR_ROUTES } from "./messages.ts";
 import {
   type ApiParts,
   type Authorize,

@@ -1,20 +1,47 @@
 import { mapOf, oneOf } from "@mesh/input";
 import type { ChartRange } from "@mesh/views";
 import type { FlowCalls } from "../api/flow.ts";
-import type { ManageCalls } from "../api/manage.ts";
+import type { ManageCalls } from "../api/jobs.ts";
 import { cached } from "../inspect/cache.ts";
 import { DASHBOARD_FIELDS, FILTER_FIELDS } from "../inspect/filter.ts";
-import { readQueueJob } from "../inspect/queue-job.ts";
+import { type Naming, readQueueJob } from "../inspect/job-page.ts";
+import { readFailureGroups, readJobList, readTotals } from "../inspect/list-page.ts";
 import { type BulkFilter, bulkStep } from "../manage/bulk.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import { RANGES } from "../model/tally.ts";
 import { readSeries } from "../monitor/activity.ts";
 import { formatPrometheus, readGauges } from "../monitor/gauges.ts";
 import { readOverview } from "../monitor/overview.ts";
+import type { Runtime } from "../runtime/context.ts";
 import { check, namespaceOf, whatever, workName } from "../validation/input.ts";
 import { optionalInstantOf } from "../validation/instants.ts";
-import type { Query } from "./request.ts";
+import type { Query } from "./messages.ts";
 import { type ApiParts, flagOf, get, limitOf, post, type Route } from "./routes.ts";
+
+const INDEXED_FIELDS = ["namespace", "work", "group", "since", "until"];
+
+/** The routes of the Job list, which services and fleet servers both have. */
+export const LIST_ROUTES: readonly Route[] = [
+  listRoute(
+    /^queue\/jobs$/,
+    [...Object.keys(DASHBOARD_FIELDS), "limit"],
+    (runtime, naming, query) => readJobList(runtime, naming, { ...query, ...limitOf(query) }),
+  ),
+  listRoute(/^queue\/totals$/, INDEXED_FIELDS, (runtime, _, query) => readTotals(runtime, query)),
+  listRoute(/^queue\/failures$/, [...INDEXED_FIELDS, "search"], readFailureGroups),
+];
+
+function listRoute(
+  path: RegExp,
+  parameters: readonly string[],
+  read: (runtime: Runtime, naming: Naming, query: Query) => Promise<unknown>,
+): Route {
+  return get(path, parameters, async ({ ready, naming }, _, query) => {
+    check(query, mapOf({}, { ...DASHBOARD_FIELDS, limit: whatever }), "this filter is not valid");
+    const runtime = await ready();
+    return cached(runtime, `${path} ${JSON.stringify(query)}`, () => read(runtime, naming, query));
+  });
+}
 
 const NAMESPACE = ["namespace"];
 const SCOPE = ["namespace", "group"];

@@ -9,11 +9,19 @@ import { isoText, jobPage, type Naming } from "../inspect/job-page.ts";
 import { jobRows } from "../inspect/list.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { Trouble } from "../stores/filters.ts";
+import type { Trouble } from "../stores/listing.ts";
 import { checkOnly, namespaceOf } from "../validation/input.ts";
 import { instantOf, optionalInstantOf } from "../validation/instants.ts";
-import { type ApiRequest, checkEmptyBody, decodeName, type Query, queryOf } from "./request.ts";
-import { refusalOf, refuse, respond } from "./response.ts";
+import {
+  type ApiRequest,
+  checkEmptyBody,
+  decodeName,
+  type Query,
+  queryOf,
+  refusalOf,
+  refuse,
+  respond,
+} from "./messages.ts";
 
 export { refusalOf, refuse };
 

@@ -5,7 +5,7 @@ import type { Attention, Mark, Strips } from "@mesh/views";
 import { groupBy } from "../model/collections.ts";
 import { type JobKey, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { ListedRun, RunCount, Steps } from "../stores/filters.ts";
+import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import { cached } from "./cache.ts";
 import { isoText, type Naming } from "./job-page.ts";

@@ -15,7 +15,7 @@ import { storedState } from "../model/job-state.ts";
 import { queuedStateOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobPosition, JobScan } from "../stores/manage.ts";
+import type { JobPosition, JobScan } from "../stores/listing.ts";
 import { being, check, namespaceOf, whatever } from "../validation/input.ts";
 import { checkOrder, optionalInstantOf, type When } from "../validation/instants.ts";
 import { lastErrorOf } from "./error-pattern.ts";
@@ -168,7 +168,7 @@ export function parseCursor(cursor: unknown): JobPosition {
 }
 
 /** Whether the Job had its present status at an earlier time, too. */
-export function hadStatusAt(record: JobRecord, at: Instant): boolean {
+function hadStatusAt(record: JobRecord, at: Instant): boolean {
   const { job, tasks } = storedState(record);
   if (record.status === "running")
     return (record.claimedAt ?? tasks?.at(-1)?.startedAt ?? at) <= at;

@@ -1,13 +1,17 @@
 import { scheduleOfRun } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainJobReason, type JobStatus } from "@mesh/jobs";
-import type { At, Attempt, JobPage, JobRow } from "@mesh/views";
+import type { At, Attempt, JobLink, JobPage, JobRow, QueueJobPage } from "@mesh/views";
 import { readAttempts } from "../jobs/attempts.ts";
+import { unknownJob } from "../model/errors.ts";
 import { factsOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import { dueAtOf } from "../model/phase.ts";
-import type { JobKey, JobRecord } from "../model/records.ts";
+import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { decodeOutcome } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { summaryOf } from "./views.ts";
+import type { Store } from "../stores/store.ts";
+import { jobReports, summaryOf } from "./views.ts";
+import { explainJobWait } from "./why-job.ts";
 import { whyFacts } from "./why-schedule.ts";
 
 // Jobs as the page shows them.
@@ -67,11 +71,7 @@ export async function jobPage(
   return record && pageOfJob(runtime, naming, record);
 }
 
-export async function pageOfJob(
-  runtime: Runtime,
-  naming: Naming,
-  record: JobRecord,
-): Promise<JobPage> {
+async function pageOfJob(runtime: Runtime, naming: Naming, record: JobRecord): Promise<JobPage> {
   const row = jobRow(record, naming);
   const state = readJob(record);
   const { input, backoffLimit } = state.job.spec;
@@ -128,4 +128,52 @@ function whyItEnded({ job }: WorkState): readonly string[] {
   const attempts = limit === 0 ? "one attempt" : `${limit + 1} attempts`;
   const allowed = reason === "backoffLimit" ? `; backoffLimit ${limit} allows ${attempts}` : "";
   return [`It ${status}, because ${explainJobReason(reason)}${allowed}.`];
+}
+
+/** A Job's details with what its handler has reported, and why it waits. */
+export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<QueueJobPage> {
+  const { store } = runtime;
+  const [record] = await store.loadJobs([key]);
+  if (record === undefined) throw unknownJob(key);
+  const { progress, logs = [], droppedLogs = 0, steps = [] } = await jobReports(store, record);
+  const { value: result, error: resultError } = decodeOutcome(record.result);
+  const wait = await explainJobWait(store, record);
+  return {
+    ...(await pageOfJob(runtime, PLAIN, record)),
+    result,
+    resultError,
+    progress,
+    logs: logs.map((line) => ({ ...line, at: line.at.toISOString() })),
+    droppedLogs,
+    steps: steps.map((step) => ({ ...step, at: step.at.toISOString() })),
+    after: await linksTo(store, key.namespace, factsOf(record).after),
+    wait: wait && {
+      ...wait,
+      until: wait.until?.toISOString(),
+      blockedBy: await linksTo(store, key.namespace, wait.blockedBy),
+    },
+  };
+}
+
+/** Takes ids, or `namespace/id` for another namespace. An id may contain slashes, too. */
+async function linksTo(
+  store: Store,
+  namespace: string,
+  names: readonly string[] = [],
+): Promise<readonly JobLink[]> {
+  if (names.length === 0) return [];
+  const keys = names.flatMap((id) => {
+    const [other = "", ...rest] = id.split("/");
+    return [
+      { namespace, id },
+      { namespace: other, id: rest.join("/") },
+    ];
+  });
+  const jobs = new Map((await store.loadJobs(keys)).map((job) => [keyText(job), job]));
+  return names.map((id) => {
+    const job = jobs.get(keyText({ namespace, id })) ?? jobs.get(id);
+    return job
+      ? { namespace: job.namespace, id: job.id, status: job.status as JobStatus }
+      : { namespace, id };
+  });
 }

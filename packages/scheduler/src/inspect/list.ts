@@ -3,8 +3,7 @@ import type { JobRow } from "@mesh/views";
 import { sumOf } from "../model/collections.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobFilter } from "../stores/filters.ts";
-import type { JobScan, ScannedJobs } from "../stores/manage.ts";
+import type { JobFilter, JobScan, ScannedJobs } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import {

@@ -1,5 +1,5 @@
+import { groupBy } from "../model/collections.ts";
 import type { Scrub } from "../model/values.ts";
-import { assignmentScrubber, MASK, valueScrubber } from "./mask-text.ts";
 
 /** Returns a copy of a JSON value without hidden fields and their values. */
 export type Mask = (value: unknown) => unknown;
@@ -75,4 +75,98 @@ function embeddedJson(value: unknown): object | undefined {
   } catch {
     return undefined;
   }
+}
+
+// Masks hidden values in free text, such as errors and logs.
+
+const MASK = "[redacted]";
+
+/** Shorter values occur in any text by chance. */
+const MIN_LENGTH = 3;
+/** Shorter values are masked only as whole words, and never when cut off. */
+const MIN_PART_LENGTH = 6;
+const ALPHANUMERIC = /[a-z\d]/i;
+
+/** Masks the values in one pass, also as JSON or URLs spell them, and when truncated. */
+function valueScrubber(values: ReadonlySet<string>): Scrub {
+  const secrets = new Set(
+    [...values].filter(({ length }) => length >= MIN_LENGTH).flatMap(spellingsOf),
+  );
+  if (secrets.size === 0) return String;
+  const byStart = groupBy([...secrets], (secret) => secret.slice(0, MIN_LENGTH));
+  const lengthsByStart = new Map(
+    [...byStart].map(([start, own]) => [
+      start,
+      [...new Set(own.map(({ length }) => length))].sort((a, b) => b - a),
+    ]),
+  );
+  const isWholeAt = (text: string, at: number, length: number): boolean =>
+    at + length <= text.length &&
+    secrets.has(text.slice(at, at + length)) &&
+    (length >= MIN_PART_LENGTH ||
+      !ALPHANUMERIC.test(text.charAt(at - 1) + text.charAt(at + length)));
+  const lengthAt = (text: string, at: number): number => {
+    const start = text.slice(at, at + MIN_LENGTH);
+    const lengths = lengthsByStart.get(start);
+    if (lengths === undefined) return 0;
+    const whole = lengths.find((length) => isWholeAt(text, at, length));
+    if (whole !== undefined) return whole;
+    const cut = text.slice(at, at + (lengths[0] as number) + 3).search(/…|\.\.\./);
+    if (cut < MIN_PART_LENGTH) return 0;
+    const part = text.slice(at, at + cut);
+    return byStart.get(start)?.some((secret) => secret.startsWith(part)) ? cut : 0;
+  };
+  return (text) => {
+    let shown = "";
+    let end = 0;
+    for (let at = 0; at < text.length; at += 1) {
+      const length = lengthAt(text, at);
+      if (length === 0) continue;
+      shown += text.slice(end, at) + MASK;
+      end = at + length;
+      at = end - 1;
+    }
+    return shown + text.slice(end);
+  };
+}
+
+function spellingsOf(value: string): readonly string[] {
+  if (/^[\w.-]*$/.test(value)) return [value];
+  const inUrl = encodeURIComponent(value.replace(/\p{Cs}/gu, "\ufffd"));
+  const inForm = new URLSearchParams({ "": value }).toString().slice(1);
+  return [value, JSON.stringify(value).slice(1, -1), inUrl, inForm];
+}
+
+/** Masks the value of `name=value`, `name: value` and `"name":"value"`. */
+function assignmentScrubber(names: readonly string[]): Scrub {
+  const escaped = names.map((name) => name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
+  const label = new RegExp(String.raw`(?<!\w)(?:${escaped.join("|")})\\?["']? ?[:=][ \t]*`, "gi");
+  return (text) => {
+    let shown = "";
+    let end = 0;
+    for (let match = label.exec(text); match !== null; match = label.exec(text)) {
+      const start = label.lastIndex;
+      const length = valueLength(text.slice(start));
+      if (length === 0) continue;
+      shown += text.slice(end, start) + MASK;
+      end = start + length;
+      label.lastIndex = end;
+    }
+    return shown + text.slice(end);
+  };
+}
+
+const SCALAR =
+  /^(?:"(?:[^"\\]|\\.)*"?|\\".*?(?:\\"|$)|'[^']*'?|(?:Bearer |Basic )?[^\s&]*[^\s,;&])/;
+
+/** The length of the word, quoted string, object or array with which the text starts. */
+function valueLength(text: string): number {
+  if (!/^[[{]/.test(text)) return SCALAR.exec(text)?.[0].length ?? 0;
+  let depth = 0;
+  for (const { 0: token, index } of text.matchAll(/"(?:[^"\\]|\\.)*"?|[[\]{}]/g)) {
+    if ("[{".includes(token)) depth += 1;
+    if ("]}".includes(token)) depth -= 1;
+    if (depth === 0) return index + 1;
+  }
+  return text.length;
 }

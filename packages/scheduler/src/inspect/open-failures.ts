@@ -3,7 +3,7 @@ import { groupBy } from "../model/collections.ts";
 import { factsOf } from "../model/job-state.ts";
 import { type JobKey, type JobRecord, keyText, type LedgerRecord } from "../model/records.ts";
 import { repeatNames } from "../schedules/manual-runs.ts";
-import { failureGroupOf } from "../stores/filters.ts";
+import { failureGroupOf } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 

@@ -6,7 +6,7 @@ import { factsOf, readJob, startsOf, type WorkState } from "../model/job-state.t
 import type { JobRecord, ScheduleRecord } from "../model/records.ts";
 import { type JobTemplate, scheduleFields } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
-import type { ListedRun } from "../stores/filters.ts";
+import type { ListedRun } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 

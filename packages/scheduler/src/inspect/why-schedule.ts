@@ -3,20 +3,27 @@ import {
   explainDecision,
   explainOccurrence,
   explainReason,
+  explainWait,
   type Outcome,
   type OutcomeReason,
   parseEvidence,
+  type RunTimes,
   replayDecision,
   resolveOccurrence,
+  spreadOffsetMs,
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
+import { currentTask, explainFailure, explainJobReason } from "@mesh/jobs";
+import { countAttempts } from "../model/events.ts";
+import { readJob, type WorkState } from "../model/job-state.ts";
+import { isBlocked } from "../model/phase.ts";
 import type { ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "../schedules/decide.ts";
 import { pauseText, unknownSchedule } from "../schedules/edit.ts";
-import type { ListedRun } from "../stores/filters.ts";
-import { beginningOf, explainRun, explainWaitOf, MINUTE, utc } from "./why-run.ts";
+import type { ListedRun } from "../stores/listing.ts";
+import { summaryOf } from "./views.ts";
 
 /** How a run that somebody asked for came to be. */
 const DID: Readonly<Record<string, string>> = {
@@ -123,4 +130,87 @@ async function decisionsAt({ store }: Runtime, { row }: ListedRun): Promise<read
   const { scheduleUid, decidedAt } = row;
   const texts = await store.listEvidence(scheduleUid, { from: decidedAt, through: decidedAt });
   return texts.map((text) => replayDecision(parseEvidence(JSON.parse(text))));
+}
+
+const MINUTE = 60_000;
+/** An instant in UTC, without its seconds if there are none. */
+const utc = (at: Instant): string => new Date(at).toISOString().replace(/:00\.000Z$/, "Z");
+
+/** How many runs around an occurrence may have held it. */
+const AROUND = 100;
+
+/** What the run of an occurrence waited for, if it had to wait. */
+async function explainWaitOf({ store }: Runtime, run: ListedRun): Promise<string | undefined> {
+  const times = timesOf(run);
+  if (times === undefined) return undefined;
+  const { scheduleUid } = run.row;
+  const { dueAt, createdAt } = times;
+  const [schedule] = await store.listSchedules({ uid: scheduleUid, limit: 1 });
+  const of = { scheduleUid, outcome: "create", limit: AROUND } as const;
+  const around = await Promise.all([
+    store.listRuns({ ...of, until: dueAt - 1 }),
+    store.listRuns({ ...of, since: dueAt + 1, until: createdAt }),
+  ]);
+  const state = schedule && stateOf(schedule);
+  const delayed = { ...times, dueAt: dueAt + (state ? spreadOffsetMs(state) : 0) };
+  return explainWait(delayed, {
+    policy: state?.spec.concurrencyPolicy,
+    others: around.flat().flatMap((other) => timesOf(other) ?? []),
+    pause: await store.lastPause(),
+  });
+}
+
+/** Nothing where the Job is no longer kept, or cannot be read. */
+function timesOf({ row, job }: ListedRun): RunTimes | undefined {
+  if (job === undefined) return undefined;
+  const { id, createdAt } = job;
+  const { attempts, firstStartedAt: startedAt, endedAt } = summaryOf(job);
+  if (attempts === undefined) return undefined;
+  return { id, dueAt: row.lastAt, createdAt, startedAt, endedAt };
+}
+
+/** When a run that somebody asked for began, if it had to wait for that. */
+function beginningOf(run: ListedRun): string {
+  const { createdAt = 0, startedAt = 0, endedAt } = timesOf(run) ?? {};
+  if (endedAt === undefined || startedAt < createdAt + MINUTE) return "";
+  return `, begun at ${utc(startedAt)}`;
+}
+
+/** What became of a run; `works` are those that this process has, if it does the work itself. */
+function explainRun({ row, job }: ListedRun, works?: readonly string[]): string {
+  if (job === undefined) {
+    const { finalStatus = "is no longer kept" } = row;
+    return finalStatus === "cancelled" ? "it was cancelled" : `it ${finalStatus}`;
+  }
+  let read: WorkState;
+  try {
+    read = readJob(job);
+  } catch (error) {
+    return `it is ${job.status}, and cannot be read here: ${(error as Error).message}`;
+  }
+  const { job: state, tasks } = read;
+  const attempts = countAttempts(read);
+  const last = [...tasks].reverse().find(({ finishedAt }) => finishedAt !== undefined);
+  const reason = state.reason === "deadlineExceeded" ? undefined : last?.failureReason;
+  const cause = explainFailure({ reason, message: last?.message });
+  const said = cause === "" ? "" : `: ${cause}`;
+  switch (state.status) {
+    case "succeeded":
+      return `it succeeded after ${attempts}`;
+    case "failed": {
+      const why = explainJobReason(state.reason ?? "backoffLimit");
+      return `it failed after ${attempts}, because ${why}${said}`;
+    }
+    case "cancelled":
+      return "it was cancelled";
+    case "running":
+      return `it has been running since ${utc(job.claimedAt ?? state.updatedAt)}`;
+    case "pending": {
+      if (isBlocked(job)) return "it waits for the other runs of its schedule to finish";
+      const isKnown = works === undefined || works.includes(job.work);
+      const why = isKnown ? "" : `: this process has no handler for ${job.work}`;
+      const attempt = currentTask(read).restartCount + 1;
+      return attempt > 1 ? `it waits for attempt ${attempt}${said}` : `it waits${why}`;
+    }
+  }
 }

@@ -14,7 +14,7 @@ import { sumOf } from "../model/collections.ts";
 import { readJob } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobPosition, JobScan } from "../stores/manage.ts";
+import type { JobPosition, JobScan } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 

@@ -34,7 +34,7 @@ import type {
 import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
-import type { RunFilter } from "../stores/filters.ts";
+import type { RunFilter } from "../stores/listing.ts";
 import { templateOf } from "./decide.ts";
 import { editSchedule, unknownSchedule } from "./edit.ts";
 

@@ -1,9 +1,8 @@
 import { flowCalls } from "../api/flow.ts";
-import { manageCalls } from "../api/manage.ts";
+import { manageCalls } from "../api/jobs.ts";
 import { scheduleCalls } from "../api/schedules.ts";
 import { type PageHandler, pageHandler } from "../http/handler.ts";
-import { LIST_ROUTES } from "../http/list-routes.ts";
-import { queueRoutes } from "../http/queue-routes.ts";
+import { LIST_ROUTES, queueRoutes } from "../http/queue-routes.ts";
 import type { ApiParts } from "../http/routes.ts";
 import { PLAIN } from "../inspect/job-page.ts";
 import { createRedactor } from "../inspect/redactor.ts";

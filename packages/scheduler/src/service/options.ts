@@ -1,9 +1,32 @@
+import { checkFlowLimits } from "@mesh/concurrency";
 import type { ZoneSource } from "@mesh/cron";
+import {
+  type Check,
+  type Diagnostic,
+  flag,
+  isPlainMap,
+  listOf,
+  mapOf,
+  numberFrom,
+  quote,
+  wholeNumber,
+} from "@mesh/input";
+import { createJob, type JobSpecError } from "@mesh/jobs";
 import type { Handlers } from "../api/jobs.ts";
 import type { Authorize } from "../http/routes.ts";
+import { typeError } from "../model/errors.ts";
 import type { SchedulerEvent } from "../model/events.ts";
-import type { JobHandlers, Middleware } from "../model/handler.ts";
+import type { JobHandlers, Middleware, WorkDefinition } from "../model/handler.ts";
 import type { Store } from "../stores/store.ts";
+import {
+  being,
+  check,
+  checkNames,
+  nameUpTo,
+  TEMPLATE,
+  whatever,
+  workName,
+} from "../validation/input.ts";
 
 /** The options of `createScheduler`. */
 export interface SchedulerOptions<W extends JobHandlers = Handlers> {
@@ -37,4 +60,130 @@ export interface SchedulerOptions<W extends JobHandlers = Handlers> {
   readonly graceSeconds?: number | undefined;
   /** The source of time zone data; the JavaScript runtime's by default. */
   readonly zones?: ZoneSource | undefined;
+}
+
+const callable = being((value) => typeof value === "function", "a function");
+
+const hasCall = (name: string) => (value: unknown) =>
+  typeof (value as Record<string, unknown> | null)?.[name] === "function";
+
+const handlers: Check = (value, pointer, problems) => {
+  mapOf({}, {}, { open: true })(value, pointer, problems);
+  for (const [name, handler] of Object.entries(value ?? {})) {
+    workName(name, pointer, problems);
+    (isPlainMap(handler) ? definition : callable)(handler, `${pointer}/${name}`, problems);
+  }
+};
+
+const days = numberFrom(0, 100_000);
+const seconds = numberFrom(0.1, 1_000_000);
+
+const fieldPath = being(
+  (value) =>
+    typeof value === "string" &&
+    value.length <= 200 &&
+    value.split(".").every((name) => /^(?!\d+$|\$$|\s)[^*[\],]+(?<!\s)$/.test(name)),
+  'a field name or path without wildcards or indexes, such as "password" or "card.number"',
+);
+
+const optionsShape = mapOf(
+  {
+    store: being(hasCall("claimJobs"), "what postgresStore(pool) or sqliteStore(file) returns"),
+  },
+  {
+    work: handlers,
+    middleware: listOf(callable),
+    authorize: callable,
+    title: nameUpTo(100),
+    redact: listOf(fieldPath),
+    onEvent: callable,
+    keepDays: mapOf({}, { jobs: days, ledger: days, evidence: days }),
+    leaseSeconds: seconds,
+    graceSeconds: numberFrom(0, 1_000_000),
+    zones: being(
+      (value) => typeof value === "object" || typeof value === "function",
+      "a source of time zones",
+    ),
+  },
+);
+
+export function checkOptions(options: unknown): void {
+  check(options, optionsShape, "invalid scheduler options");
+}
+
+export function checkRunDue(options: unknown): void {
+  const shape = mapOf({}, { maxSeconds: seconds, concurrency: wholeNumber(1, 100_000) });
+  check(options, shape, "runDue received invalid options");
+}
+
+const startShape = mapOf({}, { concurrency: wholeNumber(1, 100_000), prefetch: flag });
+
+export function checkStart(options: unknown): void {
+  check(options, startShape, "invalid start options");
+}
+
+function definition(value: unknown, pointer: string, problems: Diagnostic[]): void {
+  const { input: _, group: __, ...defaultFields } = TEMPLATE;
+  const { defaults, concurrency, rateLimit, ordered } = value as WorkDefinition;
+  const limitFields = { concurrency: whatever, rateLimit: whatever, ordered: whatever };
+  const before = problems.length;
+  mapOf(
+    { handler: callable },
+    {
+      ...limitFields,
+      input: schema,
+      middleware: listOf(callable),
+      defaults: mapOf({}, defaultFields),
+    },
+  )(value, pointer, problems);
+  problems.push(...checkFlowLimits({ concurrency, rateLimit, ordered }, pointer));
+  if (problems.length > before) return;
+  try {
+    createJob({ ...defaults, name: "defaults" }, { jobId: "check", namespace: "check", now: 0 });
+  } catch (error) {
+    for (const found of (error as JobSpecError).diagnostics) {
+      problems.push({ ...found, pointer: `${pointer}/defaults${found.pointer}` });
+    }
+  }
+}
+
+const schema = being(
+  (value) => hasCall("validate")(Object(value)["~standard"]),
+  "a Standard Schema, as from zod or valibot",
+);
+
+/** How a scheduler stops. */
+export interface StopOptions {
+  /** How long running handlers may continue before their signals are aborted; 0 unless given. */
+  readonly drainSeconds?: number | undefined;
+}
+
+const MAX_DRAIN_SECONDS = 1_000_000;
+/** Whoever passes such a name expects a drain, and must not get an abort instead. */
+const LIKE_AN_OPTION = /drain|grace|second|timeout|wait/i;
+
+/**
+ * The drain time that the argument of `stop` asks for. `stop` also serves as a callback, and then
+ * receives a signal name, an exit code or an event: these are not options.
+ */
+export function drainMsOf(given: unknown): number {
+  if (typeof given === "number" && given > 0) {
+    const message = `stop(${given}) does not drain: call stop({ drainSeconds: ${given} })`;
+    process.emitWarning(message, "SchedulerWarning");
+  }
+  if (typeof given !== "object" || given === null) return 0;
+  const isPlain = Object.getPrototypeOf(Object.getPrototypeOf(given) ?? Object.prototype) === null;
+  const unknown = isPlain ? Object.keys(given).filter((name) => name !== "drainSeconds") : [];
+  if (unknown.some((name) => LIKE_AN_OPTION.test(name)))
+    checkNames("stop", given, ["drainSeconds"]);
+  if (unknown.length > 0) {
+    const message = `stop does not use ${unknown.join(", ")}: its only option is drainSeconds`;
+    process.emitWarning(message, "SchedulerWarning");
+  }
+  const { drainSeconds = 0 } = given as StopOptions;
+  if (typeof drainSeconds === "number" && drainSeconds >= 0 && drainSeconds <= MAX_DRAIN_SECONDS) {
+    return drainSeconds * 1000;
+  }
+  const rule = `drainSeconds must be a number from 0 to ${MAX_DRAIN_SECONDS}`;
+  throw typeError("invalidArgument", `${rule}, found ${quote(drainSeconds)}`);
 }

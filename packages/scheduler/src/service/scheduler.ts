@@ -1,13 +1,18 @@
 import { type FlowCalls, flowCalls } from "../api/flow.ts";
-import { type BatchCalls, type Handlers, type JobCalls, jobCalls } from "../api/jobs.ts";
-import { type ManageCalls, manageCalls } from "../api/manage.ts";
+import {
+  type BatchCalls,
+  type Handlers,
+  type JobCalls,
+  jobCalls,
+  type ManageCalls,
+  manageCalls,
+} from "../api/jobs.ts";
 import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
 import { type SyncCalls, syncCalls } from "../api/sync.ts";
 import { jobWaiter, type WaitCalls } from "../api/wait-for.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
-import { checkOptions, checkRunDue, checkStart } from "../validation/input.ts";
 import { enlist } from "../worker/presence.ts";
 import type { Worker } from "../worker/worker.ts";
 import {
@@ -19,10 +24,16 @@ import {
   workerOptions,
 } from "./background.ts";
 import { serviceHandler } from "./dashboard.ts";
-import type { SchedulerOptions } from "./options.ts";
+import {
+  checkOptions,
+  checkRunDue,
+  checkStart,
+  drainMsOf,
+  type SchedulerOptions,
+  type StopOptions,
+} from "./options.ts";
 import { type RunDueOptions, type RunDueResult, runUntilIdle } from "./run-due.ts";
 import { boundToTransaction, runtimeOf, storeOpener, withRecorder } from "./runtime.ts";
-import { drainMsOf, type StopOptions } from "./stop-options.ts";
 
 /** Schedules and Jobs over one database. */
 export interface Scheduler<W extends JobHandlers = Handlers>

@@ -1,3 +1,4 @@
+import type { FlowLimits, RateChange } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import type { Edge } from "./job-data.ts";
@@ -175,3 +176,26 @@ export interface FlowStore {
   /** Deletes expired workers, pauses and starts. A store may keep them a few minutes longer. */
   prune(): Promise<void>;
 }
+
+/**
+ * The handlers whose counted starts must be converted when `after` replaces their records. Those of
+ * a removed limit are left to expire, and count again if it returns before that.
+ */
+export function rateChanges({
+  before,
+  after,
+}: {
+  readonly before: readonly HandlerRecord[];
+  readonly after: readonly HandlerRecord[];
+}): readonly (RateChange & { readonly work: string })[] {
+  const stored = new Map(before.map(({ work, limits }) => [work, limits]));
+  return after.flatMap(({ work, limits }) => {
+    const [from, to] = [rateLimitOf(stored.get(work)), rateLimitOf(limits)];
+    if (to === undefined) return [];
+    const isSame = from?.perSeconds === to.perSeconds && !from.perGroup === !to.perGroup;
+    return isSame ? [] : { work, from, to };
+  });
+}
+
+const rateLimitOf = (limits = "{}"): FlowLimits["rateLimit"] =>
+  (JSON.parse(limits) as FlowLimits).rateLimit;

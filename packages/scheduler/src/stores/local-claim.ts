@@ -1,5 +1,4 @@
-import type { FlowLimits, StartDecision } from "@mesh/concurrency";
-import { dealStarts, decideStarts } from "@mesh/concurrency";
+import { dealStarts, decideStarts, type FlowLimits, type StartDecision } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { groupBy, interleave, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";

@@ -5,7 +5,7 @@ import { groupBy } from "../model/collections.ts";
 import { typeError } from "../model/errors.ts";
 import { isFinished } from "../model/phase.ts";
 import type { JobRecord, LedgerRecord, ScheduleRecord } from "../model/records.ts";
-import type { ListedRun, Occurrence, OldRunFilter } from "./filters.ts";
+import type { ListedRun, Occurrence, OldRunFilter } from "./listing.ts";
 import type { Store } from "./store.ts";
 
 type Part = "flow" | "jobData" | "manage" | "monitor";

@@ -15,20 +15,20 @@ import type {
 } from "../model/records.ts";
 import type { Database } from "./database.ts";
 import type { QueueStore, ReservedJob } from "./exchange.ts";
+import type { FlowStore } from "./flow.ts";
+import type { JobDataStore } from "./job-data.ts";
 import type {
   JobFilter,
   ListedRun,
+  ManageStore,
+  MonitorStore,
   Occurrence,
   OldRunFilter,
   RunCount,
   RunFilter,
   ScheduleFilter,
   Steps,
-} from "./filters.ts";
-import type { FlowStore } from "./flow.ts";
-import type { JobDataStore } from "./job-data.ts";
-import type { ManageStore } from "./manage.ts";
-import type { MonitorStore } from "./monitor.ts";
+} from "./listing.ts";
 import type { NewsListener, StoreWarning } from "./notifications.ts";
 
 /**

@@ -1,4 +1,4 @@
-import { checkFlowLimits, type Debounce } from "@mesh/concurrency";
+import type { Debounce } from "@mesh/concurrency";
 import {
   type Check,
   type Diagnostic,
@@ -15,9 +15,7 @@ import {
   utf8Length,
   wholeNumber,
 } from "@mesh/input";
-import { createJob, type JobSpecError } from "@mesh/jobs";
 import { rangeError, typeError } from "../model/errors.ts";
-import type { WorkDefinition } from "../model/handler.ts";
 import type { WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE } from "../model/records.ts";
 
@@ -42,11 +40,6 @@ export const being =
     problems.push(problem("shape.type", pointer, `must be ${wanted}`, { found: quote(value) }));
   };
 
-const callable = being((value) => typeof value === "function", "a function");
-
-const hasCall = (name: string) => (value: unknown) =>
-  typeof (value as Record<string, unknown> | null)?.[name] === "function";
-
 /** A name that every database keeps: PostgreSQL has no NUL, and half a character is none. */
 export const nameUpTo = (most: number) =>
   being(
@@ -58,46 +51,6 @@ export const nameUpTo = (most: number) =>
 export const workName = nameUpTo(500);
 export const keyName = nameUpTo(200);
 
-const handlers: Check = (value, pointer, problems) => {
-  mapOf({}, {}, { open: true })(value, pointer, problems);
-  for (const [name, handler] of Object.entries(value ?? {})) {
-    workName(name, pointer, problems);
-    (isPlainMap(handler) ? definition : callable)(handler, `${pointer}/${name}`, problems);
-  }
-};
-
-const days = numberFrom(0, 100_000);
-const seconds = numberFrom(0.1, 1_000_000);
-
-const fieldPath = being(
-  (value) =>
-    typeof value === "string" &&
-    value.length <= 200 &&
-    value.split(".").every((name) => /^(?!\d+$|\$$|\s)[^*[\],]+(?<!\s)$/.test(name)),
-  'a field name or path without wildcards or indexes, such as "password" or "card.number"',
-);
-
-const optionsShape = mapOf(
-  {
-    store: being(hasCall("claimJobs"), "what postgresStore(pool) or sqliteStore(file) returns"),
-  },
-  {
-    work: handlers,
-    middleware: listOf(callable),
-    authorize: callable,
-    title: nameUpTo(100),
-    redact: listOf(fieldPath),
-    onEvent: callable,
-    keepDays: mapOf({}, { jobs: days, ledger: days, evidence: days }),
-    leaseSeconds: seconds,
-    graceSeconds: numberFrom(0, 1_000_000),
-    zones: being(
-      (value) => typeof value === "object" || typeof value === "function",
-      "a source of time zones",
-    ),
-  },
-);
-
 /** Throws for an unknown option: ignored, it would look as if it were obeyed. */
 export function checkNames(call: string, options: unknown, names: readonly string[]): void {
   if (options === undefined) return;
@@ -105,23 +58,8 @@ export function checkNames(call: string, options: unknown, names: readonly strin
   check(options, shape, `${call} received invalid options`);
 }
 
-export function checkOptions(options: unknown): void {
-  check(options, optionsShape, "invalid scheduler options");
-}
-
-export function checkRunDue(options: unknown): void {
-  const shape = mapOf({}, { maxSeconds: seconds, concurrency: wholeNumber(1, 100_000) });
-  check(options, shape, "runDue received invalid options");
-}
-
-const startShape = mapOf({}, { concurrency: wholeNumber(1, 100_000), prefetch: flag });
-
-export function checkStart(options: unknown): void {
-  check(options, startShape, "invalid start options");
-}
-
 /** What `createJob` looks at more closely; the names must all be here. */
-const TEMPLATE = {
+export const TEMPLATE = {
   input: whatever,
   backoffLimit: whatever,
   backoff: whatever,
@@ -134,31 +72,6 @@ const TEMPLATE = {
   group: keyName,
 } satisfies Record<Exclude<keyof WorkSpec, "work" | "name">, Check>;
 
-function definition(value: unknown, pointer: string, problems: Diagnostic[]): void {
-  const { input: _, group: __, ...defaultFields } = TEMPLATE;
-  const { defaults, concurrency, rateLimit, ordered } = value as WorkDefinition;
-  const limitFields = { concurrency: whatever, rateLimit: whatever, ordered: whatever };
-  const before = problems.length;
-  mapOf(
-    { handler: callable },
-    {
-      ...limitFields,
-      input: schema,
-      middleware: listOf(callable),
-      defaults: mapOf({}, defaultFields),
-    },
-  )(value, pointer, problems);
-  problems.push(...checkFlowLimits({ concurrency, rateLimit, ordered }, pointer));
-  if (problems.length > before) return;
-  try {
-    createJob({ ...defaults, name: "defaults" }, { jobId: "check", namespace: "check", now: 0 });
-  } catch (error) {
-    for (const found of (error as JobSpecError).diagnostics) {
-      problems.push({ ...found, pointer: `${pointer}/defaults${found.pointer}` });
-    }
-  }
-}
-
 const MAX_DEPENDENCIES = 1_000;
 
 const dependencyIds: Check = (value, pointer, problems) => {
@@ -169,11 +82,6 @@ const dependencyIds: Check = (value, pointer, problems) => {
     problem("limit.range", pointer, `must have at most ${MAX_DEPENDENCIES} ids`, { help }),
   );
 };
-
-const schema = being(
-  (value) => hasCall("validate")(Object(value)["~standard"]),
-  "a Standard Schema, as from zod or valibot",
-);
 
 const delaySeconds = numberFrom(0, 366 * 86_400);
 const jobFields = mapOf(

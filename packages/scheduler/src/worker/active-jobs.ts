@@ -19,10 +19,16 @@ import { stateOf } from "../model/schedule.ts";
 import { errorOf } from "../model/values.ts";
 import { firstSuccess } from "../model/writes.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
-import { resultOf } from "./outcome.ts";
 import { recordAttempt } from "./pace.ts";
 import type { Queue } from "./queues.ts";
-import { noteStored, releaseClaims, report, reportInExchange, reportLate } from "./report.ts";
+import {
+  attemptResultOf,
+  noteStored,
+  releaseClaims,
+  report,
+  reportInExchange,
+  reportLate,
+} from "./report.ts";
 import type { Running, StartingJob, WorkerState } from "./state.ts";
 import { mayHandOver, releaseSuccessors, takeSuccessor } from "./successors.ts";
 
@@ -180,7 +186,7 @@ function endSpan({ runtime, clock }: WorkerState, attempt: Running): void {
   const { endedAt } = attempt;
   const agoMs = (): number => (endedAt === undefined ? 0 : clock.elapsed() - endedAt);
   try {
-    runtime.telemetry?.end?.(attempt, () => ({ ...resultOf(attempt), agoMs: agoMs() }));
+    runtime.telemetry?.end?.(attempt, () => ({ ...attemptResultOf(attempt), agoMs: agoMs() }));
   } catch {
     // A span processor that throws must not keep the attempt from ending.
   }

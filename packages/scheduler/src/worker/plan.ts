@@ -154,7 +154,7 @@ function planClaim(
   return { asks, slots, ahead: prefetched.length > 0 ? missing : 0 };
 }
 
-export const reserves = ({ mayReserve, successors }: Ask): boolean => mayReserve || successors > 0;
+const reserves = ({ mayReserve, successors }: Ask): boolean => mayReserve || successors > 0;
 
 /** Whether an exchange can tell, without a free slot, if the queue is at its limit. */
 const isProbed = ({ report }: Queue): boolean =>

@@ -3,7 +3,7 @@ import type pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type SchedulerEvent } from "../../src/index.ts";
 import { grantsSql, migrate, postgresStore } from "../../src/postgres.ts";
-import { expectedIndexes } from "../../src/stores/postgres/indexes.ts";
+import { expectedIndexes } from "../../src/stores/postgres/errors.ts";
 import { fixture } from "../../test/contracts/released-store.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 

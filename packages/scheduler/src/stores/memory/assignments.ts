@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import { dueAtOf, isClaimed, isQueued, isRemote, phaseOf } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
 import { assignmentOf, successorOf } from "../../model/writes.ts";
-import { failureGroupOf } from "../filters.ts";
+import { failureGroupOf } from "../listing.ts";
 import type { News } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
@@ -19,7 +19,7 @@ export function dueBy<T>(
 }
 
 /** Due Jobs of each kind of work in turn. */
-export function dueInTurn(
+function dueInTurn(
   jobs: readonly JobRecord[],
   works: readonly string[],
   at: Instant,

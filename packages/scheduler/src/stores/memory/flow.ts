@@ -5,19 +5,19 @@ import { NO_GROUP } from "../../model/flow-keys.ts";
 import { isActive, isDue, isLeased, isQueued } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { ExchangeRequest, ExchangeResult } from "../exchange.ts";
-import type {
-  FlowStore,
-  FlowTransaction,
-  HandlerRecord,
-  LeasedJob,
-  RateStarts,
-  Scope,
-  WorkerRecord,
-  WorkPause,
+import {
+  type FlowStore,
+  type FlowTransaction,
+  type HandlerRecord,
+  type LeasedJob,
+  type RateStarts,
+  rateChanges,
+  type Scope,
+  type WorkerRecord,
+  type WorkPause,
 } from "../flow.ts";
 import { claimQueues, type QueueTransaction } from "../local-claim.ts";
 import type { News } from "../notifications.ts";
-import { rateChanges } from "../rate-changes.ts";
 import type { Store } from "../store.ts";
 import { edgeKey } from "./job-data.ts";
 import type { Tables } from "./tables.ts";

@@ -23,9 +23,7 @@ import type { Store } from "../store.ts";
 import { assignmentMethods, dueBy } from "./assignments.ts";
 import { memoryFlow } from "./flow.ts";
 import { memoryJobData, removeJobData } from "./job-data.ts";
-import { listMethods } from "./lists.ts";
-import { isKeyTaken, memoryManage } from "./manage.ts";
-import { memoryMonitor } from "./monitor.ts";
+import { isKeyTaken, listMethods, memoryManage, memoryMonitor } from "./lists.ts";
 import type { Tables } from "./tables.ts";
 
 /** An in-memory store for tests. It ignores a caller's transaction. */

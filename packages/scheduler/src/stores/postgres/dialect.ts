@@ -48,7 +48,7 @@ function rows(columns: Columns): string {
  * then looks up each row in an index. Otherwise it might scan a small table, and keep that plan
  * while the table grows.
  */
-export const fewRows = (column: string): string => `${column} = ${column} || ''`;
+const fewRows = (column: string): string => `${column} = ${column} || ''`;
 
 /** Up to this many waiting Jobs are cheap to sort. */
 const SHORT_QUEUE = 10_000;

@@ -6,7 +6,7 @@ import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { INDEX_ORDER, quoteName } from "../sql/builder.ts";
 import type { Index } from "../sql/migrate.ts";
-import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "./indexes.ts";
+import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "./errors.ts";
 import { advanceSequences } from "./migrations/011-maintenance.ts";
 
 /** Rejects if a guarantee cannot hold, warns of what is only slow, and repairs derived data. */

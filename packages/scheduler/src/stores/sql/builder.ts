@@ -84,13 +84,11 @@ export function members(columns: Columns, of?: string): string {
   return columns.map(([member, column]) => `${prefix}${column} as "${member}"`).join(", ");
 }
 
-export const names = (columns: Columns) => columns.map(([, column]) => column).join(", ");
+const names = (columns: Columns) => columns.map(([, column]) => column).join(", ");
 const values = (columns: Columns, of: string) =>
   columns.map(([member]) => `${of}."${member}"`).join(", ");
 export const changes = (columns: Columns, of: string) =>
   columns.map(([member, column]) => `${column} = ${of}."${member}"`).join(", ");
-export const sameKey = (a: string, b: string, key: Columns) =>
-  key.map(([member, column]) => `${a}.${column} = ${b}."${member}"`).join(" and ");
 
 /** Inserts the rows of the first parameter. */
 export const insert = ({ rows }: Dialect, into: string, columns: Columns, joined = "") =>

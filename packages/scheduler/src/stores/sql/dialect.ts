@@ -5,7 +5,7 @@ import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Columns, Database, Dialect, Row, Run } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
-import type { JobScan } from "../manage.ts";
+import type { JobScan } from "../listing.ts";
 import type { InsertOptions, Store } from "../store.ts";
 
 /** A connection with the whole dialect. `Database` and `Dialect` are the parts that are released. */

@@ -1,6 +1,6 @@
 import type { LedgerRecord, ScheduleRecord } from "../../model/records.ts";
 import type { Columns, Row, Statement } from "../database.ts";
-import type { ListedRun, RunCount, RunFilter, ScheduleFilter, Trouble } from "../filters.ts";
+import type { ListedRun, RunCount, RunFilter, ScheduleFilter, Trouble } from "../listing.ts";
 import type { Store } from "../store.ts";
 import { INDEX_ORDER, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";

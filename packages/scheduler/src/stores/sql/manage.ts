@@ -1,7 +1,6 @@
 import { sumOf } from "../../model/collections.ts";
 import type { Statement } from "../database.ts";
-import type { JobFilter } from "../filters.ts";
-import type { JobPosition, JobScan, ManageStore, StatusCount } from "../manage.ts";
+import type { JobFilter, JobPosition, JobScan, ManageStore, StatusCount } from "../listing.ts";
 import { INDEX_ORDER } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { JOB_COLUMNS, jobOf } from "./job-rows.ts";

@@ -7,6 +7,7 @@ import {
   type KeptRecords,
   keyText,
   type LedgerRecord,
+  type Pause,
   type ScheduleChange,
   type ScheduleFacts,
   type ScheduleKey,
@@ -16,13 +17,22 @@ import { withNames } from "../../model/schedule.ts";
 import type { Columns, Row, Run, Statement } from "../database.ts";
 import { type News, notificationsOf } from "../notifications.ts";
 import type { Store } from "../store.ts";
-import { EVIDENCE, firstInstant, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
-import type { JobDriver, SqlDatabase } from "./dialect.ts";
+import {
+  EVIDENCE,
+  firstInstant,
+  LEDGER,
+  PAUSE,
+  recordOf,
+  SCHEDULE,
+  SCHEDULE_KEY,
+} from "./builder.ts";
+import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { insertOf, JOB_INSERT, JOB_KEY } from "./job-rows.ts";
 import { loadJobs, writeJobs } from "./jobs.ts";
 import {
   CUTOFFS,
   LEDGER_CURSOR,
+  SCHEDULE_FIELDS,
   type ScheduleStatements,
   scheduleStatements,
 } from "./schedule-statements.ts";
@@ -121,7 +131,7 @@ async function loadSchedule(
 }
 
 /** A full list of runs may have dropped its oldest: puts the unfinished ones back in front. */
-export async function withAllRuns(run: Run, sql: ScheduleStatements, row: Row): Promise<Row> {
+async function withAllRuns(run: Run, sql: ScheduleStatements, row: Row): Promise<Row> {
   const listed = new Set(JSON.parse(row.runs as string) as readonly unknown[]);
   if (listed.size < KEPT_RUNS) return row;
   const unfinished = await run(sql.listUnfinishedRuns, [row.uid]);
@@ -144,7 +154,7 @@ async function conflictingKeys(
 }
 
 /** Loads the runs and ledger rows that decisions need, in at most two statements. */
-export async function loadFacts(
+async function loadFacts(
   database: SqlDatabase,
   run: Run,
   sql: ScheduleStatements,
@@ -174,7 +184,7 @@ export async function loadFacts(
 }
 
 /** Writes the changes. Throws `LostRaceError` if a Job has changed since it was read. */
-export async function writeChanges(
+async function writeChanges(
   database: SqlDatabase,
   run: Run,
   sql: ScheduleStatements,
@@ -234,4 +244,105 @@ function deleteExpiredHistory(
     [sql.deleteExpiredLedger, values],
     [sql.deleteExpiredEvidence, values],
   ];
+}
+
+/** The store call that edits many schedules in one transaction. */
+export function scheduleSyncCalls(database: SqlDatabase): Pick<Store, "editSchedules"> {
+  const sql = { ...scheduleStatements(database), ...syncStatements(database) };
+  return {
+    async editSchedules({ namespace, owner, names }, edit) {
+      const values = [JSON.stringify(names), namespace, owner];
+      // Even a row lock is a write, so an edit that changes nothing takes none.
+      const unlocked = await database.run(sql.listNamedOrOwned, values);
+      const records = unlocked.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
+      const preview = edit(records.map((record) => ({ record, runs: [], ahead: [] })));
+      if (preview.changes.length === 0) return preview.answer;
+
+      return database.transact(async (run) => {
+        // Row locks cannot order two edits that only insert, which would leave both lists.
+        const { lockName, table } = database;
+        if (lockName) await run(lockName, [`${table("schedules")}/${namespace}`]);
+        const rows: Row[] = [];
+        for (const row of await run(sql.lockNamedOrOwned, values)) {
+          rows.push(await withAllRuns(run, sql, row));
+        }
+        const { answer, changes } = edit(await loadFacts(database, run, sql, rows));
+        const stored = new Set(rows.map(({ uid }) => uid));
+        const items = changes.flatMap(({ record }) => (stored.has(record.uid) ? [] : [record]));
+        if (items.length > 0) {
+          const inserted = await run(sql.insertSchedule, [{ columns: SCHEDULE, items }]);
+          if (inserted.length < items.length) throw new LostRaceError();
+          database.grew(items.length);
+        }
+        await writeChanges(database, run, sql, {
+          changes: changes.filter(({ record }) => stored.has(record.uid)),
+          update: sql.updateEditedSchedules,
+          cleanup: [],
+          notifications: ["schedules"],
+        });
+        return answer;
+      });
+    },
+  };
+}
+
+function syncStatements({ table, locked, jsonValues }: SqlDialect) {
+  /** $1 is a JSON list of names, $2 is the namespace, $3 the owner. */
+  const listNamedOrOwned = `select ${SCHEDULE_FIELDS}
+    from ${table("schedules")} s
+    where s.namespace = $2
+      and (s.name in (select value from ${jsonValues("$1")})
+        or (s.owner = $3 and s.deleted_at is null))`;
+  return {
+    listNamedOrOwned,
+
+    lockNamedOrOwned: `${listNamedOrOwned} order by s.uid${locked}`,
+  };
+}
+
+/** The store calls for the pause of all schedules. Its table has at most one row. */
+export function pauseMethods(database: SqlDatabase) {
+  const { run, now } = database;
+  const sql = pauseStatements(database);
+  return {
+    async setPause(pause) {
+      if (pause === undefined) await run(sql.endPause, [now()]);
+      else await run(sql.upsertPause, [now(), pause.since, pause.until, pause.because ?? null]);
+      await database.notify("schedules");
+    },
+    async pause() {
+      const [row] = await run(sql.getActivePause, [now()]);
+      return row && recordOf<Pause>(PAUSE, row);
+    },
+    async lastPause() {
+      const [row] = await run(sql.getLastPause, []);
+      return row && recordOf<Pause>(PAUSE, row);
+    },
+  } satisfies Partial<Store>;
+}
+
+/** $1 is now. */
+function pauseStatements({ table }: SqlDialect) {
+  const pauses = table("pauses");
+  return {
+    /** A pause that replaces an active one continues it, and so keeps `began_at`. */
+    upsertPause: `insert into ${pauses} as p (id, since, until_at, because, began_at)
+      values (1, $2, $3, $4, $2)
+      on conflict (id) do update
+      set since = excluded.since,
+        until_at = excluded.until_at,
+        because = excluded.because,
+        began_at = coalesce(case when p.until_at > $1 then p.began_at end, excluded.since)`,
+
+    /** The row stays: an occurrence that the pause delayed is late only from its end on. */
+    endPause: `update ${pauses} set since = $1, until_at = $1 where until_at > $1`,
+
+    getActivePause: `select since, until_at as "until", because
+      from ${pauses}
+      where until_at > $1`,
+
+    getLastPause: `select began_at as since, until_at as "until", because
+      from ${pauses}
+      where began_at is not null`,
+  };
 }

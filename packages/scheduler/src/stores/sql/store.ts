@@ -8,10 +8,8 @@ import { jobMethods } from "./jobs.ts";
 import { listMethods } from "./lists.ts";
 import { sqlManage } from "./manage.ts";
 import { sqlMonitor } from "./monitor.ts";
-import { pauseMethods } from "./pauses.ts";
 import { retentionMethods } from "./retention.ts";
-import { scheduleSyncCalls } from "./schedule-sync.ts";
-import { scheduleMethods } from "./schedules.ts";
+import { pauseMethods, scheduleMethods, scheduleSyncCalls } from "./schedules.ts";
 
 /** The store over a database that speaks SQL. Several schedulers of one process can share it. */
 export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {

@@ -5,7 +5,6 @@ import type { News, NewsListener, StoreWarning } from "../notifications.ts";
 import { isRows } from "../sql/builder.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
 import type { Store } from "../store.ts";
-import { bindCall, checkStillOpen, unbound } from "./bound-call.ts";
 import { realTimers } from "./commits.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
 import {
@@ -18,11 +17,10 @@ import {
 } from "./driver.ts";
 import { explained } from "./errors.ts";
 import { type FileUser, type OpenFile, openFile, openFiles } from "./file.ts";
-import { realPath } from "./inodes.ts";
-import { IN_MEMORY, usedByThisProcess } from "./lock.ts";
+import { IN_MEMORY, realPath, usedByThisProcess } from "./lock.ts";
 import { makeTables } from "./migrate.ts";
 import { prepare, type SqliteDatabase } from "./statement.ts";
-import { atomically, checkConnection } from "./transaction.ts";
+import { atomically, bindCall, checkConnection, checkStillOpen, unbound } from "./transaction.ts";
 
 /** When to poll for what a caller's transaction has written: nothing says when it commits. */
 const POLLS_MS = [0, 5, 20, 100, 500];

@@ -3,7 +3,7 @@ import { groupBy, sumOf } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { isInScan, type ScannedJobs } from "../stores/manage.ts";
+import { isInScan, type ScannedJobs } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { cached } from "./cache.ts";

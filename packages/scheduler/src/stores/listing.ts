@@ -1,5 +1,9 @@
 import type { Instant } from "@mesh/input";
+import type { JobStatus } from "@mesh/jobs";
+import { groupKeyOf } from "../model/flow-keys.ts";
 import type { JobRecord, LedgerRecord, ScheduleKey } from "../model/records.ts";
+import type { RollupSpan } from "../model/tally.ts";
+import type { Scope } from "./flow.ts";
 
 // What a store can be asked for, and what it lists.
 
@@ -94,3 +98,99 @@ export interface ListedRun extends Pick<ScheduleKey, "declaredName" | "key"> {
   readonly schedule: string;
   readonly job?: JobRecord | undefined;
 }
+
+/** The part of a store that lists and counts Jobs. */
+export interface ManageStore {
+  /** Exact counts, without those of 0. */
+  count(namespace: string | undefined): Promise<readonly StatusCount[]>;
+  /** Jobs in the order of their positions. */
+  scan(query: JobScan): Promise<ScannedJobs>;
+  /** Counts a bounded number of Jobs by status. `next` is set if it has reached that bound. */
+  tally(query: Omit<JobScan, "hint" | "limit">): Promise<{
+    readonly counts: Partial<Record<JobStatus, number>>;
+    readonly next?: JobPosition | undefined;
+  }>;
+}
+
+export interface StatusCount {
+  readonly work: string;
+  readonly status: JobStatus;
+  readonly count: number;
+}
+
+/** Jobs are ordered by creation time, id and namespace, none of which changes. */
+export type JobPosition = Pick<JobRecord, "createdAt" | "id" | "namespace">;
+
+export interface JobScan {
+  readonly namespace?: string | undefined;
+  readonly work?: string | undefined;
+  readonly status?: JobStatus | undefined;
+  readonly groupKey?: string | undefined;
+  /** Both inclusive. */
+  readonly createdSince?: Instant | undefined;
+  readonly createdUntil?: Instant | undefined;
+  /** Lowercase ASCII. The store may omit Jobs whose id, spec and history all lack it. */
+  readonly hint?: string | undefined;
+  readonly order: "asc" | "desc";
+  readonly after?: JobPosition | undefined;
+  readonly limit: number;
+}
+
+export interface ScannedJobs {
+  readonly records: readonly JobRecord[];
+  /** Where to continue. Set with fewer than `limit` records if a search has reached its bound. */
+  readonly next?: JobPosition | undefined;
+}
+
+/** Whether the Job meets the conditions of a scan, apart from its hint and position. */
+export function isInScan(job: JobRecord, query: Partial<JobScan>): boolean {
+  const { groupKey, createdSince = -Infinity, createdUntil = Infinity } = query;
+  const fields = ["namespace", "work", "status"] as const;
+  return (
+    fields.every((field) => query[field] === undefined || query[field] === job[field]) &&
+    job.createdAt >= createdSince &&
+    job.createdAt <= createdUntil &&
+    (groupKey === undefined || groupKey === groupKeyOf(job.namespace, JSON.parse(job.spec).group))
+  );
+}
+
+/** The part of a store behind the dashboard's overview and the metrics. */
+export interface MonitorStore {
+  /** Counts up to `limit` of each handler's queued Jobs. */
+  countQueued(works: readonly string[], limit: number): Promise<readonly QueuedCount[]>;
+  /** Counts the queued Jobs in a bounded, even sample of all Jobs. */
+  sampleQueued(): Promise<readonly QueuedCount[]>;
+  /** Those of all handlers unless `work` is given. */
+  rollups(span: RollupSpan, work?: string): Promise<readonly Rollup[]>;
+  /** Adds to the stored roll-ups, and deletes those before each kept span, atomically. */
+  addRollups(
+    added: readonly Rollup[],
+    merge: (stored: string, added: string) => string,
+    kept: readonly RollupSpan[],
+  ): Promise<void>;
+}
+
+export interface QueuedCount extends Scope {
+  /** What the Jobs' own rows tell. `ordered` is a run behind an earlier run of its schedule. */
+  readonly state:
+    | "due"
+    | "delayed"
+    | "backoff"
+    | "snoozed"
+    | "debounced"
+    | "dependency"
+    | "ordered";
+  readonly count: number;
+}
+
+/** What one handler, or with an empty `work` all of them, did in the step that starts `at`. */
+export interface Rollup {
+  readonly stepMs: number;
+  readonly at: Instant;
+  readonly work: string;
+  /** JSON. */
+  readonly tally: string;
+}
+
+export const rollupKey = ({ stepMs, at, work }: Omit<Rollup, "tally">): string =>
+  `${stepMs} ${at} ${work}`;
