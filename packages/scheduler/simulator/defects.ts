@@ -19,8 +19,8 @@ const inScheduleState = (fixed: string, broken: string): Defect => ({
 });
 
 export const DEFECTS: Readonly<Record<string, Defect>> = {
-  "sibling-step-repeats": inScheduler("handlers/tools", "await steps.close()", "false"),
-  "wrapped-snooze-fails": inScheduler("handlers/tools", " && !steps.hasSnoozed()"),
+  "sibling-step-repeats": inScheduler("handlers/context", "await steps.close()", "false"),
+  "wrapped-snooze-fails": inScheduler("handlers/context", " && !steps.hasSnoozed()"),
   "run-due-holds-dependents": inScheduler(
     "service/run-due",
     "await idle();",

@@ -6,13 +6,9 @@
  */
 
 export type { AssignmentOperations, DueJob } from "./control-plane/assignments.ts";
-export type { Connection, Migration, MigrationContext, Topic } from "./control-plane/connection.ts";
-export {
-  type Controller,
-  type ControlPlane,
-  type ControlPlaneOptions,
-  createControlPlane,
-} from "./control-plane/create.ts";
+export type { Connection, Migration, MigrationContext } from "./control-plane/connection.ts";
+export type { Controller, ControlPlane, ControlPlaneOptions } from "./control-plane/create.ts";
+export { createControlPlane } from "./control-plane/create.ts";
 export type {
   DashboardOperations,
   DashboardOptions,
@@ -35,15 +31,11 @@ export type {
   StoredRun,
 } from "./control-plane/schedules.ts";
 export type { Naming } from "./inspect/job-page.ts";
-export {
-  factsOf,
-  type RunFacts,
-  readJob,
-  type WorkSpec,
-  type WorkState,
-} from "./model/job-state.ts";
+export type { RunFacts, WorkSpec, WorkState } from "./model/job-state.ts";
+export { factsOf, readJob } from "./model/job-state.ts";
 export { type JobKey, keyText, type LedgerRecord, type ScheduleRecord } from "./model/records.ts";
 export { randomId } from "./runtime/ids.ts";
 export type { Edited } from "./schedules/edit.ts";
 export type { Columns, Row, Run } from "./stores/database.ts";
 export type { JobFilter } from "./stores/listing.ts";
+export type { Topic } from "./stores/notifications.ts";

@@ -1,7 +1,3 @@
-import type { Instant } from "@mesh/input";
-import type { Runtime } from "./runtime/context.ts";
-import { startLoop as startWakeLoop } from "./runtime/loop.ts";
-
 /**
  * The scheduler's internals, kept for compatibility. This entry gains no exports.
  *
@@ -9,27 +5,21 @@ import { startLoop as startWakeLoop } from "./runtime/loop.ts";
  * @packageDocumentation
  */
 
+import type { Instant } from "@mesh/input";
+import type { Runtime } from "./runtime/context.ts";
+import { startLoop as startWakeLoop } from "./runtime/loop.ts";
+
 export { scheduleCalls } from "./api/schedules.ts";
 export { liveStreams, pageFile } from "./http/handler.ts";
-export {
-  type ApiParts,
-  answerApi,
-  ROUTES as pageRoutes,
-  type Route as PageRoute,
-} from "./http/routes.ts";
+export type { ApiParts, Route as PageRoute } from "./http/routes.ts";
+export { handleApi as answerApi, ROUTES as pageRoutes } from "./http/routes.ts";
 export type { Naming } from "./inspect/job-page.ts";
 export { type EnqueuedJob, recordOfJob } from "./jobs/enqueue.ts";
 export { passTime, readJobs } from "./jobs/maintenance.ts";
-export { type Sending, type Sent, sendEvents } from "./jobs/transitions.ts";
+export { type PendingEvent as Sending, type Sent, sendEvents } from "./jobs/transitions.ts";
 export type { SchedulerEvent } from "./model/events.ts";
-export {
-  factsOf,
-  newRecord,
-  type RunFacts,
-  readJob,
-  type WorkSpec,
-  type WorkState,
-} from "./model/job-state.ts";
+export type { RunFacts, WorkSpec, WorkState } from "./model/job-state.ts";
+export { factsOf, newRecord, readJob } from "./model/job-state.ts";
 export type { JobKey, JobRecord, ScheduleRecord } from "./model/records.ts";
 export { keyText } from "./model/records.ts";
 export { type JobTemplate, stateOf } from "./model/schedule.ts";
@@ -37,11 +27,9 @@ export { withoutClaim as givenBack } from "./model/writes.ts";
 export { gather } from "./runtime/batcher.ts";
 export type { Runtime } from "./runtime/context.ts";
 export { randomId } from "./runtime/ids.ts";
+export type { Applied, CronJob, Edited } from "./schedules/edit.ts";
 export {
-  type Applied,
   applySchedule,
-  type CronJob,
-  type Edited,
   removeSchedule,
   restoreSchedules,
   resume,
@@ -55,7 +43,7 @@ export { runtimeOf } from "./service/runtime.ts";
 export type { Columns, Database, Row, Run } from "./stores/database.ts";
 export type { JobFilter, ListedRun, Trouble } from "./stores/listing.ts";
 export type { News } from "./stores/notifications.ts";
-export { changes, insert, members, nameWithin, recordOf } from "./stores/sql/builder.ts";
+export { changes, fields as members, insert, nameWithin, recordOf } from "./stores/sql/builder.ts";
 export { where } from "./stores/sql/lists.ts";
 export type { Store } from "./stores/store.ts";
 export { checkSize } from "./validation/input.ts";

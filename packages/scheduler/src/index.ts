@@ -21,15 +21,8 @@ export type { JobDetails, JobReports, RunView, ScheduleView } from "./inspect/vi
 export type { JobWait } from "./inspect/why-job.ts";
 export type { EnqueuedJob, JobView } from "./jobs/enqueue.ts";
 export type { BulkFilter } from "./manage/bulk.ts";
-export {
-  type CallError,
-  type CallErrorCode,
-  isCallError,
-  isStoreError,
-  PermanentError,
-  StoreError,
-  type StoreErrorCode,
-} from "./model/errors.ts";
+export type { CallError, CallErrorCode, StoreErrorCode } from "./model/errors.ts";
+export { isCallError, isStoreError, PermanentError, StoreError } from "./model/errors.ts";
 export type { SchedulerEvent } from "./model/events.ts";
 export type {
   CompleteOptions,

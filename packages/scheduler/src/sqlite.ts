@@ -1,12 +1,4 @@
-import {
-  type Check,
-  type Diagnostic,
-  describeProblems,
-  type Instant,
-  mapOf,
-  problem,
-  quote,
-} from "@mesh/input";
+import { type Instant, mapOf, quote } from "@mesh/input";
 import { typeError } from "./model/errors.ts";
 import type { Statement } from "./stores/database.ts";
 import { worksOf } from "./stores/notifications.ts";
@@ -22,6 +14,7 @@ import { takeLock, usedByThisProcess } from "./stores/sqlite/lock.ts";
 import type { SqliteDatabase } from "./stores/sqlite/statement.ts";
 import { checkInTransaction, endWrites, unbound } from "./stores/sqlite/transaction.ts";
 import type { Store } from "./stores/store.ts";
+import { check, satisfying } from "./validation/input.ts";
 
 export type { SqliteDriver } from "./stores/sqlite/driver.ts";
 export { migrationSql } from "./stores/sqlite/migrate.ts";
@@ -87,16 +80,8 @@ function checkFile(file: unknown): void {
 }
 
 function checkOptions(options: unknown): void {
-  const callable =
-    (wanted: string): Check =>
-    (value, pointer, problems) => {
-      if (typeof value === "function") return;
-      problems.push(problem("shape.type", pointer, `must be ${wanted}`, { found: quote(value) }));
-    };
+  const callable = (wanted: string) => satisfying((value) => typeof value === "function", wanted);
   const now = callable("a function, such as Date.now");
   const driver = callable("a database class, such as DatabaseSync of node:sqlite");
-  const problems: Diagnostic[] = [];
-  mapOf({}, { now, driver })(options, "", problems);
-  if (problems.length === 0) return;
-  throw typeError("invalidArgument", describeProblems("invalid options of sqliteStore", problems));
+  check(options, mapOf({}, { now, driver }), "invalid options of sqliteStore");
 }

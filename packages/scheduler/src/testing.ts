@@ -2,28 +2,19 @@ import type { Instant } from "@mesh/input";
 import { isTerminalJob } from "@mesh/jobs";
 import { jobKey } from "./api/arguments.ts";
 import { type FlowCalls, flowCalls } from "./api/flow.ts";
-import {
-  type BatchCalls,
-  type JobCalls,
-  jobCalls,
-  type ManageCalls,
-  manageCalls,
-} from "./api/jobs.ts";
+import type { BatchCalls, JobCalls, ManageCalls } from "./api/jobs.ts";
+import { jobCalls, manageCalls } from "./api/jobs.ts";
 import { type ScheduleCalls, scheduleCalls } from "./api/schedules.ts";
 import { type SyncCalls, syncCalls } from "./api/sync.ts";
-import {
-  DEFAULT_WAIT_SECONDS,
-  type FinishedJob,
-  type WaitCalls,
-  type WaitOptions,
-  waitTimeout,
-} from "./api/wait-for.ts";
+import type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
+import { DEFAULT_WAIT_SECONDS, waitTimeout } from "./api/wait-for.ts";
 import { definitionsOf } from "./handlers/definitions.ts";
 import { runHandler } from "./handlers/execute.ts";
 import { type JobDetails, jobDetails } from "./inspect/views.ts";
 import { resolveDependencies } from "./jobs/dependencies.ts";
 import { passTime } from "./jobs/maintenance.ts";
 import { type AttemptEnding, endOf, sendEvents } from "./jobs/transitions.ts";
+import { earliest } from "./model/collections.ts";
 import { rangeError, unknownJob } from "./model/errors.ts";
 import type { SchedulerEvent } from "./model/events.ts";
 import type { Handler, JobHandlers } from "./model/handler.ts";
@@ -212,8 +203,5 @@ export async function passOnce(
     await sendEvents(runtime, [endOf({ record }, ending, store.now())]);
   }
   if (claimed.length > 0) return store.now();
-  const next = [decisions, times, await store.nextDueAt(works, "waiting")].filter(
-    (at) => at !== undefined,
-  );
-  return next.length === 0 ? undefined : Math.min(...next);
+  return earliest([decisions, times, await store.nextDueAt(works, "waiting")]);
 }

@@ -1,42 +1,42 @@
-import {
-  type Check,
-  flag,
-  isLabel,
-  isPlainMap,
-  mapOf,
-  numberFrom,
-  oneOf,
-  quote,
-} from "@mesh/input";
+import type { Check } from "@mesh/input";
+import { flag, isLabel, isPlainMap, mapOf, numberFrom, oneOf, quote } from "@mesh/input";
 import { typeError } from "../model/errors.ts";
 import type { JobKey, ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
-import { being, check, keyName, namespaceOf, nameUpTo, whatever } from "../validation/input.ts";
+import {
+  anyValue,
+  check,
+  keyName,
+  namespaceName,
+  namespaceOf,
+  nameUpTo,
+  satisfying,
+} from "../validation/input.ts";
 
 /** PostgreSQL cannot store or compare a NUL character. */
 const isString = (value: unknown): boolean => typeof value === "string" && !value.includes("\0");
-const string = being(isString, "a string without NUL characters");
+const string = satisfying(isString, "a string without NUL characters");
 
-const namespace: Check = (value) => void namespaceOf({ namespace: value });
-const span = { namespace, key: keyName, from: whatever, to: whatever, only: whatever };
+const namespace = namespaceName;
+const span = { namespace, key: keyName, from: anyValue, to: anyValue, only: anyValue };
 
-/** The options of each call. The call itself checks the values that are marked `whatever`. */
+/** The options of each call. The call itself checks the values that are marked `anyValue`. */
 const OPTIONS = {
-  apply: { namespace, transaction: whatever },
-  enqueue: { namespace, transaction: whatever },
-  enqueueMany: { namespace, transaction: whatever },
-  why: { namespace, key: keyName, at: whatever },
+  apply: { namespace, transaction: anyValue },
+  enqueue: { namespace, transaction: anyValue },
+  enqueueMany: { namespace, transaction: anyValue },
+  why: { namespace, key: keyName, at: anyValue },
   sync: { namespace, owner: keyName },
-  schedules: { namespace, name: string, key: keyName, after: string, limit: whatever },
+  schedules: { namespace, name: string, key: keyName, after: string, limit: anyValue },
   runs: {
     namespace,
     schedule: string,
     key: keyName,
     outcome: oneOf(["create", "skip", "supersede", "expire"]),
-    only: whatever,
-    since: whatever,
-    until: whatever,
-    limit: whatever,
+    only: anyValue,
+    since: anyValue,
+    until: anyValue,
+    limit: anyValue,
   },
   trigger: { namespace, key: keyName },
   rerun: { namespace },
@@ -44,14 +44,17 @@ const OPTIONS = {
   backfill: span,
   suspend: { namespace, key: keyName },
   resume: { namespace, key: keyName, catchUp: flag },
-  suspendAll: { until: whatever, reason: string, because: string },
+  suspendAll: { until: anyValue, reason: string, because: string },
   remove: { namespace, key: keyName },
-  pauseWork: { namespace, group: keyName, until: whatever, reason: nameUpTo(200) },
+  pauseWork: { namespace, group: keyName, until: anyValue, reason: nameUpTo(200) },
   resumeWork: { namespace, group: keyName },
   waitFor: {
     namespace,
     timeoutSeconds: numberFrom(0.001, 1_000_000),
-    signal: being((value) => typeof Object(value).throwIfAborted === "function", "an AbortSignal"),
+    signal: satisfying(
+      (value) => typeof Object(value).throwIfAborted === "function",
+      "an AbortSignal",
+    ),
   },
   whyJob: { namespace },
   job: { namespace },

@@ -1,20 +1,9 @@
 import { checkFilter } from "../inspect/filter.ts";
-import {
-  countJobs,
-  type JobCounts,
-  type JobsPage,
-  type JobsQuery,
-  listJobs,
-} from "../inspect/list.ts";
+import type { JobCounts, JobsPage, JobsQuery } from "../inspect/list.ts";
+import { countJobs, listJobs } from "../inspect/list.ts";
 import { type JobDetails, type JobReports, jobDetails, jobReports } from "../inspect/views.ts";
-import {
-  checkNoOwner,
-  type EnqueuedJob,
-  type JobView,
-  possibleOwner,
-  recordOfJob,
-  recordsOfJobs,
-} from "../jobs/enqueue.ts";
+import type { EnqueuedJob, JobView } from "../jobs/enqueue.ts";
+import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "../jobs/enqueue.ts";
 import { type Enqueued, insertJobs, lockOf } from "../jobs/insert.ts";
 import { loadUnreserved, sendEvents } from "../jobs/transitions.ts";
 import { type BulkFilter, cancelMatching, retryMatching } from "../manage/bulk.ts";
@@ -32,7 +21,7 @@ import type { Worker } from "../worker/worker.ts";
 import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
 import type { JobId } from "./wait-for.ts";
 
-// biome-ignore lint/suspicious/noExplicitAny: what a handler takes is its own to say
+// biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
 export type Handlers = Readonly<Record<string, Handler<any>>>;
 
 /**

@@ -7,29 +7,25 @@ import type { ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
+import type { Applied, CronJobInput, Edited, SuspendAll } from "../schedules/edit.ts";
 import {
-  type Applied,
   applySchedule,
-  type CronJobInput,
-  type Edited,
   removeSchedule,
   resume,
   resumeAll,
-  type SuspendAll,
   suspend,
   suspendAll,
 } from "../schedules/edit.ts";
-import { backfill, doAgain, trigger, withoutRun } from "../schedules/manual-runs.ts";
+import { backfill, rerunJob, trigger, withoutRun } from "../schedules/manual-runs.ts";
 import type { RunFilter, Trouble } from "../stores/listing.ts";
 import { checkLimit, checkOnly, namespaceOf } from "../validation/input.ts";
 import { checkOrder, instantOf, optionalInstantOf, type When } from "../validation/instants.ts";
+import type { InNamespace, ScheduleScope } from "./arguments.ts";
 import {
   checkCallOptions,
   checkResumeAll,
   checkTargetOptions,
-  type InNamespace,
   jobKey,
-  type ScheduleScope,
   scheduleKey,
 } from "./arguments.ts";
 /** Filters for `runs`. */
@@ -150,7 +146,7 @@ export function scheduleCalls(
     },
     async rerun(runId, options) {
       const key = jobKey("rerun", runId, options);
-      return doAgain(await withDefaults(), key);
+      return rerunJob(await withDefaults(), key);
     },
     async withoutRun(schedule, options) {
       const key = scheduleKey("withoutRun", schedule, options);

@@ -3,14 +3,12 @@ import { typeError } from "../model/errors.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
+import type { CronJobInput, PlannedEdit, PreparedSchedule } from "../schedules/edit.ts";
 import {
-  type CronJobInput,
-  type PlannedEdit,
-  type PreparedSchedule,
+  emitPassedOver,
   planEdit,
   prepareSchedule,
   removalOf,
-  tellPassedOver,
   warningsOf,
 } from "../schedules/edit.ts";
 import { checkPart, partsOf } from "../stores/optional.ts";
@@ -63,7 +61,7 @@ export function syncCalls(ready: () => Promise<Runtime>): SyncCalls {
       const counts = { created: 0, updated: 0, restored: 0, removed, unchanged: 0 };
       for (const { outcome, schedule, passedOver } of steps) {
         counts[outcome] += 1;
-        tellPassedOver(runtime, schedule.identity, passedOver);
+        emitPassedOver(runtime, schedule.identity, passedOver);
       }
       return { ...counts, warnings: warningsOfChanged(runtime, steps) };
     },

@@ -1,11 +1,8 @@
 import type { Columns, Database, Run } from "../stores/database.ts";
-import type { News } from "../stores/notifications.ts";
+import type { Topic } from "../stores/notifications.ts";
 import { postgresTarget } from "../stores/postgres/migrations/script.ts";
 import { type MigrationTarget, migrate, needsMigration } from "../stores/sql/migrate.ts";
 import { sqliteTarget } from "../stores/sqlite/migration-sql.ts";
-
-/** A channel for notifications between the processes of one database. */
-export type Topic = News;
 
 /** SQL for the server's own tables, on the scheduler's connections and in its group commits. */
 export interface Connection<Table extends string = string> {

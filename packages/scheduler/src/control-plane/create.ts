@@ -5,17 +5,14 @@ import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import type { SchedulerOptions } from "../service/options.ts";
 import { runtimeOf } from "../service/runtime.ts";
+import type { Topic } from "../stores/notifications.ts";
 import { type AssignmentOperations, assignmentOperations } from "./assignments.ts";
-import { type Connection, connectionOf, type Topic } from "./connection.ts";
+import { type Connection, connectionOf } from "./connection.ts";
 import { type DashboardOperations, dashboardOperations } from "./dashboard.ts";
 import { type ImportOperations, importOperations } from "./import.ts";
 import { batchedInsert, type JobOperations, jobOperations } from "./jobs.ts";
-import {
-  type MonitoringOperations,
-  monitoringOperations,
-  type ScheduleOperations,
-  scheduleOperations,
-} from "./schedules.ts";
+import type { MonitoringOperations, ScheduleOperations } from "./schedules.ts";
+import { monitoringOperations, scheduleOperations } from "./schedules.ts";
 import { controlPlaneSql } from "./statements.ts";
 
 /** These options mean the same as in `createScheduler`. The store is PostgreSQL or SQLite. */

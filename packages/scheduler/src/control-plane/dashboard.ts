@@ -3,7 +3,7 @@ import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
 import { liveStreams, pageFile } from "../http/handler.ts";
 import type { ApiRequest } from "../http/messages.ts";
 import { LIST_ROUTES } from "../http/queue-routes.ts";
-import { type ApiParts, answerApi, type Permission, ROUTES, type Route } from "../http/routes.ts";
+import { type ApiParts, handleApi, type Permission, ROUTES, type Route } from "../http/routes.ts";
 import { attentionOf } from "../inspect/attention.ts";
 import type { Naming } from "../inspect/job-page.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -49,7 +49,7 @@ export function dashboardOperations(runtime: Runtime): DashboardOperations {
       const more = routes.map(
         ({ handle, ...route }): Route => ({ ...route, answer: (_, name) => handle(name) }),
       );
-      return answerApi({ ...options, ready, more: [...LIST_ROUTES, ...more] }, request, permission);
+      return handleApi({ ...options, ready, more: [...LIST_ROUTES, ...more] }, request, permission);
     },
     liveStreams: () => liveStreams(ready),
     // The cache is keyed by the runtime's identity.

@@ -2,6 +2,7 @@ import type { Instant } from "@mesh/input";
 import type { JobEvent, Transition } from "@mesh/jobs";
 import { applyDeadlines, applyRetention } from "../jobs/maintenance.ts";
 import { sendEvents } from "../jobs/transitions.ts";
+import { earliest } from "../model/collections.ts";
 import { newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import * as phase from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
@@ -84,11 +85,7 @@ export function jobOperations(
     async purge(job) {
       await store.saveJobs([{ before: job, endsRun: true }]);
     },
-    async maintain() {
-      const wakes = [await applyDeadlines(runtime), await applyRetention(runtime)];
-      const next = wakes.filter((at) => at !== undefined);
-      return next.length === 0 ? undefined : Math.min(...next);
-    },
+    maintain: async () => earliest([await applyDeadlines(runtime), await applyRetention(runtime)]),
   };
 }
 

@@ -2,10 +2,9 @@ import type { Interval } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
+import type { CronJob, Edited } from "../schedules/edit.ts";
 import {
   applySchedule,
-  type CronJob,
-  type Edited,
   removeSchedule,
   restoreSchedules,
   resume,

@@ -1,6 +1,6 @@
 import type { Columns, Database, Run } from "../stores/database.ts";
 import { postgresDialect } from "../stores/postgres/dialect.ts";
-import { EVIDENCE, insert, LEDGER, SCHEDULE } from "../stores/sql/builder.ts";
+import { EVIDENCE, insert, LEDGER, SCHEDULE, select } from "../stores/sql/builder.ts";
 import type { SqlDialect } from "../stores/sql/dialect.ts";
 import { SQLITE_DIALECT } from "../stores/sqlite/dialect.ts";
 
@@ -23,10 +23,8 @@ export function controlPlaneSql(given: Database) {
     ...jobStatements(database),
     ...scheduleStatements(database),
     ...historyStatements(database),
-    /** Runs a statement whose columns are named after the fields of `T`. */
-    async query<T>(text: string, values: readonly unknown[], run: Run = database.run) {
-      return (await run(text, values)) as readonly T[];
-    },
+    query: <T>(text: string, values: readonly unknown[], run: Run = database.run) =>
+      select<T>(run, text, values),
   };
 }
 

@@ -7,7 +7,7 @@ import { encodeOutcome } from "../model/values.ts";
 import { advanceJob, withResult } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
-import { check, whatever } from "../validation/input.ts";
+import { anyValue, check } from "../validation/input.ts";
 
 /** The running attempt that steps, progress, logs and `complete` write for. */
 export interface AttemptHandle {
@@ -36,7 +36,7 @@ export async function completeWithin(
 ): Promise<JobWrite> {
   check(
     options,
-    mapOf({ transaction: whatever }, { result: whatever }),
+    mapOf({ transaction: anyValue }, { result: anyValue }),
     "complete received invalid options",
   );
   const { store, retention } = runtime;

@@ -4,25 +4,17 @@ import { Readable } from "node:stream";
 import { clearCache } from "../inspect/cache.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { NOT_FOR_ROUTES } from "./messages.ts";
-import {
-  type ApiParts,
-  type Authorize,
-  answerApi,
-  type Permission,
-  pathsIn,
-  ROUTES,
-  refusalOf,
-  refuse,
-} from "./routes.ts";
+import type { ApiParts, Authorize, Permission } from "./routes.ts";
+import { handleApi, pathsIn, ROUTES, refusalOf, refuse } from "./routes.ts";
 
-/** Serves the page and its API under any path. */
+/** Serves the dashboard and its API under any path. */
 export interface PageHandler {
   (request: Request): Promise<Response>;
-  /** Ends the streams that tell pages of news, so that a server can close. */
+  /** Ends the event streams of open dashboards, so that a server can close. */
   close(): void;
 }
 
-/** Nothing from outside, and nothing that is written into the document. */
+/** Allows no external or inline content. */
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -34,7 +26,7 @@ const POLICY = [
   "frame-ancestors 'none'",
 ].join("; ");
 
-/** The document or what it asks for; nothing where the path is none of theirs. */
+/** The dashboard's document, script or stylesheet; undefined for any other path. */
 export async function pageFile(path: string): Promise<Response | undefined> {
   const { document, script, style } = await import("@mesh/dashboard");
   const [type, text] = path.endsWith("/page.js")
@@ -48,7 +40,7 @@ export async function pageFile(path: string): Promise<Response | undefined> {
   const headers = {
     "content-type": `${type}; charset=utf-8`,
     "content-security-policy": POLICY,
-    // A page of an earlier release must not meet the API of the next.
+    // A cached dashboard of an earlier release must not call the API of the next.
     "cache-control": "no-cache",
     "x-content-type-options": "nosniff",
     "referrer-policy": "no-referrer",
@@ -76,9 +68,9 @@ export function pageHandler(
     // Open to everybody, since it holds no data. Its path may have an `/api/` of the service in it.
     const file = method === "GET" ? await pageFile(pathname) : undefined;
     if (file !== undefined) return file;
-    const isLookedAt = request.headers.get("accept")?.includes("text/html") ?? false;
-    if (method === "GET" && isLookedAt && !pathname.includes("/api/")) {
-      // What the document asks for is beside it, which needs the slash.
+    const isBrowser = request.headers.get("accept")?.includes("text/html") ?? false;
+    if (method === "GET" && isBrowser && !pathname.includes("/api/")) {
+      // The document's relative URLs need the trailing slash.
       const last = pathname.slice(pathname.lastIndexOf("/") + 1);
       return new Response(null, { status: 307, headers: { location: `${last}/` } });
     }
@@ -94,8 +86,8 @@ export function pageHandler(
       const url = await (own === undefined
         ? withoutCredentials(request, authorize, permission)
         : withoutEachCredential(request, authorize, permission, own));
-      if (method === "GET") return answerApi(parts, { method, url, headers, body }, permission);
-      const response = await answerApi(writer, { method, url, headers, body }, permission);
+      if (method === "GET") return handleApi(parts, { method, url, headers, body }, permission);
+      const response = await handleApi(writer, { method, url, headers, body }, permission);
       if (response.ok) clearCache(await parts.ready());
       return response;
     }
@@ -151,7 +143,7 @@ async function withoutEachCredential(
   return bare.href;
 }
 
-/** What cannot be decided is not allowed. */
+/** An error of `authorize` denies access. */
 async function permissionOf(request: Request, authorize: Authorize): Promise<Permission> {
   try {
     const permission = await authorize(request);
@@ -161,11 +153,11 @@ async function permissionOf(request: Request, authorize: Authorize): Promise<Per
   }
 }
 
-/** Pages ask anew at most so often, and at least so often: other processes have news, too. */
+/** The bounds of the time between reloads. Not every change in another process is notified. */
 const SOONEST_MS = 1_000;
 const LATEST_MS = 5_000;
 
-/** Tells pages when something may have changed, for as long as they are open. */
+/** Event streams that notify open dashboards of a possible change. */
 export function liveStreams(ready: () => Promise<Runtime>) {
   const open = new Set<() => void>();
   return {
@@ -176,20 +168,20 @@ export function liveStreams(ready: () => Promise<Runtime>) {
         start(controller) {
           const line = new TextEncoder().encode("data: news\n\n");
           let soon: NodeJS.Timeout | undefined;
-          const tell = (): void => {
+          const send = (): void => {
             soon = undefined;
-            // A reader that takes nothing gets nothing.
+            // Nothing is queued for a client that does not read.
             if ((controller.desiredSize ?? 0) > 0) controller.enqueue(line);
           };
-          const news = (): void => {
-            soon ??= setTimeout(tell, SOONEST_MS);
+          const sendSoon = (): void => {
+            soon ??= setTimeout(send, SOONEST_MS);
           };
-          const endNews = store.onNews(news);
-          watchers.add(news);
-          const always = setInterval(tell, LATEST_MS);
+          const unsubscribe = store.onNews(sendSoon);
+          watchers.add(sendSoon);
+          const always = setInterval(send, LATEST_MS);
           end = () => {
-            endNews();
-            watchers.delete(news);
+            unsubscribe();
+            watchers.delete(sendSoon);
             clearInterval(always);
             clearTimeout(soon);
             open.delete(close);
@@ -199,13 +191,13 @@ export function liveStreams(ready: () => Promise<Runtime>) {
             controller.close();
           };
           open.add(close);
-          tell();
+          send();
         },
         cancel: () => end(),
       });
       const headers = {
         "content-type": "text/event-stream",
-        // Whatever stands between compresses nothing, and holds nothing back.
+        // Proxies must neither compress nor buffer the stream.
         "cache-control": "no-store, no-transform",
         "x-accel-buffering": "no",
       };
@@ -231,13 +223,13 @@ export function toExpress(
   next?: (error: unknown) => void,
 ) => void {
   return (incoming, outgoing, next) => {
-    const answer = async (): Promise<void> => {
+    const forward = async (): Promise<void> => {
       // A web-standard request can have no other method.
       const isKnown = /^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/.test(incoming.method ?? "");
       const response = isKnown
         ? await handler(requestOf(incoming))
         : refuse(405, "use GET or POST");
-      // Whoever asked may have left meanwhile: then nothing else ends a stream.
+      // If the client has disconnected meanwhile, nothing else would end a stream.
       const { destroyed, stream } = outgoing as Partial<Http2ServerResponse>;
       if (destroyed || stream?.destroyed) return void (await response.body?.cancel());
       outgoing.writeHead(response.status, Object.fromEntries(response.headers));
@@ -246,7 +238,7 @@ export function toExpress(
       outgoing.on("close", () => body.destroy());
       body.on("error", () => outgoing.destroy()).pipe(outgoing);
     };
-    answer().catch(next ?? (() => outgoing.destroy()));
+    forward().catch(next ?? (() => outgoing.destroy()));
   };
 }
 

@@ -13,10 +13,10 @@ import { readSeries } from "../monitor/activity.ts";
 import { formatPrometheus, readGauges } from "../monitor/gauges.ts";
 import { readOverview } from "../monitor/overview.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { check, namespaceOf, whatever, workName } from "../validation/input.ts";
+import { anyValue, check, namespaceOf, workName } from "../validation/input.ts";
 import { optionalInstantOf } from "../validation/instants.ts";
 import type { Query } from "./messages.ts";
-import { type ApiParts, flagOf, get, limitOf, post, type Route } from "./routes.ts";
+import { type ApiParts, empty, flagOf, get, limitOf, post, type Route } from "./routes.ts";
 
 const INDEXED_FIELDS = ["namespace", "work", "group", "since", "until"];
 
@@ -37,7 +37,7 @@ function listRoute(
   read: (runtime: Runtime, naming: Naming, query: Query) => Promise<unknown>,
 ): Route {
   return get(path, parameters, async ({ ready, naming }, _, query) => {
-    check(query, mapOf({}, { ...DASHBOARD_FIELDS, limit: whatever }), "this filter is not valid");
+    check(query, mapOf({}, { ...DASHBOARD_FIELDS, limit: anyValue }), "this filter is not valid");
     const runtime = await ready();
     return cached(runtime, `${path} ${JSON.stringify(query)}`, () => read(runtime, naming, query));
   });
@@ -101,14 +101,12 @@ export function queueRoutes(
     post(/^cancel-many$/, Object.keys(FILTER_FIELDS.cancelMany), (_, __, query) =>
       calls.cancelMany(bulkFilterOf(query)),
     ),
-    post(/^work\/([^/]+)\/pause$/, [...SCOPE, "until", "reason"], async (_, name, query) => {
-      await calls.pauseWork(name, query);
-      return {};
-    }),
-    post(/^work\/([^/]+)\/resume$/, SCOPE, async (_, name, query) => {
-      await calls.resumeWork(name, query);
-      return {};
-    }),
+    post(/^work\/([^/]+)\/pause$/, [...SCOPE, "until", "reason"], (_, name, query) =>
+      calls.pauseWork(name, query).then(empty),
+    ),
+    post(/^work\/([^/]+)\/resume$/, SCOPE, (_, name, query) =>
+      calls.resumeWork(name, query).then(empty),
+    ),
   ];
 }
 
@@ -118,7 +116,7 @@ async function stepOf(
   statuses: readonly string[],
 ): Promise<unknown> {
   const { status: _, ...fields } = DASHBOARD_FIELDS;
-  const shape = mapOf({ status: oneOf(statuses) }, { ...fields, dryRun: whatever, asOf: whatever });
+  const shape = mapOf({ status: oneOf(statuses) }, { ...fields, dryRun: anyValue, asOf: anyValue });
   check(query, shape, "this filter is not valid");
   const runtime = await ready();
   const now = runtime.store.now();

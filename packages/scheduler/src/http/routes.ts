@@ -12,16 +12,8 @@ import type { Runtime } from "../runtime/context.ts";
 import type { Trouble } from "../stores/listing.ts";
 import { checkOnly, namespaceOf } from "../validation/input.ts";
 import { instantOf, optionalInstantOf } from "../validation/instants.ts";
-import {
-  type ApiRequest,
-  checkEmptyBody,
-  decodeName,
-  type Query,
-  queryOf,
-  refusalOf,
-  refuse,
-  respond,
-} from "./messages.ts";
+import type { ApiRequest, Query } from "./messages.ts";
+import { checkEmptyBody, decodeName, queryOf, refusalOf, refuse, respond } from "./messages.ts";
 
 export { refusalOf, refuse };
 
@@ -38,11 +30,11 @@ export interface ApiParts {
   readonly calls: Calls;
   readonly ready: () => Promise<Runtime>;
   readonly naming: Naming;
-  /** What the page is told of its server. */
+  /** The dashboard's information about its server. */
   readonly about: Pick<About, "title" | "parts" | "hasQueue">;
-  /** What else a person has to look at. */
+  /** More entries for "Needs attention". */
   readonly attention?: (() => Promise<readonly Attention[]>) | undefined;
-  /** What this server can do beside all that. */
+  /** Additional routes. */
   readonly more?: readonly Route[] | undefined;
   /** The response for an error of this server's own kind; nothing for any other error. */
   readonly errorResponse?: ((error: unknown) => Response | undefined) | undefined;
@@ -64,14 +56,17 @@ export interface Route {
 
 const routeFor =
   (method: Route["method"]) =>
-  (path: RegExp, parameters: readonly string[], answer: Route["answer"]): Route => ({
+  (path: RegExp, parameters: readonly string[], handle: Route["answer"]): Route => ({
     method,
     path,
     parameters,
-    answer,
+    answer: handle,
   });
 export const get = routeFor("GET");
 export const post = routeFor("POST");
+
+/** The response of a call that returns nothing. */
+export const empty = (): object => ({});
 
 const NAMESPACE = ["namespace"];
 const SCHEDULE = ["namespace", "scheduleKey"];
@@ -124,26 +119,20 @@ export const ROUTES: readonly Route[] = [
   post(/^schedules\/([^/]+)\/backfill$/, SPAN, async ({ calls }, name, query) => ({
     jobIds: await calls.backfill(name, spanOf(query)),
   })),
-  post(/^schedules\/([^/]+)\/suspend$/, SCHEDULE, async ({ calls }, name, query) => {
-    await calls.suspend(name, query);
-    return {};
-  }),
+  post(/^schedules\/([^/]+)\/suspend$/, SCHEDULE, ({ calls }, name, query) =>
+    calls.suspend(name, query).then(empty),
+  ),
   post(/^schedules\/([^/]+)\/resume$/, RESUME, async ({ calls }, name, query) => {
     const catchUp = flagOf(query, "catchUp");
     return { passedOver: await calls.resume(name, { ...query, catchUp }) };
   }),
-  post(/^schedules\/([^/]+)\/remove$/, SCHEDULE, async ({ calls }, name, query) => {
-    await calls.remove(name, query);
-    return {};
-  }),
-  post(/^suspend-all$/, ["until", "reason", "because"], async ({ calls }, _, query) => {
-    await calls.suspendAll(query);
-    return {};
-  }),
-  post(/^resume-all$/, [], async ({ calls }) => {
-    await calls.resumeAll();
-    return {};
-  }),
+  post(/^schedules\/([^/]+)\/remove$/, SCHEDULE, ({ calls }, name, query) =>
+    calls.remove(name, query).then(empty),
+  ),
+  post(/^suspend-all$/, ["until", "reason", "because"], ({ calls }, _, query) =>
+    calls.suspendAll(query).then(empty),
+  ),
+  post(/^resume-all$/, [], ({ calls }) => calls.resumeAll().then(empty)),
   post(/^runs\/([^/]+)\/rerun$/, NAMESPACE, async ({ calls }, id, query) => ({
     jobId: await calls.rerun(id, query),
   })),
@@ -155,8 +144,8 @@ export const ROUTES: readonly Route[] = [
 const MAX_LIMIT = 1000;
 
 export function limitOf({ limit = "100" }: Query): { readonly limit: number } {
-  const most = Number(limit);
-  if (Number.isInteger(most) && most >= 1 && most <= MAX_LIMIT) return { limit: most };
+  const count = Number(limit);
+  if (Number.isInteger(count) && count >= 1 && count <= MAX_LIMIT) return { limit: count };
   throw rangeError("invalidArgument", `limit must be a whole number from 1 to ${MAX_LIMIT}`);
 }
 
@@ -209,8 +198,8 @@ function stepsOf({ uid = "", from, to, steps = "200" }: Query, now: Instant) {
   return [uids, { ...span, stepMs }] as const;
 }
 
-/** Answers the requests whose path has `api/` in it. Who may ask is known already. */
-export async function answerApi(
+/** Handles an authorized request whose path contains `api/`. */
+export async function handleApi(
   parts: ApiParts,
   request: ApiRequest,
   permission: Permission,
@@ -231,16 +220,16 @@ export async function answerApi(
     const name = decodeName(route.path.exec(path)?.[1] ?? "");
     const query = queryOf(url, route.parameters);
     if (route.method === "POST") await checkEmptyBody(request);
-    const answer = await route.answer(parts, name, query, permission);
+    const result = await route.answer(parts, name, query, permission);
     if (route.method === "POST") clearCache(await parts.ready());
-    return answer instanceof Response ? answer : respond(200, answer);
+    return result instanceof Response ? result : respond(200, result);
   } catch (error) {
     return parts.errorResponse?.(error) ?? refusalOf(error);
   }
 }
 
 /**
- * What is after each `/api/`, the longest first: a service may have its page below one, and a
+ * What is after each `/api/`, the longest first: a service may have its dashboard below one, and a
  * schedule may have that name. No route may end like another that has a name before its end.
  */
 export function pathsIn({ pathname }: URL): readonly string[] {

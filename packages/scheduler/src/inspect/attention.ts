@@ -12,21 +12,21 @@ import { isoText, type Naming } from "./job-page.ts";
 import { type FailureGroup, findOpenFailures } from "./open-failures.ts";
 import { summaryOf } from "./views.ts";
 
-// What the page shows that no single call of a scheduler answers.
+// The dashboard's "Needs attention" list and timeline, which no method of a scheduler returns.
 
 const DAY = 86_400_000;
 
 /** The most schedules whose problems are shown. */
 const SHOWN = 1_000;
 
-/** What a person has to look at: last runs that failed, occurrences that nobody started. */
+/** Unresolved failures, missed occurrences, and schedules that cannot be decided. */
 export const attentionOf = (runtime: Runtime, naming: Naming): Promise<readonly Attention[]> =>
   cached(runtime, "attention", () => findAttention(runtime, naming));
 
 async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly Attention[]> {
   const { store } = runtime;
   const now = store.now();
-  const [failed, missed, troubled] = await Promise.all([
+  const [failed, missed, withProblem] = await Promise.all([
     findOpenFailures(store, now - 7 * DAY),
     store.listRuns({ only: ["missed"], since: now - DAY, limit: SHOWN }),
     store.listSchedules({ hasProblem: true, limit: SHOWN }),
@@ -42,7 +42,7 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   for (const [uid, runs] of missedBy) {
     if (current.has(uid)) found.push(await missedOf(runtime, runs));
   }
-  const problems = troubled.map(({ namespace, name, problem = "" }): Attention => {
+  const problems = withProblem.map(({ namespace, name, problem = "" }): Attention => {
     const at = isoText(now);
     const when = { firstAt: at, lastAt: at, count: 1, countIsExact: true };
     return { kind: "problem", namespace, schedule: name, work: "", ...when, message: problem };
@@ -51,7 +51,7 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   return all.sort((a, b) => (a.lastAt < b.lastAt ? 1 : -1));
 }
 
-/** How many runs are named that are to be done again. */
+/** How many failed runs are listed for a rerun. */
 const NAMED = 10;
 
 async function failureOf(
@@ -81,7 +81,7 @@ async function failureOf(
   };
 }
 
-/** Occurrences that nobody started, and that nobody has done since. */
+/** The missed occurrences that have not been backfilled. */
 async function missedOf(
   { store }: Runtime,
   runs: readonly ListedRun[],
@@ -135,7 +135,7 @@ async function findStrips(
       counts.get(count.scheduleUid)?.push(count);
     }
   }
-  // Most say it in their columns; of others the whole record has to be read.
+  // A first-attempt success has its times in columns. For other runs the record is read.
   const keys = [...counts.values()].flatMap((marks): readonly JobKey[] =>
     marks.length > DRAWN
       ? []

@@ -1,13 +1,5 @@
-import {
-  type Check,
-  flag,
-  type Instant,
-  isInstant,
-  mapOf,
-  oneOf,
-  quote,
-  wholeNumber,
-} from "@mesh/input";
+import type { Check, Instant } from "@mesh/input";
+import { flag, isInstant, mapOf, oneOf, quote, wholeNumber } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import { typeError } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
@@ -16,7 +8,7 @@ import { queuedStateOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobPosition, JobScan } from "../stores/listing.ts";
-import { being, check, namespaceOf, whatever } from "../validation/input.ts";
+import { anyValue, check, namespaceName, namespaceOf, satisfying } from "../validation/input.ts";
 import { checkOrder, optionalInstantOf, type When } from "../validation/instants.ts";
 import { lastErrorOf } from "./error-pattern.ts";
 
@@ -44,24 +36,23 @@ export interface DashboardFilter extends JobsFilter {
   readonly asOf?: Instant | undefined;
 }
 
-/** A filter, split into what a store's indexes answer and a test for the rest. */
+/** A filter, split into the conditions that a store's indexes cover and a test for the rest. */
 export interface Selection {
   readonly scan: Omit<JobScan, "order" | "after" | "limit">;
   readonly matches: (record: JobRecord) => boolean;
 }
 
-const text = being(
+const text = satisfying(
   (value) => typeof value === "string" && /^[^\0\p{Cs}]{1,1000}$/u.test(value),
   "a string of 1 to 1000 characters, without NUL characters",
 );
-const namespace: Check = (value) => void namespaceOf({ namespace: value });
 const anyStatus = oneOf(["pending", "running", "succeeded", "failed", "cancelled"]);
 const FILTER = {
-  namespace,
+  namespace: namespaceName,
   work: text,
   group: text,
-  since: whatever,
-  until: whatever,
+  since: anyValue,
+  until: anyValue,
   search: text,
 };
 
@@ -70,10 +61,10 @@ export const FILTER_FIELDS: Readonly<Record<FilterCall, Readonly<Record<string, 
   jobs: {
     ...FILTER,
     status: anyStatus,
-    cursor: whatever,
+    cursor: anyValue,
     limit: wholeNumber(1, 1000),
   },
-  counts: { namespace },
+  counts: { namespace: namespaceName },
   retryMany: { ...FILTER, status: oneOf(["failed"]), dryRun: flag },
   cancelMany: { ...FILTER, status: oneOf(["pending", "running"]), dryRun: flag },
 };
@@ -83,7 +74,7 @@ export const DASHBOARD_FIELDS: Readonly<Record<string, Check>> = {
   status: anyStatus,
   error: text,
   waiting: oneOf(["due", "delayed", "backoff", "snoozed", "debounced", "dependency"]),
-  cursor: whatever,
+  cursor: anyValue,
 };
 
 type FilterCall = "jobs" | "counts" | "retryMany" | "cancelMany";

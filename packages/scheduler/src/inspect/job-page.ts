@@ -6,7 +6,7 @@ import { readAttempts } from "../jobs/attempts.ts";
 import { unknownJob } from "../model/errors.ts";
 import { factsOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import { dueAtOf } from "../model/phase.ts";
-import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { decodeOutcome } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
@@ -14,7 +14,7 @@ import { jobReports, summaryOf } from "./views.ts";
 import { explainJobWait } from "./why-job.ts";
 import { whyFacts } from "./why-schedule.ts";
 
-// Jobs as the page shows them.
+// Jobs as the dashboard shows them.
 
 /** How a control plane names what its Jobs do, and finds what they printed. */
 export interface Naming {
@@ -31,7 +31,7 @@ export const PLAIN: Naming = { workOf: ({ work }) => work, attemptId: (_, taskId
 export const isoText = (at: Instant): At => new Date(at).toISOString();
 const isoIfKnown = (at: Instant | undefined) => (at === undefined ? undefined : isoText(at));
 
-/** The name of the schedule that made a run; it stays in the run's id when the schedule goes. */
+/** The name of the schedule that made a run; it stays in the run's id after a removal. */
 function scheduleNameOf(record: JobRecord): string | undefined {
   if (record.scheduleUid === undefined) return undefined;
   return scheduleOfRun(record.id, factsOf(record).origin) ?? record.id;
@@ -169,7 +169,7 @@ async function linksTo(
       { namespace: other, id: rest.join("/") },
     ];
   });
-  const jobs = new Map((await store.loadJobs(keys)).map((job) => [keyText(job), job]));
+  const jobs = byKeyText(await store.loadJobs(keys));
   return names.map((id) => {
     const job = jobs.get(keyText({ namespace, id })) ?? jobs.get(id);
     return job

@@ -1,18 +1,13 @@
 import type { JobStatus } from "@mesh/jobs";
 import type { JobRow } from "@mesh/views";
 import { sumOf } from "../model/collections.ts";
-import { type JobRecord, keyText } from "../model/records.ts";
+import { byKeyText, type JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobFilter, JobScan, ScannedJobs } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
-import {
-  type DashboardFilter,
-  formatCursor,
-  type JobsFilter,
-  parseCursor,
-  selectionOf,
-} from "./filter.ts";
+import type { DashboardFilter, JobsFilter } from "./filter.ts";
+import { formatCursor, parseCursor, selectionOf } from "./filter.ts";
 import { jobRow, type Naming } from "./job-page.ts";
 import { type JobDetails, jobDetails } from "./views.ts";
 
@@ -91,8 +86,8 @@ export async function findJobs(
     jobsLeft -= size;
     bytesLeft -= bytes;
     // Each scan with a hint may read many more Jobs than it returns.
-    const most = scan.hint === undefined ? SCAN_SIZE : Infinity;
-    size = Math.min(most, jobsLeft, Math.floor((bytesLeft * size) / bytes));
+    const maxSize = scan.hint === undefined ? SCAN_SIZE : Infinity;
+    size = Math.min(maxSize, jobsLeft, Math.floor((bytesLeft * size) / bytes));
   }
   return { records: found.slice(0, limit), next: after };
 }
@@ -145,6 +140,6 @@ export async function jobRows(
     filter.only === undefined ? store.listJobs({ ...filter, only: "active" }) : [],
     store.listJobs(filter),
   ]);
-  const all = new Map([...active, ...newest].map((job) => [keyText(job), job]));
+  const all = byKeyText([...active, ...newest]);
   return [...all.values()].map((job) => jobRow(job, naming));
 }

@@ -8,7 +8,7 @@ import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { type Mask, maskFactory } from "./mask.ts";
 
-type Texts = Pick<JobRecord, "spec" | "result" | "history">;
+type JsonColumns = Pick<JobRecord, "spec" | "result" | "history">;
 
 export function createRedactor(fields: readonly string[], store: Store): Redactor {
   const maskFor = maskFactory(fields);
@@ -28,10 +28,10 @@ export function createRedactor(fields: readonly string[], store: Store): Redacto
       for (const record of ended) reports.set(record, byJob.get(keyText(record)) ?? []);
     },
     job(record) {
-      let texts: Texts | undefined;
-      const read = (): Texts => {
-        texts ??= maskTexts(record, maskOf(record));
-        return texts;
+      let columns: JsonColumns | undefined;
+      const read = (): JsonColumns => {
+        columns ??= maskColumns(record, maskOf(record));
+        return columns;
       };
       return {
         ...record,
@@ -63,7 +63,7 @@ export function createRedactor(fields: readonly string[], store: Store): Redacto
   };
 }
 
-function maskTexts(record: JobRecord, mask: Mask): Texts {
+function maskColumns(record: JobRecord, mask: Mask): JsonColumns {
   const spec = JSON.parse(record.spec);
   const { value, error } = decodeOutcome(record.result);
   const state = storedState(record);

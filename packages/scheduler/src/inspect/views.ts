@@ -145,7 +145,7 @@ const dateOf = (at: Instant | undefined): Date | undefined =>
   at === undefined ? undefined : new Date(at);
 
 function present<T extends object>(value: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
-  return Object.fromEntries(Object.entries(value).filter(([, member]) => member !== undefined)) as {
+  return Object.fromEntries(Object.entries(value).filter(([, field]) => field !== undefined)) as {
     [K in keyof T]?: Exclude<T[K], undefined>;
   };
 }

@@ -1,13 +1,10 @@
+import type { Decision, Outcome, OutcomeReason, RunTimes } from "@mesh/concurrency";
 import {
-  type Decision,
   explainDecision,
   explainOccurrence,
   explainReason,
   explainWait,
-  type Outcome,
-  type OutcomeReason,
   parseEvidence,
-  type RunTimes,
   replayDecision,
   resolveOccurrence,
   spreadOffsetMs,
@@ -18,14 +15,14 @@ import { countAttempts } from "../model/events.ts";
 import { readJob, type WorkState } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import type { ScheduleKey, ScheduleRecord } from "../model/records.ts";
-import { stateOf } from "../model/schedule.ts";
+import { stateOf, utc } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "../schedules/decide.ts";
 import { pauseText, unknownSchedule } from "../schedules/edit.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import { summaryOf } from "./views.ts";
 
-/** How a run that somebody asked for came to be. */
+/** How a requested run was created. */
 const DID: Readonly<Record<string, string>> = {
   trigger: "was triggered",
   backfill: "backfilled it",
@@ -49,9 +46,9 @@ export async function whyFacts(
   const { at, works } = options;
   const { record, decision } = await decideDry(runtime, key);
   const pause = await store.pause();
-  const held = pause && `all schedules are suspended ${pauseText(pause)}`;
+  const suspension = pause && `all schedules are suspended ${pauseText(pause)}`;
   if (at === undefined) {
-    return [[held, explainDecision(decision, { zones })].filter(Boolean).join("\n")];
+    return [[suspension, explainDecision(decision, { zones })].filter(Boolean).join("\n")];
   }
   const { minute, run, others } = await rowsAt(runtime, record, at);
   const decisions = run === undefined ? [] : await decisionsAt(runtime, run);
@@ -59,7 +56,7 @@ export async function whyFacts(
     run === undefined && minute < store.now() - keep.ledgerMs && minute > stateOf(record).createdAt;
   const isDue = run === undefined && decision.outcomes.some((one) => isFinal(one, minute));
   const sentence = isDue
-    ? `${utc(minute)}: it is due, and ${held ?? "about to be decided"}`
+    ? `${utc(minute)}: it is due, and ${suspension ?? "about to be decided"}`
     : run !== undefined && decisions.length === 0
       ? explainRow(run, minute)
       : explainOccurrence([...decisions, decision], minute, { zones });
@@ -133,10 +130,7 @@ async function decisionsAt({ store }: Runtime, { row }: ListedRun): Promise<read
 }
 
 const MINUTE = 60_000;
-/** An instant in UTC, without its seconds if there are none. */
-const utc = (at: Instant): string => new Date(at).toISOString().replace(/:00\.000Z$/, "Z");
-
-/** How many runs around an occurrence may have held it. */
+/** How many runs around an occurrence may have delayed it. */
 const AROUND = 100;
 
 /** What the run of an occurrence waited for, if it had to wait. */
@@ -169,7 +163,7 @@ function timesOf({ row, job }: ListedRun): RunTimes | undefined {
   return { id, dueAt: row.lastAt, createdAt, startedAt, endedAt };
 }
 
-/** When a run that somebody asked for began, if it had to wait for that. */
+/** When a requested run began, if it had to wait for that. */
 function beginningOf(run: ListedRun): string {
   const { createdAt = 0, startedAt = 0, endedAt } = timesOf(run) ?? {};
   if (endedAt === undefined || startedAt < createdAt + MINUTE) return "";
@@ -193,13 +187,13 @@ function explainRun({ row, job }: ListedRun, works?: readonly string[]): string 
   const last = [...tasks].reverse().find(({ finishedAt }) => finishedAt !== undefined);
   const reason = state.reason === "deadlineExceeded" ? undefined : last?.failureReason;
   const cause = explainFailure({ reason, message: last?.message });
-  const said = cause === "" ? "" : `: ${cause}`;
+  const detail = cause === "" ? "" : `: ${cause}`;
   switch (state.status) {
     case "succeeded":
       return `it succeeded after ${attempts}`;
     case "failed": {
       const why = explainJobReason(state.reason ?? "backoffLimit");
-      return `it failed after ${attempts}, because ${why}${said}`;
+      return `it failed after ${attempts}, because ${why}${detail}`;
     }
     case "cancelled":
       return "it was cancelled";
@@ -210,7 +204,7 @@ function explainRun({ row, job }: ListedRun, works?: readonly string[]): string 
       const isKnown = works === undefined || works.includes(job.work);
       const why = isKnown ? "" : `: this process has no handler for ${job.work}`;
       const attempt = currentTask(read).restartCount + 1;
-      return attempt > 1 ? `it waits for attempt ${attempt}${said}` : `it waits${why}`;
+      return attempt > 1 ? `it waits for attempt ${attempt}${detail}` : `it waits${why}`;
     }
   }
 }

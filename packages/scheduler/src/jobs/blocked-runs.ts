@@ -1,9 +1,8 @@
+import type { Decision, ScheduleState } from "@mesh/concurrency";
 import {
-  type Decision,
   decideSchedule,
   parseScheduleState,
   policyBesideRequestedRun,
-  type ScheduleState,
   startableRuns,
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
@@ -65,7 +64,7 @@ export function unblockUndecided(
   return unblockRuns(schedule, runs.filter(isBlocked), { active, now });
 }
 
-/** The new `jobs` of a schedule, blocked as far as its policy requires beside its existing `runs`. */
+/** A schedule's new `jobs`, blocked as far as its policy requires beside its existing `runs`. */
 export function blockRuns(
   { spec }: ScheduleState,
   { jobs, runs }: { readonly jobs: readonly JobRecord[]; readonly runs: readonly JobRecord[] },

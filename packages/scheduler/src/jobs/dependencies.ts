@@ -3,7 +3,8 @@ import { groupBy } from "../model/collections.ts";
 import { rangeError } from "../model/errors.ts";
 import { factsOf, readJob } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
-import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
+import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
+import { byKeyText, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type Loop, startLoop } from "../runtime/loop.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
@@ -11,7 +12,7 @@ import type { Edge, EdgeState } from "../stores/job-data.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { unblock } from "./blocked-runs.ts";
-import { type Sending, sendEvents } from "./transitions.ts";
+import { type PendingEvent, sendEvents } from "./transitions.ts";
 
 // A Job with `after` is stored without a due time, with one row for each unfinished dependency.
 // Completions know nothing of these rows: a separate pass watches the Jobs that they name.
@@ -27,7 +28,7 @@ export async function findUnknownDependencies(
   requests: readonly JobRecord[],
 ): Promise<ReadonlyMap<JobRecord, string>> {
   const unknown = new Map<JobRecord, string>();
-  const wanted = new Map(requests.flatMap(dependencyKeys).map((key) => [keyText(key), key]));
+  const wanted = byKeyText(requests.flatMap(dependencyKeys));
   if (wanted.size === 0) return unknown;
   const known = new Set((await tx.load([...wanted.values()])).map(keyText));
   for (const request of requests) {
@@ -89,12 +90,12 @@ export async function resolveDependencies(runtime: Runtime): Promise<"more" | "w
   if (found === undefined) return "none";
   const { settled, hasMore } = found;
   if (settled.length === 0) return hasMore ? "more" : "waiting";
-  const keys = [...new Map(settled.map((edge) => [keyText(edge), edge])).values()];
+  const keys = [...byKeyText(settled).values()];
   const blocked = (await store.loadJobs(keys)).filter(isBlocked);
   const edges = groupBy(await jobData.dependencies(blocked), keyText);
   const at = store.now();
   const releases: JobWrite[] = [];
-  const cancellations: Sending[] = [];
+  const cancellations: PendingEvent[] = [];
   for (const record of blocked) {
     const decision = decideDependencies((edges.get(keyText(record)) ?? []).map(dependencyOf));
     if (decision.action === "start") releases.push(unblock(record, at));

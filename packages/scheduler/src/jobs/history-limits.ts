@@ -10,7 +10,7 @@ const PAGE = 200;
 const MAX_PAGES = 25;
 
 /** Applies the history limits of the schedules whose runs these writes have ended. */
-export async function keepHistories(
+export async function applyHistoryLimits(
   { store }: Runtime,
   writes: readonly JobWrite[],
 ): Promise<void> {
@@ -29,7 +29,7 @@ export async function keepHistories(
  * Applies history limits after decisions. One can end a run, and one follows each edit, which may
  * have lowered a limit. If it creates a run, the end of that run will do it.
  */
-export async function keepHistoriesOfDecided(
+export async function applyLimitsOfDecided(
   { store }: Runtime,
   changes: readonly ScheduleChange[],
 ): Promise<void> {

@@ -5,7 +5,7 @@ import { postponedDeadline } from "@mesh/jobs/deadlines";
 import { StoreError } from "../model/errors.ts";
 import { factsOf, flowOf, readJob } from "../model/job-state.ts";
 import { dueAtOf, isActive, isBlocked } from "../model/phase.ts";
-import { type JobRecord, keyText } from "../model/records.ts";
+import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { expiryOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
@@ -194,7 +194,7 @@ async function byId(
 ): Promise<Matches> {
   const named = requests.filter(hasOwnId);
   if (named.length === 0) return [];
-  const found = await writer.load([...new Map(named.map((job) => [keyText(job), job])).values()]);
+  const found = await writer.load([...byKeyText(named).values()]);
   const expired = found.filter((job) => hasExpired(runtime, job));
   if (expired.length === 0) return match(named, found, keyText);
   await writer.save?.(expired.map(removal));

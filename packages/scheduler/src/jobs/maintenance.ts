@@ -1,10 +1,11 @@
 import type { Instant } from "@mesh/input";
+import { jobEvent } from "../model/events.ts";
 import { readJob, replayJob } from "../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import { advanceJob, expiryOf, isOver, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
-import { type Sending, sendEvents } from "./transitions.ts";
+import { type PendingEvent, sendEvents } from "./transitions.ts";
 
 const PROBLEM_MS = 60_000;
 
@@ -13,16 +14,15 @@ export async function readJobs(
   { store, emit }: Runtime,
   records: readonly JobRecord[],
   later: (record: JobRecord, until: number) => JobRecord,
-): Promise<readonly Pick<Sending, "record" | "state">[]> {
+): Promise<readonly Pick<PendingEvent, "record" | "state">[]> {
   const at = store.now();
   const unread: JobWrite[] = [];
   const read = records.flatMap((record) => {
     try {
       return [{ record, state: replayJob(record) }];
     } catch (error) {
-      const { id: jobId, namespace, work } = record;
-      const message = `${jobId} cannot be read: ${(error as Error).message}`;
-      emit({ type: "job.problem", at, namespace, jobId, work, message });
+      const message = `${record.id} cannot be read: ${(error as Error).message}`;
+      emit(jobEvent("job.problem", record, { at, message }));
       unread.push({ before: record, next: later(record, at + PROBLEM_MS) });
       return [];
     }
@@ -109,16 +109,16 @@ async function passRetention(runtime: Runtime): Promise<RetentionProgress> {
 export async function wakeJobs(runtime: Runtime, due: readonly JobRecord[]): Promise<void> {
   const { store } = runtime;
   const now = store.now();
-  const sendings: Sending[] = [];
+  const events: PendingEvent[] = [];
   const others: JobWrite[] = [];
   for (const { record, state } of await readJobs(runtime, due, laterRecord)) {
     const event = { type: "timeReached", at: now } as const;
     const { step } = advanceJob(record, state, event, runtime.retention);
-    if (step.outcome === "advanced") sendings.push({ record, state, event });
+    if (step.outcome === "advanced") events.push({ record, state, event });
     else if (isOver(state)) others.push(expire(record, expiryOf(state, runtime.retention), now));
     else others.push({ before: record, next: laterRecord(record, step.wake?.at) });
   }
-  await sendEvents(runtime, sendings);
+  await sendEvents(runtime, events);
   if (others.length > 0) await store.saveJobs(others);
 }
 
@@ -130,17 +130,17 @@ export function unknownWork(
   { store, emit }: Runtime,
   handlers: ReadonlyMap<string, unknown>,
 ): () => Promise<Instant> {
-  const said = new Set<string>();
+  const reported = new Set<string>();
   return async () => {
     const at = store.now();
     const workers = await partsOf(store).flow.workers();
     const served = new Set([...handlers.keys(), ...workers.flatMap(({ works }) => works)]);
-    for (const work of served) said.delete(work);
+    for (const work of served) reported.delete(work);
     for (const { work, since } of await store.waitingWorks([...served])) {
       const isLate = !served.has(work) && since <= at - UNCLAIMED_MS;
-      if (!isLate) said.delete(work);
-      if (!isLate || said.has(work)) continue;
-      said.add(work);
+      if (!isLate) reported.delete(work);
+      if (!isLate || reported.has(work)) continue;
+      reported.add(work);
       const waiting = new Date(since).toISOString();
       const head = `Jobs have been waiting for the work ${work} since ${waiting}`;
       const message = `${head}: no worker claims them`;

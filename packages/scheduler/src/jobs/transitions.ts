@@ -2,20 +2,21 @@ import { setTimeout } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
 import { currentTask, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
 import { groupBy } from "../model/collections.ts";
-import { jobEvents, withError } from "../model/events.ts";
+import { jobEvent, jobEvents, withError } from "../model/events.ts";
 import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
 import { isLeased } from "../model/phase.ts";
-import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
+import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
+import { byKeyText, keyText } from "../model/records.ts";
 import { errorOf } from "../model/values.ts";
 import { type Advance, advanceByAll, type Retention, withResult } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory } from "./attempts.ts";
 import { unblockDuringPause } from "./blocked-runs.ts";
-import { keepHistories } from "./history-limits.ts";
+import { applyHistoryLimits } from "./history-limits.ts";
 
 /** A Job with the event that is to be sent to it. */
-export interface Sending {
+export interface PendingEvent {
   readonly record: JobRecord;
   readonly state: WorkState;
   readonly event: TransitionEvent;
@@ -29,7 +30,7 @@ export interface Sending {
   readonly completion?: JobWrite | undefined;
 }
 
-/** What a Job became; `record` is gone where nothing of it is kept. */
+/** A Job after an event. `record` is undefined if the event removed it. */
 export interface Sent {
   readonly record: JobRecord | undefined;
   readonly state: WorkState;
@@ -43,20 +44,20 @@ export interface Sent {
  */
 export async function sendEvents(
   runtime: Runtime,
-  sendings: readonly Sending[],
+  sendings: readonly PendingEvent[],
   options?: { readonly skipsConflicts: boolean },
 ): Promise<readonly (Sent | undefined)[]> {
   const { store, retention } = runtime;
   const results = new Array<Sent | undefined>(sendings.length).fill(undefined);
-  let pending: readonly Pending[] = sendings.map((sending, index) => ({ sending, index }));
-  while (pending.length > 0) {
-    const byJob = groupBy(pending, ({ sending }) => keyText(sending.record));
+  let left: readonly Item[] = sendings.map((pending, index) => ({ pending, index }));
+  while (left.length > 0) {
+    const byJob = groupBy(left, ({ pending }) => keyText(pending.record));
     let jobs = Array.from(byJob.values(), (items) => advance(items, retention));
     if (jobs.some(needsArchive)) jobs = await Promise.all(jobs.map((job) => archive(store, job)));
     const writes = jobs.map(({ write }) => write).filter((write) => write !== undefined);
     const keys = writes.length === 0 ? [] : await store.saveJobs(writes);
     const written = keys.length === writes.length ? undefined : new Set(keys.map(keyText));
-    const conflicts: Pending[] = [];
+    const conflicts: Item[] = [];
     const at = store.now();
     for (const job of jobs) {
       if (job.write && written?.has(keyText(job.write.before)) === false)
@@ -64,11 +65,11 @@ export async function sendEvents(
       else publish(runtime, job, results, at);
     }
     const ofSchedules = writes
-      .concat(conflicts.flatMap(({ sending }) => sending.completion ?? []))
+      .concat(conflicts.flatMap(({ pending }) => pending.completion ?? []))
       .filter(({ before }) => before.scheduleUid !== undefined);
-    await keepHistories(runtime, ofSchedules);
+    await applyHistoryLimits(runtime, ofSchedules);
     await unblockDuringPause(store, ofSchedules);
-    pending = options?.skipsConflicts ? [] : await reload(runtime, conflicts, results);
+    left = options?.skipsConflicts ? [] : await reload(runtime, conflicts, results);
   }
   return results;
 }
@@ -79,37 +80,37 @@ export async function sendEvents(
  */
 export function prepareEvent(
   runtime: Runtime,
-  sending: Sending,
+  pending: PendingEvent,
 ): { readonly write: JobWrite; publish(): void } | undefined {
-  if (sending.record.scheduleUid !== undefined) return undefined;
-  const job = advance([{ sending, index: 0 }], runtime.retention);
+  if (pending.record.scheduleUid !== undefined) return undefined;
+  const job = advance([{ pending, index: 0 }], runtime.retention);
   const write = needsArchive(job) ? undefined : job.write;
   return write && { write, publish: () => publish(runtime, job, [], runtime.store.now()) };
 }
 
 /** An event that is not stored yet, and its position in the call. */
-interface Pending {
-  readonly sending: Sending;
+interface Item {
+  readonly pending: PendingEvent;
   readonly index: number;
 }
 
 /** The events of one Job, their transitions, and the one write for all of them. */
 interface Advanced {
-  readonly items: readonly Pending[];
+  readonly items: readonly Item[];
   readonly steps: readonly Advance["step"][];
   readonly write: JobWrite | undefined;
 }
 
-function advance(items: readonly Pending[], retention: Retention): Advanced {
-  const { record, state } = (items[0] as Pending).sending;
-  const events = items.map(({ sending }) => sending.event);
+function advance(items: readonly Item[], retention: Retention): Advanced {
+  const { record, state } = (items[0] as Item).pending;
+  const events = items.map(({ pending }) => pending.event);
   const { steps, write } = advanceByAll(record, state, events, retention);
-  const returned = items.find((item, i) => item.sending.result && steps[i]?.outcome === "advanced");
-  return { items, steps, write: withResult(write, returned?.sending.result) };
+  const returned = items.find((item, i) => item.pending.result && steps[i]?.outcome === "advanced");
+  return { items, steps, write: withResult(write, returned?.pending.result) };
 }
 
 function needsArchive({ items }: Advanced): boolean {
-  const { record, state } = (items[0] as Pending).sending;
+  const { record, state } = (items[0] as Item).pending;
   return hasLongHistory(record, state);
 }
 
@@ -125,23 +126,22 @@ function publish(
   results: (Sent | undefined)[],
   at: Instant,
 ): void {
-  const first = (items[0] as Pending).sending;
+  const first = (items[0] as Item).pending;
   const record = write === undefined ? first.record : write.next;
   const { uid } = factsOf(first.record);
   let { state } = first;
-  items.forEach(({ sending, index }, i) => {
+  items.forEach(({ pending, index }, i) => {
     const step = steps[i] as Advance["step"];
     for (const event of jobEvents(state, step, at)) {
-      emit(withError(uid === undefined ? event : { ...event, uid }, sending.error));
+      emit(withError(uid === undefined ? event : { ...event, uid }, pending.error));
     }
     state = step.state ?? state;
     results[index] = { record, state, wasIgnored: step.outcome === "ignored" };
   });
   const lost = first.record.result === undefined && errorOf(write?.next?.result);
   if (!lost) return;
-  const { namespace, id: jobId, work } = first.record;
-  const message = `${jobId} succeeded, but its result was not stored: ${lost}`;
-  emit({ type: "job.problem", at, namespace, jobId, work, message });
+  const message = `${first.record.id} succeeded, but its result was not stored: ${lost}`;
+  emit(jobEvent("job.problem", first.record, { at, message }));
 }
 
 /** Whether a record is that of the same Job, and not of a later one that has its id. */
@@ -164,37 +164,37 @@ const isSameEnd = (a: JobRecord, b: JobRecord): boolean =>
 /** The events with their Jobs as stored now. Events that no longer apply are left out. */
 async function reload(
   runtime: Runtime,
-  conflicts: readonly Pending[],
+  conflicts: readonly Item[],
   results: (Sent | undefined)[],
-): Promise<readonly Pending[]> {
+): Promise<readonly Item[]> {
   if (conflicts.length === 0) return [];
   const { store } = runtime;
-  const keys = conflicts.map(({ sending }) => sending.record);
-  const cancels = conflicts.some(({ sending }) => sending.event.type === "cancelRequested");
+  const keys = conflicts.map(({ pending }) => pending.record);
+  const cancels = conflicts.some(({ pending }) => pending.event.type === "cancelRequested");
   const records = await (cancels ? loadUnreserved(store, keys) : store.loadJobs(keys));
-  const byKey = new Map(records.map((record) => [keyText(record), record]));
-  return conflicts.flatMap(({ sending, index }) => {
-    const record = byKey.get(keyText(sending.record));
-    if (record === undefined || !isSameJob(record, sending.record)) return [];
+  const byKey = byKeyText(records);
+  return conflicts.flatMap(({ pending, index }) => {
+    const record = byKey.get(keyText(pending.record));
+    if (record === undefined || !isSameJob(record, pending.record)) return [];
     const state = readJob(record);
-    const { completion, event } = sending;
+    const { completion, event } = pending;
     if (completion?.next && record.status === "succeeded" && isSameEnd(record, completion.next)) {
       const steps = [{ state, effects: [], outcome: "advanced" }] as const;
       publish(
         runtime,
-        { items: [{ sending, index }], steps, write: completion },
+        { items: [{ pending, index }], steps, write: completion },
         results,
         store.now(),
       );
       return [];
     }
     // A remote worker reports its own start, so only a leased attempt is known by it.
-    const isOfAttempt = "taskId" in event && isLeased(sending.record);
-    if (isOfAttempt && isStartedAnew(sending.state, state)) {
+    const isOfAttempt = "taskId" in event && isLeased(pending.record);
+    if (isOfAttempt && isStartedAnew(pending.state, state)) {
       results[index] = { record, state, wasIgnored: true };
       return [];
     }
-    return [{ sending: { ...sending, record, state }, index }];
+    return [{ pending: { ...pending, record, state }, index }];
   });
 }
 
@@ -226,7 +226,7 @@ export type AttemptEnding = TaskEnding & {
   readonly completion?: JobWrite | undefined;
 };
 
-/** An attempt whose process died, or gave it back: it costs the Job no attempt. */
+/** The end of an attempt whose process died or released it. It is not counted. */
 export const LOST = {
   status: "failed",
   reason: "nodeLost",
@@ -238,7 +238,7 @@ export function endOf(
   { record }: { readonly record: JobRecord },
   { error, result, snoozeUntil: until, completion, ...ending }: AttemptEnding,
   at: Instant,
-): Sending {
+): PendingEvent {
   const state = readJob(record);
   const taskId = currentTask(state).id;
   const event: TransitionEvent =

@@ -1,15 +1,10 @@
 import type { Instant } from "@mesh/input";
 import { isStateError } from "@mesh/jobs";
 import type { BulkStep } from "@mesh/views";
-import {
-  type DashboardFilter,
-  formatCursor,
-  type JobsFilter,
-  parseCursor,
-  selectionOf,
-} from "../inspect/filter.ts";
+import type { DashboardFilter, JobsFilter } from "../inspect/filter.ts";
+import { formatCursor, parseCursor, selectionOf } from "../inspect/filter.ts";
 import { findJobs } from "../inspect/list.ts";
-import { type Sending, sendEvents } from "../jobs/transitions.ts";
+import { type PendingEvent, sendEvents } from "../jobs/transitions.ts";
 import { sumOf } from "../model/collections.ts";
 import { readJob } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
@@ -148,7 +143,7 @@ async function cancelUnchanged(
   records: readonly JobRecord[],
 ): Promise<ReadonlySet<JobRecord>> {
   const event = { type: "cancelRequested", at: runtime.store.now() } as const;
-  const sendings = records.flatMap((record): Sending[] => {
+  const pendingEvents = records.flatMap((record): PendingEvent[] => {
     try {
       return [{ record, state: readJob(record), event }];
     } catch (error) {
@@ -157,8 +152,8 @@ async function cancelUnchanged(
       throw error;
     }
   });
-  const sent = await sendEvents(runtime, sendings, { skipsConflicts: true });
+  const sent = await sendEvents(runtime, pendingEvents, { skipsConflicts: true });
   return new Set(
-    sendings.filter((_, i) => sent[i]?.wasIgnored === false).map(({ record }) => record),
+    pendingEvents.filter((_, i) => sent[i]?.wasIgnored === false).map(({ record }) => record),
   );
 }

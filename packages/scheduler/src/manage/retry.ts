@@ -2,14 +2,10 @@ import { isStateError, type RetryEvent } from "@mesh/jobs";
 import { blockRuns } from "../jobs/blocked-runs.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
 import { isStoreError } from "../model/errors.ts";
+import { jobEvent } from "../model/events.ts";
 import { factsOf, flowOf, requestedDeadlineOf } from "../model/job-state.ts";
-import {
-  type JobKey,
-  type JobRecord,
-  type JobWrite,
-  keyText,
-  type ScheduleRecord,
-} from "../model/records.ts";
+import type { JobKey, JobRecord, JobWrite, ScheduleRecord } from "../model/records.ts";
+import { byKeyText, keyText } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
 import { retryWrite } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -102,7 +98,7 @@ export async function reloadJobs(
   records: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
   if (records.length === 0) return [];
-  const known = new Map(records.map((record) => [keyText(record), record]));
+  const known = byKeyText(records);
   const loaded = await loadUnreserved(store, records);
   return loaded.filter((record) => isSameJob(record, known.get(keyText(record)) as JobRecord));
 }
@@ -169,7 +165,7 @@ async function saveWithKeys(
 
 const isDebounced = (record: JobRecord): boolean => factsOf(record).debounce !== undefined;
 
-/** Makes runs active in their schedule again, held as far as its overlap policy requires. */
+/** Makes runs active in their schedule again, blocked as far as its overlap policy requires. */
 function saveRuns(
   store: Store,
   schedule: ScheduleRecord,
@@ -200,16 +196,7 @@ function saveRuns(
 }
 
 function announce({ store, emit }: Runtime, record: JobRecord): void {
-  const { namespace, id: jobId, work } = record;
   const { uid } = factsOf(record);
-  const message = `${jobId} was reopened with a fresh retry budget`;
-  emit({
-    type: "job.reopened",
-    at: store.now(),
-    namespace,
-    jobId,
-    work,
-    message,
-    ...(uid && { uid }),
-  });
+  const message = `${record.id} was reopened with a fresh retry budget`;
+  emit({ ...jobEvent("job.reopened", record, { at: store.now(), message }), ...(uid && { uid }) });
 }

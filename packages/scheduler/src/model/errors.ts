@@ -75,7 +75,7 @@ export class StoreError extends Error {
   }
 }
 
-/** Faults of the connection in our words; everything else passes as it is. */
+/** Wraps a connection error in a `StoreError`, and returns any other unchanged. */
 export function unreachable(error: unknown, database: string, help: string): unknown {
   if (isStoreError(error) || !isUnreachable(error)) return error;
   const { message, code } = error as { message?: unknown; code?: unknown };
@@ -100,11 +100,11 @@ export function migrationError(what: string, error: unknown): unknown {
 function isUnreachable(error: unknown): boolean {
   const { code, message } = (error ?? {}) as { code?: unknown; message?: unknown };
   if (typeof code === "string" && /^(E[A-Z]+|08\w{3}|57P0\d|53300)$/.test(code)) return true;
-  const said = /connection (terminated|ended)|timeout exceeded|read timeout|is not queryable/i;
-  return typeof message === "string" && said.test(message);
+  const pattern = /connection (terminated|ended)|timeout exceeded|read timeout|is not queryable/i;
+  return typeof message === "string" && pattern.test(message);
 }
 
-/** Somebody else changed a Job that this transaction was about to change: it begins anew. */
+/** Another transaction changed a Job that this one was about to change, so this one is retried. */
 export class LostRaceError extends Error {
   override readonly name = "LostRaceError";
   readonly code = "lostRace";

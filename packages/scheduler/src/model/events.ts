@@ -1,12 +1,7 @@
 import { type Decision, explainReason, type Interval, type Outcome } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import {
-  currentTask,
-  explainJobReason,
-  isTerminalJob,
-  isTerminalTask,
-  type Transition,
-} from "@mesh/jobs";
+import type { Transition } from "@mesh/jobs";
+import { currentTask, explainJobReason, isTerminalJob, isTerminalTask } from "@mesh/jobs";
 import { factsOf, startsOf, type WorkSpec, type WorkState } from "./job-state.ts";
 import type { JobRecord, ScheduleKey, ScheduleRecord } from "./records.ts";
 import { scheduleFields, scheduleLabel } from "./schedule.ts";
@@ -63,18 +58,27 @@ export interface SchedulerEvent {
   readonly reason?: string | undefined;
 }
 
+/** An event about one Job. */
+export function jobEvent(
+  type: SchedulerEvent["type"],
+  { namespace, id: jobId, work }: JobRecord,
+  { at, message }: Pick<SchedulerEvent, "at" | "message">,
+): SchedulerEvent {
+  return { type, at, namespace, jobId, work, message };
+}
+
 /** Sets `error` as a non-enumerable field: it may be circular, and events are logged as JSON. */
 export function withError(event: SchedulerEvent, error: unknown): SchedulerEvent {
   return error === undefined ? event : Object.defineProperty(event, "error", { value: error });
 }
 
-/** All of them count here, also those that its retry limit forgives. */
+/** Includes the attempts that do not count against the retry limit. */
 export function countAttempts(state: WorkState): string {
   const { count } = startsOf(state);
   return `${count} attempt${count === 1 ? "" : "s"}`;
 }
 
-/** What a Job's step says to those who watch: its end, or another attempt. */
+/** The events of a Job's transition: its end, a retry or a snooze. */
 export function jobEvents(
   before: WorkState,
   { state, outcome }: Transition<WorkSpec>,
@@ -93,8 +97,8 @@ export function jobEvents(
   const exitCode = ended?.exitCode || undefined;
   const facts = { attempt, ...(exitCode ? { exitCode } : {}), ...(reason ? { reason } : {}) };
   const base = { at, namespace, jobId: id, work: spec.work, ...facts };
-  const said = reason?.split("\n")[0] ?? (exitCode && `exit code ${exitCode}`);
-  const cause = said === undefined ? "" : `: ${said}`;
+  const firstLine = reason?.split("\n")[0] ?? (exitCode && `exit code ${exitCode}`);
+  const cause = firstLine === undefined ? "" : `: ${firstLine}`;
   const attempts = countAttempts(state);
   if (isRetry) {
     const next = `attempt ${attempt + 1} follows`;
@@ -134,7 +138,7 @@ export function firstSuccessEvent(record: JobRecord, at: Instant): SchedulerEven
   return uid === undefined ? event : Object.assign(event, { uid });
 }
 
-/** Nobody can say that work has stopped before whoever does it has said so. */
+/** An attempt counts as running until its worker reports that it has stopped. */
 const stillRuns = (state: WorkState): string =>
   isTerminalTask(currentTask(state).actualStatus)
     ? ""
@@ -146,7 +150,7 @@ function deletedEvent({ job: { id, namespace, spec } }: WorkState, at: Instant):
   return { type: "job.cancelled", at, namespace, jobId: id, work: spec.work, message };
 }
 
-/** What an edit passes over is told, too. */
+/** The event for the occurrences that an edit skips. */
 export function passedOverEvent(
   identity: ScheduleKey,
   { at, by, passedOver }: { readonly at: Instant; by: string; readonly passedOver: Interval },

@@ -1,21 +1,12 @@
 import type { Debounce, Interval, ScheduleState } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import {
-  currentTask,
-  type FailurePolicy,
-  type JobEvent,
-  type JobPolicy,
-  type JobState,
-  parseJobState,
-  type Task,
-  type Transition,
-  transitionJob,
-} from "@mesh/jobs";
+import type { FailurePolicy, JobEvent, JobPolicy, JobState, Task, Transition } from "@mesh/jobs";
+import { currentTask, parseJobState, transitionJob } from "@mesh/jobs";
 import { deadlineWithoutDelay, type StartTimes } from "@mesh/jobs/deadlines";
 import { flowColumns, NO_GROUP } from "./flow-keys.ts";
 import type { FlowColumns, JobRecord } from "./records.ts";
 
-/** A Job's spec: how it is tried, what is to be done, and with what. */
+/** A Job's policy, handler and input. */
 export interface WorkSpec extends JobPolicy {
   readonly work: string;
   readonly input?: unknown;
@@ -29,7 +20,7 @@ export interface WorkSpec extends JobPolicy {
 
 export type WorkState = JobState<WorkSpec>;
 
-/** What a run knows of where it comes from. */
+/** What a Job was created with, beside its spec. */
 export interface RunFacts {
   /** `schedule`, `trigger:<id>` or `rerun:<id>`. */
   readonly origin?: string | undefined;
@@ -54,7 +45,7 @@ export interface RunHistory {
   readonly failed?: number | undefined;
 }
 
-/** How many ended runs the schedule wants to keep, where it says so. */
+/** The schedule's history limits, if it has any. */
 export function historyOf({ spec }: ScheduleState): RunHistory | undefined {
   const { successfulJobsHistoryLimit: succeeded, failedJobsHistoryLimit: failed } = spec;
   return succeeded === undefined && failed === undefined ? undefined : { succeeded, failed };
@@ -74,9 +65,9 @@ function once<Given extends object, T>(read: (given: Given) => T): (given: Given
   return (given) => {
     const found = known.get(given);
     if (found !== undefined) return found;
-    const answer = read(given);
-    known.set(given, answer);
-    return answer;
+    const value = read(given);
+    known.set(given, value);
+    return value;
   };
 }
 

@@ -8,7 +8,7 @@ import type { JobRecord } from "./records.ts";
 /**
  * Where a Job is, which its status does not tell: a cancelled Job is leased until it has stopped.
  *
- * - `blocked`: no worker may claim it until its dependencies or its schedule's other runs have ended.
+ * - `blocked`: it waits for its dependencies or for other runs of its schedule.
  * - `queued`: a worker may claim it, now or from its due time on.
  * - `leased`: a worker of this library runs it, and renews its lease.
  * - `assigned`: a remote worker has it, without a lease.

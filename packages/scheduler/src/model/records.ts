@@ -20,8 +20,8 @@ export interface ScheduleKey {
 }
 
 /**
- * A Job as a store keeps it. Only `jobs/record.ts` reads it as a state. Most Jobs are one plain
- * attempt, and the columns say all about it; everything else is in `history`.
+ * A Job as a store keeps it. Only `job-state.ts` reads it as a state. Most Jobs are one plain
+ * attempt, which the columns describe in full; everything else is in `history`.
  */
 export interface JobRecord extends JobKey {
   /** For optimistic concurrency: a write increments it, and fails if it has changed. */
@@ -31,7 +31,7 @@ export interface JobRecord extends JobKey {
   /** The spec as JSON. */
   readonly spec: string;
   readonly createdAt: Instant;
-  /** While it waits: when it may be claimed. While it is claimed: when the lease ends. */
+  /** A due time or the end of a lease, depending on the phase: read it through `phase.ts`. */
   readonly dueAt?: Instant | undefined;
   /** When time alone changes it: at a deadline, or when it is no longer kept. */
   readonly wakeAt?: Instant | undefined;
@@ -143,7 +143,7 @@ export interface ScheduleChange {
   readonly evidence?: { readonly at: Instant; readonly text: string } | undefined;
   readonly jobs?: readonly JobRecord[] | undefined;
   readonly writes?: readonly JobWrite[] | undefined;
-  /** The schedule goes, with its ledger and evidence. */
+  /** The schedule is deleted, with its ledger and evidence. */
   readonly isRemoved?: boolean | undefined;
 }
 
@@ -170,3 +170,7 @@ export interface EditResult<T> {
   readonly answer: T;
   readonly change?: ScheduleChange | undefined;
 }
+
+/** The items by `keyText`. Of several with one key, the last is kept. */
+export const byKeyText = <T extends JobKey>(items: readonly T[]): Map<string, T> =>
+  new Map(items.map((item) => [keyText(item), item]));

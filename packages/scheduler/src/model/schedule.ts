@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { parseScheduleState, type ScheduleState } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
 import type { WorkSpec } from "./job-state.ts";
 import type { JobKey, ScheduleFacts, ScheduleKey, ScheduleRecord } from "./records.ts";
 
@@ -54,3 +55,6 @@ export function withNames(
     ),
   }));
 }
+
+/** An instant in UTC, without its seconds if there are none. */
+export const utc = (at: Instant): string => new Date(at).toISOString().replace(/:00\.000Z$/, "Z");

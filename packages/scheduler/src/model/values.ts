@@ -57,7 +57,7 @@ function boundedReplacer(maxBytes: number) {
   };
 }
 
-/** The least size of a value as JSON, with its commas and without its members. */
+/** The least size of a value as JSON, with its commas and without its elements. */
 function leastBytesOf(value: unknown): number {
   const isSized =
     typeof value === "string" ||
@@ -70,7 +70,7 @@ function leastBytesOf(value: unknown): number {
 /** A replacer sees a Buffer only after its `toJSON` has copied every byte into an array. */
 function holdsBufferOver(value: unknown, maxBytes: number): boolean {
   if (typeof value !== "object" || value === null) return false;
-  const isOver = (member: unknown): boolean => Buffer.isBuffer(member) && member.length > maxBytes;
+  const isOver = (field: unknown): boolean => Buffer.isBuffer(field) && field.length > maxBytes;
   if (Array.isArray(value)) return value.some(isOver);
   // A getter must run only once.
   return Object.keys(value).some((key) =>

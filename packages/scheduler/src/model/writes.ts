@@ -1,12 +1,10 @@
 import type { Instant } from "@mesh/input";
+import type { RetryEvent, Transition, TransitionEvent } from "@mesh/jobs";
 import {
   assignableAt,
   currentTask,
   isTerminalJob,
   isTerminalTask,
-  type RetryEvent,
-  type Transition,
-  type TransitionEvent,
   transitionJob,
 } from "@mesh/jobs";
 import { factsOf, readJob, storedState, type WorkSpec, type WorkState } from "./job-state.ts";
@@ -25,13 +23,13 @@ export function expiryOf({ job }: WorkState, { jobSeconds }: Retention): Instant
   return (job.completedAt ?? 0) + (job.spec.ttlSecondsAfterFinished ?? jobSeconds) * 1000;
 }
 
-/** What an event makes of a Job; there is nothing to write where it was ignored. */
+/** A transition and its write, which is absent if the event was ignored. */
 export interface Advance {
   readonly step: Transition<WorkSpec>;
   readonly write?: JobWrite;
 }
 
-/** Sends an event to the Job of a record, whose state is `state`, and says what to store. */
+/** Applies an event to a record whose state is `state`, and returns the write. */
 export function advanceJob(
   record: JobRecord,
   state: WorkState,
@@ -53,7 +51,7 @@ export function advanceByAll(
   let state = first;
   let last: Transition<WorkSpec> | undefined;
   for (const event of events) {
-    // Of a Job that is gone nothing can be said.
+    // Events after the Job's removal are ignored.
     const isGone = last !== undefined && last.state === undefined;
     const step = isGone
       ? ({ outcome: "ignored", effects: [] } as const)
@@ -74,7 +72,7 @@ export function advanceByAll(
   const until = event?.type === "taskSnoozed" ? event.until : undefined;
   const now = event?.at ?? 0;
   const next = nextRecord(record, last.state, { step: last, isPlain, retention, now, until });
-  // Failures are looked for, so the ledger has them at once; others when the record goes.
+  // Failures are searched, so the ledger gets them at once, and other results at deletion.
   const failed = next.status === "failed" && record.status !== "failed";
   const final = failed ? finalOf(record, last.state) : {};
   return { steps, write: { before: record, next, endsRun: isOver(last.state), ...final } };

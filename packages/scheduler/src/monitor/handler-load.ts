@@ -193,14 +193,14 @@ export async function takeCensus(
   const limit = isSmall ? MAX_EXACT : fairShare(others.map(sizeOf));
   const direct = byHandler(others.length === 0 ? [] : await monitor.countQueued(others, limit));
   // A store may share one bound among the Jobs of all handlers that have no due time.
-  const hasManyHeld =
+  const hasManyBlocked =
     totalOf([...sample.values()].flat().filter(({ state }) => state === "dependency")) >=
     MIN_SAMPLE;
   const censusOf = (work: string): Census => {
     const rows = (isSampled(work) ? sample : direct).get(work) ?? [];
     if (!isSampled(work)) {
       // If all were read, a difference only means that Jobs have started since they were counted.
-      const isWhole = isSmall || (totalOf(rows) < limit && !hasManyHeld);
+      const isWhole = isSmall || (totalOf(rows) < limit && !hasManyBlocked);
       const unexamined = isWhole ? 0 : Math.max(0, sizeOf(work) - totalOf(rows));
       return { rows, unexamined, isEstimate: false };
     }

@@ -1,13 +1,5 @@
-import {
-  type ActiveRun,
-  baseOf,
-  type Decision,
-  decideSchedule,
-  type Outcome,
-  recoverClock,
-  type ScheduleState,
-  stopRequest,
-} from "@mesh/concurrency";
+import type { ActiveRun, Decision, Outcome, ScheduleState } from "@mesh/concurrency";
+import { baseOf, decideSchedule, recoverClock, stopRequest } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { activeRun, createJob } from "@mesh/jobs";
 import {
@@ -16,20 +8,10 @@ import {
   unblockRuns,
 } from "../jobs/blocked-runs.ts";
 import { endOf, LOST } from "../jobs/transitions.ts";
-import {
-  jobEvents,
-  outcomesOf,
-  type RecordedOutcome,
-  type SchedulerEvent,
-} from "../model/events.ts";
-import {
-  factsOf,
-  historyOf,
-  newRecord,
-  readJob,
-  type WorkSpec,
-  type WorkState,
-} from "../model/job-state.ts";
+import type { RecordedOutcome, SchedulerEvent } from "../model/events.ts";
+import { jobEvents, outcomesOf } from "../model/events.ts";
+import type { WorkSpec, WorkState } from "../model/job-state.ts";
+import { factsOf, historyOf, newRecord, readJob } from "../model/job-state.ts";
 import { isActive, isBlocked, isQueued, leaseEndOf } from "../model/phase.ts";
 import {
   type JobRecord,
@@ -45,7 +27,7 @@ import { advanceJob } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { isRecovering } from "../runtime/loop.ts";
 
-/** A schedule that waits for a run looks again after this, should the run's end not be noticed. */
+/** A schedule that waits for a run is decided again after this, in case its wake-up is lost. */
 export const RECHECK_MS = 30_000;
 
 /** A decision with everything that it changes, not yet stored. */
@@ -71,7 +53,7 @@ export function decideFacts(
       const run = activeRun(one.state, { occurrenceAt });
       if (run !== undefined) active.push(run);
     } catch {
-      // A newer release may have written it, and goes on with it.
+      // A newer release may have written it, and will continue it.
       active.push(...unreadRun(before, occurrenceAt));
     }
   }
@@ -105,7 +87,7 @@ export function decideFacts(
           writes,
           hasBlockedRuns: blocked.length > released.length,
         }),
-        // Allow does not look at them; another policy may be set later.
+        // Allow ignores active runs, but an edit may set another policy.
         runs: JSON.stringify(isAllowed ? ids.slice(-KEPT_RUNS) : ids),
       },
       ledger,
@@ -118,7 +100,7 @@ export function decideFacts(
   };
 }
 
-/** What the columns alone say of a run. */
+/** An unreadable run, as far as its columns describe it. */
 function unreadRun(record: JobRecord, occurrenceAt?: Instant): readonly ActiveRun[] {
   const { id } = record;
   if (!isActive(record)) return [];
@@ -171,12 +153,12 @@ function nextRecord(
     readonly hasBlockedRuns: boolean;
   },
 ) {
-  // A run that nobody has ends with the request to stop: no later end would wake the schedule.
+  // An unclaimed run ends with the request to stop, so no later end would wake the schedule.
   const hasEnded = writes.some(({ endsRun }) => endsRun);
   const waitsForRun = (wake.kind === "runEnd" || hasBlockedRuns) && !hasEnded;
   const runEndAt = hasEnded ? now : now + RECHECK_MS;
   const nextAt = wake.kind === "runEnd" ? runEndAt : wake.kind === "at" ? wake.at : undefined;
-  // Nothing says when the Job goes that has the name of the next run.
+  // No notification follows the deletion of a Job that has the name of the next run.
   const isNameTaken = outcomes.some(({ reason }) => reason === "nameTaken");
   const wakeAt = isNameTaken || hasBlockedRuns ? Math.min(nextAt ?? Infinity, runEndAt) : nextAt;
   const baseAt = baseOf(schedule);

@@ -28,7 +28,7 @@ import type {
   ScheduleKey,
   ScheduleRecord,
 } from "../model/records.ts";
-import { identityOf, type JobTemplate, scheduleLabel, stateOf } from "../model/schedule.ts";
+import { identityOf, type JobTemplate, scheduleLabel, stateOf, utc } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { checkCronJob, checkSize } from "../validation/input.ts";
 import { instantOf, optionalInstantOf, type When } from "../validation/instants.ts";
@@ -61,9 +61,9 @@ export interface Edited extends Applied {
 }
 
 interface ApplyOptions {
-  /** A schedule that is there is not changed, and there is no answer. */
+  /** An existing schedule is left unchanged, and the result is undefined. */
   readonly mustBeNew: boolean;
-  /** Everything is checked and answered as always, and nothing is stored. */
+  /** Validates and returns the same result, but stores nothing. */
   readonly dryRun: boolean;
   /** The caller's open transaction, in which the change is stored. */
   readonly transaction?: unknown;
@@ -95,13 +95,13 @@ export async function applySchedule(
     (facts) => {
       if (mustBeNew && facts !== undefined) return { answer: undefined };
       const { change, warnings = [], ...edit } = planEdit(runtime, schedule, facts);
-      const answer = { ...edit, warnings: [...warnings, ...warningsOf(runtime, spec)] };
-      return dryRun ? { answer } : { answer, change };
+      const edited = { ...edit, warnings: [...warnings, ...warningsOf(runtime, spec)] };
+      return { answer: edited, change: dryRun ? undefined : change };
     },
     transaction,
   );
   // The caller may still roll back, so no event reports an edit inside a transaction.
-  if (!dryRun && transaction === undefined) tellPassedOver(runtime, identity, applied?.passedOver);
+  if (!dryRun && transaction === undefined) emitPassedOver(runtime, identity, applied?.passedOver);
   return applied;
 }
 
@@ -176,7 +176,7 @@ export function warningsOf({ store, zones }: Runtime, spec: ScheduleInput): read
   return problems.filter(({ severity }) => severity === "warning");
 }
 
-export function tellPassedOver(
+export function emitPassedOver(
   { store, emit }: Runtime,
   key: ScheduleKey,
   passedOver: Interval | undefined,
@@ -185,7 +185,7 @@ export function tellPassedOver(
   if (passedOver !== undefined) emit(passedOverEvent(key, { at: store.now(), by, passedOver }));
 }
 
-/** The template as text. Throws now what would be wrong with each run, and not when one is due. */
+/** The template as JSON. An invalid one throws now, and not when a run is due. */
 function checkTemplate(template: JobTemplate): string {
   const spec: WorkSpec = { ...template, name: "run" };
   createJob(spec, { jobId: "run", namespace: "check", now: 0 });
@@ -249,13 +249,13 @@ export async function resume(
     const edit = resumeSchedule(stateOf(facts.record), { now, zones, catchUp });
     return { answer: edit.passedOver, change: editChange(facts, edit, now) };
   });
-  tellPassedOver(runtime, key, passedOver);
+  emitPassedOver(runtime, key, passedOver);
   return passedOver;
 }
 
 /**
  * For a database that was restored from a backup: no schedule starts what came due until now, since
- * much of it has run. Answers how many schedules there are. Doing it twice changes nothing.
+ * much of it has run. Returns the number of schedules. It is safe to repeat.
  */
 export async function restoreSchedules(runtime: Runtime): Promise<number> {
   const { store, zones } = runtime;
@@ -268,12 +268,12 @@ export async function restoreSchedules(runtime: Runtime): Promise<number> {
       const edit = restoreSchedule(state, { now, zones });
       return { answer: edit.passedOver, change: editChange(facts as ScheduleFacts, edit, now) };
     });
-    tellPassedOver(runtime, key, passedOver, "the restore");
+    emitPassedOver(runtime, key, passedOver, "the restore");
   }
   return schedules.length;
 }
 
-/** One that cannot be read is not decided either. */
+/** An unreadable schedule is not decided either. */
 function readable(record: ScheduleRecord): ScheduleState | undefined {
   try {
     return stateOf(record);
@@ -282,7 +282,7 @@ function readable(record: ScheduleRecord): ScheduleState | undefined {
   }
 }
 
-/** Its runs go on. Its ledger can be read as long as that of others, and then all of it goes. */
+/** Its runs continue. It is deleted when its ledger expires. */
 export function removeSchedule(runtime: Runtime, key: ScheduleKey): Promise<void> {
   return editSchedule(runtime, key, (facts) => ({
     answer: undefined,
@@ -295,7 +295,7 @@ export function removalOf(
   { record, runs }: ScheduleFacts,
 ): ScheduleRecord {
   const now = store.now();
-  // Only held runs need an early decision: a process of an older release would delete it then.
+  // Only blocked runs need an early decision: a process of an older release would delete it then.
   const wakeAt = runs.some(isBlocked) ? now : now + keep.ledgerMs;
   return { ...record, deletedAt: now, wakeAt, waitsForRun: false };
 }
@@ -310,7 +310,7 @@ export interface SuspendAll {
   readonly because?: string | undefined;
 }
 
-/** Holds back every schedule, also those that are made meanwhile. */
+/** Suspends every schedule, including those that are created meanwhile. */
 export async function suspendAll(
   { store, emit }: Runtime,
   { until, because, reason = because }: SuspendAll,
@@ -330,7 +330,7 @@ export async function suspendAll(
   emit({ type: "schedules.suspended", at: since, message });
 }
 
-/** Lets them go on; what came due meanwhile is decided as after an outage. */
+/** Occurrences that came due during the suspension are decided as after an outage. */
 export async function resumeAll({ store, emit }: Runtime): Promise<void> {
   await store.setPause(undefined);
   emit({ type: "schedules.resumed", at: store.now(), message: "all schedules were resumed" });
@@ -338,8 +338,6 @@ export async function resumeAll({ store, emit }: Runtime): Promise<void> {
 
 /** Until when, and why. */
 export function pauseText({ until, because }: Pick<Pause, "until" | "because">): string {
-  const end = until === FOREVER ? "until resumed" : `until ${minuteText(until)}`;
+  const end = until === FOREVER ? "until resumed" : `until ${utc(until)}`;
   return because === undefined ? end : `${end}: ${because}`;
 }
-
-const minuteText = (at: Instant): string => new Date(at).toISOString().replace(/:00\.000Z$/, "Z");

@@ -38,7 +38,7 @@ import type { RunFilter } from "../stores/listing.ts";
 import { templateOf } from "./decide.ts";
 import { editSchedule, unknownSchedule } from "./edit.ts";
 
-// Runs that somebody asks for: each has a row of its own in the ledger, beside its occurrence's.
+// Triggers, reruns and backfills. Each run has its own ledger row, beside that of its occurrence.
 
 /** A run that is to be made. */
 interface ExtraRun {
@@ -71,7 +71,7 @@ export function trigger(runtime: Runtime, key: ScheduleKey, id: string): Promise
   });
 }
 
-/** Does an occurrence again: its work is told that occurrence. */
+/** Repeats an occurrence. The handler gets its time as `scheduledAt`. */
 function rerun(runtime: Runtime, key: ScheduleKey, at: Instant, id: string): Promise<string> {
   const trace = runtime.telemetry?.trace();
   return editSchedule(runtime, key, (facts, now) => {
@@ -84,8 +84,8 @@ function rerun(runtime: Runtime, key: ScheduleKey, at: Instant, id: string): Pro
   });
 }
 
-/** Does the work of a run, or of any other Job, again. Returns the id of the new Job. */
-export async function doAgain(runtime: Runtime, key: JobKey): Promise<string> {
+/** Repeats a run or any other Job. Returns the id of the new Job. */
+export async function rerunJob(runtime: Runtime, key: JobKey): Promise<string> {
   const [record] = await runtime.store.loadJobs([key]);
   if (record !== undefined && record.scheduleUid === undefined) return repeatJob(runtime, record);
   const { schedule, at } = await occurrenceOf(runtime, key, record);
@@ -120,7 +120,7 @@ async function occurrenceOf(
 }
 
 /** The most runs that one call makes. */
-const MOST = 1_000;
+const MAX_RUNS = 1_000;
 
 /** Occurrences between two instants, both included. */
 interface Span {
@@ -143,11 +143,11 @@ export async function withoutRun(
   const window = { after: from - 1, through: Math.min(to, baseOf(state), store.now()) };
   if (window.through < from) return [];
   // Few occurrences of a long span may have been missed.
-  const searched = only === undefined ? MOST : 10 * MOST;
+  const searched = only === undefined ? MAX_RUNS : 10 * MAX_RUNS;
   const times = timetable(state.spec, { zones });
   const all = atMost(searched, times.between(window.after, window.through, searched + 1));
   const rowsOf = async (filter: Pick<RunFilter, "outcome" | "only">) => {
-    const span = { since: from, until: to, limit: 10 * MOST };
+    const span = { since: from, until: to, limit: 10 * MAX_RUNS };
     return (await store.listRuns({ scheduleUid, ...span, ...filter })).map(({ row }) => row);
   };
   const done = new Set((await rowsOf({ outcome: "create" })).map(({ lastAt }) => lastAt));
@@ -155,14 +155,14 @@ export async function withoutRun(
   if (only === undefined) return left;
   const missed = await rowsOf({ only: [only] });
   const isMissed = (at: Instant) => missed.some((row) => row.firstAt <= at && at <= row.lastAt);
-  return atMost(MOST, left.filter(isMissed));
+  return atMost(MAX_RUNS, left.filter(isMissed));
 }
 
 function atMost(limit: number, occurrences: readonly Instant[]): readonly Instant[] {
   if (occurrences.length <= limit) return occurrences;
   throw rangeError(
     "limitExceeded",
-    `there are more than ${MOST} occurrences: choose a shorter range`,
+    `there are more than ${MAX_RUNS} occurrences: choose a shorter range`,
   );
 }
 
@@ -177,7 +177,7 @@ export async function backfill(
   if (missed.length === 0) return [];
   const trace = runtime.telemetry?.trace();
   return editSchedule(runtime, key, (facts, now) => {
-    // Somebody else may have asked for the same at the same moment.
+    // A concurrent call may have backfilled the same occurrences.
     const begun = new Set(facts.runs.map((run) => factsOf(run).scheduledAt));
     const left = missed.filter((at) => !begun.has(at));
     if (left.length === 0) return { answer: [] };
@@ -189,7 +189,7 @@ export async function backfill(
 
 const AGAIN = "-rerun-";
 
-/** What the Jobs are called that do the work of this one again, the first of them first. */
+/** The ids of the first `count` reruns of a Job. */
 export function repeatNames(id: string, count: number): readonly string[] {
   const [first = id] = id.split(AGAIN);
   const short = first.slice(0, 180).replace(/[\ud800-\udbff]$/, "");
@@ -209,7 +209,7 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
     );
   }
   const activeDeadlineSeconds = requestedDeadlineOf(record) ?? job.activeDeadlineSeconds;
-  for (const again of repeatNames(id, MOST)) {
+  for (const again of repeatNames(id, MAX_RUNS)) {
     const fields = { id: again, unique, activeDeadlineSeconds };
     let next = recordOfJob(runtime, { ...job, ...fields }, namespace);
     // It takes its turn among the Jobs of the key, but replaces no newer request.
@@ -228,7 +228,7 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
       );
     }
   }
-  throw rangeError("limitExceeded", `${id} was rerun ${MOST} times: enqueue a new Job`);
+  throw rangeError("limitExceeded", `${id} was rerun ${MAX_RUNS} times: enqueue a new Job`);
 }
 
 function underPolicy({ record, runs }: ScheduleFacts, change: ScheduleChange): ScheduleChange {

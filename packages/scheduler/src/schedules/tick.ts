@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { unblockUndecided } from "../jobs/blocked-runs.ts";
-import { keepHistoriesOfDecided } from "../jobs/history-limits.ts";
+import { applyLimitsOfDecided } from "../jobs/history-limits.ts";
 import { decisionEvents, type SchedulerEvent } from "../model/events.ts";
 import { isBlocked } from "../model/phase.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
@@ -12,10 +12,10 @@ import { decideFacts, RECHECK_MS } from "./decide.ts";
 const PAGE = 200;
 const RUNS = 100;
 const PROBLEM_MS = 5 * 60_000;
-/** When to look again for what somebody else is deciding. */
+/** When to retry schedules that another process has locked. */
 const TAKEN_MS = 20;
 
-/** Decides some due schedules. Answers when to look again. */
+/** Decides some due schedules. Returns when to run again. */
 export const decideDue = (runtime: Runtime): Promise<Instant | undefined> =>
   scheduleDecider(runtime)();
 
@@ -47,14 +47,14 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
     // Another process may have decided everything meanwhile: then nothing happened here.
     if (count > 0) {
       for (const event of events) emit(event);
-      await keepHistoriesOfDecided(runtime, changes);
+      await applyLimitsOfDecided(runtime, changes);
     }
     const isTaken = count === 0 && nextAt !== undefined && nextAt <= store.now();
     return isTaken ? store.now() + TAKEN_MS : nextAt;
   };
 }
 
-/** A schedule that cannot be decided says why and harms no other. */
+/** A schedule that cannot be decided reports why, and does not affect the others. */
 function decideOne(
   runtime: Runtime,
   facts: ScheduleFacts,
@@ -70,7 +70,7 @@ function decideOne(
     const wasWaiting = record.waitsForRun && decision.wake.kind === "runEnd";
     events.push(...ofRuns);
     const ofDecision = decisionEvents(record, decision);
-    // That it is held was said when that began.
+    // `run.held` was emitted when the wait began.
     events.push(...ofDecision.filter(({ type }) => !wasWaiting || type !== "run.held"));
     if (aheadUntil !== undefined) events.push(clockEvent(record, now, aheadUntil));
     return change;
@@ -92,7 +92,7 @@ function decideOne(
   }
 }
 
-/** A removed schedule still releases its held runs, and is deleted when its ledger expires. */
+/** A removed schedule still unblocks its runs, and is deleted when its ledger expires. */
 function decideRemoved(
   { record, runs }: ScheduleFacts,
   { now, expiresAt }: { readonly now: Instant; readonly expiresAt: Instant },

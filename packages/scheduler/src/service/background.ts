@@ -67,11 +67,11 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
   const { handlers, graceMs } = options;
   const { store } = runtime;
   // First, for a pool may be too small for it.
-  let endNews: (() => void) | undefined = store.onNews((news, works) => {
-    if (news === "jobs") for (const listener of [worker, resolver]) listener.wake(works);
-    if (news === "changes") worker.renewSoon();
-    if (news === "changes") worker.reconcileSoon();
-    if (news === "schedules") for (const decider of deciders) decider.wake();
+  let unsubscribe: (() => void) | undefined = store.onNews((topic, works) => {
+    if (topic === "jobs") for (const listener of [worker, resolver]) listener.wake(works);
+    if (topic === "changes") worker.renewSoon();
+    if (topic === "changes") worker.reconcileSoon();
+    if (topic === "schedules") for (const decider of deciders) decider.wake();
   });
   const worker = startEnlisted(runtime, options);
   const deciders = Array.from({ length: store.writers }, () =>
@@ -91,8 +91,8 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
       );
       await withinGrace(Promise.all([...loops, worker.stop(drainMs)]), (graceMs + drainMs) / 1000);
       // Last: cancellations and heartbeats use this connection during the drain.
-      endNews?.();
-      endNews = undefined;
+      unsubscribe?.();
+      unsubscribe = undefined;
     },
   };
 }

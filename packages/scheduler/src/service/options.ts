@@ -1,16 +1,7 @@
 import { checkFlowLimits } from "@mesh/concurrency";
 import type { ZoneSource } from "@mesh/cron";
-import {
-  type Check,
-  type Diagnostic,
-  flag,
-  isPlainMap,
-  listOf,
-  mapOf,
-  numberFrom,
-  quote,
-  wholeNumber,
-} from "@mesh/input";
+import type { Check, Diagnostic } from "@mesh/input";
+import { flag, isPlainMap, listOf, mapOf, numberFrom, quote, wholeNumber } from "@mesh/input";
 import { createJob, type JobSpecError } from "@mesh/jobs";
 import type { Handlers } from "../api/jobs.ts";
 import type { Authorize } from "../http/routes.ts";
@@ -19,12 +10,12 @@ import type { SchedulerEvent } from "../model/events.ts";
 import type { JobHandlers, Middleware, WorkDefinition } from "../model/handler.ts";
 import type { Store } from "../stores/store.ts";
 import {
-  being,
+  anyValue,
   check,
   checkNames,
   nameUpTo,
+  satisfying,
   TEMPLATE,
-  whatever,
   workName,
 } from "../validation/input.ts";
 
@@ -62,7 +53,7 @@ export interface SchedulerOptions<W extends JobHandlers = Handlers> {
   readonly zones?: ZoneSource | undefined;
 }
 
-const callable = being((value) => typeof value === "function", "a function");
+const callable = satisfying((value) => typeof value === "function", "a function");
 
 const hasCall = (name: string) => (value: unknown) =>
   typeof (value as Record<string, unknown> | null)?.[name] === "function";
@@ -78,7 +69,7 @@ const handlers: Check = (value, pointer, problems) => {
 const days = numberFrom(0, 100_000);
 const seconds = numberFrom(0.1, 1_000_000);
 
-const fieldPath = being(
+const fieldPath = satisfying(
   (value) =>
     typeof value === "string" &&
     value.length <= 200 &&
@@ -88,7 +79,10 @@ const fieldPath = being(
 
 const optionsShape = mapOf(
   {
-    store: being(hasCall("claimJobs"), "what postgresStore(pool) or sqliteStore(file) returns"),
+    store: satisfying(
+      hasCall("claimJobs"),
+      "what postgresStore(pool) or sqliteStore(file) returns",
+    ),
   },
   {
     work: handlers,
@@ -100,7 +94,7 @@ const optionsShape = mapOf(
     keepDays: mapOf({}, { jobs: days, ledger: days, evidence: days }),
     leaseSeconds: seconds,
     graceSeconds: numberFrom(0, 1_000_000),
-    zones: being(
+    zones: satisfying(
       (value) => typeof value === "object" || typeof value === "function",
       "a source of time zones",
     ),
@@ -125,7 +119,7 @@ export function checkStart(options: unknown): void {
 function definition(value: unknown, pointer: string, problems: Diagnostic[]): void {
   const { input: _, group: __, ...defaultFields } = TEMPLATE;
   const { defaults, concurrency, rateLimit, ordered } = value as WorkDefinition;
-  const limitFields = { concurrency: whatever, rateLimit: whatever, ordered: whatever };
+  const limitFields = { concurrency: anyValue, rateLimit: anyValue, ordered: anyValue };
   const before = problems.length;
   mapOf(
     { handler: callable },
@@ -147,7 +141,7 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
   }
 }
 
-const schema = being(
+const schema = satisfying(
   (value) => hasCall("validate")(Object(value)["~standard"]),
   "a Standard Schema, as from zod or valibot",
 );

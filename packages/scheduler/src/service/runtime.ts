@@ -122,7 +122,7 @@ export function storeOpener(runtime: Runtime): {
   return { open, openNow, close };
 }
 
-/** The same method, held to the transaction that is open when it is called. */
+/** The same method, bound to the transaction that is open when it is called. */
 export function boundToTransaction<Method extends (subject: never, options?: never) => unknown>(
   { bindCall }: Store,
   method: Method,

@@ -1,12 +1,6 @@
 import { type FlowCalls, flowCalls } from "../api/flow.ts";
-import {
-  type BatchCalls,
-  type Handlers,
-  type JobCalls,
-  jobCalls,
-  type ManageCalls,
-  manageCalls,
-} from "../api/jobs.ts";
+import type { BatchCalls, Handlers, JobCalls, ManageCalls } from "../api/jobs.ts";
+import { jobCalls, manageCalls } from "../api/jobs.ts";
 import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
 import { type SyncCalls, syncCalls } from "../api/sync.ts";
 import { jobWaiter, type WaitCalls } from "../api/wait-for.ts";
@@ -24,14 +18,8 @@ import {
   workerOptions,
 } from "./background.ts";
 import { serviceHandler } from "./dashboard.ts";
-import {
-  checkOptions,
-  checkRunDue,
-  checkStart,
-  drainMsOf,
-  type SchedulerOptions,
-  type StopOptions,
-} from "./options.ts";
+import type { SchedulerOptions, StopOptions } from "./options.ts";
+import { checkOptions, checkRunDue, checkStart, drainMsOf } from "./options.ts";
 import { type RunDueOptions, type RunDueResult, runUntilIdle } from "./run-due.ts";
 import { boundToTransaction, runtimeOf, storeOpener, withRecorder } from "./runtime.ts";
 

@@ -45,7 +45,7 @@ export interface Database extends Dialect {
   notify(news: News, run?: Run, works?: readonly string[]): Promise<void>;
 }
 
-/** The columns of a record: its member, the column, and the type. */
+/** The columns of a record: its field, the column, and the type. */
 export type Columns = readonly (readonly [
   member: string,
   column: string,
@@ -58,14 +58,14 @@ export interface Rows {
   readonly items: readonly object[];
 }
 
-/** What a database says in its own way. */
+/** The SQL fragments in which the databases differ. */
 export interface Dialect {
   /** The tables' names, complete. */
   readonly table: (name: string) => string;
   readonly isPostgres: boolean;
   /** The rows of the first parameter, as something to select from. */
   readonly rows: (columns: Columns) => string;
-  /** What locks the rows of a query: passing over those of others, or waiting for them. */
+  /** The clauses that lock a query's rows: one skips locked rows, the other waits for them. */
   readonly skipLocked: string;
   readonly locked: string;
   /** @deprecated Joined to the rows of a statement, it shortens the wait for a lock. */

@@ -9,7 +9,7 @@ import type { Scope } from "./flow.ts";
 
 export interface JobFilter {
   readonly namespace?: string | undefined;
-  /** Only those that failed, or only those that somebody works on. */
+  /** Only those that failed, or only those that are on a worker. */
   readonly only?: "failed" | "active" | undefined;
   /** Only those that were created since then. */
   readonly since?: Instant | undefined;

@@ -1,7 +1,7 @@
 import { isLeased, isQueued, phaseOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 
-/** What may concern those who wait: due Jobs, due schedules, or a change of a claimed Job. */
+/** The released name of `Topic`. `changes` concerns claimed Jobs and the definitions of workers. */
 export type News = "jobs" | "schedules" | "changes" | "events" | "output";
 
 /** `works` are the handlers whose Jobs are concerned, if the sender knows them. */
@@ -13,22 +13,22 @@ export const worksOf = (jobs: readonly JobRecord[]): readonly string[] => [
 ];
 
 /** The notifications for writes: a Job became claimable, or a running one may have to stop. */
-export function notificationsOf(writes: readonly JobWrite[]): readonly News[] {
-  const news: News[] = [];
+export function notificationsOf(writes: readonly JobWrite[]): readonly Topic[] {
+  const topics: Topic[] = [];
   // A waiting Job that ends may have been the first of an ordered group.
   if (
     writes.some(
       ({ before, next }) => (next && isQueued(next)) || (isQueued(before) && !next?.worker),
     )
   )
-    news.push("jobs");
-  if (writes.some(({ before, next }) => before.worker && next && mustBeTold(next)))
-    news.push("changes");
-  return news;
+    topics.push("jobs");
+  if (writes.some(({ before, next }) => before.worker && next && needsNotice(next)))
+    topics.push("changes");
+  return topics;
 }
 
 /** Whether a worker has the Job and must learn of a change. */
-const mustBeTold = (job: JobRecord): boolean => isLeased(job) || phaseOf(job) === "stopping";
+const needsNotice = (job: JobRecord): boolean => isLeased(job) || phaseOf(job) === "stopping";
 
 /** A condition that slows or delays the store without making a call fail. */
 export interface StoreWarning {
@@ -36,3 +36,6 @@ export interface StoreWarning {
   readonly code: string;
   readonly message: string;
 }
+
+/** A channel for notifications between the processes of one database. */
+export type Topic = News;

@@ -235,13 +235,13 @@ export interface InsertOptions {
   readonly keepMs?: number | undefined;
 }
 
-/** A waiting Job, and the worker elsewhere that is to do it. */
+/** A waiting Job, and the remote worker that is to run it. */
 export interface Placement {
   readonly job: JobRecord;
   readonly worker: string;
 }
 
-/** How many Jobs of a kind of work a worker elsewhere has. */
+/** How many Jobs of a kind of work a remote worker has. */
 export interface PlacedWork {
   readonly worker: string;
   readonly work: string;

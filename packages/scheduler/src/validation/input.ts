@@ -1,7 +1,6 @@
 import type { Debounce } from "@mesh/concurrency";
+import type { Check, Diagnostic } from "@mesh/input";
 import {
-  type Check,
-  type Diagnostic,
   describeProblems,
   flag,
   isLabel,
@@ -23,29 +22,29 @@ export type { When } from "./instants.ts";
 
 // What callers pass is checked at once, so that nothing wrong waits in the database.
 
-/** Throws a `TypeError` that says everything that is wrong with a value. */
+/** Throws a `TypeError` that lists every problem of a value. */
 export function check(value: unknown, shape: Check, headline: string): void {
   const problems: Diagnostic[] = [];
   shape(value, "", problems);
   if (problems.length > 0) throw typeError("invalidArgument", describeProblems(headline, problems));
 }
 
-export const whatever: Check = () => undefined;
+export const anyValue: Check = () => undefined;
 
-/** Accepts what passes the test; `wanted` says what that is. */
-export const being =
+/** Accepts the values that pass a test, which `wanted` describes. */
+export const satisfying =
   (isRight: (value: unknown) => boolean, wanted: string): Check =>
   (value, pointer, problems) => {
     if (isRight(value)) return;
     problems.push(problem("shape.type", pointer, `must be ${wanted}`, { found: quote(value) }));
   };
 
-/** A name that every database keeps: PostgreSQL has no NUL, and half a character is none. */
-export const nameUpTo = (most: number) =>
-  being(
+/** A name that every database can store, which rules out NUL and lone surrogates. */
+export const nameUpTo = (maxLength: number) =>
+  satisfying(
     (value) =>
-      typeof value === "string" && value.length <= most && /^[^\p{Cc}\p{Cs}]+$/u.test(value),
-    `a string of 1 to ${most} characters, without control characters`,
+      typeof value === "string" && value.length <= maxLength && /^[^\p{Cc}\p{Cs}]+$/u.test(value),
+    `a string of 1 to ${maxLength} characters, without control characters`,
   );
 
 export const workName = nameUpTo(500);
@@ -54,19 +53,19 @@ export const keyName = nameUpTo(200);
 /** Throws for an unknown option: ignored, it would look as if it were obeyed. */
 export function checkNames(call: string, options: unknown, names: readonly string[]): void {
   if (options === undefined) return;
-  const shape = mapOf({}, Object.fromEntries(names.map((name) => [name, whatever])));
+  const shape = mapOf({}, Object.fromEntries(names.map((name) => [name, anyValue])));
   check(options, shape, `${call} received invalid options`);
 }
 
-/** What `createJob` looks at more closely; the names must all be here. */
+/** Every field of a template. `createJob` checks those that are marked `anyValue`. */
 export const TEMPLATE = {
-  input: whatever,
-  backoffLimit: whatever,
-  backoff: whatever,
-  activeDeadlineSeconds: whatever,
-  attemptDeadlineSeconds: whatever,
-  ttlSecondsAfterFinished: whatever,
-  failurePolicy: whatever,
+  input: anyValue,
+  backoffLimit: anyValue,
+  backoff: anyValue,
+  activeDeadlineSeconds: anyValue,
+  attemptDeadlineSeconds: anyValue,
+  ttlSecondsAfterFinished: anyValue,
+  failurePolicy: anyValue,
   countsLost: flag,
   priority: wholeNumber(-(2 ** 31), 2 ** 31 - 1),
   group: keyName,
@@ -89,7 +88,7 @@ const jobFields = mapOf(
   {
     ...TEMPLATE,
     id: keyName,
-    startAt: whatever,
+    startAt: anyValue,
     unique: keyName,
     after: dependencyIds,
     debounce: mapOf({ key: keyName, seconds: delaySeconds }, { maxSeconds: delaySeconds }),
@@ -164,11 +163,11 @@ function roomAfter(value: unknown, room: number, depth: number): number {
   for (const key of isList ? value.keys() : Object.keys(value)) {
     if (!(left >= 0)) break;
     // A getter must run only once.
-    const member: unknown = isList
+    const field: unknown = isList
       ? value[key as number]
       : Object.getOwnPropertyDescriptor(value, key)?.value;
-    if (member === undefined) continue;
-    left = roomAfter(member, left - (isList ? 0 : (key as string).length), depth - 1);
+    if (field === undefined) continue;
+    left = roomAfter(field, left - (isList ? 0 : (key as string).length), depth - 1);
   }
   return left;
 }
@@ -186,7 +185,7 @@ export function checkLimit(limit: unknown): void {
   throw rangeError("invalidArgument", `limit must be a positive integer, found ${quote(limit)}`);
 }
 
-/** Throws for a kind of trouble that cannot be asked for. */
+/** Throws for an `only` filter that lists anything but these kinds. */
 export function checkOnly(only: unknown, kinds: readonly string[] = ["failed", "missed"]): void {
   if (only === undefined) return;
   const isRight =
@@ -207,3 +206,5 @@ export function namespaceOf({
   const allowed = "1 to 63 lower-case letters, digits and inner hyphens";
   throw typeError("invalidArgument", `namespace must be ${allowed}, found ${quote(namespace)}`);
 }
+
+export const namespaceName: Check = (value) => void namespaceOf({ namespace: value });

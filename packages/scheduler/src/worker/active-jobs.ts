@@ -1,15 +1,9 @@
 import { crashIsolationMs, currentTask } from "@mesh/jobs";
 import { attemptLimits } from "@mesh/jobs/deadlines";
 import { runHandler } from "../handlers/execute.ts";
-import {
-  type AttemptEnding,
-  endOf,
-  isSameJob,
-  isStartedAnew,
-  LOST,
-  sendEvents,
-} from "../jobs/transitions.ts";
-import { firstSuccessEvent } from "../model/events.ts";
+import type { AttemptEnding } from "../jobs/transitions.ts";
+import { endOf, isSameJob, isStartedAnew, LOST, sendEvents } from "../jobs/transitions.ts";
+import { firstSuccessEvent, jobEvent } from "../model/events.ts";
 import type { Handler } from "../model/handler.ts";
 import { readJob, type WorkState } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
@@ -246,9 +240,8 @@ export function abort(worker: WorkerState, attempt: Running, cause: AbortCause):
 /** A handler cannot be killed. Abandoning it frees its slot and lets its Job move on. */
 async function endGrace(worker: WorkerState, attempt: Running, reason: string): Promise<void> {
   const { store, emit } = worker.runtime;
-  const { id: jobId, namespace, work } = attempt.record;
-  const message = `${jobId} was asked to stop, because ${reason}, and still runs`;
-  emit({ type: "job.notStopping", at: store.now(), namespace, jobId, work, message });
+  const message = `${attempt.record.id} was asked to stop, because ${reason}, and still runs`;
+  emit(jobEvent("job.notStopping", attempt.record, { at: store.now(), message }));
   const { abandonFor } = attempt;
   if (abandonFor === undefined) return;
   if (abandonFor === "cancelled" && (await mustAwaitEnd(worker, attempt))) return;
@@ -319,7 +312,7 @@ export function allStored({ running, idleListeners }: WorkerState): Promise<void
   return new Promise((resolve) => (running.size === 0 ? resolve() : idleListeners.push(resolve)));
 }
 
-/** Aborts all handlers, and gives back the Jobs of those that outlast the grace period. */
+/** Aborts all handlers, and releases the Jobs of those that outlast the grace period. */
 export async function abortAll(worker: WorkerState): Promise<void> {
   const { running, graceMs, runtime } = worker;
   for (const attempt of running) abort(worker, attempt, "stopping");
@@ -334,8 +327,8 @@ export async function abortAll(worker: WorkerState): Promise<void> {
   const ends = ended.map((one) => endOf(one, one.ending as AttemptEnding, runtime.store.now()));
   for (const attempt of open) endSpan(worker, attempt);
   // If this fails, other processes reclaim them when their leases expire.
-  const sending = sendEvents(runtime, ends).catch(() => []);
-  const [sent] = await Promise.all([sending, releaseClaims(worker, open)]);
+  const storing = sendEvents(runtime, ends).catch(() => []);
+  const [sent] = await Promise.all([storing, releaseClaims(worker, open)]);
   for (const [i, attempt] of ended.entries()) {
     noteStored(attempt, sent[i]);
     endSpan(worker, attempt);

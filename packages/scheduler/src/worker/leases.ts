@@ -3,7 +3,7 @@ import { currentTask, isTerminalTask } from "@mesh/jobs";
 import { readJobs } from "../jobs/maintenance.ts";
 import { endOf, isSameJob, isStartedAnew, LOST, sendEvents } from "../jobs/transitions.ts";
 import { readJob } from "../model/job-state.ts";
-import { type JobRecord, keyText } from "../model/records.ts";
+import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import { abort, isSameAttempt } from "./active-jobs.ts";
 import { releaseOf } from "./reserved-jobs.ts";
@@ -71,7 +71,7 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
   const changed = attempts.filter((attempt) => !renewed.has(attempt) && !attempt.ending);
   if (changed.length === 0) return;
   const found = await store.loadJobs(changed.map(({ record }) => record));
-  const byKey = new Map(found.map((record) => [keyText(record), record]));
+  const byKey = byKeyText(found);
   let retryAt: Instant | undefined;
   for (const attempt of changed) {
     const record = byKey.get(keyText(attempt.record));

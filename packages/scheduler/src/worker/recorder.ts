@@ -2,16 +2,15 @@ import type { Instant } from "@mesh/input";
 import type { SchedulerEvent } from "../model/events.ts";
 import { waitMsOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
+import type { RollupSpan, Tally } from "../model/tally.ts";
 import {
   ALL_HANDLERS,
   addDuration,
   addTally,
   emptyTally,
   RANGES,
-  type RollupSpan,
   spanOf,
   stepStart,
-  type Tally,
 } from "../model/tally.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Recorder, Runtime } from "../runtime/context.ts";

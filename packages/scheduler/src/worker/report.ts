@@ -1,14 +1,9 @@
 import { currentTask, lateSuccess } from "@mesh/jobs";
 import { NOT_COMMITTED } from "../handlers/context.ts";
-import {
-  type AttemptEnding,
-  endOf,
-  isSameJob,
-  isStartedAnew,
-  prepareEvent,
-  type Sent,
-} from "../jobs/transitions.ts";
+import type { AttemptEnding, Sent } from "../jobs/transitions.ts";
+import { endOf, isSameJob, isStartedAnew, prepareEvent } from "../jobs/transitions.ts";
 import { isStoreError } from "../model/errors.ts";
+import { jobEvent } from "../model/events.ts";
 import { flowOf, readJob, taskAt } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import { headlineOf, messageOf } from "../model/thrown.ts";
@@ -141,14 +136,13 @@ async function holdsOthersBack({ runtime }: WorkerState, record: JobRecord): Pro
 }
 
 function emitProblem({ runtime }: WorkerState, { record }: Running, problem: string): void {
-  const { id: jobId, namespace, work } = record;
-  const message = `${jobId} ${problem}`;
-  runtime.emit({ type: "job.problem", at: runtime.store.now(), namespace, jobId, work, message });
+  const message = `${record.id} ${problem}`;
+  runtime.emit(jobEvent("job.problem", record, { at: runtime.store.now(), message }));
 }
 
 /**
  * Undoes the claims of Jobs whose work was not done because the process stops: that is no attempt.
- * Returns whether all of them could be given back.
+ * Returns whether all of them were released.
  */
 export async function releaseClaims(
   { runtime }: WorkerState,

@@ -1,10 +1,12 @@
 import type { Instant } from "@mesh/input";
 import { crashIsolationMs, currentTask } from "@mesh/jobs";
 import { readJobs } from "../jobs/maintenance.ts";
-import { endOf, isSameJob, isStartedAnew, type Sending, sendEvents } from "../jobs/transitions.ts";
+import type { PendingEvent } from "../jobs/transitions.ts";
+import { endOf, isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
+import { jobEvent } from "../model/events.ts";
 import { readJob } from "../model/job-state.ts";
 import { isActive } from "../model/phase.ts";
-import { type JobRecord, keyText } from "../model/records.ts";
+import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startAttempt } from "./active-jobs.ts";
@@ -13,7 +15,7 @@ import { checkStart } from "./reserved-jobs.ts";
 import type { ClaimedJob, Running, WorkerState } from "./state.ts";
 
 /** The event that fails a claimed Job at its deadline. The claim does not count as an attempt. */
-export function expiryOfClaim(record: JobRecord, at: Instant): Sending {
+export function expiryOfClaim(record: JobRecord, at: Instant): PendingEvent {
   return { record, state: readJob(withoutClaim(record, at)), event: { type: "timeReached", at } };
 }
 
@@ -30,7 +32,7 @@ export async function startLeased(
   const { runtime, leaseMs, clock } = worker;
   const jobs = await deferSuspects(worker, await readJobs(runtime, records, withoutClaim));
   freeSlots();
-  const expired: Sending[] = [];
+  const expired: PendingEvent[] = [];
   const released: { readonly record: JobRecord }[] = [];
   let late = 0;
   // Checked for each Job, because a handler can block the process before the next one starts.
@@ -62,7 +64,7 @@ export async function startLeased(
 
 /** A Job that was cancelled or timed out since its claim keeps its lease until its attempt ends. */
 async function endStopping(runtime: Runtime, claimed: readonly JobRecord[]): Promise<void> {
-  const known = new Map(claimed.map((record) => [keyText(record), record]));
+  const known = byKeyText(claimed);
   const stopping = (await runtime.store.loadJobs(claimed)).filter((record) => {
     const own = known.get(keyText(record)) as JobRecord;
     if (!isActive(record) || !isSameJob(record, own)) return false;
@@ -82,7 +84,7 @@ const MAX_DELAY_MS = 30_000;
 /**
  * The claimed Jobs that may start. A process runs one suspect of a crash at a time, so that a Job
  * that kills its process does not take the same neighbours with it on every retry. Other suspects
- * are given back before anything starts, and are charged nothing.
+ * are released before anything starts, and are charged nothing.
  */
 async function deferSuspects(
   worker: WorkerState,
@@ -113,14 +115,7 @@ const reported = new WeakSet<Running>();
 function reportDelay({ runtime }: WorkerState, isolated: Running): void {
   if (reported.has(isolated)) return;
   reported.add(isolated);
-  const { id: jobId, namespace, work } = isolated.record;
-  const message = `Jobs that may have crashed a worker run one at a time, and wait for ${jobId}`;
-  runtime.emit({
-    type: "worker.stalled",
-    at: runtime.store.now(),
-    namespace,
-    jobId,
-    work,
-    message,
-  });
+  const { id } = isolated.record;
+  const message = `Jobs that may have crashed a worker run one at a time, and wait for ${id}`;
+  runtime.emit(jobEvent("worker.stalled", isolated.record, { at: runtime.store.now(), message }));
 }

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import type { AttemptEnding, Sending, Sent } from "../jobs/transitions.ts";
+import type { AttemptEnding, PendingEvent, Sent } from "../jobs/transitions.ts";
 import type { Handler } from "../model/handler.ts";
 import type { WorkSpec } from "../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
@@ -25,7 +25,7 @@ export interface WorkerOptions {
 }
 
 /** A Job that this process has claimed. */
-export type ClaimedJob = Pick<Sending, "record" | "state">;
+export type ClaimedJob = Pick<PendingEvent, "record" | "state">;
 
 /** A Job that is about to start. */
 export interface StartingJob {
@@ -83,7 +83,7 @@ export interface WorkerState extends WorkerOptions {
   readonly running: Set<Running>;
   readonly queues: Queues;
   /** Sends events that no exchange can carry, in one batch with others of the same time. */
-  readonly send: (sending: Sending) => Promise<Sent | undefined>;
+  readonly send: (event: PendingEvent) => Promise<Sent | undefined>;
   /** Stores a write with the next exchange. */
   readonly write: (pending: PendingWrite) => void;
   /** Asks for the queue again, from its start if Jobs were put back into it. */

@@ -55,7 +55,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     works,
     running: new Set(),
     queues: newQueues(works, clock),
-    send: batched((sendings) => sendEvents(runtime, sendings)),
+    send: batched((events) => sendEvents(runtime, events)),
     write: (pending) => exchanger.add(pending),
     wakeQueue(name, rewinds) {
       const queue = worker.queues.all.get(name);

@@ -7,7 +7,7 @@ import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import type { Handler } from "../../src/model/handler.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { applySchedule, resume, suspend } from "../../src/schedules/edit.ts";
-import { backfill, doAgain, repeatJob, withoutRun } from "../../src/schedules/manual-runs.ts";
+import { backfill, repeatJob, rerunJob, withoutRun } from "../../src/schedules/manual-runs.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Trouble } from "../../src/stores/listing.ts";
 import { passOnce } from "../../src/testing.ts";
@@ -81,7 +81,7 @@ export function attentionContract(name: string, make: () => Promise<StoreUnderTe
       await suspend(runtime, { namespace: "nights", name: "each" });
       await until(4);
       const again = (minute: number) =>
-        doAgain(runtime, { namespace: "nights", id: `each-20261013120${minute}` });
+        rerunJob(runtime, { namespace: "nights", id: `each-20261013120${minute}` });
       await again(3);
       await until(5, true);
       expect(await attention()).toMatchObject([expect.stringMatching(/^failed 2 .*12:03:00/)]);
@@ -100,7 +100,7 @@ export function attentionContract(name: string, make: () => Promise<StoreUnderTe
       for (let minute = 2; minute <= 30; minute += 1) await until(minute, true);
       expect(await attention()).toMatchObject([expect.stringMatching(/^failed 29 /)]);
       await suspend(runtime, { namespace: "long-ago", name: "each" });
-      await doAgain(runtime, { namespace: "long-ago", id: "each-202610131202" });
+      await rerunJob(runtime, { namespace: "long-ago", id: "each-202610131202" });
       await until(31);
       expect(await attention()).toMatchObject([expect.stringMatching(/^failed 28 /)]);
     });

@@ -1,9 +1,10 @@
 import type { Instant } from "@mesh/input";
+import { interleave } from "../../model/collections.ts";
 import { dueAtOf, isClaimed, isQueued, isRemote, phaseOf } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
 import { assignmentOf, successorOf } from "../../model/writes.ts";
 import { failureGroupOf } from "../listing.ts";
-import type { News } from "../notifications.ts";
+import type { Topic } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
 
@@ -29,15 +30,13 @@ function dueInTurn(
     const own = jobs.filter((job) => job.work === work);
     return dueBy(own, at, limit, dueAtOf);
   });
-  const longest = Math.max(...queues.map(({ length }) => length));
-  const turns = Array.from({ length: longest }, (_, i) => queues.flatMap((one) => one[i] ?? []));
-  return turns.flat().slice(0, limit);
+  return interleave(queues).slice(0, limit);
 }
 
 export function assignmentMethods(
   { jobs }: Tables,
   now: () => Instant,
-  notify: (news: News) => void,
+  notify: (topic: Topic) => void,
 ) {
   const placedBy = (workers: readonly string[]) =>
     [...jobs.values()].filter((job) => isRemote(job) && workers.includes(job.worker ?? ""));

@@ -17,7 +17,7 @@ import {
   type WorkPause,
 } from "../flow.ts";
 import { claimQueues, type QueueTransaction } from "../local-claim.ts";
-import type { News } from "../notifications.ts";
+import type { Topic } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { edgeKey } from "./job-data.ts";
 import type { Tables } from "./tables.ts";
@@ -38,7 +38,7 @@ interface FlowTables {
 export function memoryFlow(
   { jobs, edges }: Tables,
   now: () => Instant,
-  notify: (news: News) => void,
+  notify: (topic: Topic) => void,
   save: Store["saveJobs"],
 ): MemoryFlow {
   const tables: FlowTables = { jobs, handlers: new Map(), pauses: new Map(), starts: new Set() };
@@ -258,7 +258,7 @@ function turnOperations(
   };
 }
 
-function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (news: News) => void) {
+function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (topic: Topic) => void) {
   const { jobs, handlers } = tables;
   const holderOf = (work: string, uniqueKey: string): JobRecord | undefined =>
     [...jobs.values()].find(

@@ -1,11 +1,6 @@
 import { type JobRecord, keyText } from "../../model/records.ts";
-import {
-  type Edge,
-  type EdgeState,
-  type JobDataEntry,
-  type JobDataStore,
-  statusAfterRemoval,
-} from "../job-data.ts";
+import type { Edge, EdgeState, JobDataEntry, JobDataStore } from "../job-data.ts";
+import { statusAfterRemoval } from "../job-data.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
 

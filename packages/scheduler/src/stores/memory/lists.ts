@@ -1,30 +1,24 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { groupBy } from "../../model/collections.ts";
+import { compare, groupBy } from "../../model/collections.ts";
 import { flowOf } from "../../model/job-state.ts";
 import { queuedStateOf } from "../../model/phase.ts";
-import {
-  type JobRecord,
-  keyText,
-  type LedgerRecord,
-  type ScheduleKey,
-  type ScheduleRecord,
-} from "../../model/records.ts";
+import type { JobRecord, LedgerRecord, ScheduleKey, ScheduleRecord } from "../../model/records.ts";
+import { keyText } from "../../model/records.ts";
 import type { FlowStore } from "../flow.ts";
-import {
-  isInScan,
-  type JobPosition,
-  type ManageStore,
-  type MonitorStore,
-  type QueuedCount,
-  type Rollup,
-  type RunCount,
-  type RunFilter,
-  rollupKey,
-  type StatusCount,
-  type Steps,
-  type Trouble,
+import type {
+  JobPosition,
+  ManageStore,
+  MonitorStore,
+  QueuedCount,
+  Rollup,
+  RunCount,
+  RunFilter,
+  StatusCount,
+  Steps,
+  Trouble,
 } from "../listing.ts";
+import { isInScan, rollupKey } from "../listing.ts";
 import { selectOldRuns } from "../optional.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
@@ -39,20 +33,12 @@ export function listMethods(tables: Tables) {
   const { schedules, ledger, jobs, evidence } = tables;
   const key = ({ namespace, name }: ScheduleKey) => `${namespace} ${name}`;
   return {
-    async listSchedules({
-      uid,
-      namespace,
-      name,
-      declaredName,
-      after,
-      isRemoved = false,
-      hasProblem,
-      limit,
-    }) {
+    async listSchedules(filter) {
+      const { uid, namespace, name, declaredName, after, isRemoved = false, limit } = filter;
       const listed = [...schedules.values()].filter(
         (one) =>
           (one.deletedAt !== undefined) === isRemoved &&
-          (!hasProblem || one.problem !== undefined) &&
+          (!filter.hasProblem || one.problem !== undefined) &&
           (uid ?? one.uid) === one.uid &&
           (namespace ?? one.namespace) === one.namespace &&
           (name ?? one.name) === one.name &&
@@ -72,24 +58,14 @@ export function listMethods(tables: Tables) {
         return (jobs.get(keyText({ namespace, id }))?.status ?? finalStatus) === "succeeded";
       });
     },
-    async listRuns({
-      scheduleUid,
-      schedule: wanted,
-      origin,
-      namespace,
-      outcome,
-      only,
-      since,
-      until,
-      after,
-      limit,
-    }) {
+    async listRuns(filter) {
+      const { scheduleUid, origin, namespace, outcome, only, since, until, after, limit } = filter;
       const rows = [...ledger.values()].flatMap((row) => {
         const schedule = schedules.get(row.scheduleUid) as ScheduleRecord;
         const isWanted =
           (scheduleUid ?? row.scheduleUid) === row.scheduleUid &&
           (namespace ?? schedule.namespace) === schedule.namespace &&
-          (wanted ?? schedule.name) === schedule.name &&
+          (filter.schedule ?? schedule.name) === schedule.name &&
           (origin ?? row.origin) === row.origin &&
           (outcome ?? row.outcome) === row.outcome &&
           (only === undefined || only.some((trouble) => IS[trouble](row))) &&
@@ -243,6 +219,5 @@ export function isKeyTaken(jobs: Tables["jobs"], { work, flow }: JobRecord): boo
   );
 }
 
-const compare = (a: string, b: string): number => (a === b ? 0 : a < b ? -1 : 1);
 const byPosition = (a: JobPosition, b: JobPosition): number =>
   a.createdAt - b.createdAt || compare(a.id, b.id) || compare(a.namespace, b.namespace);

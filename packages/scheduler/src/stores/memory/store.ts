@@ -1,24 +1,24 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { earliest, emitter } from "../../model/collections.ts";
 import { factsOf } from "../../model/job-state.ts";
 import { dueAtOf, isActive, isFinished, isQueued, leaseEndOf } from "../../model/phase.ts";
-import {
-  type JobRecord,
-  type JobWrite,
-  KEPT_RUNS,
-  type KeptRecords,
-  keyText,
-  type LedgerRecord,
-  type Pause,
-  type ScheduleChange,
-  type ScheduleFacts,
-  type ScheduleRecord,
+import type {
+  JobRecord,
+  JobWrite,
+  KeptRecords,
+  LedgerRecord,
+  Pause,
+  ScheduleChange,
+  ScheduleFacts,
+  ScheduleRecord,
 } from "../../model/records.ts";
+import { KEPT_RUNS, keyText } from "../../model/records.ts";
 import { withNames } from "../../model/schedule.ts";
 import { rewoundDelay } from "../../model/writes.ts";
 import { claimMethods } from "../claims.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
-import { type News, notificationsOf } from "../notifications.ts";
+import { notificationsOf, type Topic } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods, dueBy } from "./assignments.ts";
 import { memoryFlow } from "./flow.ts";
@@ -36,10 +36,7 @@ export function memoryStore(now: () => Instant): Store {
     ledger: new Map(),
     evidence: new Map(),
   };
-  const listeners = new Set<(news: News) => void>();
-  const notify = (news: News): void => {
-    for (const listener of listeners) listener(news);
-  };
+  const { emit: notify, listen } = emitter<[Topic]>();
   const ofJobs = jobMethods(tables, now, notify);
   return {
     open: async () => {},
@@ -47,10 +44,7 @@ export function memoryStore(now: () => Instant): Store {
     close: async () => {},
     now,
     writers: 1,
-    onNews(listener) {
-      listeners.add(listener);
-      return () => void listeners.delete(listener);
-    },
+    onNews: listen,
     ...ofJobs,
     jobData: memoryJobData(tables, ofJobs.saveJobs),
     ...assignmentMethods(tables, now, notify),
@@ -61,13 +55,11 @@ export function memoryStore(now: () => Instant): Store {
   };
 }
 
-const earliest = (instants: Iterable<Instant | undefined>): Instant | undefined => {
-  let least: Instant | undefined;
-  for (const at of instants) if (at !== undefined && !(at >= (least ?? Infinity))) least = at;
-  return least;
-};
-
-function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (news: News) => void) {
+function jobMethods(
+  { jobs, ...tables }: Tables,
+  now: () => Instant,
+  notify: (topic: Topic) => void,
+) {
   const keyOf = ({ namespace, id }: JobRecord) => ({ namespace, id });
   const jobsWith = (only?: "deadlines" | "expiries") =>
     [...jobs.values()].filter(
@@ -86,7 +78,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: (ne
     }
     // The end of an attempt can free a Job that waits for a limit.
     if (written.some(({ endsRun }) => endsRun)) notify("jobs");
-    for (const news of notificationsOf(written)) notify(news);
+    for (const topic of notificationsOf(written)) notify(topic);
     return written.map(({ before }) => keyOf(before));
   };
   const { flow, insertJobs, claim } = memoryFlow({ jobs, ...tables }, now, notify, saveJobs);
@@ -165,7 +157,7 @@ const rowKey = ({
   origin,
 }: Pick<LedgerRecord, "scheduleUid" | "lastAt" | "origin">) => `${scheduleUid} ${lastAt} ${origin}`;
 
-function scheduleMethods(tables: Tables, now: () => Instant, notify: (news: News) => void) {
+function scheduleMethods(tables: Tables, now: () => Instant, notify: (topic: Topic) => void) {
   const { schedules, jobs, ledger } = tables;
   const factsOf = (record: ScheduleRecord): ScheduleFacts => ({
     record,
@@ -187,7 +179,7 @@ function scheduleMethods(tables: Tables, now: () => Instant, notify: (news: News
     return { ...record, runs: JSON.stringify(unfinished.map(({ id }) => id)) };
   };
   let pause: Pause | undefined;
-  const heldBack = () => (pause !== undefined && pause.until > now() ? pause : undefined);
+  const activePause = () => (pause !== undefined && pause.until > now() ? pause : undefined);
   const commit = (change: ScheduleChange): void => {
     applyChange(tables, change);
     if (change.jobs?.length || notificationsOf(change.writes ?? []).includes("jobs"))
@@ -196,8 +188,8 @@ function scheduleMethods(tables: Tables, now: () => Instant, notify: (news: News
   };
   return {
     async decideSchedules({ limit, keep }, decide) {
-      const held = heldBack();
-      if (held !== undefined) return { count: 0, nextAt: held.until };
+      const active = activePause();
+      if (active !== undefined) return { count: 0, nextAt: active.until };
       const due = dueBy(schedules.values(), now(), limit, ({ wakeAt }) => wakeAt);
       const facts = due.map(factsOf);
       const first = decide(facts);
@@ -213,12 +205,12 @@ function scheduleMethods(tables: Tables, now: () => Instant, notify: (news: News
       return { count: due.length, nextAt: earliest([...schedules.values()].map((s) => s.wakeAt)) };
     },
     async setPause(next) {
-      const held = heldBack();
-      if (next !== undefined) pause = { ...next, since: held?.since ?? next.since };
-      else if (held !== undefined) pause = { ...held, until: now() };
+      const active = activePause();
+      if (next !== undefined) pause = { ...next, since: active?.since ?? next.since };
+      else if (active !== undefined) pause = { ...active, until: now() };
       notify("schedules");
     },
-    pause: async () => heldBack(),
+    pause: async () => activePause(),
     lastPause: async () => pause,
     wakeAhead: async () => wakeAhead(tables, now(), notify),
     async editSchedules({ namespace, owner, names }, edit) {
@@ -228,19 +220,19 @@ function scheduleMethods(tables: Tables, now: () => Instant, notify: (news: News
         .filter(
           (one) => named.has(one.name) || (one.owner === owner && one.deletedAt === undefined),
         );
-      const { answer, changes } = edit(found.map(withAllRuns).map(factsOf));
+      const { answer: result, changes } = edit(found.map(withAllRuns).map(factsOf));
       changes.forEach(commit);
       if (changes.length > 0) notify("schedules");
-      return answer;
+      return result;
     },
     async editSchedule({ namespace, name }, edit) {
       const found = [...schedules.values()].find(
         (one) => one.namespace === namespace && one.name === name && one.deletedAt === undefined,
       );
-      const { answer, change } = edit(found && factsOf(withAllRuns(found)));
+      const { answer: result, change } = edit(found && factsOf(withAllRuns(found)));
       if (change !== undefined) commit(change);
       if (change?.record.wakeAt !== undefined) notify("schedules");
-      return answer;
+      return result;
     },
   } satisfies Partial<Store>;
 }
@@ -259,7 +251,7 @@ function applyChange(tables: Tables, { record, ...change }: ScheduleChange): voi
   for (const [key, row] of ledger) if (row.scheduleUid === record.uid) ledger.delete(key);
 }
 
-function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (news: News) => void): void {
+function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (topic: Topic) => void): void {
   for (const [uid, one] of schedules) {
     const isAhead = (one.wakeAt ?? at) > at && one.baseAt > at;
     if (isAhead) schedules.set(uid, { ...one, wakeAt: at });

@@ -7,8 +7,8 @@ import type { JobDriver } from "../sql/dialect.ts";
 // newlines, which costs both sides a fraction of JSON. No valid name contains a newline, and JSON
 // escapes it; batches with other values take the general statements.
 
-const texts = (parameter: string): string => `string_to_array(${parameter}, e'\\n', '-')`;
-const numbers = (parameter: string): string => `${texts(parameter)}::bigint[]`;
+const strings = (parameter: string): string => `string_to_array(${parameter}, e'\\n', '-')`;
+const numbers = (parameter: string): string => `${strings(parameter)}::bigint[]`;
 
 /** PostgreSQL's statements for the usual batches. */
 export function batchWrites(database: Database): Pick<JobDriver, "insertNew" | "complete"> {
@@ -16,8 +16,8 @@ export function batchWrites(database: Database): Pick<JobDriver, "insertNew" | "
   const insert = `insert into ${table("jobs")} (
       namespace, id, work, spec, run, created_at, due_at, wake_at, version, status)
     select *, 1, 'pending'
-    from unnest(${texts("$1")}, ${texts("$2")}, ${texts("$3")}, ${texts("$4")}, ${texts("$5")},
-      ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")})`;
+    from unnest(${strings("$1")}, ${strings("$2")}, ${strings("$3")}, ${strings("$4")},
+      ${strings("$5")}, ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")})`;
 
   return {
     insertNew(jobs) {
@@ -92,8 +92,8 @@ const completeText = ({ table }: Database): string => `with completed as (
         lease_expires_at = null,
         remote_state = null,
         reserved_until = null
-      from unnest(${texts("$2")}, ${texts("$3")}, ${numbers("$4")}, ${numbers("$5")},
-          ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")}, ${texts("$9")})
+      from unnest(${strings("$2")}, ${strings("$3")}, ${numbers("$4")}, ${numbers("$5")},
+          ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")}, ${strings("$9")})
         with ordinality as i(
           namespace, id, created_at, version, claimed_at, ended_at, wake_at, result, n)
       where j.namespace = i.namespace and j.id = i.id

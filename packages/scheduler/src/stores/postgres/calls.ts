@@ -9,16 +9,8 @@ import {
   sqlStateOf,
   translate,
 } from "./errors.ts";
-import {
-  connect,
-  ignore,
-  type PostgresPool,
-  release,
-  sharedOn,
-  sizeOf,
-  type Timeouts,
-  timeoutsOf,
-} from "./pool.ts";
+import type { PostgresPool, Timeouts } from "./pool.ts";
+import { connect, ignore, release, sharedOn, sizeOf, timeoutsOf } from "./pool.ts";
 import { type Session, sessionOn } from "./session.ts";
 import { type Limiter, limiter, sleep } from "./waiting.ts";
 

@@ -8,15 +8,15 @@ import type { QueueReport, QueueState } from "../exchange.ts";
 // become rare enough to take a fixed share of the time. Between them, a rescan reads again what the
 // cursor passed in the last 20 seconds, which costs the same however old the snapshot is.
 
-/** A place in the start order of one priority. */
-type Place = readonly [dueAt: Instant, seq: number];
+/** A position in the start order of one priority. */
+type QueuePosition = readonly [dueAt: Instant, seq: number];
 
 /** Where the next claim reads a queue. The names are those of the type `claim_state`. */
 export interface Position {
   readonly is_rewind: boolean;
   readonly due_at: Instant;
   readonly seq: number;
-  readonly levels: Readonly<Record<string, Place>>;
+  readonly levels: Readonly<Record<string, QueuePosition>>;
   readonly scanned_rank: number;
   /** No delayed Job or timed turn is due before this, and no unknown priority has an older Job. */
   readonly since: Instant;
@@ -149,7 +149,7 @@ export function positionAt(cursor: Cursor | undefined, now: Instant, knowsRoom: 
     const levels = isSlow ? mapLevels(position, () => [START, 0]) : {};
     return { ...position, ...REWOUND, levels, full_under };
   }
-  const lookBack = (at: Place): Place => earlierOf(at, [now - LOOKBACK_MS, 0]);
+  const lookBack = (at: QueuePosition): QueuePosition => earlierOf(at, [now - LOOKBACK_MS, 0]);
   const fifo = [position.due_at, position.seq] as const;
   const isPlain = Object.keys(position.levels).length === 0;
   const [due_at, seq] = hasBacklog && isPlain ? fifo : lookBack(fifo);
@@ -277,11 +277,12 @@ function rewindDelayOf({ rewindCostsMs, needsRewind }: Cursor): number {
 const isWithin = (now: Instant, from: Instant, ms: number): boolean =>
   now >= from && now < from + ms;
 
-const earlierOf = (a: Place, b: Place): Place => ((a[0] - b[0] || a[1] - b[1]) <= 0 ? a : b);
+const earlierOf = (a: QueuePosition, b: QueuePosition): QueuePosition =>
+  (a[0] - b[0] || a[1] - b[1]) <= 0 ? a : b;
 
 function mapLevels(
   { levels }: Position,
-  move: (at: Place, rank: string) => Place,
+  move: (at: QueuePosition, rank: string) => QueuePosition,
 ): Position["levels"] {
   return Object.fromEntries(Object.entries(levels).map(([rank, at]) => [rank, move(at, rank)]));
 }

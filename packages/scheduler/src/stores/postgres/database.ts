@@ -1,4 +1,5 @@
 import { performance } from "node:perf_hooks";
+import { emitter } from "../../model/collections.ts";
 import type { Database, Run, Statement } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
@@ -24,15 +25,13 @@ export function postgresDatabase(
   listen: PostgresPool,
   mayMigrate = true,
 ): { readonly database: SqlDatabase; readonly calls: Calls; readonly clock: DatabaseClock } {
-  const warningListeners = new Set<(warning: StoreWarning) => void>();
-  const warn = (warning: StoreWarning): void => {
-    for (const listener of warningListeners) listener(warning);
-  };
+  const warnings = emitter<[StoreWarning]>();
+  const warn = warnings.emit;
   const calls = pooledCalls(pool, schema, listenerOf(listen).suspect);
   const { run } = calls;
-  const news = notifications({ pool, listen, schema, run, warn });
+  const notifier = notifications({ pool, listen, schema, run, warn });
   // The pass over schedules also wakes the Jobs that a clock that was ahead has postponed.
-  const clock = databaseClock(calls, () => void news.notify("schedules", undefined));
+  const clock = databaseClock(calls, () => void notifier.notify("schedules", undefined));
   const prefix = quoteIfReserved(schema);
   const planner = statistics(run, prefix);
   /** Counts closes, and departures of the last scheduler: both end a migration's retries. */
@@ -42,7 +41,7 @@ export function postgresDatabase(
     ...postgresDialect((name) => `${prefix}.${name}`),
     async open() {
       const before = cancellations;
-      const isCancelled = () => cancellations > before && warningListeners.size === 0;
+      const isCancelled = () => cancellations > before && !warnings.hasListeners();
       if (mayMigrate) await migrateWithRetries(calls, schema, { warn, isCancelled });
       else await checkMigrated(run, schema);
       ({ isUtf8 } = await checkHealth(run, schema, warn));
@@ -73,8 +72,11 @@ export function postgresDatabase(
         transact: (work) => calls.withSession((session) => session.transact(work), options),
       };
     },
-    async sendAll(run, statements, what) {
-      const [text, values] = together([...statements, ...what.map((one) => news.statement(one))]);
+    async sendAll(run, statements, topics) {
+      const [text, values] = together([
+        ...statements,
+        ...topics.map((one) => notifier.statement(one)),
+      ]);
       await run(text, values);
     },
     within(transaction) {
@@ -82,18 +84,18 @@ export function postgresDatabase(
       // A refused statement would end the caller's transaction.
       return isUtf8 ? own : (text, values) => own(text, values.map(inAscii));
     },
-    onNews: news.onNews,
+    onNews: notifier.onNews,
     onWarning(listener) {
-      warningListeners.add(listener);
+      const unsubscribe = warnings.listen(listener);
       return () => {
-        warningListeners.delete(listener);
+        unsubscribe();
         cancellations += 1;
       };
     },
     grew: planner.grew,
-    async notify(what, own, works) {
-      if (own === undefined) await news.notify(what, works);
-      else await own(...news.statement(what, works));
+    async notify(topic, own, works) {
+      if (own === undefined) await notifier.notify(topic, works);
+      else await own(...notifier.statement(topic, works));
     },
   };
   return { database, calls, clock };
@@ -132,19 +134,19 @@ function heartbeats(pool: PostgresPool, schema: string, listener: Listener, call
   };
 }
 
-/** One statement of many, for one round trip: what writes is a part of its `with`. */
+/** Combines statements into one, for one round trip. Writes go into its `with` clause. */
 function together(statements: readonly Statement[]): Statement {
   const parts: string[] = [];
-  const answers: string[] = [];
+  const queries: string[] = [];
   const values: unknown[] = [];
   for (const [text, own] of statements) {
     const first = values.length;
-    const renumbered = text.replace(/\$(\d+)/g, (_, place) => `$${Number(place) + first}`);
+    const renumbered = text.replace(/\$(\d+)/g, (_, position) => `$${Number(position) + first}`);
     values.push(...own);
-    // Only what writes is done although nobody asks for its answer.
-    if (text.startsWith("select")) answers.push(`(${renumbered})`);
+    // PostgreSQL runs a query in `with` only if its result is used, but a write always.
+    if (text.startsWith("select")) queries.push(`(${renumbered})`);
     else parts.push(`w${parts.length} as (${renumbered})`);
   }
   const writes = parts.length === 0 ? "" : `with ${parts.join(", ")} `;
-  return [`${writes}select ${answers.join(", ")}`, values];
+  return [`${writes}select ${queries.join(", ")}`, values];
 }

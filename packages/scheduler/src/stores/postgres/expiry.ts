@@ -41,7 +41,7 @@ export function postgresExpiry(database: Database, isClockReal: boolean): Expiry
 
 /**
  * $1 is now, $2 the retention, $3 the limit, $4 the name of the lock, $5 the cursor. It has the
- * effect of `expiryOf` and `removal` in model/writes.ts. Related rows are looked up for each deleted
+ * effect of `expiryOf` and `removal` in model/writes.ts. Related rows are found for each deleted
  * Job, in an order that only the intended index has, so that stale statistics cannot change the
  * plan.
  */

@@ -2,14 +2,8 @@ import { randomUUID } from "node:crypto";
 import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { noResponse } from "./errors.ts";
-import {
-  connect,
-  ignore,
-  type PostgresClient,
-  type PostgresPool,
-  sharedOn,
-  timeoutsOf,
-} from "./pool.ts";
+import type { PostgresClient, PostgresPool } from "./pool.ts";
+import { connect, ignore, sharedOn, timeoutsOf } from "./pool.ts";
 import { sessionOn } from "./session.ts";
 import { clearTimer, limiter, setTimer, sleep } from "./waiting.ts";
 

@@ -23,8 +23,10 @@ const STILL_RUNNING: StoreWarning = {
 const NO_TRANSACTION_TIMEOUT =
   "select set_config(name, '0', true) from pg_settings where name = 'transaction_timeout'";
 
+type Warn = (warning: StoreWarning) => void;
+
 interface MigrationOptions {
-  readonly warn: (warning: StoreWarning) => void;
+  readonly warn: Warn;
   readonly isCancelled?: () => boolean;
 }
 
@@ -35,20 +37,11 @@ export async function migrateWithRetries(
   { warn, isCancelled }: MigrationOptions,
 ): Promise<void> {
   const check = (session: Session) => isDue(session.run, schema);
-  const apply = (session: Session) =>
-    session.transact(async (run) => {
-      await run(NO_TRANSACTION_TIMEOUT, []);
-      await applySteps(run, schema);
-    });
   let warnAt = 0;
   for (;;) {
     try {
       if (await calls.withSession(check, { retriesLocks: false })) {
-        // No timeout applies, so a connection that died would otherwise go unnoticed.
-        const reminder = setInterval(() => warn(STILL_RUNNING), WARN_MS);
-        await calls
-          .withSession(apply, { timeouts: TIMEOUTS, retriesLocks: false })
-          .finally(() => clearInterval(reminder));
+        await tryMigration(calls, (run) => applySteps(run, schema), warn);
       }
       return;
     } catch (error) {
@@ -68,26 +61,31 @@ export async function migrateWithRetries(
 export async function runMigration<T>(
   calls: Calls,
   work: (run: Run) => Promise<T>,
-  warn: MigrationOptions["warn"],
+  warn: Warn,
 ): Promise<T> {
-  const apply = (session: Session) =>
-    session.transact(async (run) => {
-      await run(NO_TRANSACTION_TIMEOUT, []);
-      return work(run);
-    });
-  const reminder = setInterval(() => warn(STILL_RUNNING), WARN_MS);
-  try {
-    for (;;) {
-      try {
-        return await calls.withSession(apply, { timeouts: TIMEOUTS, retriesLocks: false });
-      } catch (error) {
-        if (sqlStateOf(error) !== LOCK_TIMEOUT) throw error;
-        await sleep(RETRY_MS * (1 + Math.random()));
+  let warnAt = performance.now() + WARN_MS;
+  for (;;) {
+    try {
+      return await tryMigration(calls, work, warn);
+    } catch (error) {
+      if (sqlStateOf(error) !== LOCK_TIMEOUT) throw error;
+      if (performance.now() >= warnAt) {
+        warnAt = performance.now() + WARN_MS;
+        warn(STILL_RUNNING);
       }
+      await sleep(RETRY_MS * (1 + Math.random()));
     }
-  } finally {
-    clearInterval(reminder);
   }
+}
+
+function tryMigration<T>(calls: Calls, work: (run: Run) => Promise<T>, warn: Warn): Promise<T> {
+  const apply = (session: Session) =>
+    session.transact((run) => run(NO_TRANSACTION_TIMEOUT, []).then(() => work(run)));
+  // No timeout applies, so a connection that died would otherwise go unnoticed.
+  const reminder = setInterval(() => warn(STILL_RUNNING), WARN_MS);
+  return calls
+    .withSession(apply, { timeouts: TIMEOUTS, retriesLocks: false })
+    .finally(() => clearInterval(reminder));
 }
 
 /** Brings the schema up to date in a caller's transaction, where a failure cannot be retried. */

@@ -1,13 +1,13 @@
 import { rangeError } from "../../model/errors.ts";
 import type { Run, Statement } from "../database.ts";
-import type { News, NewsListener, StoreWarning } from "../notifications.ts";
+import type { NewsListener, StoreWarning, Topic } from "../notifications.ts";
 import { listenerOf } from "./listener.ts";
 import { ignore, type PostgresPool, sizeOf } from "./pool.ts";
 import { nextTick, setTimer } from "./waiting.ts";
 
 /** Under load a notification for each commit would cost more than it helps. */
 const NOTIFY_MS = 5;
-const ALL_NEWS: readonly News[] = ["jobs", "schedules", "changes", "events", "output"];
+const ALL_TOPICS: readonly Topic[] = ["jobs", "schedules", "changes", "events", "output"];
 
 /** PostgreSQL allows 8000 bytes, and a character takes up to three. */
 const MAX_PAYLOAD = 2_500;
@@ -22,17 +22,17 @@ interface NotificationOptions {
   readonly warn: (warning: StoreWarning) => void;
 }
 
-/** Wakes those who wait, here and, by notifications of the database, in every other process. */
+/** Notifies listeners in this process directly, and in the others through the database. */
 export function notifications({ pool, listen, schema, run, warn }: NotificationOptions) {
   const channel = `${schema}_news`;
   const self = Math.random().toString(36).slice(2);
   const listeners = new Set<NewsListener>();
   const warned = new Set<string>();
   /** What was sent just now, and the handlers of each notification that has arrived since. */
-  const justSent = new Map<News, Works[]>();
+  const justSent = new Map<Topic, Works[]>();
   let unsubscribe = ignore;
-  const callListeners = (news: News, works?: Works): void => {
-    for (const listener of listeners) listener(news, works);
+  const callListeners = (topic: Topic, works?: Works): void => {
+    for (const listener of listeners) listener(topic, works);
   };
   const subscribe = (): (() => void) =>
     listenerOf(listen).subscribe({
@@ -40,25 +40,25 @@ export function notifications({ pool, listen, schema, run, warn }: NotificationO
       pool,
       run,
       onNotification(payload) {
-        const [news, sender, ...works] = payload.split(" ");
-        if (sender !== self) callListeners(news as News, worksIn(works.join(" ")));
+        const [topic, sender, ...works] = payload.split(" ");
+        if (sender !== self) callListeners(topic as Topic, worksIn(works.join(" ")));
       },
-      poll: () => ALL_NEWS.forEach((news) => void callListeners(news)),
+      poll: () => ALL_TOPICS.forEach((topic) => void callListeners(topic)),
       warn(warning) {
         if (!warned.has(warning.code)) warn(warning);
         warned.add(warning.code);
       },
     });
-  const notifyOthers = (news: News, works: Works): void => {
+  const notifyOthers = (topic: Topic, works: Works): void => {
     const later: Works[] = [];
-    justSent.set(news, later);
+    justSent.set(topic, later);
     // A lost notification delays a Job until the next poll, and never loses it.
-    run(...statement(channel, payloadOf(news, self, works))).catch(ignore);
+    run(...statement(channel, payloadOf(topic, self, works))).catch(ignore);
     setTimer(() => {
-      justSent.delete(news);
+      justSent.delete(topic);
       if (later.length === 0) return;
       notifyOthers(
-        news,
+        topic,
         later.includes(undefined) ? undefined : [...new Set(later.flat() as string[])],
       );
     }, NOTIFY_MS);
@@ -75,24 +75,24 @@ export function notifications({ pool, listen, schema, run, warn }: NotificationO
         if (listeners.delete(listener) && listeners.size === 0) unsubscribe();
       };
     },
-    /** What is committed already is news at once here, and soon in other processes. */
-    async notify(news: News, works: Works): Promise<void> {
-      callListeners(news, works);
-      const later = justSent.get(news);
+    /** After a commit: notifies this process at once, and the others soon. */
+    async notify(topic: Topic, works: Works): Promise<void> {
+      callListeners(topic, works);
+      const later = justSent.get(topic);
       if (later !== undefined) return void later.push(works);
-      notifyOthers(news, works);
+      notifyOthers(topic, works);
       // The pool hands out an idle client on the next tick, unless a script has ended it by then.
       await nextTick();
     },
     /** Within a transaction, the database sends it when that is committed. */
-    statement: (news: News, works?: Works) => statement(channel, payloadOf(news, "-", works)),
+    statement: (topic: Topic, works?: Works) => statement(channel, payloadOf(topic, "-", works)),
   };
 }
 
 /** The kind, the sender and the handlers as JSON. Earlier releases read only the first two. */
-function payloadOf(news: News, sender: string, works: Works): string {
+function payloadOf(topic: Topic, sender: string, works: Works): string {
   const names = JSON.stringify(works) ?? "";
-  return `${news} ${sender} ${names.length > MAX_PAYLOAD ? "" : names}`.trim();
+  return `${topic} ${sender} ${names.length > MAX_PAYLOAD ? "" : names}`.trim();
 }
 
 /** Anyone can send on a channel, so anything but a list stands for all handlers. */

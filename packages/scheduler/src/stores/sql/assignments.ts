@@ -3,6 +3,7 @@ import { type JobRecord, keyText } from "../../model/records.ts";
 import { assignmentOf, successorOf } from "../../model/writes.ts";
 import type { Columns, Rows, Run } from "../database.ts";
 import type { PlacedWork, Store } from "../store.ts";
+import { select } from "./builder.ts";
 import type { SqlDatabase } from "./dialect.ts";
 import { JOB_COLUMNS, jobOf, WORK } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
@@ -82,7 +83,7 @@ export function assignmentMethods(database: SqlDatabase) {
     },
     async placedWorks(workers) {
       if (workers.length === 0) return [];
-      return (await run(sql.countAssigned, ofWorkers(workers))) as unknown as readonly PlacedWork[];
+      return await select<PlacedWork>(run, sql.countAssigned, ofWorkers(workers));
     },
     replaceJob: (before, id, job) =>
       database.transact(async (send) => {

@@ -1,8 +1,7 @@
 import type { Instant } from "@mesh/input";
-import type { Columns, Dialect, Row, Rows } from "../database.ts";
+import type { Columns, Dialect, Row, Rows, Run, Statement } from "../database.ts";
 
-// What the statements of both databases are made of. They differ only in how a batch of rows comes
-// in, in how rows are locked, and in the names of types.
+// The column lists and fragments of the shared SQL.
 
 /** By which name a statement knows its own table: without the schema. */
 export const nameWithin = (table: string): string => table.replace(/^.*\./, "");
@@ -67,7 +66,7 @@ export const isRows = (value: unknown): value is Rows =>
   typeof value === "object" && value !== null && "items" in value;
 
 /**
- * The value as both databases keep it. For a NUL or half a character in a text PostgreSQL refuses
+ * The value as both databases keep it. For a NUL or a lone surrogate, PostgreSQL refuses
  * the whole statement, and SQLite leaves out what follows a NUL.
  */
 export const storable = (value: unknown): unknown =>
@@ -75,33 +74,37 @@ export const storable = (value: unknown): unknown =>
     ? value.replaceAll(/\0|\p{Surrogate}/gu, "\ufffd")
     : value;
 
-/** Most texts have nothing of the kind, which is found out quickly. */
+/** A fast test, since most strings contain neither. */
 const ODD = /[\0\ud800-\udfff]/;
 
-/** The columns under their members' names; `of` is the table's alias, where it has one. */
-export function members(columns: Columns, of?: string): string {
+/** The columns under the names of their fields; `of` is the table's alias, where it has one. */
+export function fields(columns: Columns, of?: string): string {
   const prefix = of === undefined ? "" : `${of}.`;
-  return columns.map(([member, column]) => `${prefix}${column} as "${member}"`).join(", ");
+  return columns.map(([field, column]) => `${prefix}${column} as "${field}"`).join(", ");
 }
 
 const names = (columns: Columns) => columns.map(([, column]) => column).join(", ");
 const values = (columns: Columns, of: string) =>
-  columns.map(([member]) => `${of}."${member}"`).join(", ");
+  columns.map(([field]) => `${of}."${field}"`).join(", ");
 export const changes = (columns: Columns, of: string) =>
-  columns.map(([member, column]) => `${column} = ${of}."${member}"`).join(", ");
+  columns.map(([field, column]) => `${column} = ${of}."${field}"`).join(", ");
 
 /** Inserts the rows of the first parameter. */
 export const insert = ({ rows }: Dialect, into: string, columns: Columns, joined = "") =>
   `insert into ${into} (${names(columns)})
    select ${values(columns, "i")} from ${rows(columns)} i${joined} where true`;
 
+/** Runs a statement whose columns are named after the fields of `T`. */
+export const select = <T>(run: Run, ...statement: Statement): Promise<readonly T[]> =>
+  run(...statement) as Promise<readonly T[]>;
+
 /** A row as a record: what the database has no value for is absent. */
 export function recordOf<T>(columns: Columns, row: Row, prefix = ""): T {
   const record: Record<string, unknown> = {};
-  for (const [member, , type] of columns) {
-    const value = row[prefix + member];
+  for (const [field, , type] of columns) {
+    const value = row[prefix + field];
     if (value !== null && value !== undefined) {
-      record[member] = type === "boolean" ? Boolean(value) : value;
+      record[field] = type === "boolean" ? Boolean(value) : value;
     }
   }
   return record as T;

@@ -4,6 +4,7 @@
 
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
+import { emitter } from "../../model/collections.ts";
 import type { JobRecord } from "../../model/records.ts";
 import { rewoundDelay } from "../../model/writes.ts";
 import type { StoreWarning } from "../notifications.ts";
@@ -53,7 +54,7 @@ export function clockRecovery(
   const { run, now } = database;
   const sql = clockStatements(database);
   const hasFutureTimestamps = futureTimestampCheck(database, sql.findAhead);
-  const listeners = new Set<(warning: StoreWarning) => void>();
+  const warnings = emitter<[StoreWarning]>();
   let warnedAt = -Infinity;
   /** A step that is not recovered from yet. It is 0 at first: one may have preceded the start. */
   let pendingMs: number | undefined = 0;
@@ -89,7 +90,7 @@ export function clockRecovery(
       `the clock was set back by about ${Math.round(stepMs / 1000)} s, so Jobs that were ` +
       "waiting reach their activeDeadlineSeconds later by that much\nhelp: cancel those that " +
       "must not start late, and have the time service slew the clock instead of stepping it";
-    for (const listener of listeners) listener({ code: "clockSetBack", message });
+    warnings.emit({ code: "clockSetBack", message });
   };
 
   return {
@@ -112,19 +113,15 @@ export function clockRecovery(
       if (pendingMs === knownMs) pendingMs = undefined;
     },
     onWarning(listener) {
-      listeners.add(listener);
-      const unsubscribe = database.onWarning?.(listener);
-      return () => {
-        listeners.delete(listener);
-        unsubscribe?.();
-      };
+      const ends = [warnings.listen(listener), database.onWarning?.(listener)];
+      return () => ends.forEach((end) => void end?.());
     },
   };
 }
 
 /**
  * Tells, every few seconds, whether `wakeAhead` has work. In a shared database a process writes by
- * the old time until it notices a step of the clock, which can be after the others have recovered from it.
+ * the old time until it notices a step, which can be after the others have recovered from it.
  */
 function futureTimestampCheck(database: SqlDatabase, findAhead: string): () => Promise<boolean> {
   let notBefore = -Infinity;

@@ -8,7 +8,7 @@ import type { Exchange } from "../exchange.ts";
 import type { JobScan } from "../listing.ts";
 import type { InsertOptions, Store } from "../store.ts";
 
-/** A connection with the whole dialect. `Database` and `Dialect` are the parts that are released. */
+/** A connection with the whole dialect. `Database` and `Dialect` are its released parts. */
 export type SqlDatabase = Database & SqlDialect;
 
 export interface SqlDialect extends Dialect {

@@ -165,8 +165,8 @@ export function flowStatements(dialect: SqlDialect) {
       from ${jobs} c where c.namespace = $1 and c.id = $2`,
 
     /**
-     * Only for a shared database. An uncommitted row makes other inserts of its key wait, even once it is
-     * deleted. Advisory locks would overflow the server's lock table in a large import.
+     * Only for a shared database. An uncommitted row makes other inserts of its key wait, even
+     * once it is deleted. Advisory locks would overflow the server's lock table in a large import.
      */
     lockKeys: [
       `insert into ${table("key_locks")} (hash)

@@ -17,11 +17,11 @@ import {
   type WorkPause,
 } from "../flow.ts";
 import type { QueueTransaction } from "../local-claim.ts";
-import { insert, members, recordOf } from "./builder.ts";
+import { fields, insert, recordOf, select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { flowStatements, GROUP, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements.ts";
 import { EDGE } from "./job-data-statements.ts";
-import { JOB_KEY, jobOf, takenJob, WORK } from "./job-rows.ts";
+import { jobOf, keyRows, takenJob, WORK } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { insertRows, loadJobs, writeJobs } from "./jobs.ts";
 
@@ -68,9 +68,8 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
       (await run(sql.allPauses, [now()])).map(
         (row) => ({ ...row, reason: row.reason ?? undefined }) as Scope & WorkPause,
       ),
-    starts: async (work) =>
-      (await run(sql.allStarts, [work, now()])) as unknown as readonly RateStarts[],
-    leases: async () => (await run(sql.leases, [])) as unknown as readonly LeasedJob[],
+    starts: (work) => select<RateStarts>(run, sql.allStarts, [work, now()]),
+    leases: () => select<LeasedJob>(run, sql.leases, []),
     workers: async () =>
       (await run(sql.workers, [now()])).map(
         (row) => ({ ...row, works: JSON.parse(row.works as string) }) as WorkerRecord,
@@ -110,10 +109,10 @@ interface EnqueueContext {
 /** The operations of a `FlowTransaction` that concern ids and keys. */
 function enqueueOperations(send: Run, { database, driver, sql, ofJobs, works }: EnqueueContext) {
   const write = async (text: string, jobs: readonly JobRecord[]): Promise<readonly JobKey[]> => {
-    const keys = await send(text, [insertRows(jobs)]);
+    const keys = await select<JobKey>(send, text, [insertRows(jobs)]);
     if (keys.length > 0) for (const job of jobs) works.add(job.work);
     database.grew(keys.length);
-    return keys as unknown as readonly JobKey[];
+    return keys;
   };
   /** A statement of its own, so that it sees a cancellation for which the write has waited. */
   const queueBehindStopping = async (jobs: readonly JobRecord[], written: readonly JobKey[]) => {
@@ -152,11 +151,6 @@ function enqueueOperations(send: Run, { database, driver, sql, ofJobs, works }: 
     }),
   } satisfies Partial<FlowTransaction>;
 }
-
-const keyRows = (jobs: readonly JobKey[]): Rows => ({
-  columns: JOB_KEY,
-  items: jobs.map(({ namespace, id }) => ({ namespace, id })),
-});
 
 const groupRows = (keys: readonly string[]): Rows => ({
   columns: GROUP,
@@ -205,13 +199,8 @@ export function claimOperations(
         ({ until: row.until_at, reason: row.reason ?? undefined }) as WorkPause;
       return new Map(rows.map((row) => [row.group_key as string, pauseOf(row)]));
     },
-    starts: async (work, keys, { after, through }) =>
-      (await send(sql.starts, [
-        groupRows(keys),
-        work,
-        after,
-        through,
-      ])) as unknown as readonly RateStarts[],
+    starts: (work, keys, { after, through }) =>
+      select<RateStarts>(send, sql.starts, [groupRows(keys), work, after, through]),
     stalledGroups: async (work, keys) =>
       (await send(sql.stalledGroups, [groupRows(keys), work, now()])).map(
         ({ found }) => found as string,
@@ -275,7 +264,7 @@ function handlerSaver(database: SqlDatabase, driver: JobDriver): FlowStore["save
   const { table, rows, now } = database;
   const sql = {
     ...flowStatements(database),
-    loadStarts: `select ${members(START, "s")}
+    loadStarts: `select ${fields(START, "s")}
       from ${rows(WORK)} i
       join ${table("rate_starts")} s on s.work = i."work"`,
     deleteStarts: `delete from ${table("rate_starts")}
@@ -300,7 +289,7 @@ function handlerSaver(database: SqlDatabase, driver: JobDriver): FlowStore["save
       if (changes.length === 0) return;
 
       const works = [{ columns: WORK, items: changes }];
-      const found = (await send(sql.loadStarts, works)) as unknown as (Scope & RateStarts)[];
+      const found = await select<Scope & RateStarts>(send, sql.loadStarts, works);
       if (found.length === 0) return;
       const byWork = groupBy(found, ({ work }) => work);
       const carried = changes.flatMap(({ work, ...change }) =>

@@ -2,9 +2,10 @@ import { groupBy } from "../../model/collections.ts";
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Row, Run } from "../database.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
+import { select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { EDGE } from "./job-data-statements.ts";
-import { JOB_KEY } from "./job-rows.ts";
+import { JOB_KEY, keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { writeAndWake } from "./jobs.ts";
 
@@ -24,18 +25,11 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     { kind, name, value, at }: JobDataEntry,
   ): ReturnType<Run> =>
     run(text, [job.namespace, job.id, job.createdAt, job.version, kind, name, value, at]);
-  const byKeys = async <T>(text: string, keys: readonly JobKey[]): Promise<readonly T[]> => {
-    const items = keys.map(({ namespace, id }) => ({ namespace, id }));
-    return (await run(text, [{ columns: JOB_KEY, items }])) as readonly T[];
-  };
+  const byKeys = <T>(text: string, keys: readonly JobKey[]) =>
+    select<T>(run, text, [keyRows(keys)]);
   return {
-    read: async ({ namespace, id, createdAt }, kind) =>
-      (await run(sql.read, [
-        namespace,
-        id,
-        createdAt,
-        kind ?? "",
-      ])) as unknown as readonly JobDataEntry[],
+    read: ({ namespace, id, createdAt }, kind) =>
+      select<JobDataEntry>(run, sql.read, [namespace, id, createdAt, kind ?? ""]),
     values: (keys) => byKeys(sql.values, keys),
     writeStep: async (job, entry) => (await write(sql.writeStep, job, entry)).length > 0,
     writeReport: async (job, entry) => void (await write(sql.writeReport, job, entry)),
@@ -74,7 +68,7 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
         }
         // Otherwise each success would make the caller read all edges of its Job.
         await send(sql.forgetPartial, [EDGES]);
-        const settled = (await send(sql.settled, [limit])) as unknown as readonly Edge[];
+        const settled = await select<Edge>(send, sql.settled, [limit]);
         return { settled, hasMore: marked.length > 0 || ended.length === limit };
       });
     },

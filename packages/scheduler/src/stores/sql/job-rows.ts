@@ -1,11 +1,11 @@
 import type { Instant } from "@mesh/input";
 import { isSorted } from "../../model/flow-keys.ts";
 import { dueAtOf, leaseEndOf, phaseOf, remoteMark } from "../../model/phase.ts";
-import type { JobRecord } from "../../model/records.ts";
-import type { Columns, Row } from "../database.ts";
+import type { JobKey, JobRecord } from "../../model/records.ts";
+import type { Columns, Row, Rows } from "../database.ts";
 import type { ReservedJob } from "../exchange.ts";
 
-// The table has a column for each meaning of `JobRecord.dueAt`. Only this file converts between them.
+// The table has a column for each meaning of `JobRecord.dueAt`. Only this file converts them.
 
 /** The select list that `jobOf` reads, for the table alias `j`. */
 export const JOB_COLUMNS = `
@@ -87,6 +87,11 @@ export const JOB_KEY: Columns = [
   ["namespace", "namespace", "text"],
   ["id", "id", "text"],
 ];
+
+export const keyRows = (jobs: readonly JobKey[]): Rows => ({
+  columns: JOB_KEY,
+  items: jobs.map(({ namespace, id }) => ({ namespace, id })),
+});
 
 /** The fields of `updateOf`. */
 export const JOB_UPDATE: Columns = [

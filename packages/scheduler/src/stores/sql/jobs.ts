@@ -1,11 +1,7 @@
+import { compare } from "../../model/collections.ts";
 import { isQueued } from "../../model/phase.ts";
-import {
-  type JobKey,
-  type JobRecord,
-  type JobWrite,
-  keyText,
-  type WaitingWork,
-} from "../../model/records.ts";
+import type { JobKey, JobRecord, JobWrite, WaitingWork } from "../../model/records.ts";
+import { keyText } from "../../model/records.ts";
 import { claimMethods } from "../claims.ts";
 import type { Row, Rows, Run } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
@@ -13,16 +9,16 @@ import type { Scope } from "../flow.ts";
 import { statusAfterRemoval } from "../job-data.ts";
 import { notificationsOf, worksOf } from "../notifications.ts";
 import type { Store } from "../store.ts";
-import { firstInstant, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
+import { firstInstant, RUN_KEY, RUN_RESULT, SCHEDULE_KEY, select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { JOB_STATUS } from "./job-data-statements.ts";
 import {
   insertOf,
   JOB_INSERT,
-  JOB_KEY,
   JOB_UPDATE,
   JOB_WRITE,
   jobOf,
+  keyRows,
   updateOf,
 } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
@@ -36,8 +32,8 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
   const sql = jobStatements(database);
   const { run, now } = database;
   const announce = (writes: readonly JobWrite[]): void => {
-    for (const news of notificationsOf(writes)) {
-      void database.notify(news, undefined, worksOf(writes.map(({ before }) => before)));
+    for (const topic of notificationsOf(writes)) {
+      void database.notify(topic, undefined, worksOf(writes.map(({ before }) => before)));
     }
   };
   const exchange: Exchange = async (request) => {
@@ -45,8 +41,8 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
     announce(request.writes);
     return result;
   };
-  const waitingWorks: Store["waitingWorks"] = async (except = []) =>
-    (await run(sql.waitingHandlers, [JSON.stringify(except)])) as unknown as readonly WaitingWork[];
+  const waitingWorks: Store["waitingWorks"] = (except = []) =>
+    select<WaitingWork>(run, sql.waitingHandlers, [JSON.stringify(except)]);
   const claims = claimMethods(exchange, { now, waitingWorks, pollMs: BLOCKED_POLL_MS });
   const replaced = {
     claimJobs: claims.claimJobs,
@@ -65,12 +61,8 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
     queues: {
       exchange,
       replaces: replaced,
-      wakeGroups: async (after, limit) =>
-        (await run(driver.wakeGroups, [
-          after.work,
-          after.groupKey,
-          limit,
-        ])) as unknown as readonly Scope[],
+      wakeGroups: (after, limit) =>
+        select<Scope>(run, driver.wakeGroups, [after.work, after.groupKey, limit]),
     },
     async insertJobs(jobs, transaction, options) {
       const isOneCall = jobs.length === 1 || options?.isOneCall === true;
@@ -113,7 +105,7 @@ export async function loadJobs(
   sql: JobStatements,
   keys: readonly JobKey[],
 ): Promise<readonly JobRecord[]> {
-  return (await run(sql.load, [{ columns: JOB_KEY, items: keys.map(keyOf) }])).map(jobOf);
+  return (await run(sql.load, [keyRows(keys)])).map(jobOf);
 }
 
 /** Most writes are one statement, and need no transaction of their own. */
@@ -197,6 +189,5 @@ export function writeRows(writes: readonly JobWrite[]): Rows {
 }
 
 const keyOf = ({ namespace, id }: Row | JobKey): JobKey => ({ namespace, id }) as JobKey;
-const compare = (a: string, b: string): number => (a === b ? 0 : a < b ? -1 : 1);
 export const byKey = (a: JobKey, b: JobKey): number =>
   compare(a.namespace, b.namespace) || compare(a.id, b.id);

@@ -1,7 +1,7 @@
 import { sumOf } from "../../model/collections.ts";
 import type { Statement } from "../database.ts";
 import type { JobFilter, JobPosition, JobScan, ManageStore, StatusCount } from "../listing.ts";
-import { INDEX_ORDER } from "./builder.ts";
+import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { where } from "./lists.ts";
@@ -12,8 +12,7 @@ const SEARCHED_JOBS = 20_000;
 export function sqlManage(database: SqlDatabase): ManageStore {
   const { run } = database;
   return {
-    count: async (namespace) =>
-      (await run(...countJobs(database, namespace))) as unknown as readonly StatusCount[],
+    count: (namespace) => select<StatusCount>(run, ...countJobs(database, namespace)),
     async tally(conditions) {
       const query = { ...conditions, limit: SEARCHED_JOBS };
       const source = await sourceOf(database, query);
@@ -21,7 +20,7 @@ export function sqlManage(database: SqlDatabase): ManageStore {
       const text = `select status, count(*) as count from (${jobs}) j
         group by status
         ${INDEX_ORDER}`;
-      const rows = (await run(text, values)) as unknown as readonly StatusCount[];
+      const rows = await select<StatusCount>(run, text, values);
       const isFull = sumOf(rows, ({ count }) => count) === SEARCHED_JOBS;
       const [next] = isFull ? await run(...endOfSearch(source, query)) : [];
       const counts = Object.fromEntries(rows.map(({ status, count }) => [status, count]));

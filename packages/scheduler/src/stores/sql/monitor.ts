@@ -1,6 +1,6 @@
 import type { Columns, Statement } from "../database.ts";
 import { type MonitorStore, type QueuedCount, type Rollup, rollupKey } from "../listing.ts";
-import { INDEX_ORDER } from "./builder.ts";
+import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { sameKeyAheadOf } from "./flow-statements.ts";
 import { WORK } from "./job-rows.ts";
@@ -23,25 +23,23 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
     countQueued: counted(database.census.queued(columns)),
     sampleQueued: counted(database.census.sample(columns)),
   };
-  const select = async <T>(...statement: Statement): Promise<readonly T[]> =>
-    (await run(...statement)) as readonly T[];
   return {
     countQueued(works, limit) {
       const items = works.map((work) => ({ work }));
-      return select<QueuedCount>(sql.countQueued, [{ columns: WORK, items }, now(), limit]);
+      return select<QueuedCount>(run, sql.countQueued, [{ columns: WORK, items }, now(), limit]);
     },
-    sampleQueued: () => select<QueuedCount>(sql.sampleQueued, [SAMPLE_BLOCKS, now()]),
+    sampleQueued: () => select<QueuedCount>(run, sql.sampleQueued, [SAMPLE_BLOCKS, now()]),
     rollups: ({ stepMs, since }, work) =>
       work === undefined
-        ? select<Rollup>(sql.list, [stepMs, since])
-        : select<Rollup>(sql.listOfHandler, [stepMs, since, work]),
+        ? select<Rollup>(run, sql.list, [stepMs, since])
+        : select<Rollup>(run, sql.listOfHandler, [stepMs, since, work]),
     addRollups: (added, merge, kept) =>
       database.transact(async (send) => {
         // Row locks cannot order two writers of a row that does not exist yet.
         const { lockName, table } = database;
         if (lockName) await send(`${lockName} ${INDEX_ORDER}`, [table("rollups")]);
-        const rows = await send(sql.load, [{ columns: ROLLUP, items: added }]);
-        const stored = new Map((rows as unknown as Rollup[]).map((row) => [rollupKey(row), row]));
+        const rows = await select<Rollup>(send, sql.load, [{ columns: ROLLUP, items: added }]);
+        const stored = new Map(rows.map((row) => [rollupKey(row), row]));
         const items = added.map((row) => {
           const before = stored.get(rollupKey(row))?.tally;
           return before ? { ...row, tally: merge(before, row.tally) } : row;

@@ -1,21 +1,20 @@
 import type { Instant } from "@mesh/input";
 import { LostRaceError } from "../../model/errors.ts";
-import {
-  type EditResult,
-  type JobKey,
-  KEPT_RUNS,
-  type KeptRecords,
-  keyText,
-  type LedgerRecord,
-  type Pause,
-  type ScheduleChange,
-  type ScheduleFacts,
-  type ScheduleKey,
-  type ScheduleRecord,
+import type {
+  EditResult,
+  JobKey,
+  KeptRecords,
+  LedgerRecord,
+  Pause,
+  ScheduleChange,
+  ScheduleFacts,
+  ScheduleKey,
+  ScheduleRecord,
 } from "../../model/records.ts";
+import { byKeyText, KEPT_RUNS, keyText } from "../../model/records.ts";
 import { withNames } from "../../model/schedule.ts";
 import type { Columns, Row, Run, Statement } from "../database.ts";
-import { type News, notificationsOf } from "../notifications.ts";
+import { notificationsOf, type Topic } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import {
   EVIDENCE,
@@ -25,9 +24,10 @@ import {
   recordOf,
   SCHEDULE,
   SCHEDULE_KEY,
+  select,
 } from "./builder.ts";
 import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
-import { insertOf, JOB_INSERT, JOB_KEY } from "./job-rows.ts";
+import { insertOf, JOB_INSERT, keyRows } from "./job-rows.ts";
 import { loadJobs, writeJobs } from "./jobs.ts";
 import {
   CUTOFFS,
@@ -97,8 +97,8 @@ async function editLocked<T>(
 ): Promise<T> {
   for (let attempt = 0; attempt < EDIT_ATTEMPTS; attempt += 1) {
     const facts = await loadSchedule(database, run, sql, options);
-    const { answer, change } = options.edit(facts);
-    if (change === undefined) return answer;
+    const { answer: result, change } = options.edit(facts);
+    if (change === undefined) return result;
     if (facts === undefined) {
       const inserted = await run(sql.insertSchedule, [
         { columns: SCHEDULE, items: [change.record] },
@@ -113,7 +113,7 @@ async function editLocked<T>(
       cleanup: [],
       notifications,
     });
-    return answer;
+    return result;
   }
   throw new LostRaceError();
 }
@@ -145,12 +145,8 @@ async function conflictingKeys(
   sql: ScheduleStatements,
   changes: readonly ScheduleChange[],
 ): Promise<readonly JobKey[]> {
-  const items = changes.flatMap(({ jobs = [] }) =>
-    jobs.map(({ namespace, id }) => ({ namespace, id })),
-  );
-  if (items.length === 0) return [];
-  const rows = await run(sql.listExistingJobKeys, [{ columns: JOB_KEY, items }]);
-  return rows as unknown as readonly JobKey[];
+  const runs = changes.flatMap(({ jobs = [] }) => jobs);
+  return runs.length === 0 ? [] : select<JobKey>(run, sql.listExistingJobKeys, [keyRows(runs)]);
 }
 
 /** Loads the runs and ledger rows that decisions need, in at most two statements. */
@@ -166,7 +162,7 @@ async function loadFacts(
     (runs[i] ?? []).map((id) => ({ namespace, id })),
   );
   const found = keys.length === 0 ? [] : await loadJobs(run, sql.ofJobs, keys);
-  const jobs = new Map(found.map((job) => [keyText(job), job]));
+  const jobs = byKeyText(found);
   const now = database.now();
   const items = schedules
     .filter((_, i) => rows[i]?.isAhead)
@@ -193,7 +189,7 @@ async function writeChanges(
     /** The statement that updates the schedules. */
     readonly update: string;
     readonly cleanup: readonly Statement[];
-    readonly notifications: readonly News[];
+    readonly notifications: readonly Topic[];
   },
 ): Promise<void> {
   const { changes, update, cleanup, notifications } = options;
@@ -224,8 +220,8 @@ async function writeChanges(
     ...cleanup,
   ];
   const hasClaimable = jobs.length > 0 || notificationsOf(writes).includes("jobs");
-  const enqueued: readonly News[] = hasClaimable ? ["jobs"] : [];
-  const changed: readonly News[] = writes.length > 0 ? ["changes"] : [];
+  const enqueued: readonly Topic[] = hasClaimable ? ["jobs"] : [];
+  const changed: readonly Topic[] = writes.length > 0 ? ["changes"] : [];
   await database.sendAll(run, statements, [...notifications, ...enqueued, ...changed]);
   database.grew(jobs.length + ledger.length);
 }
@@ -266,7 +262,7 @@ export function scheduleSyncCalls(database: SqlDatabase): Pick<Store, "editSched
         for (const row of await run(sql.lockNamedOrOwned, values)) {
           rows.push(await withAllRuns(run, sql, row));
         }
-        const { answer, changes } = edit(await loadFacts(database, run, sql, rows));
+        const { answer: result, changes } = edit(await loadFacts(database, run, sql, rows));
         const stored = new Set(rows.map(({ uid }) => uid));
         const items = changes.flatMap(({ record }) => (stored.has(record.uid) ? [] : [record]));
         if (items.length > 0) {
@@ -280,7 +276,7 @@ export function scheduleSyncCalls(database: SqlDatabase): Pick<Store, "editSched
           cleanup: [],
           notifications: ["schedules"],
         });
-        return answer;
+        return result;
       });
     },
   };

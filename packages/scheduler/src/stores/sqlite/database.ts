@@ -1,7 +1,8 @@
 import type { Instant } from "@mesh/input";
+import { emitter } from "../../model/collections.ts";
 import { LostRaceError, StoreError } from "../../model/errors.ts";
 import type { Database, Row, Run } from "../database.ts";
-import type { News, NewsListener, StoreWarning } from "../notifications.ts";
+import type { NewsListener, StoreWarning, Topic } from "../notifications.ts";
 import { isRows } from "../sql/builder.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
 import type { Store } from "../store.ts";
@@ -34,7 +35,7 @@ export interface FileDatabase extends SqlDatabase {
   readonly bindCall: NonNullable<Store["bindCall"]>;
   sendWithin(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
   /** Polls for what a caller's transaction has written. */
-  notifyLater(news: News, works?: readonly string[]): void;
+  notifyLater(topic: Topic, works?: readonly string[]): void;
 }
 
 export function sqliteDatabase(
@@ -43,16 +44,16 @@ export function sqliteDatabase(
   driver: SqliteDriver | undefined,
 ): FileDatabase {
   const { current, opened, checked, isReady, ...lifecycle } = fileHandle(name, driver);
-  const broadcast = (news: News, works?: readonly string[]): void => {
-    for (const user of current()?.users ?? []) user.notify(news, works);
+  const broadcast = (topic: Topic, works?: readonly string[]): void => {
+    for (const user of current()?.users ?? []) user.notify(topic, works);
   };
-  const notifyLater: FileDatabase["notifyLater"] = (news, works) => {
-    for (const delay of POLLS_MS) realTimers.setTimeout(broadcast, delay, news, works).unref();
+  const notifyLater: FileDatabase["notifyLater"] = (topic, works) => {
+    for (const delay of POLLS_MS) realTimers.setTimeout(broadcast, delay, topic, works).unref();
   };
-  const notify: Database["notify"] = async (news, run, works) => {
+  const notify: Database["notify"] = async (topic, run, works) => {
     if (run === undefined || run === current()?.run)
-      realTimers.setImmediate(broadcast, news, works);
-    else notifyLater(news, works);
+      realTimers.setImmediate(broadcast, topic, works);
+    else notifyLater(topic, works);
   };
   const sendWithin: FileDatabase["sendWithin"] = (transaction, text, values) => {
     const own = checked(unbound(transaction));
@@ -83,9 +84,9 @@ export function sqliteDatabase(
     run,
     urgent: run,
     transact,
-    async sendAll(run, statements, news) {
+    async sendAll(run, statements, topics) {
       for (const [text, values] of statements) await run(text, values);
-      for (const what of news) await notify(what, run);
+      for (const topic of topics) await notify(topic, run);
     },
     async bindCall(transaction, call) {
       const own = checked(unbound(transaction));
@@ -102,9 +103,13 @@ export function sqliteDatabase(
 
 /** One store's share of a file, which other stores of the process may have open too. */
 function fileHandle(name: string, given: SqliteDriver | undefined) {
-  const news = emitter<Parameters<NewsListener>>();
+  const topics = emitter<Parameters<NewsListener>>();
   const warnings = emitter<[StoreWarning]>();
-  const user: FileUser = { notify: news.emit, warn: warnings.emit, canWarn: warnings.hasListeners };
+  const user: FileUser = {
+    notify: topics.emit,
+    warn: warnings.emit,
+    canWarn: warnings.hasListeners,
+  };
   const accepted = new WeakSet<SqliteDatabase>();
   let file: OpenFile | undefined;
   let path: string | undefined;
@@ -155,7 +160,7 @@ function fileHandle(name: string, given: SqliteDriver | undefined) {
       await closing?.commits.settled();
       closing?.leave(user);
     },
-    onNews: news.listen,
+    onNews: topics.listen,
     onWarning: warnings.listen,
   };
 }
@@ -172,18 +177,4 @@ function join(file: OpenFile, driver: SqliteDriver, path: string, user: FileUser
     "an earlier scheduler keeps running Jobs with its old handlers until you call its stop()";
   user.warn({ code: "sqliteAlreadyOpen", message });
   return file;
-}
-
-function emitter<T extends unknown[]>() {
-  const listeners = new Set<(...values: T) => void>();
-  return {
-    listen(listener: (...values: T) => void): () => void {
-      listeners.add(listener);
-      return () => void listeners.delete(listener);
-    },
-    emit(...values: T): void {
-      for (const listener of listeners) listener(...values);
-    },
-    hasListeners: () => listeners.size > 0,
-  };
 }

@@ -46,7 +46,8 @@ const LISTING: Listing = {
 };
 
 const CENSUS: CensusSql = {
-  isSnoozed: `instr(c.history, '"snoozedAt"') and json_extract(c.history, '$.tasks[#-1].snoozedAt')`,
+  isSnoozed: `instr(c.history, '"snoozedAt"')
+    and json_extract(c.history, '$.tasks[#-1].snoozedAt')`,
   isRetry: `c.history glob '*"restartCount":[1-9]*'`,
 
   queued: (columns) => `select ${columns} from mesh_jobs c indexed by mesh_jobs_by_status

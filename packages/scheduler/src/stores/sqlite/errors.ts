@@ -1,7 +1,7 @@
 import { StoreError, type StoreErrorCode } from "../../model/errors.ts";
 
-/** What can go wrong with a file, by SQLite's number and name, and how to mend it. */
-const FAULTS: readonly (readonly [
+/** The errors of a database file by SQLite's number and name, and how to fix each. */
+const FILE_ERRORS: readonly (readonly [
   number: number,
   name: string,
   code: StoreErrorCode,
@@ -16,27 +16,29 @@ const FAULTS: readonly (readonly [
   [26, "NOTADB", "damaged", "choose another file: this one is not a database"],
 ];
 
-/** One driver gives the number of a fault, another its name, and some only say it. */
-function faultOf(error: unknown): (typeof FAULTS)[number] | undefined {
+/** A driver reports an error's number, its name, or only a message. */
+function fileErrorOf(error: unknown): (typeof FILE_ERRORS)[number] | undefined {
   const { code, errcode, message } = error as Partial<Record<string, unknown>>;
   const isNamed = (name: string) => String(code).startsWith(`SQLITE_${name}`);
-  const said = /unable to open|directory does not exist/i.test(String(message)) ? 14 : undefined;
-  const number = typeof errcode === "number" ? errcode & 0xff : said;
-  return FAULTS.find(([known, name]) => known === number || isNamed(name));
+  const fromMessage = /unable to open|directory does not exist/i.test(String(message))
+    ? 14
+    : undefined;
+  const number = typeof errcode === "number" ? errcode & 0xff : fromMessage;
+  return FILE_ERRORS.find(([known, name]) => known === number || isNamed(name));
 }
 
-/** Whether somebody else has the file just now. */
-export const isBusy = (error: unknown): boolean => faultOf(error)?.[1] === "BUSY";
+/** Whether another connection has locked the file. */
+export const isBusy = (error: unknown): boolean => fileErrorOf(error)?.[1] === "BUSY";
 
-/** A fault of the file in our words; everything else passes as it is. */
+/** Wraps a file error in a `StoreError`, and returns any other unchanged. */
 export function explained(error: unknown): unknown {
   const { message = "" } = error as Partial<Error>;
   if (message.startsWith("no such index: mesh_")) {
     const help = "restart the scheduler, which creates the index again";
     return new StoreError("damaged", `SQLite: ${message}`, help, error);
   }
-  const fault = faultOf(error);
-  if (fault === undefined) return error;
-  const [, , code, help] = fault;
+  const known = fileErrorOf(error);
+  if (known === undefined) return error;
+  const [, , code, help] = known;
   return new StoreError(code, `SQLite: ${message}`, help, error);
 }

@@ -27,16 +27,16 @@ export function takeLock(Driver: SqliteDriver, path: string): Lock {
   if (path === IN_MEMORY) return { renew: () => undefined, close: () => undefined };
   // Asking SQLite would release a lock that this process holds through another driver.
   if (descriptorsOf(inodeAt(lockFileOf(path))).some(holdsWriteLock)) throw usedByThisProcess(path);
-  let held: ReturnType<typeof acquire> | undefined = acquire(Driver, path);
+  let current: ReturnType<typeof acquire> | undefined = acquire(Driver, path);
   const close = (): void => {
-    held?.connection.close();
-    held = undefined;
+    current?.connection.close();
+    current = undefined;
   };
   return {
     renew() {
-      if (held?.isIntact()) return;
+      if (current?.isIntact()) return;
       close();
-      held = acquire(Driver, path);
+      current = acquire(Driver, path);
     },
     close,
   };

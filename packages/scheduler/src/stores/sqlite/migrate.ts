@@ -1,11 +1,6 @@
 import { migrationError, StoreError } from "../../model/errors.ts";
-import {
-  indexesOf,
-  type Migration,
-  type MigrationTarget,
-  migrateSync,
-  type Script,
-} from "../sql/migrate.ts";
+import type { Migration, MigrationTarget, Script } from "../sql/migrate.ts";
+import { indexesOf, migrateSync } from "../sql/migrate.ts";
 import { createStepsTable, sqliteTarget } from "./migration-sql.ts";
 import { createTables } from "./migrations/001-create-tables.ts";
 import { listsAndPauses } from "./migrations/002-lists-and-pauses.ts";

@@ -17,7 +17,7 @@ export type Send = (values: readonly unknown[]) => readonly Row[];
 /** Stands for the rows in a statement, whose values become parameters. */
 export const ONE_ROW = "(select 1)";
 
-/** What a write of rows returns are members of those that it found. */
+/** A batch write returns fields of its own input, so this clause can be dropped. */
 const RETURNING = /\breturning [\w., ]+$/;
 const UPDATE_FROM = /^(update .*) from \(select 1\) i\s+where /s;
 /**
@@ -25,27 +25,26 @@ const UPDATE_FROM = /^(update .*) from \(select 1\) i\s+where /s;
  * undo it. `or fail` saves that, and the write of a single Job fails before it has changed a page.
  */
 const JOB_WRITE = /^(update|insert)(?= (into )?mesh_jobs\b)/;
-/** An insert that can neither fail for one row alone nor has to say which ones it took. */
+/** An insert that cannot skip a row and returns nothing. */
 const PLAIN_INSERT = /^(insert into .*)\s+select (.*) from \(select 1\) i where true$/s;
-/** How many rows of such an insert go in one call: most of what a call costs is the call itself. */
+/** The rows of such an insert per call, because a call costs more than its rows. */
 const TOGETHER = 16;
 
 /**
- * Prepares a statement as `sql-text.ts` writes it. For rows it is sent once for each of them: in
- * the same process that is faster than one statement that takes many rows apart. What it would
- * return is known from the count of its changes.
+ * Prepares a statement of the shared SQL. A batch runs it once per row, which in this process is
+ * faster than unpacking the rows in SQL. Its count of changes stands in for `returning`.
  */
 export function prepare(database: SqliteDatabase, text: string, given: readonly unknown[]): Send {
   const ofRows = isRows(given[0]);
-  /** For each parameter the member of a row, or the place among the values. */
+  /** For each parameter the field of a row, or the position among the values. */
   const sources: (string | number)[] = [];
   const own = ofRows
     ? text.replace(RETURNING, "").replace(UPDATE_FROM, "$1 where ").replace(JOB_WRITE, "$1 or fail")
     : text;
   const statement = plainStatement(
     database,
-    own.replace(/\bi\."(\w+)"|\$(\d+)/g, (_, member: string | undefined, place: string) => {
-      sources.push(member ?? Number(place) - 1);
+    own.replace(/\bi\."(\w+)"|\$(\d+)/g, (_, field: string | undefined, position: string) => {
+      sources.push(field ?? Number(position) - 1);
       return "?";
     }),
   );

@@ -1,6 +1,6 @@
 // Part of migration 11: the claim as functions of the database, so that it takes one round trip and
-// holds no lock across the network. `stores/local-claim.ts` is its counterpart for the other stores, and
-// a property shows that both take the Jobs that `@mesh/concurrency` allows.
+// holds no lock across the network. `local-claim.ts` is its counterpart for the other stores,
+// and a property shows that both take the Jobs that `@mesh/concurrency` allows.
 //
 // `claim` inspects all queues in one statement, and then deals the room to them in rounds.
 // `claim_queue` applies a queue's limits, and `pick_groups` and `pick_ungrouped` lock its Jobs.
