@@ -6,6 +6,7 @@ import { enqueueManyContract, enqueueManyVolumeContract } from "../test/contract
 import { handlerContract, handlerVolumeContract } from "../test/contracts/handlers.ts";
 import { jobContract, type StoreUnderTest } from "../test/contracts/jobs.ts";
 import { manageContract, manageVolumeContract } from "../test/contracts/manage.ts";
+import { phaseContract } from "../test/contracts/phases.ts";
 import { prefetchContract } from "../test/contracts/prefetch.ts";
 import { scheduleContract } from "../test/contracts/schedules.ts";
 
@@ -44,6 +45,7 @@ jobContract("PostgreSQL", make);
 manageContract("PostgreSQL", make);
 manageVolumeContract("PostgreSQL", make);
 assignmentContract("PostgreSQL", make);
+phaseContract("PostgreSQL", make);
 handlerContract("PostgreSQL", make);
 handlerVolumeContract("PostgreSQL", make);
 attentionContract("PostgreSQL", make);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import type { Store } from "../../src/index.ts";
-import { ASSIGNED, STOPPING } from "../../src/model/phase.ts";
+import { remoteMark } from "../../src/model/phase.ts";
 import { defaultDriver } from "../../src/stores/sqlite/driver.ts";
 import { query } from "../../src/stores/sqlite/statement.ts";
 import { fixture } from "../../test/contracts/released-store.ts";
@@ -22,8 +22,8 @@ const COLUMNS = `namespace, id, version, work, status, spec, created_at, wake_at
   claimed_at, ended_at, history, schedule_uid, run`;
 /** The meanings of the old `due_at`, and the columns that have them now. */
 const BEFORE = `${COLUMNS}, case when worker is null then due_at end,
-  case when worker is not null and due_at < ${STOPPING} then due_at end,
-  case due_at when ${ASSIGNED} then 'run' when ${STOPPING} then 'stop' end`;
+  case when worker is not null and due_at < ${remoteMark("stopping")} then due_at end,
+  case due_at when ${remoteMark("assigned")} then 'run' when ${remoteMark("stopping")} then 'stop' end`;
 const AFTER = `${COLUMNS}, case when worker is null then due_at end, lease_expires_at, remote_state`;
 
 async function postgres() {

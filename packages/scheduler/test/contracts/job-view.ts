@@ -42,7 +42,7 @@ export function jobViewContract(
     expect(new Set(records.map(({ status }) => status)).size).toBe(5);
     for (const record of records) {
       const { job, tasks } = readJob(record);
-      const { attempts, startedAt, endedAt } = summaryOf(record);
+      const { attempts, firstStartedAt: startedAt, endedAt } = summaryOf(record);
       const isWaiting = record.worker === undefined;
       expect(await view(job.id, job.namespace)).toEqual({
         namespace: job.namespace,

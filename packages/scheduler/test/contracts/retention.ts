@@ -7,9 +7,8 @@ import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import { passTime } from "../../src/jobs/maintenance.ts";
 import { endOf } from "../../src/jobs/transitions.ts";
 import { readJob } from "../../src/model/job-state.ts";
-import { placementOf } from "../../src/model/phase.ts";
 import type { JobRecord } from "../../src/model/records.ts";
-import { advanceJob, firstSuccess } from "../../src/model/writes.ts";
+import { advanceJob, assignmentOf, firstSuccess } from "../../src/model/writes.ts";
 import type { Runtime } from "../../src/runtime/context.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Database } from "../../src/stores/database.ts";
@@ -197,7 +196,7 @@ function recordOfPlan(runtime: Runtime, plan: JobPlan, id: string): JobRecord {
     case "leased":
       return after(running, cancel);
     case "assigned":
-      return after(placementOf({ job, worker: "node" }, START).next, cancel);
+      return after(assignmentOf(job, "node", START).next, cancel);
   }
 }
 

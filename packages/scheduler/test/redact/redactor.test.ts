@@ -24,9 +24,10 @@ it.each([
   ["auth", "auth: Bearer abc expired", `auth: ${X} expired`],
   ["pin", "pin:\ta,b, next", `pin:\t${X}, next`],
 ])("%s is hidden in %j", (field, input, shown) => {
-  expect(JSON.parse(createRedactor([field], {}).template(JSON.stringify({ input }))).input).toEqual(
-    shown,
-  );
+  expect(
+    JSON.parse(createRedactor([field], memoryStore(Date.now)).template(JSON.stringify({ input })))
+      .input,
+  ).toEqual(shown);
 });
 
 it.each([["password"], [[""]], [["*.token"]], [["a[0].b"]], [["a.0.b"]], [["a,b"]], [[/key/]]])(

@@ -4,6 +4,7 @@ import { enqueueManyContract } from "../contracts/enqueue-many.ts";
 import { handlerContract } from "../contracts/handlers.ts";
 import { jobContract } from "../contracts/jobs.ts";
 import { manageContract } from "../contracts/manage.ts";
+import { phaseContract } from "../contracts/phases.ts";
 import { prefetchContract } from "../contracts/prefetch.ts";
 import { scheduleContract } from "../contracts/schedules.ts";
 import { memory, sqlite } from "../support/stores.ts";
@@ -18,6 +19,7 @@ for (const [name, make] of Object.entries({ memory, sqlite })) {
   handlerContract(name, make);
   manageContract(name, make);
   assignmentContract(name, make);
+  phaseContract(name, make);
   attentionContract(name, make);
 }
 attentionContract("a store without the optional calls", async () => {
