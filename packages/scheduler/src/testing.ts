@@ -2,35 +2,36 @@ import type { Instant } from "@mesh/input";
 import { isTerminalJob } from "@mesh/jobs";
 import { jobKey } from "./api/arguments.ts";
 import { type FlowCalls, flowCalls } from "./api/flow.ts";
-import type { BatchCalls, JobCalls, ManageCalls } from "./api/jobs.ts";
-import { jobCalls, manageCalls } from "./api/jobs.ts";
+import {
+  type BatchCalls,
+  type JobCalls,
+  jobCalls,
+  type ManageCalls,
+  manageCalls,
+} from "./api/jobs.ts";
 import { type ScheduleCalls, scheduleCalls } from "./api/schedules.ts";
 import { type SyncCalls, syncCalls } from "./api/sync.ts";
-import type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
-import { DEFAULT_WAIT_SECONDS, waitTimeout } from "./api/wait-for.ts";
+import {
+  DEFAULT_WAIT_SECONDS,
+  type FinishedJob,
+  type WaitCalls,
+  type WaitOptions,
+  waitTimeout,
+} from "./api/wait-for.ts";
 import { definitionsOf } from "./handlers/definitions.ts";
-import { runHandler } from "./handlers/execute.ts";
 import { type JobDetails, jobDetails } from "./inspect/views.ts";
-import { resolveDependencies } from "./jobs/dependencies.ts";
-import { passTime } from "./jobs/maintenance.ts";
-import { type AttemptEnding, endOf, sendEvents } from "./jobs/transitions.ts";
-import { earliest } from "./model/collections.ts";
 import { rangeError, unknownJob } from "./model/errors.ts";
 import type { SchedulerEvent } from "./model/events.ts";
-import type { Handler, JobHandlers } from "./model/handler.ts";
-import { readJob } from "./model/job-state.ts";
+import type { JobHandlers } from "./model/handler.ts";
 import type { Runtime } from "./runtime/context.ts";
-import { decideDue } from "./schedules/tick.ts";
 import { checkOptions, checkRunDue, type SchedulerOptions } from "./service/options.ts";
 import type { RunDueOptions, RunDueResult } from "./service/run-due.ts";
+import { passOnce } from "./service/run-once.ts";
 import { runtimeOf } from "./service/runtime.ts";
 import { memoryStore } from "./stores/memory/store.ts";
-import { partsOf } from "./stores/optional.ts";
 import { checkNames } from "./validation/input.ts";
 import { clockStartOf, instantOf, type When } from "./validation/instants.ts";
 import { presenceOf } from "./worker/presence.ts";
-import { checkStart } from "./worker/reserved-jobs.ts";
-import { expiryOfClaim } from "./worker/start.ts";
 
 export { memoryStore } from "./stores/memory/store.ts";
 
@@ -161,47 +162,4 @@ export function createTestScheduler<W extends JobHandlers>(
       return { count: await runUntil(now), timedOut: false };
     },
   };
-}
-
-const LEASE_MS = 3_600_000;
-
-/**
- * Does all that is due now, once and without a timer: for tests, whose time is their own. Returns
- * when something is due next.
- */
-export async function passOnce(
-  runtime: Runtime,
-  handlers: ReadonlyMap<string, Handler>,
-  onStart?: () => void,
-): Promise<Instant | undefined> {
-  const { store } = runtime;
-  const works = [...handlers.keys()];
-  await partsOf(store).flow.prune();
-  const decisions = await decideDue(runtime);
-  const times = await passTime(runtime);
-  if ((await resolveDependencies(runtime)) === "more") return store.now();
-  const claimed = await store.claimJobs({
-    works,
-    worker: "test",
-    limit: 100,
-    startsAtOnce: true,
-    leaseMs: LEASE_MS,
-  });
-  for (const record of claimed) {
-    const { spec } = readJob(record).job;
-    if (checkStart({ record, spec }, LEASE_MS, store.now()) === "expire") {
-      await sendEvents(runtime, [expiryOfClaim(record, store.now())]);
-      continue;
-    }
-    onStart?.();
-    const controller = new AbortController();
-    const handler = handlers.get(record.work) as Handler;
-    const signal = () => controller.signal;
-    const ending = await new Promise<AttemptEnding>((end) =>
-      runHandler(handler, { runtime, attempt: { record }, spec, signal, tools: undefined }, end),
-    );
-    await sendEvents(runtime, [endOf({ record }, ending, store.now())]);
-  }
-  if (claimed.length > 0) return store.now();
-  return earliest([decisions, times, await store.nextDueAt(works, "waiting")]);
 }

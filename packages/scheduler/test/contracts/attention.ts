@@ -8,9 +8,9 @@ import type { Handler } from "../../src/model/handler.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { applySchedule, resume, suspend } from "../../src/schedules/edit.ts";
 import { backfill, repeatJob, rerunJob, withoutRun } from "../../src/schedules/manual-runs.ts";
+import { passOnce } from "../../src/service/run-once.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Trouble } from "../../src/stores/listing.ts";
-import { passOnce } from "../../src/testing.ts";
 import type { StoreUnderTest } from "./jobs.ts";
 
 const MINUTE = 60_000;

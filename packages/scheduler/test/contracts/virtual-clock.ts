@@ -7,10 +7,10 @@ import { passTime } from "../../src/jobs/maintenance.ts";
 import { endOf, sendEvents } from "../../src/jobs/transitions.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
+import { passOnce } from "../../src/service/run-once.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Store } from "../../src/stores/store.ts";
 import { eventually } from "../support/time.ts";
-import { passOnce } from "../../src/testing.ts";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;

@@ -5,10 +5,10 @@ import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it, onTestFinished } from "vitest";
 import { applySchedule } from "../../src/schedules/edit.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
+import { passOnce } from "../../src/service/run-once.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { memoryStore } from "../../src/stores/memory/store.ts";
-import { passOnce } from "../../src/testing.ts";
 
 const START = Date.parse("2026-10-13T00:00:30Z");
 const minutely = (i: number) => ({

@@ -1,0 +1,56 @@
+import type { Instant } from "@mesh/input";
+import { runHandler } from "../handlers/execute.ts";
+import { resolveDependencies } from "../jobs/dependencies.ts";
+import { passTime } from "../jobs/maintenance.ts";
+import { type AttemptEnding, endOf, sendEvents } from "../jobs/transitions.ts";
+import { earliest } from "../model/collections.ts";
+import type { Handler } from "../model/handler.ts";
+import { readJob } from "../model/job-state.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { decideDue } from "../schedules/tick.ts";
+import { partsOf } from "../stores/optional.ts";
+import { checkStart } from "../worker/reserved-jobs.ts";
+import { expiryOfClaim } from "../worker/start.ts";
+
+const LEASE_MS = 3_600_000;
+
+/**
+ * Does all that is due now, once and without a timer: for tests, whose time is their own. Returns
+ * when something is due next.
+ */
+export async function passOnce(
+  runtime: Runtime,
+  handlers: ReadonlyMap<string, Handler>,
+  onStart?: () => void,
+): Promise<Instant | undefined> {
+  const { store } = runtime;
+  const works = [...handlers.keys()];
+  await partsOf(store).flow.prune();
+  const decisions = await decideDue(runtime);
+  const times = await passTime(runtime);
+  if ((await resolveDependencies(runtime)) === "more") return store.now();
+  const claimed = await store.claimJobs({
+    works,
+    worker: "test",
+    limit: 100,
+    startsAtOnce: true,
+    leaseMs: LEASE_MS,
+  });
+  for (const record of claimed) {
+    const { spec } = readJob(record).job;
+    if (checkStart({ record, spec }, LEASE_MS, store.now()) === "expire") {
+      await sendEvents(runtime, [expiryOfClaim(record, store.now())]);
+      continue;
+    }
+    onStart?.();
+    const controller = new AbortController();
+    const handler = handlers.get(record.work) as Handler;
+    const signal = () => controller.signal;
+    const ending = await new Promise<AttemptEnding>((end) =>
+      runHandler(handler, { runtime, attempt: { record }, spec, signal, tools: undefined }, end),
+    );
+    await sendEvents(runtime, [endOf({ record }, ending, store.now())]);
+  }
+  if (claimed.length > 0) return store.now();
+  return earliest([decisions, times, await store.nextDueAt(works, "waiting")]);
+}
