@@ -1,11 +1,6 @@
-import { Command, Help, Option } from "commander";
-import packageFile from "../package.json" with { type: "json" };
-import { failureLines, hideDatabaseUrl, tellFailure } from "./errors/report.ts";
-import { paintFor } from "./output/paint.ts";
-import { defaultServer } from "./runtime/command-context.ts";
+import type { Command } from "commander";
+import { bareProgram, runCommandLine } from "./runtime/command-line.ts";
 import type { Surroundings } from "./runtime/surroundings.ts";
-
-export const version = packageFile.version;
 
 type AddCommands = (
   program: Command,
@@ -14,8 +9,8 @@ type AddCommands = (
 ) => void;
 
 /**
- * Every command, by what it is for, and the file that adds it. A command line loads one of these
- * files, so that an answer that needs no server comes at once.
+ * The commands by help group, with the file that adds them. Only the requested command's file is
+ * loaded, which keeps startup fast.
  */
 const commandFiles: Readonly<Record<string, Readonly<Record<string, () => Promise<AddCommands>>>>> =
   {
@@ -62,26 +57,16 @@ const commandFiles: Readonly<Record<string, Readonly<Record<string, () => Promis
   };
 
 /**
- * Runs one `mesh` command line (without the program's name) and resolves with its exit code:
- * 0 done, 2 bad input (what to mend is told, nothing was stored), 1 anything else.
+ * Runs one `mesh` command line (without the program's name) and resolves with its exit code: 0 for
+ * success, 2 for invalid input (nothing was stored), 1 for any other error.
  */
-export async function runMesh(argv: readonly string[], s: Surroundings): Promise<number> {
-  const program = bareProgram(s);
-  try {
-    await addCommands(program, s, program.parseOptions([...argv]).operands[0]);
-    if (argv.length === 0) program.outputHelp();
-    else await program.parseAsync([...argv], { from: "user" });
-    return 0;
-  } catch (error) {
-    const told = tellFailure(error, paintFor(s.terminal));
-    const json = program.opts<{ output?: string }>().output === "json";
-    if (json && told.data !== undefined) s.terminal.err(JSON.stringify(told.data, undefined, 2));
-    else for (const line of told.lines) s.terminal.err(line);
-    return told.exitCode;
-  }
+export function runMesh(argv: readonly string[], s: Surroundings): Promise<number> {
+  return runCommandLine(argv, s, (program) =>
+    addCommands(program, s, program.parseOptions([...argv]).operands[0]),
+  );
 }
 
-/** The whole program, to be looked at: for the help, completion and tests. */
+/** The program with all its commands, for help, completion and tests. */
 export async function wholeProgram(s: Surroundings): Promise<Command> {
   const program = bareProgram(s);
   await addCommands(program, s);
@@ -99,34 +84,4 @@ async function addCommands(program: Command, s: Surroundings, asked = ""): Promi
     program.commandsGroup(group);
     add(program, s, () => wholeProgram(s));
   }
-}
-
-function bareProgram(s: Surroundings): Command {
-  return new Command("mesh")
-    .description("Run and schedule Jobs on a fleet of machines")
-    .version(version, "-V, --version")
-    .option("--server <url>", `server URL (default: MESH_SERVER or ${defaultServer})`)
-    .option("--token <token>", "operator's token (MESH_TOKEN)")
-    .option("--context <name>", "context to use (default: MESH_CONTEXT)")
-    .option(
-      "-n, --namespace <name>",
-      "namespace of Jobs and CronJobs (MESH_NAMESPACE, else default)",
-    )
-    .addOption(new Option("-o, --output <form>", "output format").choices(["text", "json"]))
-    .exitOverride()
-    .showSuggestionAfterError(true)
-    .configureHelp({
-      showGlobalOptions: true,
-      optionDescription: (option) =>
-        new Help().optionDescription(option).replace(/ \(default: (?:false|\[\])\)$/, ""),
-    })
-    .configureOutput({
-      writeOut: (text) => s.terminal.out(text.replace(/\n$/, "")),
-      writeErr: (text) => s.terminal.err(text.replace(/\n$/, "")),
-      outputError: (text, write) => {
-        const message = hideDatabaseUrl(text.trim().replace(/^error: /, ""));
-        for (const line of failureLines(message, undefined, paintFor(s.terminal))) write(line);
-      },
-    })
-    .showHelpAfterError("help: add --help for usage");
 }

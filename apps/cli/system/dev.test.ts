@@ -50,12 +50,12 @@ function containersOf(folder: string): Promise<readonly unknown[]> {
   const filters = encodeURIComponent(JSON.stringify({ label: [`mesh.host=${host}`] }));
   return new Promise((resolve, reject) => {
     const path = `/containers/json?all=1&filters=${filters}`;
-    request({ socketPath, path }, (answer) => {
+    request({ socketPath, path }, (response) => {
       let text = "";
-      answer.setEncoding("utf8").on("data", (part: string) => {
+      response.setEncoding("utf8").on("data", (part: string) => {
         text += part;
       });
-      answer.on("end", () => resolve(JSON.parse(text)));
+      response.on("end", () => resolve(JSON.parse(text)));
     })
       .on("error", reject)
       .end();

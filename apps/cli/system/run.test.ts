@@ -30,32 +30,32 @@ function shell(line: string, wrap: (line: string) => readonly string[] = (l) => 
   const [command = "", ...argv] = wrap(`${mesh}; ${line}`);
   const env = { PATH: process.env.PATH, MESH_SERVER, SHELL: "/bin/sh" };
   const child = spawn(command, argv, { env, stdio: "pipe", detached: true });
-  const said = { out: "", err: "" };
-  child.stdout.setEncoding("utf8").on("data", (text: string) => (said.out += text));
-  child.stderr.setEncoding("utf8").on("data", (text: string) => (said.err += text));
+  const output = { out: "", err: "" };
+  child.stdout.setEncoding("utf8").on("data", (text: string) => (output.out += text));
+  child.stderr.setEncoding("utf8").on("data", (text: string) => (output.err += text));
   const code = new Promise<number | null>((resolve) => child.once("close", resolve));
   return {
-    said,
+    output,
     code,
     type: (keys: string) => child.stdin.write(keys),
-    printed: (text: string) => expect.poll(() => said.out, { timeout: 20_000 }).toContain(text),
+    printed: (text: string) => expect.poll(() => output.out, { timeout: 20_000 }).toContain(text),
     /** To the whole group, as a runner or a terminal does it. */
     kill: (signal: NodeJS.Signals) => process.kill(-(child.pid ?? Number.NaN), signal),
   };
 }
 
 const statusOf = async (name: string): Promise<string> => {
-  const { said, code } = shell(`mesh get jobs | grep "^${name} "`);
+  const { output, code } = shell(`mesh get jobs | grep "^${name} "`);
   await code;
-  return said.out.split(/ +/)[1] ?? "";
+  return output.out.split(/ +/)[1] ?? "";
 };
 
 it("a shell goes on after work that succeeds, and has the exit code of work that fails", async () => {
   const good = shell("mesh run busybox -- echo hello && echo next");
-  expect([await good.code, good.said.out]).toEqual([0, "hello\nnext\n"]);
+  expect([await good.code, good.output.out]).toEqual([0, "hello\nnext\n"]);
   const bad = shell("mesh run busybox -- sh -c 'echo oh; echo no >&2; exit 42' && echo next");
   expect(await bad.code).toBe(42);
-  expect(bad.said.out.split("\n").sort()).toEqual(["", "no", "oh"]);
+  expect(bad.output.out.split("\n").sort()).toEqual(["", "no", "oh"]);
 });
 
 /** In place of the shell, which would end by the same signal. */
@@ -67,8 +67,8 @@ it("SIGTERM cancels the work, waits for its last words, and ends with 125", asyn
   await running.printed("on\n");
   running.kill("SIGTERM");
   expect(await running.code).toBe(125);
-  expect(running.said.out).toContain("bye");
-  expect(running.said.err).toContain("error: job/term was cancelled");
+  expect(running.output.out).toContain("bye");
+  expect(running.output.err).toContain("error: job/term was cancelled");
   expect(await statusOf("term")).toBe("cancelled");
 });
 
@@ -87,10 +87,10 @@ it.skipIf(!hasTerminal)("Ctrl-C at a terminal asks; twice leaves the work runnin
   await left.printed("on\r\n");
   left.type("\x03");
   await left.printed("(c)ancel it");
-  // Two within a fifth of a second are one press, told twice by what started mesh.
+  // Two signals within 200 ms count as one key press, so this much real time must pass.
   await new Promise((resolve) => setTimeout(resolve, 300));
   left.type("\x03");
   expect(await left.code).toBe(125);
-  expect(left.said.out).toContain("follow it again with mesh logs -f job left");
+  expect(left.output.out).toContain("follow it again with mesh logs -f job left");
   expect(await statusOf("left")).toBe("running");
 });

@@ -4,7 +4,7 @@ import type { AddressInfo, Server } from "node:net";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import packageFile from "../package.json" with { type: "json" };
-import { mesh } from "./support/mesh.ts";
+import { mesh, refusingFetch } from "./support/mesh.ts";
 
 async function listen(server: Server): Promise<string> {
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -34,7 +34,7 @@ describe("mesh: usage", () => {
     expect(await mesh(["--version"])).toMatchObject({ exitCode: 0, out: packageFile.version });
   });
 
-  it("names the zone data in use, since an answer about time rests on it (C7a)", async () => {
+  it("names the zone data in use, since computed times depend on it (C7a)", async () => {
     const { out } = await mesh(["version"]);
     expect(out).toContain("zone data  engine");
     expect(out).toContain("your zone  Europe/Belgrade");
@@ -55,7 +55,7 @@ describe("mesh: usage", () => {
     [["get", "jobs", "--namespace", "../x"], '"../x" is not a valid namespace name'],
     [["get", "jobs", "--token", "top\nsecret"], "the token must be printable ASCII"],
     [["get", "jobs", "--token", "top\u2713secret"], "the token must be printable ASCII"],
-  ])("mesh %j: bad usage has exit code 2 and says what is wrong", async (argv, text) => {
+  ])("mesh %j: bad usage has exit code 2 and reports what is wrong", async (argv, text) => {
     const ran = await mesh(argv);
     expect(ran.exitCode).toBe(2);
     expect(ran.err).toContain(text);
@@ -73,7 +73,7 @@ describe("mesh: usage", () => {
     ]);
   });
 
-  it("a server that needs a token: says whether one was given, and which setting to change", async () => {
+  it("a server that needs a token: reports whether one was given, and which setting to change", async () => {
     const server = createServer((_, response) => {
       response.writeHead(401).end('{"error":{"code":"auth.token","message":"no"}}');
     });
@@ -87,13 +87,13 @@ describe("mesh: usage", () => {
   });
 
   it("takes the server from MESH_SERVER, and what is typed wins", async () => {
-    const env = { MESH_SERVER: "http://127.0.0.1:9" };
-    expect((await mesh(["get", "nodes"], { env })).err).toContain("http://127.0.0.1:9:");
-    const typed = await mesh(["get", "nodes", "--server", "http://127.0.0.1:19"], { env });
-    expect(typed.err).toContain("http://127.0.0.1:19:");
+    const given = { env: { MESH_SERVER: "http://one.test" }, fetch: refusingFetch };
+    expect((await mesh(["get", "nodes"], given)).err).toContain("at http://one.test\n");
+    const typed = await mesh(["get", "nodes", "--server", "http://two.test"], given);
+    expect(typed.err).toContain("at http://two.test\n");
   });
 
-  it("tells a failure as data with -o json", async () => {
+  it("prints a failure as data with -o json", async () => {
     const ran = await mesh(["get", "jobs", "-o", "json", "--server", await nobody()]);
     expect(JSON.parse(ran.err).error).toMatchObject({ code: "link.refused" });
   });

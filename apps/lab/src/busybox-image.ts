@@ -15,7 +15,7 @@ interface RegistryLogin {
 
 /**
  * Makes an image from Debian's static busybox and pushes it to the registry at `registry`.
- * Answers the reference by digest, as in `127.0.0.1:5000/busybox@sha256:…`.
+ * Returns the reference by digest, as in `127.0.0.1:5000/busybox@sha256:…`.
  */
 export async function pushBusybox(
   docker: Docker,
@@ -46,7 +46,7 @@ export async function pushBusybox(
   return pushByDigest(docker, repository, options.login ?? { username: "", password: "" });
 }
 
-/** Pushes the tag `latest` of a repository and answers its reference by digest. */
+/** Pushes the tag `latest` of a repository and returns its reference by digest. */
 async function pushByDigest(
   docker: Docker,
   repository: string,

@@ -2,7 +2,7 @@ import type { Readable } from "node:stream";
 import type Docker from "dockerode";
 import type { Stoppable } from "./service-process.ts";
 
-/** One thing that the engine says of a container of ours. */
+/** An engine event about one of our containers. */
 export interface EngineEvent {
   readonly at: number;
   readonly action: "create" | "start" | "kill" | "die" | "destroy";

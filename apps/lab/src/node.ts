@@ -25,7 +25,7 @@ export interface NodeOptions {
   readonly folder: string;
   readonly serverPort: number;
   readonly socketPath: string;
-  /** Further members of the agent's configuration. */
+  /** Further fields of the agent's configuration. */
   readonly configuration?: Readonly<Record<string, unknown>> | undefined;
 }
 

@@ -38,7 +38,7 @@ export async function startRegistry(options: { isPrivate?: boolean } = {}): Prom
   };
   try {
     const gone = (): string | undefined => (service.exited() ? service.log() : undefined);
-    await eventually("docker-registry", () => answers(`http://${address}/v2/`), { gone });
+    await eventually("docker-registry", () => responds(`http://${address}/v2/`), { gone });
   } catch (error) {
     await stop();
     throw error;
@@ -58,7 +58,7 @@ function configuration(folder: string, address: string, isPrivate: boolean): str
   ].join("\n");
 }
 
-async function answers(url: string): Promise<true | undefined> {
+async function responds(url: string): Promise<true | undefined> {
   const response = await fetch(url);
   return response.ok || response.status === 401 ? true : undefined;
 }

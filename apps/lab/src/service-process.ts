@@ -13,7 +13,7 @@ export interface Stoppable {
   readonly stop: () => Promise<void>;
 }
 
-/** A service program that runs until it is told to stop, with its output in a file. */
+/** A service program that runs until it is stopped, with its output in a file. */
 export interface ServiceProcess extends Stoppable {
   readonly pid: number;
   readonly exited: () => boolean;
@@ -58,7 +58,7 @@ export async function needProgram(program: string, debianPackage: string): Promi
 }
 
 /**
- * Starts a service program. It is told to end when this process dies, however it dies, so that
+ * Starts a service program. It gets a signal when this process dies, however it dies, so that
  * an interrupted run leaves nothing behind.
  */
 export async function startService(service: ServiceCommand): Promise<ServiceProcess> {
@@ -98,8 +98,8 @@ export async function freePort(): Promise<number> {
 }
 
 /**
- * Waits until `probe` answers something other than `undefined`.
- * Throws after `seconds` (default 30), or as soon as `gone` says that waiting is in vain.
+ * Waits until `probe` returns something other than `undefined`.
+ * Throws after `seconds` (default 30), or as soon as `gone` reports that the service has exited.
  */
 export async function eventually<T>(
   what: string,
@@ -109,11 +109,11 @@ export async function eventually<T>(
   const deadline = Date.now() + (options.seconds ?? 30) * 1000;
   let lastError: unknown;
   for (;;) {
-    const answer = await probe().catch((error: unknown) => {
+    const result = await probe().catch((error: unknown) => {
       lastError = error;
       return undefined;
     });
-    if (answer !== undefined) return answer;
+    if (result !== undefined) return result;
     const gone = options.gone?.();
     if (gone !== undefined) throw new Error(`${what}: ${gone}`);
     if (Date.now() >= deadline) {

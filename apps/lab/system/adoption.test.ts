@@ -71,7 +71,7 @@ onEngine("an agent that was killed finds its tasks again", () => {
     await watch.stop();
   });
 
-  /** How often the server has told that this Job failed: once for a report that came once. */
+  /** How often the server has reported that this Job failed: once for a report that came once. */
   async function endingsTold(name: string): Promise<number> {
     const events = await world.client.events({ after: 0, limit: 500 });
     return events.filter((e) => e.type === "job.failed" && e.subject.name === name).length;

@@ -3,7 +3,7 @@ import { type Browser, type BrowserContextOptions, chromium, type Page } from "p
 import { describe, expect } from "vitest";
 import { services } from "./scenario.ts";
 
-/** Tests in Chromium; where there is none they are skipped, as the runner has said. */
+/** Tests in Chromium; skipped without it, which the runner reports. */
 export const inChromium = describe.skipIf(services.MESH_TEST_CHROMIUM === undefined);
 
 export const startBrowser = (): Promise<Browser> =>
@@ -23,15 +23,15 @@ export interface Look {
 export interface Opened {
   readonly page: Page;
   /** Messages of the console, errors, and requests to anybody but the server. */
-  readonly faults: string[];
+  readonly errors: string[];
 }
 
 export const WIDE = 1280;
 export const NARROW = 380;
 
 /** Opens an address as somebody in Belgrade would see it. */
-export async function openPage(browser: Browser, url: string, look: Look = {}): Promise<Opened> {
-  const { theme = "light", width = WIDE, now } = look;
+export async function openPage(browser: Browser, url: string, poll: Look = {}): Promise<Opened> {
+  const { theme = "light", width = WIDE, now } = poll;
   const options: BrowserContextOptions = {
     viewport: { width, height: 760 },
     colorScheme: theme,
@@ -42,25 +42,25 @@ export async function openPage(browser: Browser, url: string, look: Look = {}): 
   context.setDefaultTimeout(20_000);
   if (now !== undefined) await context.clock.install({ time: now });
   const page = await context.newPage();
-  const faults: string[] = [];
+  const errors: string[] = [];
   const { origin } = new URL(url);
-  page.on("pageerror", (error) => faults.push(String(error)));
+  page.on("pageerror", (error) => errors.push(String(error)));
   page.on("console", (message) => {
-    if (/^(error|warning)$/.test(message.type())) faults.push(message.text());
+    if (/^(error|warning)$/.test(message.type())) errors.push(message.text());
   });
   page.on("request", (request) => {
     const to = request.url();
-    if (!to.startsWith(`${origin}/`) && !to.startsWith("data:")) faults.push(`asked ${to}`);
+    if (!to.startsWith(`${origin}/`) && !to.startsWith("data:")) errors.push(`asked ${to}`);
   });
   await page.goto(url);
-  return { page, faults };
+  return { page, errors };
 }
 
-/** Waits until the page says it. */
-export const says = (page: Page, text: string | RegExp): Promise<void> =>
+/** Waits until the page shows the text. */
+export const waitForText = (page: Page, text: string | RegExp): Promise<void> =>
   page.getByText(text).first().waitFor();
 
-/** Presses a button, agrees to what its dialog says, and answers what was said before and after. */
+/** Presses a button, confirms its dialog, and returns the dialog's text before and after. */
 export async function doAction(
   page: Page,
   button: string,
@@ -77,7 +77,7 @@ export async function doAction(
   return { will, did: did.replace(/\s*Close$/, "") };
 }
 
-/** What axe has against the page as it stands. */
+/** The accessibility violations that axe finds on the current page. */
 export async function expectAccessible(page: Page): Promise<void> {
   // Evaluated by the browser's tools, which the page's policy does not bind.
   await page.evaluate(axe.source);

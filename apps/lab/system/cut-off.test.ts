@@ -83,7 +83,7 @@ onEngine("a node is cut off from its server", () => {
     expect(created).toHaveLength(1);
   });
 
-  it("[C31-126] tasks end before the lease does, are lost and retried; late news is ignored (S4)", async () => {
+  it("[C31-126] tasks end before the lease does, are lost and retried; late reports are ignored (S4)", async () => {
     const watch = await watchEngine(world.docker, { "mesh.kind": "task" });
     await world.apply(`{ name: long, image: "${world.image}", backoffLimit: 1,
       command: ${shell('[ "$MESH_ATTEMPT" = 2 ] || { trap "exit 9" TERM; sleep 120 & wait; }')} }`);

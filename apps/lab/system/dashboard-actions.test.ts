@@ -1,17 +1,17 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
-import { doAction, inChromium, openPage, says, startBrowser } from "./browser.ts";
-import { type PageService, startPageService } from "./dashboard-service.ts";
+import { doAction, inChromium, openPage, startBrowser, waitForText } from "./browser.ts";
+import { type DashboardService, startDashboardService } from "./dashboard-service.ts";
 import { POLL } from "./job-pages.ts";
 import { MORNING, shopWork, writeShop } from "./shop.ts";
 
-inChromium("what can be done from the page", () => {
+inChromium("what can be done from the dashboard", () => {
   let browser: Browser;
-  let service: PageService;
+  let service: DashboardService;
   let page: Page;
   beforeAll(async () => {
     browser = await startBrowser();
-    service = await startPageService({ seed: writeShop, startsAt: MORNING, work: shopWork });
+    service = await startDashboardService({ seed: writeShop, startsAt: MORNING, work: shopWork });
   });
   afterAll(async () => {
     await browser?.close();
@@ -37,14 +37,14 @@ inChromium("what can be done from the page", () => {
     const [run] = await runsOf("nightly-backup");
     expect(run?.origin).toMatch(/^trigger:/);
     expect(did).toContain(`${run?.jobId} was created`);
-    await says(page, "triggered");
+    await waitForText(page, "triggered");
     const [schedule] = await service.scheduler.schedules({ after: "default/invoices", limit: 1 });
     expect(schedule?.nextAt).toEqual(new Date("2026-12-18T01:30:00Z"));
   });
 
   it("a failed run is retried, and needs no attention once that succeeds", async () => {
     await open("#/schedules");
-    await says(page, "failed at 03:00, after 3 attempts");
+    await waitForText(page, "failed at 03:00, after 3 attempts");
     await page.getByRole("button", { name: "Retry" }).dblclick();
     await page.getByText("failed at 03:00").waitFor({ state: "detached" });
     await expect
@@ -55,7 +55,7 @@ inChromium("what can be done from the page", () => {
   it("a rerun keeps the scheduled time, and a double click starts only one", async () => {
     await open("#/jobs/default/invoices-202612170200");
     await page.getByRole("button", { name: "Run again" }).click();
-    await says(page, "It keeps the same scheduled time.");
+    await waitForText(page, "It keeps the same scheduled time.");
     await page.getByRole("button", { name: "Run 03:00 again" }).dblclick();
     const did = await page.locator(".toasts p").textContent();
     const reruns = (await runsOf("invoices", 5)).filter(({ origin }) =>
@@ -67,7 +67,7 @@ inChromium("what can be done from the page", () => {
 
   it("what an outage has missed is run, each occurrence once", async () => {
     await open("#/schedules");
-    await says(page, "did not run 14 times, from Wed 22:40 to 00:50");
+    await waitForText(page, "did not run 14 times, from Wed 22:40 to 00:50");
     const { will, did } = await doAction(page, "Backfill missed runs");
     expect(will).toMatch(/^Starts a run for each occurrence from .* that has none: 14 in all/);
     expect(did).toBe("14 runs created.");
@@ -93,7 +93,7 @@ inChromium("what can be done from the page", () => {
   it("those that are found are paused and resumed together", async () => {
     await open("#/schedules");
     await page.getByRole("searchbox").fill("in");
-    await says(page, "2 of 6 schedules");
+    await waitForText(page, "2 of 6 schedules");
     expect(await doAction(page, "Pause these")).toMatchObject({ did: "2 schedules paused." });
     expect(await suspended()).toEqual(["digest", "invoices", "reindex"]);
     expect(await doAction(page, "Resume these")).toMatchObject({ did: "2 schedules resumed." });
@@ -106,7 +106,7 @@ inChromium("what can be done from the page", () => {
     const { will, did } = await doAction(page, "Pause all", reason);
     expect(will).toMatch(/^No schedule starts a run until then/);
     expect(did).toBe("All schedules are paused.");
-    await says(page, "until 12:00: a move.");
+    await waitForText(page, "until 12:00: a move.");
     expect(await service.scheduler.why("rates")).toMatch(/a move|2026-12-17T11:00/);
     const resumed = await doAction(page, "Resume all");
     expect(resumed.did).toBe("All schedules were resumed.");
@@ -140,12 +140,12 @@ inChromium("what can be done from the page", () => {
     const { will, did } = await doAction(page, "Delete");
     expect(will).toMatch(/^No more runs are scheduled\./);
     expect(did).toBe("digest is deleted.");
-    await says(page, "There is no schedule digest.");
+    await waitForText(page, "There is no schedule digest.");
     const left = await service.scheduler.schedules();
     expect(left.map(({ name }) => name)).not.toContain("digest");
   });
 
-  it("what cannot be done is said, with the reason", async () => {
+  it("what cannot be done is reported, with the reason", async () => {
     await open("#/schedules/default/rates");
     // Any earlier, a live update could remove the button.
     await page.route(

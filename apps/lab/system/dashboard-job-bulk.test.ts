@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
-import { inChromium, says } from "./browser.ts";
+import { inChromium, waitForText } from "./browser.ts";
 import { INCIDENT, type IncidentOptions, startIncident } from "./incident.ts";
 import {
   button,
@@ -25,21 +25,21 @@ inChromium("bulk actions of the dashboard", () => {
   const LATER_STEP = /queue\/cancel(?!.*dryRun).*cursor/;
 
   it("retries all failures with one error, and no others, in two clicks", async () => {
-    const { page, faults, scheduler, repair, counts } = await open("");
+    const { page, errors, scheduler, repair, counts } = await open("");
     repair();
     const clicks = await countClicks(page);
     await button(page.locator(".failure-groups li", { hasText: "was declined" }), "Retry").click();
     await page.getByRole("dialog").getByText("Error: Card of order * was declined").waitFor();
-    await says(page, "Jobs whose unique key is in use are skipped.");
+    await waitForText(page, "Jobs whose unique key is in use are skipped.");
     await button(page, "Retry 90 Jobs").click();
-    await says(page, "90 Jobs retried.");
+    await waitForText(page, "90 Jobs retried.");
     expect(await clicks()).toBe(2);
     await expect
       .poll(() => counts("charge-card"), POLL)
       .toMatchObject({ succeeded: 90, failed: 210 });
     expect((await scheduler.jobs({ status: "failed", search: "declined" })).items).toEqual([]);
     await link(page, /was declined/).waitFor({ state: "detached" });
-    expect(faults).toEqual([]);
+    expect(errors).toEqual([]);
   });
 
   it("retries or cancels a selection, and reports what it skipped", async () => {
@@ -55,7 +55,7 @@ inChromium("bulk actions of the dashboard", () => {
     // Only an action reloads a search.
     const reloads = recordRequests(page, /queue\/jobs/);
     await button(page, "Retry 49 Jobs").click();
-    await says(page, "48 of 49 Jobs retried. Skipped 1");
+    await waitForText(page, "48 of 49 Jobs retried. Skipped 1");
     expect(await counts("charge-card")).toMatchObject({ failed: INCIDENT.failed - 49 });
     await expectIds(page).not.toContain(taken);
     expect(await listedIds(page)).toContain(kept);
@@ -73,17 +73,17 @@ inChromium("bulk actions of the dashboard", () => {
   it("cancels only the Jobs that it counted", async () => {
     const { page, scheduler, counts } = await open(ACME);
     await button(page, "Cancel all matching").click();
-    await says(page, "Found 2,400 queued Jobs");
+    await waitForText(page, "Found 2,400 queued Jobs");
     expect(await page.locator("dialog dd").allTextContents()).toEqual(["sync-crm", "acme"]);
     await scheduler.enqueue({ work: "sync-crm", id: "late", group: "acme", input: {} });
     await button(page, "Cancel 2,400 Jobs").click();
-    await says(page, "2,400 Jobs cancelled.");
+    await waitForText(page, "2,400 Jobs cancelled.");
     await expectIds(page).toEqual(["late"]);
     expect(await counts("send-email")).toMatchObject({ cancelled: 0 });
   });
 
   it("lists and cancels only the Jobs of a backlog cause", async () => {
-    const { page, url, faults, scheduler, counts } = await open("#/workers");
+    const { page, url, errors, scheduler, counts } = await open("#/workers");
     const ids = ["later-2", "later-1"];
     const startAt = new Date(Date.now() + 86_400_000);
     await scheduler.enqueueMany(ids.map((id) => ({ work: "sync-crm", id, input: {}, startAt })));
@@ -95,16 +95,16 @@ inChromium("bulk actions of the dashboard", () => {
     await link(page, "sync-0").waitFor();
     await page.goBack();
     await button(page, "Show all queued").click();
-    await says(page, "50 of 2,402");
+    await waitForText(page, "50 of 2,402");
     await page.goBack();
     await link(page, "Queued").waitFor();
     await button(page, "Cancel all matching").click();
-    await says(page, "They will not run. Jobs that depend on them are cancelled too.");
+    await waitForText(page, "They will not run. Jobs that depend on them are cancelled too.");
     expect(await page.locator("dialog dd").allTextContents()).toEqual(["Delayed", "sync-crm"]);
     await button(page, "Cancel 2 Jobs").click();
-    await says(page, "2 Jobs cancelled.");
+    await waitForText(page, "2 Jobs cancelled.");
     expect(await counts("sync-crm")).toMatchObject({ pending: 2_400, cancelled: 2 });
-    expect(faults).toEqual([]);
+    expect(errors).toEqual([]);
   });
 
   it("shows progress, and reports how far it got after Stop or an error", async () => {
@@ -116,13 +116,13 @@ inChromium("bulk actions of the dashboard", () => {
     await page.getByRole("dialog").getByText("500 of 2,400").waitFor();
     await button(page, "Stop").click();
     step.open();
-    await says(page, "Stopped: 1,000 of 2,400 Jobs cancelled.");
+    await waitForText(page, "Stopped: 1,000 of 2,400 Jobs cancelled.");
     expect(await counts("sync-crm")).toMatchObject({ cancelled: 1_000 });
 
     await page.route(LATER_STEP, (route) => route.abort());
     await button(page, "Cancel all matching").click();
     await button(page, "Cancel 1,400 Jobs").click();
-    await says(page, "The server is not responding. 500 of 1,400 Jobs cancelled");
+    await waitForText(page, "The server is not responding. 500 of 1,400 Jobs cancelled");
     expect(await counts("sync-crm")).toMatchObject({ cancelled: 1_500 });
   });
 
@@ -133,7 +133,7 @@ inChromium("bulk actions of the dashboard", () => {
     expect(await page.getByRole("checkbox").count()).toBe(0);
     expect(await page.getByRole("button").allTextContents()).toEqual(["Clear"]);
     await page.locator(".job-name a").first().click();
-    await says(page, "2 attempts");
+    await waitForText(page, "2 attempts");
     expect(await page.getByRole("button").count()).toBe(0);
   });
 });

@@ -1,8 +1,8 @@
 import { defineWork, type JobContext } from "@mesh/scheduler";
 import type { Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
-import { doAction, inChromium, NARROW, says } from "./browser.ts";
-import { startPageService } from "./dashboard-service.ts";
+import { doAction, inChromium, NARROW, waitForText } from "./browser.ts";
+import { startDashboardService } from "./dashboard-service.ts";
 import { INCIDENT, type Incident, startIncident } from "./incident.ts";
 import { button, expectIds, expectNoOverflow, gate, link, sharedBrowser } from "./job-pages.ts";
 
@@ -18,28 +18,30 @@ inChromium("the details of a Job", () => {
   afterAll(() => incident?.stop());
   const open = (id: string) => openUrl(`${incident.url}#/jobs/default/${id}`);
   const serve = async (handler: (context: JobContext) => unknown) => {
-    const service = await startPageService({ work: { task: defineWork({ handler }) } as never });
+    const service = await startDashboardService({
+      work: { task: defineWork({ handler }) } as never,
+    });
     onTestFinished(service.stop);
     return service;
   };
 
   it("show each attempt's error with its cause, and retry a failed Job", async () => {
-    const { page, faults } = await open("charge-0");
-    await says(page, "2 attempts");
-    await says(page, `(pid ${process.pid})`);
+    const { page, errors } = await open("charge-0");
+    await waitForText(page, "2 attempts");
+    await waitForText(page, `(pid ${process.pid})`);
     expect(await page.getByText("Caused by: Error: connect ETIMEDOUT").count()).toBe(2);
     expect(await page.locator(".attempt-head").first().textContent()).toMatch(
       /^#2failed after \S+ on \S+ \(pid \d+\)\S+$/,
     );
     expect(await page.getByText("at chargeError").first().isVisible()).toBe(false);
     await page.getByText("Stack trace").first().click();
-    await says(page, "at chargeError");
+    await waitForText(page, "at chargeError");
     expect(await actions(page)).toEqual(["Run again", "Retry"]);
     incident.repair();
     await button(page, "Retry").click();
     await section(page, "Result").getByText('"charged": 990').waitFor();
     expect(await actions(page)).toEqual(["Run again"]);
-    expect(faults).toEqual([]);
+    expect(errors).toEqual([]);
   });
 
   it("say that a worker was lost, and name only a worker that is still listed", async () => {
@@ -48,8 +50,8 @@ inChromium("the details of a Job", () => {
     Object.assign(json.list[0], { node: "gone", failure: "the node was lost" });
     await page.route(/queue\/jobs\/charge-1/, (route) => route.fulfill({ json }));
     await page.goto(`${incident.url}#/jobs/default/charge-1`);
-    await says(page, `(pid ${process.pid})`);
-    await says(page, /: the worker was lost$/);
+    await waitForText(page, `(pid ${process.pid})`);
+    await waitForText(page, /: the worker was lost$/);
   });
 
   it("rerun a finished Job after a confirmation", async () => {
@@ -68,7 +70,7 @@ inChromium("the details of a Job", () => {
     expect(await actions(page)).toEqual(["Cancel"]);
     expect(await link(wait, "View handler").getAttribute("href")).toBe("#/overview?work=sync-crm");
     await link(wait, "sync-1").click();
-    await says(page, "running for");
+    await waitForText(page, "running for");
   });
 
   it("show dependencies and steps", async () => {
@@ -76,7 +78,7 @@ inChromium("the details of a Job", () => {
     await link(section(page, "Depends on"), INCIDENT.runningId).click();
     await section(page, "Completed steps").getByText("query orders").waitFor();
     await page.getByText("Step result").first().click();
-    await says(page, '"rows": 48200');
+    await waitForText(page, '"rows": 48200');
   });
 
   it("follow progress and logs without any notification", async () => {
@@ -91,11 +93,11 @@ inChromium("the details of a Job", () => {
     });
     await scheduler.enqueue({ work: "task", id: "long" });
     const { page } = await openUrl(`${url}#/jobs/default/long`);
-    await says(page, "warming up");
+    await waitForText(page, "warming up");
     // No notification arrives for a Job that another process runs.
     await page.route(/api\/live/, () => undefined);
     await page.reload();
-    await says(page, "warming up");
+    await waitForText(page, "warming up");
     halfway.open();
     await section(page, "Progress").getByText("5 of 10").waitFor();
     await section(page, "Logs").getByText("halfway there").waitFor();
@@ -112,7 +114,7 @@ inChromium("the details of a Job", () => {
     });
     const input = [markup, `${"x".repeat(50_000)}the end`];
     await scheduler.enqueue({ work: "task", id: markup, group: markup, input, backoffLimit: 0 });
-    const { page, faults } = await openUrl(`${url}#/jobs?status=failed`, { width: NARROW });
+    const { page, errors } = await openUrl(`${url}#/jobs?status=failed`, { width: NARROW });
     const expectIntact = async () => {
       expect(await page.locator("img").count()).toBe(0);
       await expectNoOverflow(page);
@@ -131,23 +133,23 @@ inChromium("the details of a Job", () => {
       await section(page, name).getByText(markup).first().waitFor();
     }
     await button(page, /^Show all .* characters$/).click();
-    await says(page, "the end");
+    await waitForText(page, "the end");
     await expectIntact();
-    expect(faults).toEqual([]);
+    expect(errors).toEqual([]);
   });
 
   it("hide redacted fields from display and search", async () => {
     const input = { password: "hunter2", card: { number: "4111-1111", brand: "visa" } } as never;
     await incident.scheduler.enqueue({ work: "send-email", id: "private", input });
     const { page } = await open("private");
-    await says(page, "visa");
+    await waitForText(page, "visa");
     expect(await page.content()).not.toMatch(/hunter2|4111-1111/);
     for (const secret of ["hunter2", "4111-1111"]) {
       await page.goto(`${incident.url}#/jobs?search=visa`);
       await expectIds(page).toEqual(["private"]);
       expect(await page.content()).not.toContain(secret);
       await page.getByRole("searchbox").fill(secret);
-      await says(page, "No Jobs match this filter.");
+      await waitForText(page, "No Jobs match this filter.");
     }
   });
 

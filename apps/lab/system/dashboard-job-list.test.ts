@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { expectAccessible, inChromium, NARROW, says } from "./browser.ts";
+import { expectAccessible, inChromium, NARROW, waitForText } from "./browser.ts";
 import { INCIDENT, type Incident, startIncident } from "./incident.ts";
 import {
   button,
@@ -22,10 +22,10 @@ inChromium("the Job list during an incident", () => {
     incident = await startIncident();
   });
   afterAll(() => incident?.stop());
-  const open = (hash: string, look = {}) => openUrl(`${incident.url}${hash}`, look);
+  const open = (hash: string, poll = {}) => openUrl(`${incident.url}${hash}`, poll);
 
   it("finds one customer's Job within three clicks", async () => {
-    const { page, faults } = await open("");
+    const { page, errors } = await open("");
     const clicks = await countClicks(page);
     await link(page, "Jobs").click();
     await page.getByRole("searchbox").click();
@@ -34,7 +34,7 @@ inChromium("the Job list during an incident", () => {
     await link(page, INCIDENT.customer.jobId).click();
     await page.getByRole("region", { name: "Input" }).getByText(INCIDENT.customer.email).waitFor();
     expect(await clicks()).toBe(3);
-    expect(faults).toEqual([]);
+    expect(errors).toEqual([]);
   });
 
   it("has true counts, and reaches every failure by paging", async () => {
@@ -45,8 +45,8 @@ inChromium("the Job list during an incident", () => {
     const pages: string[][] = [];
     for (let number = 1; number <= 6; number += 1) {
       if (number > 1) await link(page, "Older").click();
-      await says(page, `Page ${number}`);
-      await says(page, "50 of 300");
+      await waitForText(page, `Page ${number}`);
+      await waitForText(page, "50 of 300");
       pages.push(await listedIds(page));
     }
     expect(new Set(pages.flat()).size).toBe(INCIDENT.failed);
@@ -69,7 +69,7 @@ inChromium("the Job list during an incident", () => {
     await link(page, "All 100").waitFor();
     expect(await group.inputValue()).toBe("globex");
     await page.getByLabel("Since").fill("2099-01-01T01:00");
-    await says(page, "No Jobs match this filter.");
+    await waitForText(page, "No Jobs match this filter.");
     expect(decodeURIComponent(page.url())).toContain("since=2099-01-01T00:00:00.000Z");
     for (let step = 0; step < 3; step += 1) await page.goBack();
     await link(page, "All 300").waitFor();
@@ -90,7 +90,7 @@ inChromium("the Job list during an incident", () => {
     await expect.poll(() => searches, POLL).toHaveLength(1);
   });
 
-  it("says that a search or a count reached its bound, and searches further", async () => {
+  it("reports that a search or a count reached its bound, and searches further", async () => {
     const { page } = await open("#/workers");
     await page.route(/queue\/totals/, async (route) => {
       const totals = await (await route.fetch()).json();
@@ -111,8 +111,8 @@ inChromium("the Job list during an incident", () => {
     await link(page, "Failed 300+").waitFor();
     await link(page, "Cancelled").waitFor();
     await page.getByRole("searchbox").fill(INCIDENT.customer.email);
-    await says(page, "No match so far.");
-    await says(page, /Searched Jobs created since 1 Mar/);
+    await waitForText(page, "No match so far.");
+    await waitForText(page, /Searched Jobs created since 1 Mar/);
     expect(searches).toHaveLength(60);
     await button(page, "Search further").click();
     await expectIds(page).toEqual([INCIDENT.customer.jobId]);
@@ -134,7 +134,7 @@ inChromium("the Job list during an incident", () => {
       await route.fulfill({ json: { items: [second] } });
     });
     await page.goto(`${incident.url}#/jobs?search=charge`);
-    await says(page, "1 found so far");
+    await waitForText(page, "1 found so far");
     expect(await listedIds(page)).toEqual([first.id]);
     last.open();
     await expectIds(page).toEqual([first.id, second.id]);
@@ -163,7 +163,7 @@ inChromium("the Job list during an incident", () => {
     if (group === "pointer") await link(page, `${group}-1`).hover();
     if (group === "focus") await link(page, `${group}-1`).focus();
     await enqueue(`${group}-2`);
-    await says(page, "Updates paused");
+    await waitForText(page, "Updates paused");
     expect(await listedIds(page)).toEqual([`${group}-1`]);
     await selectAll.uncheck();
     await page.getByRole("searchbox").click();
@@ -172,8 +172,8 @@ inChromium("the Job list during an incident", () => {
 
   it.each([{ theme: "light" }, { theme: "dark", width: NARROW }])(
     "is accessible in %o",
-    async (look) => {
-      const { page, faults } = await open("#/jobs?status=failed&since=2020-01-01T00:00Z", look);
+    async (poll) => {
+      const { page, errors } = await open("#/jobs?status=failed&since=2020-01-01T00:00Z", poll);
       await page
         .getByLabel(/^Select charge/)
         .first()
@@ -192,7 +192,7 @@ inChromium("the Job list during an incident", () => {
         await expectAccessible(page);
         await expectNoOverflow(page);
       }
-      expect(faults).toEqual([]);
+      expect(errors).toEqual([]);
     },
   );
 });

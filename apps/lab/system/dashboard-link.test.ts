@@ -1,21 +1,28 @@
 import type { CronJob } from "@mesh/scheduler";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
-import { doAction, expectAccessible, inChromium, openPage, says, startBrowser } from "./browser.ts";
-import { type ServiceOptions, startPageService } from "./dashboard-service.ts";
+import {
+  doAction,
+  expectAccessible,
+  inChromium,
+  openPage,
+  startBrowser,
+  waitForText,
+} from "./browser.ts";
+import { type ServiceOptions, startDashboardService } from "./dashboard-service.ts";
 import { expectIds, gate, link, liveUpdates, recordRequests } from "./job-pages.ts";
 
 const nightly = { name: "nightly", schedule: "0 2 * * *", jobTemplate: { work: "nightly" } };
 const work = { nightly: () => undefined };
 
-inChromium("the page and its service", () => {
+inChromium("the dashboard and its service", () => {
   let browser: Browser;
   beforeAll(async () => {
     browser = await startBrowser();
   });
   afterAll(() => browser?.close());
   const open = async (options: ServiceOptions, schedules: readonly CronJob[] = []) => {
-    const service = await startPageService({ work, ...options });
+    const service = await startDashboardService({ work, ...options });
     onTestFinished(service.stop);
     for (const schedule of schedules) await service.scheduler.apply(schedule);
     const opened = await openPage(browser, `${service.url}#/schedules`);
@@ -23,19 +30,19 @@ inChromium("the page and its service", () => {
     return { service, ...opened };
   };
 
-  it("the page says since when there is no answer, and comes back by itself", async () => {
+  it("the dashboard reports since when there is no response, and comes back by itself", async () => {
     const { service, page } = await open({}, [nightly]);
-    await says(page, "nightly");
+    await waitForText(page, "nightly");
     const resume = await service.pause();
-    await says(page, /^disconnected since \d\d:\d\d$/);
-    await says(page, "nightly");
+    await waitForText(page, /^disconnected since \d\d:\d\d$/);
+    await waitForText(page, "nightly");
     const { did } = await doAction(page, "Pause all");
     expect(did).toBe("Action failed: The server is not responding.");
     await resume();
-    await says(page, /^live$/);
+    await waitForText(page, /^live$/);
     await service.scheduler.apply({ ...nightly, name: "since-then" });
     await doAction(page, "Pause all");
-    await says(page, "since-then");
+    await waitForText(page, "since-then");
   });
 
   it("a slow response is shown, and is not requested again meanwhile", async () => {
@@ -56,37 +63,37 @@ inChromium("the page and its service", () => {
 
   it("a hidden tab loads nothing until it is shown", async () => {
     const { service, page } = await open({}, [nightly]);
-    await says(page, "nightly");
+    await waitForText(page, "nightly");
     const setHidden = (isHidden: boolean) =>
       page.evaluate(`Object.defineProperty(document, "hidden", { value: ${isHidden}, configurable: true });
         document.dispatchEvent(new Event("visibilitychange"))`);
     await setHidden(true);
     const visible = await page.context().newPage();
     await visible.goto(service.url);
-    await says(visible, "nightly");
+    await waitForText(visible, "nightly");
     const requests = recordRequests(page, /api\/(?!live)/);
     await service.scheduler.apply({ ...nightly, name: "since-then" });
     await liveUpdates(visible);
     expect(requests).toEqual([]);
     await setHidden(false);
-    await says(page, "since-then");
+    await waitForText(page, "since-then");
   });
 
-  it("without schedules it says so, and that nothing needs anybody", async () => {
-    const { page, faults } = await open({});
-    await says(page, "There are no schedules yet.");
+  it("without schedules it reports it, and that nothing needs anybody", async () => {
+    const { page, errors } = await open({});
+    await waitForText(page, "There are no schedules yet.");
     await expectAccessible(page);
     await page.getByRole("link", { name: "Jobs" }).click();
-    await says(page, "No Jobs.");
+    await waitForText(page, "No Jobs.");
     await expectAccessible(page);
-    expect(faults).toEqual([]);
+    expect(errors).toEqual([]);
   });
 
   it("who may only read sees everything and has no buttons that change anything", async () => {
     const { page, service } = await open({ authorize: () => "read" }, [nightly]);
     await service.scheduler.trigger("nightly");
     await page.getByRole("link", { name: "nightly" }).click();
-    await says(page, "triggered");
+    await waitForText(page, "triggered");
     const names = await page.locator("button:visible").allTextContents();
     expect(names).toEqual([]);
     const refused = await page.request.post(`${service.url}api/schedules/nightly/trigger`, {
@@ -106,10 +113,10 @@ inChromium("the page and its service", () => {
     });
     const job = { work: markup, id: markup, input: { markup }, backoffLimit: 0 } as never;
     await service.scheduler.enqueue(job);
-    await says(page, `${markup}`);
+    await waitForText(page, `${markup}`);
     await page.getByRole("link", { name: "History" }).click();
-    await says(page, `Error: ${markup}`);
-    await says(page, JSON.stringify(markup));
+    await waitForText(page, `Error: ${markup}`);
+    await waitForText(page, JSON.stringify(markup));
     expect(await page.locator("img, body script").count()).toBe(0);
   });
 });

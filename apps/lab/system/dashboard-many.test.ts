@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from "vitest";
-import { inChromium, openPage, says, startBrowser } from "./browser.ts";
-import { startPageService } from "./dashboard-service.ts";
+import { inChromium, openPage, startBrowser, waitForText } from "./browser.ts";
+import { startDashboardService } from "./dashboard-service.ts";
 import { openPast } from "./history.ts";
 
 const COUNT = 10_000;
@@ -16,13 +16,16 @@ async function writeMany(file: string): Promise<void> {
   await past.end();
 }
 
-inChromium("the page with ten thousand schedules", () => {
+inChromium("the dashboard with ten thousand schedules", () => {
   it("shows the first before it has read all, scrolls to the last, and finds one by its name", async () => {
-    const service = await startPageService({ seed: writeMany, work: { nightly: () => undefined } });
+    const service = await startDashboardService({
+      seed: writeMany,
+      work: { nightly: () => undefined },
+    });
     onTestFinished(service.stop);
     const browser = await startBrowser();
     onTestFinished(() => browser.close());
-    const { page, faults } = await openPage(browser, `${service.url}#/try`);
+    const { page, errors } = await openPage(browser, `${service.url}#/try`);
     let goOn = (): void => undefined;
     const isSeen = new Promise<void>((done) => {
       goOn = done;
@@ -34,9 +37,9 @@ inChromium("the page with ten thousand schedules", () => {
     const row = (number: number) => page.getByRole("link", { name: nameOf(number) });
     await page.getByRole("link", { name: "Schedules" }).click();
     await row(0).waitFor();
-    await says(page, "1000 schedules");
+    await waitForText(page, "1000 schedules");
     goOn();
-    await says(page, "10000 schedules");
+    await waitForText(page, "10000 schedules");
 
     const elements = () => page.locator("*").count();
     expect(await elements()).toBeLessThan(2_500);
@@ -46,9 +49,9 @@ inChromium("the page with ten thousand schedules", () => {
     expect(await elements()).toBeLessThan(2_500);
 
     await page.getByRole("searchbox").fill("b-7321");
-    await says(page, "1 of 10000 schedules");
+    await waitForText(page, "1 of 10000 schedules");
     await row(7321).click();
-    await says(page, "02:01 every day");
-    expect(faults).toEqual([]);
+    await waitForText(page, "02:01 every day");
+    expect(errors).toEqual([]);
   });
 });

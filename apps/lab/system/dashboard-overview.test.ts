@@ -7,11 +7,11 @@ import {
   inChromium,
   NARROW,
   openPage,
-  says,
   startBrowser,
   WIDE,
+  waitForText,
 } from "./browser.ts";
-import { startPageService } from "./dashboard-service.ts";
+import { startDashboardService } from "./dashboard-service.ts";
 import { type Incident, startIncident } from "./incident.ts";
 import { services } from "./scenario.ts";
 
@@ -34,11 +34,11 @@ inChromium("the dashboard of a queue", () => {
   });
   afterAll(() => browser?.close());
   const open = async (url: string) => {
-    const { page, faults } = await openPage(browser, url);
+    const { page, errors } = await openPage(browser, url);
     page.setDefaultTimeout(TIMEOUT_MS);
     onTestFinished(async () => {
       await page.context().close();
-      expect(faults).toEqual([]);
+      expect(errors).toEqual([]);
     });
     return page;
   };
@@ -119,14 +119,14 @@ inChromium("the dashboard of a queue", () => {
           Until: `${year}-01-05T10:00`,
           Reason: "<b>429</b>",
         });
-        await says(page, `Group acme is paused until 5 Jan ${year} 10:00: <b>429</b>`);
+        await waitForText(page, `Group acme is paused until 5 Jan ${year} 10:00: <b>429</b>`);
         expect(await why()).toMatchObject({
           reason: "paused",
           until: new Date(`${year}-01-05T09:00Z`),
         });
         await doAction(page, "Resume group acme");
         await doAction(page, "Pause a group", { Group: "idle & new" });
-        await says(page, "Group idle & new is paused until resumed");
+        await waitForText(page, "Group idle & new is paused until resumed");
         expect((await why())?.reason).toBe("groupLimit");
 
         await page.goto(`${incident.url}#/overview`);
@@ -152,7 +152,7 @@ inChromium("the dashboard of a queue", () => {
         await eventually(() => incident.scheduler.counts()).toMatchObject({
           "charge-card": { failed: 210, succeeded: 90 },
         });
-        await says(page, "Failed 210");
+        await waitForText(page, "Failed 210");
       });
     },
   );
@@ -175,12 +175,12 @@ inChromium("the dashboard of a queue", () => {
 
     it.each(views)("#/%s works with axe, the keyboard, dark mode and a phone", async (at, text) => {
       const page = await open(`${incident.url}#/${at}`);
-      await says(page, text);
+      await waitForText(page, text);
       await expectUsableInEveryLook(page);
       await expectKeyboardAccess(page);
     });
 
-    it("says so wherever the backlog's causes are an estimate", async () => {
+    it("reports it wherever the backlog's causes are an estimate", async () => {
       const page = await open(`${incident.url}#/workers`);
       const exact = await (await page.request.get(`${incident.url}api/queue/overview`)).text();
       const body = exact
@@ -202,7 +202,7 @@ inChromium("the dashboard of a queue", () => {
       const page = await open(incident.url);
       for (const [at, text] of views) {
         await page.goto(`${incident.url}#/${at}`);
-        await says(page, text);
+        await waitForText(page, text);
         const buttons = await page.getByRole("button").allTextContents();
         expect(buttons.filter((name) => !/^(Hour|Day|Week|Show)/.test(name))).toEqual([]);
       }
@@ -210,8 +210,8 @@ inChromium("the dashboard of a queue", () => {
 
     it("describes each kind of schedule in full, and intervals to the second", async () => {
       const page = await open(`${incident.url}#/schedules`);
-      await says(page, "only on the last matching day of the month, except on 3 dates");
-      await says(page, /12:00 every day, from \d+ \w+ \d{4} 00:00, until/);
+      await waitForText(page, "only on the last matching day of the month, except on 3 dates");
+      await waitForText(page, /12:00 every day, from \d+ \w+ \d{4} 00:00, until/);
       expect(
         await page.getByRole("listitem").filter({ hasText: "digest (acme)" }).textContent(),
       ).toContain("+ up to 5m");
@@ -225,7 +225,7 @@ inChromium("the dashboard of a queue", () => {
         await eventually(() => page.evaluate(clippedOrOverlapping)).toBe(0);
       }
       await page.getByRole("link", { name: "poll-inbox" }).click();
-      await says(page, "Only the latest missed occurrence runs");
+      await waitForText(page, "Only the latest missed occurrence runs");
       expect(await page.locator(".runs time").first().textContent()).toMatch(
         /\d\d:\d\d:(00|15|30|45)$/,
       );
@@ -233,10 +233,10 @@ inChromium("the dashboard of a queue", () => {
 
     it("survives malformed addresses, and Back undoes a search", async () => {
       const page = await open(`${incident.url}#/%E0%A4%A`);
-      await says(page, "There is no view at this address");
+      await waitForText(page, "There is no view at this address");
       await page.goto(`${incident.url}#/overview?work=why?100%&range=year`);
       await page.getByRole("heading", { name: "why?100%" }).waitFor();
-      await says(page, "Activity in the last hour");
+      await waitForText(page, "Activity in the last hour");
       await page.goto(`${incident.url}#/jobs?status=failed`);
       await page.getByRole("searchbox").fill("customer-1042");
       await page.keyboard.press("Enter");
@@ -249,15 +249,15 @@ inChromium("the dashboard of a queue", () => {
   });
 
   it("opens the Overview without schedules, and handles 200 handlers with long names", async () => {
-    const service = await startPageService({ work: { mail: () => undefined } });
+    const service = await startDashboardService({ work: { mail: () => undefined } });
     onTestFinished(service.stop);
     const page = await open(service.url);
-    await says(page, "No Jobs are queued.");
+    await waitForText(page, "No Jobs are queued.");
     expect(page.url()).toBe(`${service.url}#/overview`);
     const nameOf = (index: number) => `billing/${"x".repeat(80)}?${index}`;
     const indexes = [...Array(199).keys(), 150];
     await service.scheduler.enqueueMany(indexes.map((index) => ({ work: nameOf(index) })));
-    await says(page, "Show all 200 handlers");
+    await waitForText(page, "Show all 200 handlers");
     expect(await page.getByRole("rowheader").first().textContent()).toMatch(/\?150 +no worker/);
     expect(await region(page, "Backlog").getByRole("link").count()).toBeLessThanOrEqual(5);
     await expectUsableInEveryLook(page);
@@ -267,16 +267,18 @@ inChromium("the dashboard of a queue", () => {
     await page.getByRole("rowheader").getByRole("link").click();
     await page.getByRole("heading", { name: nameOf(77) }).waitFor();
     await doAction(page, "Pause billing");
-    await says(page, "This handler is paused");
+    await waitForText(page, "This handler is paused");
     await expectUsableInEveryLook(page);
   });
 
   it("opens the Overview once Jobs are queued, but stays on schedules that are open", async () => {
-    const { url, scheduler, stop } = await startPageService({ work: { mail: () => undefined } });
+    const { url, scheduler, stop } = await startDashboardService({
+      work: { mail: () => undefined },
+    });
     onTestFinished(stop);
     await scheduler.apply({ name: "yearly", schedule: "0 0 1 1 *", jobTemplate: { work: "mail" } });
     const page = await open(url);
-    await says(page, "yearly");
+    await waitForText(page, "yearly");
     await scheduler.enqueue({ work: "unhandled" });
     await doAction(page, "Pause all");
     await page.getByRole("link", { name: "1 queued" }).waitFor();
@@ -286,7 +288,7 @@ inChromium("the dashboard of a queue", () => {
   });
 
   it("lists the top eight errors, and as many causes as the server's summary", async () => {
-    const { url, scheduler, stop } = await startPageService({
+    const { url, scheduler, stop } = await startDashboardService({
       work: { mail: ({ input }) => Promise.reject(new Error(`${input}`)) },
     });
     onTestFinished(stop);
@@ -296,7 +298,7 @@ inChromium("the dashboard of a queue", () => {
     ]);
     await eventually(() => scheduler.counts()).toMatchObject({ mail: { failed: 9 } });
     const page = await open(url);
-    await says(page, "Show 1 more error");
+    await waitForText(page, "Show 1 more error");
     expect(await page.locator(".failure-groups li").count()).toBe(8);
     const { backlog } = await (await page.request.get(`${url}api/queue/overview`)).json();
     expect(backlog.causes).toHaveLength(5);
@@ -304,14 +306,14 @@ inChromium("the dashboard of a queue", () => {
     expect(await page.getByText("for other reasons").getAttribute("href")).not.toContain("waiting");
   });
 
-  it("lists a worker, and says so when none is left", async () => {
-    const service = await startPageService({ work: { mail: () => undefined } });
+  it("lists a worker, and reports it when none is left", async () => {
+    const service = await startDashboardService({ work: { mail: () => undefined } });
     onTestFinished(service.stop);
     const { page } = await openPage(browser, `${service.url}#/workers`);
     onTestFinished(() => page.context().close());
     expect(await rowOf(page, "mail").textContent()).toMatch(/0 of 10 in use.*(now|ago)$/);
     await service.scheduler.stop();
     await page.reload();
-    await says(page, "No worker is running.");
+    await waitForText(page, "No worker is running.");
   });
 });

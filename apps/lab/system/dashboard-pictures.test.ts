@@ -3,8 +3,8 @@ import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
-import { inChromium, openPage, says, startBrowser, WIDE } from "./browser.ts";
-import { startPageService } from "./dashboard-service.ts";
+import { inChromium, openPage, startBrowser, WIDE, waitForText } from "./browser.ts";
+import { startDashboardService } from "./dashboard-service.ts";
 import { INCIDENT } from "./incident.ts";
 import { startIncidentWithHistory } from "./incident-history.ts";
 import { MORNING, shopWork, writeShop } from "./shop.ts";
@@ -28,8 +28,8 @@ inChromium("the documentation's screenshots", () => {
   });
   const open = async (service: { url: string; now: () => number }, at: string, text: string) => {
     const { page } = await openPage(browser, `${service.url}${at}`, { now: service.now() });
-    await says(page, text);
-    await says(page, /^live$/);
+    await waitForText(page, text);
+    await waitForText(page, /^live$/);
     return page;
   };
   const save = async (page: Page, name: string, height?: number) => {
@@ -41,7 +41,11 @@ inChromium("the documentation's screenshots", () => {
   };
 
   it("show the schedules", async () => {
-    const service = await startPageService({ seed: writeShop, startsAt: MORNING, work: shopWork });
+    const service = await startDashboardService({
+      seed: writeShop,
+      startsAt: MORNING,
+      work: shopWork,
+    });
     onTestFinished(service.stop);
     const schedules = await open(service, "#/schedules", "did not run 14 times");
     await schedules.locator(".strip i.failed").first().waitFor();

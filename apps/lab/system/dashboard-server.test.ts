@@ -4,7 +4,14 @@ import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { eventually } from "../src/index.ts";
 import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
-import { doAction, expectAccessible, inChromium, openPage, says, startBrowser } from "./browser.ts";
+import {
+  doAction,
+  expectAccessible,
+  inChromium,
+  openPage,
+  startBrowser,
+  waitForText,
+} from "./browser.ts";
 
 const OPERATOR = "operator-of-the-page";
 const ATTIC = "token-of-node-attic";
@@ -77,7 +84,7 @@ async function expectNoMarkup(page: Page): Promise<void> {
   expect(await page.title()).not.toMatch(/^(engine|problem|input|output|message)$/);
 }
 
-inChromium("the page of a control plane", () => {
+inChromium("the dashboard of a control plane", () => {
   let browser: Browser;
   beforeAll(async () => {
     browser = await startBrowser();
@@ -99,55 +106,55 @@ inChromium("the page of a control plane", () => {
       await page.getByLabel(/^Access token/).fill(token);
       await page.keyboard.press("Enter");
     };
-    await says(page, "signed out");
+    await waitForText(page, "signed out");
     await expectAccessible(page);
     for (const wrong of ["not-the-token-of-it", ATTIC]) {
       await signIn(wrong);
-      await says(page, "Invalid token.");
+      await waitForText(page, "Invalid token.");
       await page.reload();
     }
     expect(await page.getByText("nightly").count()).toBe(0);
     await signIn(OPERATOR);
-    await says(page, "nightly");
-    await says(page, "live");
+    await waitForText(page, "nightly");
+    await waitForText(page, "live");
     await page.reload();
-    await says(page, "nightly");
+    await waitForText(page, "nightly");
     const other = await open(url);
-    await says(other.page, "signed out");
+    await waitForText(other.page, "signed out");
   });
 
-  it("says of a node what is wrong with it, and of a run what it printed, as text", async () => {
+  it("reports of a node what is wrong with it, and of a run what it printed, as text", async () => {
     const plane = await startControlPlane({ dev: true });
     await joinAttic(plane);
     await failJob(plane);
-    const { page, faults } = await open(plane.url);
-    await says(page, "Needs attention");
-    await says(page, markup("message"));
+    const { page, errors } = await open(plane.url);
+    await waitForText(page, "Needs attention");
+    await waitForText(page, markup("message"));
     await expectNoMarkup(page);
     await page.getByRole("link", { name: "Nodes" }).click();
-    await says(page, "has a problem");
-    for (const where of ["engine", "problem"]) await says(page, markup(where));
+    await waitForText(page, "has a problem");
+    for (const where of ["engine", "problem"]) await waitForText(page, markup(where));
     await expectNoMarkup(page);
     await expectAccessible(page);
     await page.getByRole("link", { name: "Jobs" }).click();
     await page.getByRole("link", { name: "Failed 1" }).click();
     const group = page.getByRole("link", { name: markup("message") });
     await group.waitFor();
-    await says(page, "1 Job");
+    await waitForText(page, "1 Job");
     expect(await page.getByRole("button", { name: "Retry" }).count()).toBe(0);
     expect(await page.getByLabel(/Handler|Group/).count()).toBe(0);
     await expectNoMarkup(page);
     await expectAccessible(page);
     await group.click();
-    await says(page, "Show all errors");
+    await waitForText(page, "Show all errors");
     await page.getByRole("link", { name: "report" }).click();
-    await says(page, /^exit 3 after .* on attic$/);
-    for (const where of ["message", "output"]) await says(page, markup(where));
-    await says(page, JSON.stringify(markup("input")));
+    await waitForText(page, /^exit 3 after .* on attic$/);
+    for (const where of ["message", "output"]) await waitForText(page, markup(where));
+    await waitForText(page, JSON.stringify(markup("input")));
     expect(await page.getByRole("button").allTextContents()).toEqual(["Run again"]);
     await expectNoMarkup(page);
     await expectAccessible(page);
-    expect(faults).toEqual([]);
+    expect(errors).toEqual([]);
   });
 
   it("does what is asked of it", async () => {

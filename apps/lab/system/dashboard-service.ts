@@ -6,11 +6,11 @@ import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
 
 /** A service with schedules in a SQLite file, and its page under `/jobs/`. */
-export interface PageService {
+export interface DashboardService {
   readonly scheduler: Scheduler;
   readonly url: string;
   readonly now: () => number;
-  /** Ends the service as a release does. The answer starts it again, on the same port. */
+  /** Ends the service as a release does. The returned function starts it again, on the same port. */
   readonly pause: () => Promise<() => Promise<void>>;
   readonly stop: () => Promise<void>;
 }
@@ -22,7 +22,7 @@ export interface ServiceOptions extends Pick<SchedulerOptions, "work" | "authori
   readonly startsAt?: number | undefined;
 }
 
-export async function startPageService(options: ServiceOptions): Promise<PageService> {
+export async function startDashboardService(options: ServiceOptions): Promise<DashboardService> {
   const folder = await temporaryFolder("page");
   const file = join(folder, "service.db");
   await options.seed?.(file);

@@ -8,10 +8,10 @@ import {
   expectUsableInEveryLook,
   inChromium,
   openPage,
-  says,
   startBrowser,
+  waitForText,
 } from "./browser.ts";
-import { type PageService, startPageService } from "./dashboard-service.ts";
+import { type DashboardService, startDashboardService } from "./dashboard-service.ts";
 import { MORNING, shopWork, writeShop } from "./shop.ts";
 
 /** Each view, with something that only its data can make it say. */
@@ -24,12 +24,12 @@ const VIEWS = {
   "an expression": { at: "#/try?e=30+2+*+*+*&tz=Europe/Belgrade", text: "28 March 2027" },
 } as const;
 
-inChromium("the page of a service", () => {
+inChromium("the dashboard of a service", () => {
   let browser: Browser;
-  let service: PageService;
+  let service: DashboardService;
   beforeAll(async () => {
     browser = await startBrowser();
-    service = await startPageService({ seed: writeShop, startsAt: MORNING, work: shopWork });
+    service = await startDashboardService({ seed: writeShop, startsAt: MORNING, work: shopWork });
   });
   afterAll(async () => {
     await browser?.close();
@@ -39,23 +39,23 @@ inChromium("the page of a service", () => {
     const { at, text } = VIEWS[view];
     const opened = await openPage(browser, `${service.url}${at}`, { now: service.now() });
     onTestFinished(() => opened.page.context().close());
-    await says(opened.page, text);
+    await waitForText(opened.page, text);
     return opened;
   };
 
   it.each(Object.keys(VIEWS) as (keyof typeof VIEWS)[])(
     "%s: nothing for axe, the console or the network to complain of, in any look",
     async (view) => {
-      const { page, faults } = await open(view);
+      const { page, errors } = await open(view);
       await expectUsableInEveryLook(page);
-      expect(faults).toEqual([]);
+      expect(errors).toEqual([]);
     },
   );
 
   it("the browser is forbidden whatever does not come from the server", async () => {
     const { page } = await open("schedules");
-    const answer = await page.request.get(service.url);
-    const policy = answer.headers()["content-security-policy"];
+    const response = await page.request.get(service.url);
+    const policy = response.headers()["content-security-policy"];
     expect(policy).toContain("default-src 'none'; script-src 'self'; style-src 'self'");
     const other = createServer((_, response) =>
       response.setHeader("access-control-allow-origin", "*").end(),
@@ -75,13 +75,13 @@ inChromium("the page of a service", () => {
     await strip.waitFor();
     const hint = strip.locator("output");
     const pressUntil = async (key: string, text: RegExp): Promise<void> => {
-      const said: string[] = [];
+      const texts: string[] = [];
       for (let i = 0; i < 100; i += 1) {
         await page.keyboard.press(key);
-        said.push((await hint.textContent()) ?? "");
-        if (text.test(said.at(-1) ?? "")) return;
+        texts.push((await hint.textContent()) ?? "");
+        if (text.test(texts.at(-1) ?? "")) return;
       }
-      throw new Error(`no mark says ${text}, but ${said.slice(0, 3)}`);
+      throw new Error(`no mark says ${text}, but ${texts.slice(0, 3)}`);
     };
     await page.getByRole("link", { name: "sync-media" }).last().focus();
     await page.keyboard.press("Tab");
@@ -93,7 +93,7 @@ inChromium("the page of a service", () => {
     await pressUntil("ArrowLeft", /^08:50/);
     await page.keyboard.press("Enter");
     await page.waitForURL(/#\/jobs\/default\/sync-media-202612170750$/);
-    await says(page, "08:50, Thursday 17 December");
+    await waitForText(page, "08:50, Thursday 17 December");
   });
 
   it("the keyboard reaches whatever can be pressed", async () => {

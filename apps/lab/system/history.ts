@@ -14,7 +14,7 @@ import { sqliteStore } from "@mesh/scheduler/sqlite";
 /** How an attempt ends, and after how long. */
 export interface Ending {
   readonly ms: number;
-  /** What it says when it fails. */
+  /** Its error message. */
   readonly fault?: string | undefined;
 }
 
@@ -73,7 +73,7 @@ export async function openPast(
   };
 }
 
-/** Starts what is due, and answers how each of them will end. */
+/** Starts what is due, and returns how each of them will end. */
 async function begin(
   { store }: Runtime,
   works: Readonly<Record<string, Work>>,

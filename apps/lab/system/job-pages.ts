@@ -6,14 +6,14 @@ import { type Look, type Opened, openPage, startBrowser } from "./browser.ts";
 export const POLL = { timeout: 30_000 };
 
 /** Starts Chromium for a suite. Returns a function that opens a page for one test. */
-export function sharedBrowser(): (url: string, look?: Look) => Promise<Opened> {
+export function sharedBrowser(): (url: string, poll?: Look) => Promise<Opened> {
   let browser: Browser;
   beforeAll(async () => {
     browser = await startBrowser();
   });
   afterAll(() => browser?.close());
-  return async (url, look) => {
-    const opened = await openPage(browser, url, look);
+  return async (url, poll) => {
+    const opened = await openPage(browser, url, poll);
     onTestFinished(() => opened.page.context().close());
     return opened;
   };

@@ -75,14 +75,14 @@ resources:
     expect(run.outcome).toBe("succeeded");
   });
 
-  it("[C31-16] without them it is a failed start that says so (S6, A8)", async () => {
+  it("[C31-16] without them it is a failed start that reports it (S6, A8)", async () => {
     await world.apply(job("without-login", await privateImage("refused"), "ber"));
     const { job: failed, tasks } = await endOf("without-login");
     expect(failed.status).toBe("failed");
     expect(tasks[0]).toMatchObject({ actualStatus: "failed", failureReason: "neverStarted" });
     const events = await world.client.events({ after: 0, limit: 500 });
-    const told = events.map(({ message }) => message).join("\n");
-    expect(told).toMatch(/no credentials|unauthorized|authentication/i);
+    const messages = events.map(({ message }) => message).join("\n");
+    expect(messages).toMatch(/no credentials|unauthorized|authentication/i);
   });
 
   async function firstEnd(module: string) {

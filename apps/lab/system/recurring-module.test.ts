@@ -196,7 +196,7 @@ async function watchTwoOccurrences(world: World): Promise<Watched> {
   const statuses: { at: number; node: NodeView }[] = [];
   const containers = new Map<string, Container>();
   let hasKilled = false;
-  const look = async (): Promise<Watched | undefined> => {
+  const poll = async (): Promise<Watched | undefined> => {
     statuses.push({ at: Date.now(), node: await world.client.node("ams") });
     for (const container of await world.containers({ "mesh.module": "kometa" })) {
       containers.set(container.Id, container);
@@ -221,7 +221,7 @@ async function watchTwoOccurrences(world: World): Promise<Watched> {
       over("victim", "succeeded", 1);
     return isDone ? { statuses, containers, runs } : undefined;
   };
-  return eventually("two occurrences", look, { seconds: 200, everyMs: 250 });
+  return eventually("two occurrences", poll, { seconds: 200, everyMs: 250 });
 }
 
 /** What a file holds, as a container of the module sees it. */

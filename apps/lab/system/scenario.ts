@@ -4,7 +4,7 @@ import type { Container, ServiceEnvironment } from "../src/index.ts";
 /** What `npm run test:system` has started; absent names are services that cannot be had. */
 export const services: ServiceEnvironment = process.env;
 
-/** A scenario that needs the engine; where there is none it is skipped, as the runner has said. */
+/** A scenario that needs the engine; skipped without one, which the runner reports. */
 export const onEngine = describe.skipIf(services.MESH_TEST_DOCKER_SOCKET === undefined);
 
 /** The value of a variable in a container's environment. */

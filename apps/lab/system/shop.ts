@@ -1,7 +1,7 @@
 import type { CronJob } from "@mesh/scheduler";
 import { type Ending, openPast, type Work } from "./history.ts";
 
-// The service that tests of the page look at: a night in which something went wrong.
+// The service behind the dashboard tests: a night in which something went wrong.
 
 export const MINUTE = 60_000;
 export const HOUR = 60 * MINUTE;

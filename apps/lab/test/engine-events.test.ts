@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type EngineEvent, lives, overlaps } from "../src/index.ts";
+import { type EngineEvent, lives, overlaps } from "../src/engine-events.ts";
 
 const event = (at: number, action: EngineEvent["action"], containerId: string): EngineEvent => ({
   at,

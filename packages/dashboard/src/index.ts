@@ -1,4 +1,4 @@
-/** What a browser asks for: the document, `page.js` and `page.css`. The build makes them. */
+/** The files that a browser requests: the document, `page.js` and `page.css`, from the build. */
 
 /** @deprecated Import these types from `@mesh/views`. */
 export type {

@@ -9,7 +9,7 @@ import { useEffect, useState } from "preact/hooks";
 import { resumeAll } from "./api/actions.ts";
 import { follow, get, type Loaded, signIn, useData, useLink, useNow } from "./api/connection.ts";
 import { Actions } from "./components/action-dialog.tsx";
-import { ActionButton, Fault, to, zoneName } from "./components/kit.tsx";
+import { ActionButton, ErrorMessage, to, zoneName } from "./components/kit.tsx";
 import { clock, moment } from "./format/times.ts";
 import { TryView } from "./playground/view.tsx";
 import { JobView } from "./views/job.tsx";
@@ -88,7 +88,7 @@ function App() {
         <Clock />
       </header>
       <main tabIndex={-1} class={about?.isReadOnly ? "readonly" : ""}>
-        {/* A list begins with what needs a person; its name is for those who hear the page. */}
+        {/* A list begins with what needs attention; its heading is for screen readers. */}
         {isOpen && name === "" && view !== "try" ? (
           <h1 class="hidden">{current?.name ?? "Dashboard"}</h1>
         ) : null}
@@ -105,7 +105,7 @@ function View({ route, loaded }: { readonly route: Router; readonly loaded: Load
   const { value: about, error } = loaded;
   if (view === "try") return <TryView params={params} onParams={replaceParams} />;
   // Until then it is unknown which actions this user may see.
-  if (about === undefined) return <Fault error={error} />;
+  if (about === undefined) return <ErrorMessage error={error} />;
   const { hasQueue = false } = about;
   if (view === "nodes" && about.parts.includes("nodes")) return <NodesView />;
   if (view === "workers" && hasQueue) return <WorkersView />;
@@ -130,14 +130,14 @@ function View({ route, loaded }: { readonly route: Router; readonly loaded: Load
       <ScheduleView namespace={namespace} name={name} hasQueue={hasQueue} />
     );
   }
-  return <p class="card held">There is no view at this address. Choose one above.</p>;
+  return <p class="card caution">There is no view at this address. Choose one above.</p>;
 }
 
-/** That nothing starts must be seen wherever one looks. */
+/** The warning that all schedules are paused, which every view shows. */
 function PauseBanner({ pause }: { readonly pause: Pause }) {
   const now = useNow();
   return (
-    <p class="card held row" role="status">
+    <p class="card caution row" role="status">
       <span>
         <strong>All schedules are paused</strong> {describePause(pause, (at) => moment(at, now))}.
       </span>
@@ -148,11 +148,11 @@ function PauseBanner({ pause }: { readonly pause: Pause }) {
   );
 }
 
-/** Says whether what is shown is true now, and since when it may not be. */
+/** Shows whether the data is live, or since when it may be stale. */
 function Clock() {
   const { state, since } = useLink();
   const now = useNow();
-  const said = {
+  const labels = {
     opening: "connecting",
     live: "live",
     away: `disconnected since ${clock(since)}`,
@@ -160,7 +160,7 @@ function Clock() {
   };
   return (
     <p class="clock" role="status">
-      <span class={`light ${state}`}>{said[state]}</span>
+      <span class={`light ${state}`}>{labels[state]}</span>
       <span class="quiet">
         {zoneName} · <span class="numbers">{clock(now)}</span>
       </span>

@@ -15,21 +15,21 @@ export interface Discovered {
  */
 export function discover(providers: readonly Provider[], given: JobHandlers = {}): Discovered {
   const work = new Map(Object.entries(given));
-  const places = new Map<string, string>();
+  const locations = new Map<string, string>();
   const schedules: CronJobInput[] = [];
   for (const provider of providers) {
     for (const [method, declared] of declarationsOf(prototypeOf(provider))) {
-      const place = `${String(provider.name)}.${String(method)} in ${provider.host?.name}`;
+      const location = `${String(provider.name)}.${String(method)} in ${provider.host?.name}`;
       const names = declared.work
         ? [declared.work.name]
         : declared.schedules.map(({ name }) => name);
       for (const name of new Set(names)) {
         if (work.has(name)) {
-          const both = `${places.get(name) ?? "the work option"} and ${place}`;
+          const both = `${locations.get(name) ?? "the work option"} and ${location}`;
           const fix = "rename one, or provide the class in one module only";
           throw new TypeError(`the handler "${name}" is declared by ${both}: ${fix}`);
         }
-        places.set(name, place);
+        locations.set(name, location);
         work.set(name, { ...declared.work?.options, handler: handlerOf(provider, method) });
       }
       for (const schedule of declared.schedules) {

@@ -6,8 +6,8 @@ import { printable } from "../output/paint.ts";
 import type { Context } from "../runtime/command-context.ts";
 
 /**
- * What has a name, where only the name was typed and no kind. `find` fails for a kind that does not
- * have it. If several kinds do, the person has to say which; if none does, a near name is offered.
+ * Finds an object by name alone; `find` rejects for a kind without that name. Throws if several
+ * kinds match, and suggests the nearest name if none does.
  */
 export async function findByName<K extends Resource, Found>(
   { lineFor }: Context,

@@ -16,7 +16,7 @@ import {
   unpinnedFrames,
 } from "../input/manifest-files.ts";
 import { examples } from "../output/help.ts";
-import { oneByOne, type Step, type StepAnswer } from "../runtime/batch.ts";
+import { oneByOne, type Step, type StepResult } from "../runtime/batch.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { contextOf } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
@@ -56,9 +56,9 @@ function addApply(program: Command, s: Surroundings): void {
       const changed: Manifest[] = [];
       const steps = given.map(({ manifest }): Step => {
         const run = async () => {
-          const answer = await applyOne(context, manifest, options);
-          if (answer.outcome !== "unchanged") changed.push(manifest);
-          return describeAnswer(context, manifest, answer, options);
+          const response = await applyOne(context, manifest, options);
+          if (response.outcome !== "unchanged") changed.push(manifest);
+          return describeResult(context, manifest, response, options);
         };
         return { name: manifestName(manifest), run };
       });
@@ -125,7 +125,7 @@ async function applyOne(
   }
 }
 
-/** A Job that is refused because it differs is told with what differs. */
+/** Adds the differences to the error for a Job that already exists with another definition. */
 async function rejectJob(context: Context, manifest: JobManifest, error: unknown): Promise<never> {
   if (!isApiError(error) || !["job.active", "job.differs"].includes(error.error.code)) throw error;
   const { state } = await context.client.job(context.namespace, manifest.name);
@@ -147,16 +147,16 @@ async function createOne(
   return { kind: "CronJob", name: manifest.name, id: view.schedule.uid, ...view };
 }
 
-function describeAnswer(
+function describeResult(
   context: Context,
   manifest: Manifest,
-  answer: ApplyAnswer,
+  response: ApplyAnswer,
   { dryRun }: { readonly dryRun: boolean },
-): StepAnswer {
-  const { outcome } = answer;
+): StepResult {
+  const { outcome } = response;
   const isSame = outcome === "unchanged";
   const text = dryRun && !isSame ? `would be ${outcome}` : outcome;
-  const { data, lines } = describeChanges(context, manifest, answer);
+  const { data, lines } = describeChanges(context, manifest, response);
   return {
     data: { outcome, ...(dryRun ? { dryRun } : {}), ...data },
     lines: [`${manifestName(manifest)} ${context.paint(text, isSame ? "dim" : "green")}`, ...lines],

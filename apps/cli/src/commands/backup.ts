@@ -22,16 +22,19 @@ export function addBackupCommand(program: Command, s: Surroundings): void {
       const context = contextOf(command, s);
       const { serverUrl, headers } = context;
       const url = `${serverUrl.replace(/\/+$/, "")}/v1/backup`;
-      const answer = await s.fetch(url, { headers }).catch((cause: unknown) => {
+      const response = await s.fetch(url, { headers }).catch((cause: unknown) => {
         throw new LinkError(serverUrl, cause);
       });
-      if (!answer.ok || answer.body === null) {
-        const said = (await answer.json().catch(() => undefined)) as ErrorAnswer | undefined;
-        const none = { code: "http.status", message: `the server returned HTTP ${answer.status}` };
-        throw new ApiError(answer.status, said?.error ?? none);
+      if (!response.ok || response.body === null) {
+        const errorBody = (await response.json().catch(() => undefined)) as ErrorAnswer | undefined;
+        const none = {
+          code: "http.status",
+          message: `the server returned HTTP ${response.status}`,
+        };
+        throw new ApiError(response.status, errorBody?.error ?? none);
       }
       const path = resolve(s.workingDirectory, file);
-      const bytes = await save(answer.body, path).catch((error: Error) => {
+      const bytes = await save(response.body, path).catch((error: Error) => {
         throw cannot("backup.failed", `${file} was not written: ${error.message}`);
       });
       show(context, { file: path, bytes }, () => [`backup written to ${file}: ${bytes} bytes`]);

@@ -81,10 +81,10 @@ export function addCompletionCommands(
     });
 }
 
-/** Bash puts a word on the line as it is, so what a shell would read as more is not offered. */
+/** Bash inserts a word unquoted, so words with shell metacharacters are not offered. */
 const PLAIN_WORD = /^[\w.:@%+,=/-]*$/;
 
-/** A line without a word says that a file is meant, which the shell knows best. */
+/** An empty line makes the shell complete file names. */
 const file = [{ word: "", about: "a file" }] as const;
 
 interface Candidate {
@@ -166,7 +166,7 @@ const resourceOf: Readonly<Record<string, Resource>> = { schedule: "cronjobs" };
 /** How many runs that failed lately are offered. */
 const OFFERED = 50;
 
-/** Names that the server or the file of contexts knows; none if it does not answer. */
+/** Names from the server or the contexts file; none if the server is unreachable. */
 async function namesOf(
   program: Command,
   words: readonly string[],

@@ -20,7 +20,7 @@ interface NextOptions {
   readonly dst: "Literal" | "Once";
 }
 
-/** `mesh cron …`: questions about an expression, answered without a server. */
+/** `mesh cron …`: inspects an expression, without a server. */
 export function addCronCommand(program: Command, s: Surroundings): void {
   const cron = program.command("cron").description("Inspect a cron expression (offline)");
   cron

@@ -105,7 +105,7 @@ async function earlierJob({ client, namespace, s }: Context, name: string): Prom
   }
 }
 
-/** Deletes it; false where it is not there and need not be. */
+/** Deletes it. Returns false if it is absent and that is allowed. */
 async function deleteOne(
   { client, namespace }: Context,
   { resource, name }: Target,

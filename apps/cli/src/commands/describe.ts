@@ -13,7 +13,7 @@ import type { Surroundings } from "../runtime/surroundings.ts";
 
 const described = ["jobs", "cronjobs", "modules", "nodes"] as const;
 
-/** `mesh describe WHAT NAME`: everything about one thing, and why it stands as it does. */
+/** `mesh describe WHAT NAME`: one object in full, with the reason for its status. */
 export function addDescribeCommand(program: Command, s: Surroundings): void {
   program
     .command("describe")

@@ -20,7 +20,7 @@ import type { Context } from "../runtime/command-context.ts";
 import { contextOf, show } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
-/** `mesh diff`: what an apply would change, as a difference of texts. */
+/** `mesh diff`: what an apply would change, as a unified diff. */
 export function addDiffCommand(program: Command, s: Surroundings): void {
   program
     .command("diff")
@@ -56,7 +56,7 @@ Exit code: 0 no differences, 1 differences found, 2 the comparison failed.`,
     });
 }
 
-/** A person has seen it: the lines are the answer. */
+/** The diff has been printed, so only the exit code is left to report. */
 const somethingDiffers = {
   exitCode: 1,
   code: "diff.differs",

@@ -104,7 +104,7 @@ const these = async <View>(
   all: () => Promise<readonly View[]>,
 ): Promise<readonly View[]> => (names.length === 0 ? all() : Promise.all(names.map(one)));
 
-/** A filter that is not obeyed would look as if nothing had gone wrong. */
+/** Rejects an unsupported filter, because ignoring it would give misleading output. */
 function checkFilters(
   { lineFor }: Context,
   resource: (typeof listed)[number],
@@ -234,7 +234,7 @@ function sinceOf({ s, reader }: Context, { since }: GetOptions): { readonly sinc
   return { since: parsePast(since, { option: "--since", now: s.now(), reader }) };
 }
 
-/** Said back in full: whoever typed `18:00` sees which one is meant. */
+/** Echoes the parsed time in full, so that the user sees which `18:00` was meant. */
 const sinceText = ({ reader }: Context, since: number | undefined): string =>
   since === undefined ? "" : ` since ${localText(since, reader)}`;
 

@@ -3,7 +3,7 @@ import type { ImportOptions } from "@mesh/importers";
 import type { Command } from "commander";
 import { exampleImage } from "../dev/example.ts";
 import { badInput } from "../errors/command-error.ts";
-import type { AnswerOptions } from "../import/report.ts";
+import type { ReportOptions } from "../import/report.ts";
 import { parseZone } from "../input/instants.ts";
 import { onOption, parseConstraint } from "../input/options.ts";
 import { nameOfGiven, readGivenText } from "../input/text-files.ts";
@@ -11,7 +11,7 @@ import { examples } from "../output/help.ts";
 import { contextOf } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
-interface ImportFlags extends AnswerOptions {
+interface ImportFlags extends ReportOptions {
   readonly image?: string;
   readonly on?: readonly string[];
   readonly tz?: string;
@@ -39,7 +39,7 @@ function addCrontab(group: Command, s: Surroundings): void {
     .addHelpText("after", crontabExamples)
     .action(async (file: string, options: ImportFlags, command: Command) => {
       const context = contextOf(command, s);
-      const { answer } = await import("../import/report.ts");
+      const { reportImport } = await import("../import/report.ts");
       const { importCrontab } = await import("@mesh/importers");
       const timeZone = parseZone(options.tz ?? s.localZone, s);
       const text = await readGivenText(file, s);
@@ -50,7 +50,7 @@ function addCrontab(group: Command, s: Surroundings): void {
         path,
         userColumn: options.system,
       });
-      await answer(context, options, { entries, file, text, timeZone, before: "CRON START" });
+      await reportImport(context, options, { entries, file, text, timeZone, before: "CRON START" });
     });
 }
 
@@ -62,7 +62,7 @@ function addCompose(group: Command, s: Surroundings): void {
     .addHelpText("after", composeExamples)
     .action(async (file: string, options: ImportFlags, command: Command) => {
       const context = contextOf(command, s);
-      const { answer } = await import("../import/report.ts");
+      const { reportImport } = await import("../import/report.ts");
       const { importCompose } = await import("@mesh/importers");
       const { readYaml } = await import("../import/read-yaml.ts");
       const text = await readGivenText(file, s);
@@ -74,7 +74,7 @@ function addCompose(group: Command, s: Surroundings): void {
       const given = options.tz === undefined ? undefined : parseZone(options.tz, s);
       const { entries, timeZone } = importCompose(compose, { ...importOptionsOf(options), given });
       const before = "OFELIA START";
-      await answer(context, options, { entries, file, text, timeZone, before });
+      await reportImport(context, options, { entries, file, text, timeZone, before });
     });
 }
 
@@ -86,15 +86,15 @@ function addKubernetes(group: Command, s: Surroundings): void {
       "a file for kubectl apply, or what kubectl get -o yaml prints; - reads standard input",
     )
     .addHelpText("after", kubernetesExamples)
-    .action(async (file: string, options: AnswerOptions, command: Command) => {
+    .action(async (file: string, options: ReportOptions, command: Command) => {
       const context = contextOf(command, s);
-      const { answer } = await import("../import/report.ts");
+      const { reportImport } = await import("../import/report.ts");
       const { importKubernetes } = await import("@mesh/importers");
       const { readYaml } = await import("../import/read-yaml.ts");
       const text = await readGivenText(file, s);
       const entries = importKubernetes(readYaml(text, file));
       const source = { file, text, timeZone: s.localZone, before: "KUBERNETES START" };
-      await answer(context, options, { entries, ...source });
+      await reportImport(context, options, { entries, ...source });
     });
 }
 

@@ -22,7 +22,7 @@ interface Options {
 }
 
 /** Prints what was asked for, and goes on until its end if it is followed. */
-type Teller = (following: Following, isFollowed: boolean) => Promise<unknown>;
+type Printer = (following: Following, isFollowed: boolean) => Promise<unknown>;
 
 const kinds = ["jobs", "cronjobs", "modules"] as const;
 type Kind = (typeof kinds)[number];
@@ -58,14 +58,14 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
         const help = context.lineFor(`logs module NAME --node ${options.node}`);
         throw badInput("usage.filter", "--node applies only to a module", help);
       }
-      const tell =
+      const printLogs =
         name === undefined
           ? await findAny(context, what, options)
           : await find[parseResource(what, kinds)](context, name, options);
       const lines: string[] = [];
-      const say = context.json ? (line: string) => void lines.push(line) : s.terminal.out;
+      const print = context.json ? (line: string) => void lines.push(line) : s.terminal.out;
       const ask: Ask = options.follow ? createRetry(context) : (question) => question();
-      await tell({ context, client: context.client, ask, say, since }, options.follow);
+      await printLogs({ context, client: context.client, ask, print, since }, options.follow);
       if (context.json) {
         const output = lines.map((line) => `${line}\n`).join("");
         s.terminal.out(JSON.stringify({ output }, undefined, 2));
@@ -73,23 +73,23 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
     });
 }
 
-/** How each kind is found; a failure says that there is none, or nothing to read of it. */
+/** Finds each kind, and rejects if it does not exist or has no output to read. */
 const find: Readonly<
-  Record<Kind, (context: Context, name: string, options: Options) => Promise<Teller>>
+  Record<Kind, (context: Context, name: string, options: Options) => Promise<Printer>>
 > = {
   jobs: async (context, name, { attempt }) =>
     ofJob(context, await context.client.job(context.namespace, name), attempt),
   cronjobs: async (context, name, { attempt }) => {
     const view = await lastStarted(context, name);
-    const tell = ofJob(context, view, attempt);
+    const printLogs = ofJob(context, view, attempt);
     const { origin, occurrenceAt = 0 } = view.origin ?? {};
-    if (!origin?.startsWith("rerun:")) return tell;
+    if (!origin?.startsWith("rerun:")) return printLogs;
     const { s, paint, lineFor } = context;
     const which = `the last of several runs for ${utcText(occurrenceAt)}`;
     const others = lineFor(`get runs --schedule ${name}`);
     return (following, isFollowed) => {
       s.terminal.err(paint(`this is ${view.state.job.spec.name}, ${which}: ${others}`, "dim"));
-      return tell(following, isFollowed);
+      return printLogs(following, isFollowed);
     };
   },
   modules: async (context, name, { container, node }) => {
@@ -105,7 +105,7 @@ const find: Readonly<
 };
 
 /** What has this name, if it is one thing only. */
-async function findAny(context: Context, name: string, options: Options): Promise<Teller> {
+async function findAny(context: Context, name: string, options: Options): Promise<Printer> {
   const [, module] = /^[^.]+\.([^.]+)\.[^.]+$/.exec(name) ?? [];
   if (module !== undefined) return ofContainer(context, module, ({ id }) => id === name);
   const typed = { name, command: "logs", all: "Job, CronJob, module or run" };
@@ -133,7 +133,7 @@ async function lastStarted(
   );
 }
 
-function ofJob({ lineFor }: Context, view: JobView, typed: string | undefined): Teller {
+function ofJob({ lineFor }: Context, view: JobView, typed: string | undefined): Printer {
   const { spec, taskIds } = view.state.job;
   const range = { option: "--attempt", least: 1, most: 1_000_000 };
   const attempt = typed === undefined ? taskIds.length : parseCount(typed, range);
@@ -161,7 +161,7 @@ async function ofContainer(
   { client }: Context,
   module: string,
   isWanted: (run: Readonly<Record<"id" | "container" | "node", string>>) => boolean,
-): Promise<Teller> {
+): Promise<Printer> {
   const newest = async () => {
     const runs = await client.runs({ module, limit: 1000 });
     return runs.flatMap((run) => {
@@ -182,10 +182,10 @@ async function ofContainer(
         await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
       }
     };
-    const telling = printOutput(following, runId, isFollowed ? over.signal : undefined);
-    const [hasPrinted] = await Promise.all([telling, isFollowed ? untilOver() : undefined]);
+    const printing = printOutput(following, runId, isFollowed ? over.signal : undefined);
+    const [hasPrinted] = await Promise.all([printing, isFollowed ? untilOver() : undefined]);
     // Agents of earlier releases send what was printed only with the report of the end.
-    const told = "output" in record && !hasPrinted ? record.output : undefined;
-    for (const line of outputLines(told)) following.say(line);
+    const finalOutput = "output" in record && !hasPrinted ? record.output : undefined;
+    for (const line of outputLines(finalOutput)) following.print(line);
   };
 }

@@ -54,10 +54,10 @@ function addTrigger(program: Command, s: Surroundings): void {
         await client.triggerCronJob(namespace, name, { id });
         return client.job(namespace, run);
       };
-      const told = `cronjob/${name} triggered: job/${run}`;
-      if (wait) return runToEnd(context, start, { onSignal, said: () => told });
+      const message = `cronjob/${name} triggered: job/${run}`;
+      if (wait) return runToEnd(context, start, { onSignal, announce: () => message });
       const made = nameOfJob(await start());
-      show(context, { ...made, cronjob: name }, () => [told]);
+      show(context, { ...made, cronjob: name }, () => [message]);
     });
 }
 
@@ -156,11 +156,11 @@ async function backfill(context: Context, name: string, options: BackfillOptions
     const text = `cronjob/${name} has no occurrence without a run in that time`;
     return show(context, { occurrences, jobIds: [] }, () => [text]);
   }
-  const said = countText(context, name, occurrences);
+  const summary = countText(context, name, occurrences);
   if (options.dryRun) {
     const more = occurrences.length - NAMED;
     return show(context, { occurrences, jobIds: [] }, () => [
-      said,
+      summary,
       ...occurrences.slice(0, NAMED).map((at) => `  ${bothTexts(Date.parse(at), context.reader)}`),
       ...(more > 0 ? [`  … and ${more} more`] : []),
       "nothing was started: this was a dry run",
@@ -168,9 +168,13 @@ async function backfill(context: Context, name: string, options: BackfillOptions
   }
   if (occurrences.length > atMost) {
     const help = `narrow the range, or allow them all with --at-most ${occurrences.length}`;
-    throw badInput("usage.at-most", `${said}: more than ${atMost}, so nothing was started`, help);
+    throw badInput(
+      "usage.at-most",
+      `${summary}: more than ${atMost}, so nothing was started`,
+      help,
+    );
   }
-  if (!json) s.terminal.out(said);
+  if (!json) s.terminal.out(summary);
   const { jobIds } = await client.backfill(namespace, name, { from: first, to: last, ...only });
   show(context, { occurrences, jobIds }, () => jobIds.map((id) => `job/${id} created`));
 }
@@ -184,7 +188,7 @@ function countText({ reader }: Context, name: string, occurrences: readonly stri
   return `cronjob/${name} has ${length} occurrences without a run: ${span}`;
 }
 
-/** Whoever names the CronJob, and none of its runs, is told where they are. */
+/** If the name is a CronJob's and not a run's, the error explains how to list its runs. */
 async function rerun({ client, namespace, lineFor }: Context, run: string) {
   try {
     return await client.rerun(namespace, run);
@@ -208,5 +212,5 @@ async function rerunAndFollow(
     throw badInput("usage.rerun", "--wait follows one run", "specify one run, or omit --wait");
   }
   const start = async () => client.job(namespace, (await rerun(context, run)).jobId);
-  await runToEnd(context, start, { onSignal, said: (job) => `${job} is a rerun of ${run}` });
+  await runToEnd(context, start, { onSignal, announce: (job) => `${job} is a rerun of ${run}` });
 }

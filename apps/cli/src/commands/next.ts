@@ -54,10 +54,10 @@ export function addNextCommand(program: Command, s: Surroundings): void {
         context.client.about(),
         schedulesOf(context, options.schedule),
       ]);
-      // Whoever asks for one schedule wants to see each of its occurrences.
+      // With a single schedule requested, each of its occurrences is listed.
       const apart = options.schedule === undefined ? ROWS : limit;
       const span = { after: s.now(), through: s.now() + length, apart };
-      const troubled = schedules.filter(({ problem }) => problem !== undefined);
+      const withProblem = schedules.filter(({ problem }) => problem !== undefined);
       const coming = schedules
         .filter(({ problem }) => problem === undefined)
         .flatMap((schedule) => comingOf(context, schedule, { ...span, pause }))
@@ -71,7 +71,7 @@ export function addNextCommand(program: Command, s: Surroundings): void {
           ? [`nothing fires within ${formatDuration(length)}`]
           : tableLines(rows, columnsOf(context, words), context.paint)),
         ...(data.more === 0 ? [] : [`… and ${data.more} more: see them with --limit`]),
-        ...troubled.map(({ name, problem = "" }) =>
+        ...withProblem.map(({ name, problem = "" }) =>
           printable(`${name} cannot be evaluated: ${problem.split("\n")[0]}`),
         ),
       ]);

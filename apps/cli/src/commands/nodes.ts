@@ -9,7 +9,7 @@ import { fromNow } from "../output/times.ts";
 import { type Context, contextOf, show } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
-/** Commands about machines: how they come, rest and go. */
+/** Commands that add, cordon, drain and remove nodes. */
 export function addNodeCommands(program: Command, s: Surroundings): void {
   addMembership(program, s);
   addCordons(program, s);
@@ -95,7 +95,7 @@ function addCordons(program: Command, s: Surroundings): void {
     .action((name: string, _: unknown, command: Command) => set(name, false, command));
 }
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 function addDrain(program: Command, s: Surroundings): void {
   program
@@ -117,7 +117,7 @@ function addDrain(program: Command, s: Surroundings): void {
     });
 }
 
-/** Says what it waits for, each time that this changes. */
+/** Waits until the node has no tasks, and prints them whenever they change. */
 async function untilEmpty(
   { client, json, s, lineFor }: Context,
   name: string,
@@ -129,23 +129,23 @@ async function untilEmpty(
   });
   const beginning = s.now();
   const help = `it stays cordoned; ${lineFor(`uncordon ${name}`)} makes it schedulable`;
-  let told = "";
-  // A task that was on its way when the node was cordoned shows at the second look.
+  let lastText = "";
+  // Poll twice, because a task may have been in flight when the node was cordoned.
   for (let empty = 0; empty < 2; ) {
     const tasks = await client.nodeTasks(name);
     empty = tasks.length === 0 ? empty + 1 : 0;
     const text = tasksText(tasks);
-    if (tasks.length > 0 && text !== told && !json) {
+    if (tasks.length > 0 && text !== lastText && !json) {
       s.terminal.out(`node/${name} cordoned; it still has ${text}`);
     }
-    told = text;
+    lastText = text;
     if (empty === 2) return;
     if (isAsked) throw cannot("drain.stopped", `node ${name} still had ${text}`, help);
     if (seconds !== undefined && s.now() - beginning >= seconds * 1000) {
       const after = formatDuration(seconds * 1000);
       throw cannot("drain.timeout", `after ${after} node ${name} still has ${text}`, help);
     }
-    await Promise.race([asked, new Promise((resolve) => setTimeout(resolve, LOOK_MS))]);
+    await Promise.race([asked, new Promise((resolve) => setTimeout(resolve, POLL_MS))]);
   }
 }
 

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { Option } from "commander";
 import { badInput, badText } from "../errors/command-error.ts";
 import { frameLines } from "../errors/report.ts";
-import { faults, manifestName, readGoodManifests } from "../input/manifest-files.ts";
+import { errorCount, manifestName, readGoodManifests } from "../input/manifest-files.ts";
 import { several } from "../input/options.ts";
 import { examples } from "../output/help.ts";
 import { contextOf, show } from "../runtime/command-context.ts";
@@ -43,17 +43,17 @@ export function addRenderCommand(program: Command, s: Surroundings): void {
         const { objects, diagnostics } = toKubernetes(manifest, settings);
         return { objects, diagnostics: diagnostics.map((one) => ofManifest(one, manifest)) };
       });
-      const told = rendered.flatMap(({ diagnostics }) => diagnostics);
-      const refused = told.filter(({ severity }) => severity === "error");
+      const findings = rendered.flatMap(({ diagnostics }) => diagnostics);
+      const refused = findings.filter(({ severity }) => severity === "error");
       if (refused.length > 0) {
         throw badText(refused, refused.map(frameOf), {
-          message: `${faults(refused.length)}; nothing was rendered`,
+          message: `${errorCount(refused.length)}; nothing was rendered`,
           help: acceptAdvice(refused, manifests, settings),
         });
       }
       const objects = rendered.flatMap((one) => one.objects);
       show(context, objects, () => [formatKubernetesYaml(objects).trimEnd()]);
-      for (const line of frameLines(told.map(frameOf), context.paint)) s.terminal.err(line);
+      for (const line of frameLines(findings.map(frameOf), context.paint)) s.terminal.err(line);
     });
 }
 

@@ -83,7 +83,8 @@ ${examples(
       const manifest = await manifestOf(words, options, { s, command });
       const create = () => context.client.createJob(context.namespace, manifest);
       const { detach, onSignal } = options;
-      if (!detach) return runToEnd(context, create, { onSignal, said: (job) => `${job} created` });
+      if (!detach)
+        return runToEnd(context, create, { onSignal, announce: (job) => `${job} created` });
       const made = nameOfJob(await orNoExitCode(create()));
       show(context, made, () => [made.name]);
     });
@@ -112,7 +113,7 @@ async function manifestOf(
   return { ...base, ...changesOf(base, options, s), ...(own.length === 0 ? {} : { command: own }) };
 }
 
-/** What stands after `--`, and the words before it; the parser does not tell them apart. */
+/** The words after `--` and those before it, which the parser does not distinguish. */
 function splitWords(words: readonly string[], command: Command) {
   const { rawArgs = [] } =
     (command.parent as { readonly rawArgs?: readonly string[] } | null) ?? {};
@@ -137,7 +138,7 @@ async function jobOfFile(file: string, s: Surroundings): Promise<JobManifest> {
   throw badInput("usage.run", `${file} has ${found}; expected one Job`, help);
 }
 
-/** What the options say, in the manifest's words. */
+/** The manifest fields that the options set. */
 function changesOf(base: JobManifest, options: RunOptions, s: Surroundings): Partial<JobManifest> {
   const { name, env = [], entrypoint, pull, secret = [], volume = [], on = [] } = options;
   const retries = { option: "--retries", least: 0, most: 10_000 };
@@ -185,7 +186,7 @@ const defined = <T extends object>(values: T): { [K in keyof T]?: Exclude<T[K], 
 const added = <T>(before: readonly T[] = [], more: readonly T[]): readonly T[] | undefined =>
   more.length === 0 ? undefined : [...before, ...more];
 
-/** A length of time; a bare number is in seconds, as the manifest has it. */
+/** A duration. A bare number is in seconds, as in a manifest. */
 const secondsOf = (text: string | undefined, option: string): number | undefined =>
   text === undefined ? undefined : parseSeconds(/^\d+$/.test(text) ? `${text}s` : text, { option });
 

@@ -97,7 +97,7 @@ async function list(command: Command, s: Surroundings): Promise<void> {
   );
 }
 
-/** The server takes no longer value. */
+/** The server's limit on the length of a value. */
 const LONGEST = 65_536;
 
 /** The values by their keys. No message repeats what was typed: it may be a secret. */
@@ -140,7 +140,7 @@ function split(pair: string): readonly [string, string] {
   return [pair.slice(0, at), pair.slice(at + 1)];
 }
 
-/** What a person types, unseen, or what comes from a pipe; the line break at its end is no part. */
+/** A value from a hidden prompt or a pipe, without its final line break. */
 async function askFor(
   key: string,
   readStdin: () => Promise<string>,

@@ -94,7 +94,7 @@ function excludedSteps(
     }));
 }
 
-/** Why the table is empty: nothing can come, or what comes lies beyond the span looked at. */
+/** Why the table is empty: no occurrence is left, or the next is beyond the simulated span. */
 function nothingDue({ suspended, endAt }: ScheduleSpec, through: number): string {
   if (suspended === true) return "  no occurrences: the schedule is suspended";
   if (endAt !== undefined && Date.parse(endAt) <= through)

@@ -11,7 +11,7 @@ import { type Context, contextOf, show } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 import { DEFAULT_BACKFILL, MAX_BACKFILL } from "./manual-runs.ts";
 
-/** `mesh status`: what a person has to look at, as the page shows it. */
+/** `mesh status`: what needs attention, as on the dashboard. */
 export function addStatusCommand(program: Command, s: Surroundings): void {
   program
     .command("status")
@@ -81,7 +81,7 @@ function minimumGapMs(
   );
 }
 
-/** What to type next, as the page has buttons. */
+/** Suggested commands, which correspond to the dashboard's buttons. */
 async function nextSteps(
   context: Context,
   one: AttentionView,

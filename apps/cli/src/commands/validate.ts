@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { badText } from "../errors/command-error.ts";
 import { frameLines } from "../errors/report.ts";
 import {
-  faults,
+  errorCount,
   framesOf,
   type Looking,
   manifestName,
@@ -18,7 +18,7 @@ interface ValidateOptions extends Looking {
   readonly strict: boolean;
 }
 
-/** `mesh validate FILE…`: what `apply` would refuse, told without a server. */
+/** `mesh validate FILE…`: reports what `apply` would reject, without a server. */
 export function addValidateCommand(program: Command, s: Surroundings): void {
   program
     .command("validate")
@@ -58,6 +58,6 @@ export function addValidateCommand(program: Command, s: Surroundings): void {
         return;
       }
       const diagnostics = read.flatMap((file) => file.diagnostics);
-      throw badText(diagnostics, [...warnings, ...errors], { message: faults(failed) });
+      throw badText(diagnostics, [...warnings, ...errors], { message: errorCount(failed) });
     });
 }

@@ -15,17 +15,17 @@ export function addWatchCommand(program: Command, s: Surroundings): void {
     .action(async (_: unknown, command: Command) => {
       const context = contextOf(command, s);
       const { client, paint, reader } = context;
-      const say = s.terminal.out;
+      const print = s.terminal.out;
       const leaving = new AbortController();
       const asked = s.stopAsked().then(() => leaving.abort());
       const after = await newestEvent(client);
-      const narrator = createNarrator({ client, say, paint, reader, now: s.now });
+      const narrator = createNarrator({ client, print, paint, reader, now: s.now });
       const following = followEvents(client, {
         after,
         signal: leaving.signal,
-        tell: async (event) => {
-          if (context.json) say(JSON.stringify(event));
-          else await narrator.tell(event);
+        onEvent: async (event) => {
+          if (context.json) print(JSON.stringify(event));
+          else await narrator.onEvent(event);
         },
         // A restart of the server loses nothing: its events are read on from the last one seen.
         ask: createRetry(context),

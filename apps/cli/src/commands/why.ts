@@ -29,25 +29,31 @@ export function addWhyCommand(program: Command, s: Surroundings): void {
       const limit = parseCount(options.limit, { option: "--limit", least: 1, most: 100 });
       const { client, namespace } = context;
       const { pause } = await client.about();
-      const held = () => pauseLines(context, pause);
+      const pauseWarning = () => pauseLines(context, pause);
       const occurrence = await occurrenceOf(context, name);
       if (occurrence !== undefined) {
-        const told = await client
+        const details = await client
           .why(namespace, occurrence.schedule, { at: occurrence.at })
           .catch(noneIfNotFound);
         // A run outlives its CronJob.
-        if (told === undefined) return showJob(context, name);
-        return show(context, told, () => [...held(), ...factLines(told.why)]);
+        if (details === undefined) return showJob(context, name);
+        return show(context, details, () => [...pauseWarning(), ...factLines(details.why)]);
       }
       const decisions = await client.decisions(namespace, name, { limit }).catch(noneIfNotFound);
       if (decisions === undefined) return showJob(context, name);
       if (decisions.length === 0) {
         // A deleted CronJob's decisions stay; one that never was has none.
         const schedule = await client.cronJob(namespace, name);
-        return show(context, decisions, () => [...held(), ...undecided(context, name, schedule)]);
+        return show(context, decisions, () => [
+          ...pauseWarning(),
+          ...undecided(context, name, schedule),
+        ]);
       }
-      const told = context.json ? [] : await runsTold(context, name, decisions);
-      show(context, decisions, () => [...held(), ...decisionLines(context, decisions, told)]);
+      const details = context.json ? [] : await runDetails(context, name, decisions);
+      show(context, decisions, () => [
+        ...pauseWarning(),
+        ...decisionLines(context, decisions, details),
+      ]);
     });
 }
 
@@ -74,7 +80,7 @@ async function showJob(context: Context, name: string): Promise<void> {
   ]);
 }
 
-/** The schedule and the occurrence that a run's name says (D10), or its Job where that is kept. */
+/** The schedule and the occurrence in a run's name (D10), or its Job if that is kept. */
 async function occurrenceOf(
   { client, namespace }: Context,
   run: string,
@@ -83,7 +89,7 @@ async function occurrenceOf(
   const stamp = run.slice(run.lastIndexOf("-") + 1).replace("s", ":");
   const at = stamp.replace(/(....)(..)(..)(..)(.*)/, "$1-$2-$3T$4:$5Z");
   if (named === undefined || Number.isNaN(Date.parse(at))) return undefined;
-  // One that does an occurrence again has more in its name.
+  // The name of a rerun has a suffix.
   const job = await client.job(namespace, run).catch((error: unknown) => {
     if (isNotFound(error)) return undefined;
     throw error;
@@ -97,10 +103,10 @@ const factLines = (why: string): readonly string[] =>
     .split("; ")
     .map((fact, i) => (i === 0 ? fact : `  ${fact}`));
 
-/** Of how many runs the server is asked what they waited for, and how they ended. */
+/** How many runs are queried for their wait reasons and outcomes. */
 const ASKED = 20;
 
-async function runsTold(
+async function runDetails(
   { client, namespace }: Context,
   name: string,
   decisions: readonly DecisionView[],

@@ -15,16 +15,16 @@ import { lineDiff, paintDiff } from "../output/line-diff.ts";
 import { printable } from "../output/paint.ts";
 import { tableLines } from "../output/table.ts";
 import { fromNow, localText, utcText } from "../output/times.ts";
-import type { StepAnswer } from "../runtime/batch.ts";
+import type { StepResult } from "../runtime/batch.ts";
 import type { Context } from "../runtime/command-context.ts";
 
 /** What changed, or would change: old and new values, and what follows from them. */
 export function describeChanges(
   context: Context,
   manifest: Manifest,
-  answer: ApplyAnswer,
-): StepAnswer {
-  const { before, next, passedOver, nodes, warnings } = answer;
+  response: ApplyAnswer,
+): StepResult {
+  const { before, next, passedOver, nodes, warnings } = response;
   const changes = before === undefined ? [] : compareManifests(before, manifest).changes;
   const data = {
     ...(before === undefined ? {} : { changes }),
@@ -33,7 +33,7 @@ export function describeChanges(
     ...(nodes === undefined ? {} : { nodes }),
     ...(warnings.length === 0 ? {} : { warnings }),
   };
-  const isChanged = answer.outcome !== "unchanged";
+  const isChanged = response.outcome !== "unchanged";
   // The others are those that the file has shown.
   const missing = warnings.filter(({ code }) => isChanged && code === "secret.missing");
   const warned = missing.map(({ message, help }) => printable(`warning: ${message}; ${help}`));
@@ -43,12 +43,12 @@ export function describeChanges(
           ...(isChanged ? moduleLines(context, manifest, before, changes) : []),
           nodesLine(context, manifest, nodes),
         ]
-      : [...valueLines(context, changes), ...timeLines(context, manifest, answer)];
+      : [...valueLines(context, changes), ...timeLines(context, manifest, response)];
   const all = [...lines, ...warned.map((line) => context.paint(line, "yellow"))];
   return { data, lines: all.map((line) => `  ${line}`) };
 }
 
-/** Each changed member with its old and new value. */
+/** Each changed field with its old and new value. */
 export function valueLines(
   { paint }: Context,
   changes: readonly ManifestChange[],
@@ -73,7 +73,7 @@ const MOST_LINES = 12;
 
 const isLongText = (value: unknown): boolean => typeof value === "string" && /\n./.test(value);
 
-/** The lines of a text that differ: all of them are shown by `mesh diff`. */
+/** The first lines that differ in a multi-line string. `mesh diff` shows all of them. */
 function textLines({ before = "", after = "" }: ManifestChange): readonly string[] {
   const lines = lineDiff(String(before), String(after)).filter((line) => /^[-+]/.test(line));
   const more = lines.length - MOST_LINES;

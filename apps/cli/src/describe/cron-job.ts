@@ -75,18 +75,18 @@ function nextLines(context: Context, view: CronJobView): readonly string[] {
 }
 
 /**
- * Each decision with its instant, in the words of `explainDecision` (D9a). `told` says more of some
- * occurrences, and begins in the same way.
+ * Each decision with its instant, as `explainDecision` words it (D9a). A line of `details` replaces
+ * the line that it starts with.
  */
 export function decisionLines(
   context: Context,
   decisions: readonly DecisionView[],
-  told: readonly string[] = [],
+  details: readonly string[] = [],
 ): readonly string[] {
   return decisions.flatMap(({ at, decision }) => [
     `${context.paint(utcText(at), "dim")} (${localText(at, context.reader)})`,
     ...printable(explainDecision(decision, { zones: context.s.zones }))
       .split("\n")
-      .map((line) => `  ${told.find((more) => more.startsWith(line)) ?? line}`),
+      .map((line) => `  ${details.find((more) => more.startsWith(line)) ?? line}`),
   ]);
 }

@@ -10,14 +10,14 @@ import type { Context } from "../runtime/command-context.ts";
 import { eventLines } from "./event.ts";
 import { section } from "./section.ts";
 
-/** A Job in full: what it is, its attempts, why it stands so, what it printed. */
+/** A Job in full: its definition, attempts, the reason for its status, and its output. */
 export function jobLines(
   context: Context,
   view: JobView,
-  said: {
+  details: {
     readonly output: string | undefined;
     readonly events: readonly EventView[];
-    /** What the server says of the last attempt, such as why no node takes it. */
+    /** The server's message about the last attempt, such as why no node takes it. */
     readonly message: string | undefined;
   },
 ): readonly string[] {
@@ -32,7 +32,7 @@ export function jobLines(
         ["namespace", job.namespace],
         ["id", job.id],
         ["status", job.status],
-        ["why", whyText(view, said.message)],
+        ["why", whyText(view, details.message)],
         ["attempts", attemptsText(job)],
         ["last exit", jobExitText(view.state)],
         ["image", job.spec.image],
@@ -47,18 +47,18 @@ export function jobLines(
       paint,
     ),
     ...section("Attempts", tableLines(attempts, attemptColumns(reader), paint), paint),
-    ...section("Output of the last attempt", outputLines(said.output), paint),
-    ...section("Events", eventLines(context, said.events), paint),
+    ...section("Output of the last attempt", outputLines(details.output), paint),
+    ...section("Events", eventLines(context, details.events), paint),
   ];
 }
 
-/** What a work printed, line by line, safe to show on a terminal. */
+/** A Job's output as lines that are safe to show on a terminal. */
 export function outputLines(output: string | undefined): readonly string[] {
   if (output === undefined || output === "") return [];
   return printable(output).replace(/\n$/, "").split("\n");
 }
 
-/** Why the Job stands where it does; `message` is what the server says of its last attempt. */
+/** The reason for a Job's status. `message` is the server's, about its last attempt. */
 export function whyText(
   { state: { job, tasks } }: JobView,
   message = "no ready node has capacity and matches its placement",

@@ -9,7 +9,7 @@ import { section } from "./section.ts";
 
 type Problem = NonNullable<NodeView["status"]>["problems"][number];
 
-/** A node in full: what it runs with, its room, and what keeps it from being current. */
+/** A node in full: its engine, its capacity, and what keeps it from being current. */
 export function nodeLines(
   context: Context,
   view: NodeView,
@@ -50,7 +50,7 @@ export function nodeLines(
 
 const USER_OF_JOBS = "the agent's user; an unprivileged user if that is root, except in mesh dev";
 
-/** R7: every status says so where work runs outside the security bound. */
+/** A warning that every status shows if work runs outside the security bound (R7). */
 function engineText({ engine }: NodeView): string {
   const name = `${engine.kind} ${engine.version}`.trim();
   return engine.kind === "raw-exec" ? `${name}: plain processes, without isolation` : name;

@@ -8,7 +8,7 @@ export function pauseText({ reader }: Pick<Context, "reader">, pause: Pause): st
   return describePause(pause, (at) => localText(at, reader));
 }
 
-/** That nothing starts must be seen wherever one looks; nothing while schedules are not paused. */
+/** The warning that all schedules are paused, which every listing shows; otherwise no lines. */
 export function pauseLines(context: Context, pause: Pause | undefined): readonly string[] {
   if (pause === undefined) return [];
   const text = `all schedules are paused ${pauseText(context, pause)}`;

@@ -1,24 +1,24 @@
-/** What was started, to be stopped in the reverse order; `close` may be called once or often. */
-export interface Held {
+/** Stops what was started, in reverse order. `close` is idempotent. */
+export interface Cleanup {
   /**
-   * Waits for what is starting, and remembers how to stop it even if nobody waits any more.
-   * What comes up after `close` is stopped at once, and the wait is rejected.
+   * Waits for `starting`, and registers `stop` even if the caller gives up waiting. Something that
+   * comes up after `close` is stopped at once, and the promise rejects.
    */
-  hold<T>(starting: Promise<T>, stop: (started: T) => Promise<unknown>): Promise<Holding<T>>;
+  track<T>(starting: Promise<T>, stop: (started: T) => Promise<unknown>): Promise<Tracked<T>>;
   close(): Promise<void>;
 }
 
-export interface Holding<T> {
+export interface Tracked<T> {
   readonly started: T;
   /** Stops it now and forgets it. */
   readonly stop: () => Promise<void>;
 }
 
-export function holdStarted(): Held {
+export function createCleanup(): Cleanup {
   const stops: (() => Promise<void>)[] = [];
   let closed = false;
   return {
-    async hold(starting, stop) {
+    async track(starting, stop) {
       let stopped: Promise<void> | undefined;
       const stopOnce = (): Promise<void> => {
         stopped ??= starting.then(
@@ -27,7 +27,7 @@ export function holdStarted(): Held {
         );
         return stopped;
       };
-      // Remembered before it has started: a Ctrl-C in between must stop it all the same.
+      // Registered before it has started, so that a Ctrl-C during startup stops it too.
       stops.push(stopOnce);
       const started = await starting;
       if (!closed) return { started, stop: stopOnce };

@@ -60,7 +60,7 @@ export function recoverMovedState({ path, serverDir }: DevFolder): string | unde
   return `Moved the data in ${moved} back to ${serverDir}.`;
 }
 
-/** Leaves a note of who runs here, which only serves to word a refusal well. */
+/** Records which process uses the folder, only to improve a second process's error message. */
 export function writeNote(folder: DevFolder, note: { pid: number; url: string }): void {
   writeFileSync(join(folder.path, "dev.json"), `${JSON.stringify(note)}\n`);
 }
@@ -69,7 +69,7 @@ export function removeNote(folder: DevFolder): void {
   rmSync(join(folder.path, "dev.json"), { force: true });
 }
 
-/** The note of the `mesh dev` that holds the folder, if it has left one. */
+/** The record of the `mesh dev` that has locked the folder, if there is one. */
 export function readNote(folder: DevFolder): { pid: number; url: string } | undefined {
   try {
     return JSON.parse(readFileSync(join(folder.path, "dev.json"), "utf8"));

@@ -1,7 +1,7 @@
 import type { AgentConfig, RunningAgent } from "@mesh/host";
 import { findEngine, startAgent } from "@mesh/host";
 import { cannot } from "../errors/command-error.ts";
-import type { Held } from "./cleanup.ts";
+import type { Cleanup } from "./cleanup.ts";
 import type { EngineChoice } from "./options.ts";
 
 type Engine = AgentConfig["engine"];
@@ -9,26 +9,26 @@ type AgentBase = Omit<AgentConfig, "engine">;
 
 export interface DevAgent {
   readonly agent: RunningAgent;
-  /** The engine in words, and why it is none, if it is none. */
-  readonly told: readonly string[];
+  /** A description of the engine, and the reason if it is `raw-exec`. */
+  readonly description: readonly string[];
 }
 
-/** How long fetching the example's image may take before plain processes are the better start. */
+/** How long to pull the example's image before falling back to plain processes. */
 const pullSeconds = 60;
 
 /**
- * Starts the node's agent: on the container engine that answers, if the example's image is there
- * or can be fetched; otherwise on `raw-exec`, and says what that means (R7).
+ * Starts the node's agent on a reachable container engine, if it has or can pull the example's
+ * image. Otherwise it uses `raw-exec`, and explains what that means (R7).
  */
 export async function startDevAgent(
-  held: Held,
+  cleanup: Cleanup,
   base: AgentBase,
-  { choice, image, say }: { choice: EngineChoice; image: string; say: (line: string) => void },
+  { choice, image, print }: { choice: EngineChoice; image: string; print: (line: string) => void },
 ): Promise<DevAgent> {
-  if (choice === "raw-exec") return onRawExec(held, base, "requested with --engine raw-exec");
+  if (choice === "raw-exec") return onRawExec(cleanup, base, "requested with --engine raw-exec");
   const found = await findEngine();
   if (found === undefined || (choice !== "auto" && found.kind !== choice)) {
-    if (choice === "auto") return onRawExec(held, base, "no Docker Engine or Podman found");
+    if (choice === "auto") return onRawExec(cleanup, base, "no Docker Engine or Podman found");
     throw cannot(
       "dev.engine",
       `cannot connect to ${choice} on its socket`,
@@ -37,13 +37,13 @@ export async function startDevAgent(
   }
   const { kind, socketPath, version } = found;
   const engine: Engine = { kind, socketPath };
-  const { started: agent, stop } = await held.hold(startAgent({ ...base, engine }), stopAll);
-  const problem = await imageProblem(agent, image, say);
-  if (problem === undefined) return { agent, told: [`${kind} ${version} (${socketPath})`] };
+  const { started: agent, stop } = await cleanup.track(startAgent({ ...base, engine }), stopAll);
+  const problem = await imageProblem(agent, image, print);
+  if (problem === undefined) return { agent, description: [`${kind} ${version} (${socketPath})`] };
   await stop();
   if (choice === "auto") {
     return onRawExec(
-      held,
+      cleanup,
       base,
       `${kind} ${version} is running, but cannot pull ${image}: ${problem}`,
     );
@@ -55,13 +55,13 @@ export async function startDevAgent(
   );
 }
 
-async function onRawExec(held: Held, base: AgentBase, why: string): Promise<DevAgent> {
-  // The work is the caller's own here: no other account may enter a private folder of theirs.
+async function onRawExec(cleanup: Cleanup, base: AgentBase, why: string): Promise<DevAgent> {
+  // Work runs as the calling user, because no other account can enter their private folder.
   const starting = startAgent({ ...base, engine: { kind: "raw-exec" }, accounts: "own" });
-  const { started: agent } = await held.hold(starting, stopAll);
+  const { started: agent } = await cleanup.track(starting, stopAll);
   return {
     agent,
-    told: [
+    description: [
       "raw-exec (plain processes)",
       `Without containers: ${why}.`,
       "Jobs run as plain processes under your user: no image, no isolation, no limits.",
@@ -77,10 +77,10 @@ const stopAll = (agent: RunningAgent): Promise<void> => agent.stop({ stopWorkloa
 async function imageProblem(
   agent: RunningAgent,
   image: string,
-  say: (line: string) => void,
+  print: (line: string) => void,
 ): Promise<string | undefined> {
   if (await agent.hasImage(image)) return undefined;
-  say(`pulling ${image} (once; at most ${pullSeconds} s)`);
+  print(`pulling ${image} (once; at most ${pullSeconds} s)`);
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<string>((resolve) => {
     timer = setTimeout(() => resolve(`timed out after ${pullSeconds} s`), pullSeconds * 1000);

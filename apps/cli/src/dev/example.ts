@@ -11,9 +11,9 @@ export const exampleModule = "greeter";
 export const exampleCronJob = "atlas-report-schedule";
 
 /**
- * A module that does something a person can look at: each minute its scheduled container adds a
- * line to a file in the module's own directory. `$MESH_ROOT` is empty in a container; where work
- * runs as plain processes it is the folder that stands for the container's root.
+ * A module with a visible effect: each minute its scheduled container appends a line to a file in
+ * the module's directory. `$MESH_ROOT` is empty in a container; for plain processes it is the
+ * folder that stands for the container's root.
  */
 export function moduleText(image: string): string {
   return `# A module: resources that a node applies in order, under a dedicated account.

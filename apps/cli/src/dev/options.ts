@@ -1,7 +1,7 @@
 export const engineChoices = ["auto", "docker", "podman", "raw-exec"] as const;
 export type EngineChoice = (typeof engineChoices)[number];
 
-/** What `mesh dev` can be told. */
+/** The options of `mesh dev`. */
 export interface DevOptions {
   /** Loopback port of the server; 0 for any that is free. */
   readonly port: number;

@@ -10,8 +10,8 @@ import { fieldLines } from "../output/table.ts";
 import { localText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { defaultServer } from "../runtime/command-context.ts";
-import type { Held } from "./cleanup.ts";
-import { holdStarted } from "./cleanup.ts";
+import type { Cleanup } from "./cleanup.ts";
+import { createCleanup } from "./cleanup.ts";
 import type { DevFolder } from "./data-dir.ts";
 import { openDevFolder, readNote, recoverMovedState, removeNote, writeNote } from "./data-dir.ts";
 import { startDevAgent } from "./engine.ts";
@@ -28,22 +28,19 @@ import type { DevOptions } from "./options.ts";
 const node = "dev";
 const namespace = "default";
 
-/**
- * Runs until a signal asks it to stop, then stops everything it started. Whatever goes wrong on
- * the way, what has been started by then is stopped too.
- */
+/** Runs until a signal or an error, then stops everything that it started. */
 export async function runDev(context: Context, options: DevOptions): Promise<void> {
   const { s } = context;
-  const held = holdStarted();
+  const cleanup = createCleanup();
   const leaving = new AbortController();
   const asked = s.stopAsked().then(() => leaving.abort());
   try {
-    const work = runUntilAsked(context, options, { held, signal: leaving.signal });
-    // A start that is under way when the signal comes may end in any way: it is stopped anyhow.
+    const work = runUntilAsked(context, options, { cleanup, signal: leaving.signal });
+    // The result of a startup that the signal interrupts is irrelevant: everything is stopped.
     await Promise.race([work, asked]);
   } finally {
     leaving.abort();
-    await held.close();
+    await cleanup.close();
   }
   s.terminal.out("");
   s.terminal.out("Stopped the node, its Jobs and the server. State is saved in ./.mesh.");
@@ -52,52 +49,52 @@ export async function runDev(context: Context, options: DevOptions): Promise<voi
 async function runUntilAsked(
   context: Context,
   options: DevOptions,
-  { held, signal }: { held: Held; signal: AbortSignal },
+  { cleanup, signal }: { cleanup: Cleanup; signal: AbortSignal },
 ): Promise<undefined> {
   const { s, paint, reader } = context;
-  const say = (line: string): void => {
+  const print = (line: string): void => {
     if (!signal.aborted) s.terminal.out(line);
   };
   const manifests = exampleManifests(options.image);
   const folder = openDevFolder(s.workingDirectory);
   const recovery = recoverMovedState(folder);
-  if (recovery !== undefined) say(recovery);
-  const { url, upgradeMessages = [] } = await startDevServer(held, folder, {
+  if (recovery !== undefined) print(recovery);
+  const { url, upgradeMessages = [] } = await startDevServer(cleanup, folder, {
     port: options.port,
     pid: s.processId,
   });
   if (signal.aborted) return;
   const client = createClient({ baseUrl: url, fetch: s.fetch });
-  for (const message of upgradeMessages) say(message);
-  say(`${paint("mesh dev", "bold")}: a local server and node, with state in ./.mesh`);
-  const { agent, told } = await startDevAgent(held, agentBase(url, folder), {
+  for (const message of upgradeMessages) print(message);
+  print(`${paint("mesh dev", "bold")}: a local server and node, with state in ./.mesh`);
+  const { agent, description } = await startDevAgent(cleanup, agentBase(url, folder), {
     choice: options.engine,
     image: options.image,
-    say: (line) => say(`  ${line}`),
+    print: (line) => print(`  ${line}`),
   });
   if (signal.aborted) return;
-  const [engine = "", ...notice] = told;
+  const [engine = "", ...notice] = description;
   const fields = [
     ["dashboard", `${url}/`],
     ["node", `${node}, on ${engine}`],
     ["clock", `${localText(s.now(), reader)} ${reader.timeZone}`],
   ] as const;
-  for (const line of fieldLines(fields, paint)) say(`  ${line}`);
-  for (const line of notice) say(`  ${paint(line, "yellow")}`);
-  say("");
+  for (const line of fieldLines(fields, paint)) print(`  ${line}`);
+  for (const line of notice) print(`  ${paint(line, "yellow")}`);
+  print("");
   await applyExample(context, client, manifests);
-  // What happened up to here has been told; the Job's own events come next.
+  // Earlier events have been printed; the Job's own events come next.
   const after = await newestEvent(client);
   const job = await createExampleJob(context, client, options.image);
-  say("");
-  const narrator = createNarrator({ client, say, paint, reader, now: s.now });
+  print("");
+  const narrator = createNarrator({ client, print, paint, reader, now: s.now });
   narrator.announce(job);
   const hints = hintsFor(context, client, { url, job });
   const following = followEvents(client, {
     after,
     signal,
-    tell: async (event) => {
-      await narrator.tell(event);
+    onEvent: async (event) => {
+      await narrator.onEvent(event);
       await hints(event);
     },
   });
@@ -121,13 +118,13 @@ const agentBase = (serverUrl: string, folder: DevFolder) => ({
 });
 
 async function startDevServer(
-  held: Held,
+  cleanup: Cleanup,
   folder: DevFolder,
   { port, pid }: { port: number; pid: number },
 ): Promise<RunningServer> {
   const starting = startServer({ dataDir: folder.serverDir, port, dev: true, log: "silent" });
   try {
-    const { started } = await held.hold(starting, async (running) => {
+    const { started } = await cleanup.track(starting, async (running) => {
       removeNote(folder);
       await running.stop();
     });
@@ -139,7 +136,7 @@ async function startDevServer(
   }
 }
 
-/** The server's reason, said for someone who typed `mesh dev`. */
+/** Rewords a server's startup error for `mesh dev`. */
 function startFailure(
   error: { readonly code: string; readonly message: string; readonly help: string },
   folder: DevFolder,
@@ -167,18 +164,20 @@ async function applyExample(
   { module, cronJob }: ReturnType<typeof exampleManifests>,
 ): Promise<void> {
   const { s, paint, reader } = context;
-  const say = s.terminal.out;
-  const said = (outcome: ApplyAnswer["outcome"]): string =>
+  const print = s.terminal.out;
+  const outcomeText = (outcome: ApplyAnswer["outcome"]): string =>
     outcome === "updated" ? "reset to the example" : outcome;
   const applied = await client.applyModule(module);
   await client.assignModule(exampleModule, node);
-  say(`module/${exampleModule} ${said(applied.outcome)}: a scheduled container on node ${node}`);
+  print(
+    `module/${exampleModule} ${outcomeText(applied.outcome)}: a scheduled container on node ${node}`,
+  );
   const scheduled = await client.applyCronJob(namespace, cronJob);
   const when = "a Job each minute, once the last one has ended";
-  say(`cronjob/${exampleCronJob} ${said(scheduled.outcome)}: ${when}`);
+  print(`cronjob/${exampleCronJob} ${outcomeText(scheduled.outcome)}: ${when}`);
   const { nextAt } = await client.cronJob(namespace, exampleCronJob);
   if (nextAt !== undefined) {
-    say(paint(`  next at ${nextText(nextAt, { reader, now: s.now() })}`, "dim"));
+    print(paint(`  next at ${nextText(nextAt, { reader, now: s.now() })}`, "dim"));
   }
 }
 
@@ -194,7 +193,7 @@ async function createExampleJob(
   return name;
 }
 
-/** The example's manifests; only an `--image` that is none, or is not pinned, makes them wrong. */
+/** The example's manifests, which only a malformed or unpinned `--image` makes invalid. */
 function exampleManifests(image: string): { module: ModuleManifest; cronJob: CronJobManifest } {
   return {
     module: read(moduleText(image), "Module"),
@@ -209,7 +208,7 @@ function read<K extends Manifest["kind"]>(text: string, kind: K): Extract<Manife
   throw badInput("dev.image", `--image: ${problem?.message ?? "is invalid"}`, problem?.help);
 }
 
-/** Says what to try next, once: when the first Job has ended and there is a moment to wait. */
+/** Prints suggested commands once, when the first Job has ended. */
 function hintsFor(
   context: Context,
   client: MeshClient,
@@ -223,17 +222,17 @@ function hintsFor(
     if (given || !ended || subject.name !== job) return;
     given = true;
     const { nextAt } = await client.cronJob(namespace, exampleCronJob);
-    const say = s.terminal.out;
-    say("");
-    say(paint("That was a Job. Next is the schedule; meanwhile, in another shell:", "bold"));
-    if (url !== defaultServer) say(`  export MESH_SERVER=${url}`);
-    say(`  ${mesh} describe job ${job}`);
-    say(`  ${mesh} get runs`);
-    say(`  ${mesh} why ${exampleCronJob}`);
-    say(`  ${mesh} trigger ${exampleCronJob}`);
+    const print = s.terminal.out;
+    print("");
+    print(paint("That was a Job. Next is the schedule; meanwhile, in another shell:", "bold"));
+    if (url !== defaultServer) print(`  export MESH_SERVER=${url}`);
+    print(`  ${mesh} describe job ${job}`);
+    print(`  ${mesh} get runs`);
+    print(`  ${mesh} why ${exampleCronJob}`);
+    print(`  ${mesh} trigger ${exampleCronJob}`);
     const next =
       nextAt === undefined ? "" : `It fires at ${nextText(nextAt, { reader, now: s.now() })}. `;
-    say(`${next}Ctrl-C stops everything.`);
-    say("");
+    print(`${next}Ctrl-C stops everything.`);
+    print("");
   };
 }

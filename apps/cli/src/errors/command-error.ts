@@ -2,9 +2,9 @@ import type { Diagnostic } from "@mesh/declaration";
 
 const brand = Symbol.for("@mesh/cli/CommandError");
 
-/** What a failure is told with; `diagnostics` are shown as code frames, before the message. */
+/** The content of an error. `diagnostics` are shown as code frames, before the message. */
 export interface Failure {
-  /** 2 says "mend what you typed or wrote", 1 is everything else; work has codes of its own. */
+  /** 2 for invalid input and 1 for everything else. A followed Job supplies its own. */
   readonly exitCode: number;
   readonly code: string;
   readonly message: string;
@@ -12,11 +12,11 @@ export interface Failure {
   readonly diagnostics?: readonly Diagnostic[] | undefined;
   /** The diagnostics as text, where there is a source to point into. */
   readonly frames?: readonly string[] | undefined;
-  /** The frames say it all: the message is only for `-o json`. */
+  /** Only the frames are printed; the message is for `-o json`. */
   readonly framesOnly?: boolean | undefined;
 }
 
-/** A failure that is told as text and no stack: what is wrong, then how to go on. */
+/** An expected error, which is printed with its help and without a stack. */
 export class CommandError extends Error {
   readonly [brand] = true;
   readonly failure: Failure;
@@ -51,18 +51,18 @@ export function badInput(code: string, message: string, help?: string): CommandE
   return new CommandError({ exitCode: 2, code, message, help });
 }
 
-/** Bad input of which diagnostics say everything; `frames` show them in their source. */
+/** Invalid input that diagnostics describe; `frames` show them in their source. */
 export function badText(
   diagnostics: readonly Diagnostic[],
   frames: readonly string[],
-  told: { readonly message?: string; readonly help?: string | undefined } = {},
+  options: { readonly message?: string; readonly help?: string | undefined } = {},
 ): CommandError {
   return new CommandError({
     exitCode: 2,
     code: diagnostics[0]?.code ?? "input",
-    message: told.message ?? diagnostics[0]?.message ?? "invalid input",
-    framesOnly: told.message === undefined,
-    help: told.help,
+    message: options.message ?? diagnostics[0]?.message ?? "invalid input",
+    framesOnly: options.message === undefined,
+    help: options.help,
     diagnostics,
     frames,
   });

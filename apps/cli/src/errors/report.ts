@@ -5,29 +5,28 @@ import type { Paint } from "../output/paint.ts";
 import { printable } from "../output/paint.ts";
 import { CommandError, type Failure, isCommandError } from "./command-error.ts";
 
-/** A failure as it is told: lines for a person, data for `-o json`, and the exit code. */
-interface ToldFailure {
+/** A formatted error: lines for text output, data for `-o json`, and the exit code. */
+interface FormattedFailure {
   readonly exitCode: number;
   readonly lines: readonly string[];
   readonly data?: unknown;
 }
 
 /**
- * Puts whatever a command threw into words. Every failure has one line that says what is wrong
- * and, where there is one, a line that says how to go on; a stack is shown only for a fault of
- * `mesh` itself.
+ * Formats whatever a command threw: one line for the error, and one for its help if it has any. A
+ * stack is shown only for a bug in `mesh` itself.
  */
-export function tellFailure(error: unknown, paint: Paint): ToldFailure {
+export function formatFailure(error: unknown, paint: Paint): FormattedFailure {
   const usage = usageExit(error);
   if (usage !== undefined) return { exitCode: usage, lines: [] };
   const failure = failureOf(error);
   if (failure !== undefined) {
     const { exitCode, message, help, frames = [], framesOnly = false } = failure;
-    const told = frameLines(frames, paint);
+    const framed = frameLines(frames, paint);
     const own = failureLines(message, help, paint).slice(framesOnly ? 1 : 0);
     return {
       exitCode,
-      lines: framesOnly && help === undefined ? told.slice(0, -1) : [...told, ...own],
+      lines: framesOnly && help === undefined ? framed.slice(0, -1) : [...framed, ...own],
       data: new CommandError(failure).toJSON(),
     };
   }
@@ -40,7 +39,7 @@ export function tellFailure(error: unknown, paint: Paint): ToldFailure {
   };
 }
 
-/** What a command refused, or the server, or that none answered; nothing for a fault of `mesh`. */
+/** The failure behind a command, API or connection error; `undefined` for a bug in `mesh`. */
 export function failureOf(error: unknown, subject?: string): Failure | undefined {
   if (isCommandError(error)) return error.failure;
   if (isApiError(error)) return refused(error, subject).failure;
@@ -82,26 +81,26 @@ export function frameLines(frames: readonly string[], paint: Paint): readonly st
   ]);
 }
 
-/** The exit code of what the parser of the command line threw, which has told it already. */
+/** The exit code for an error of the argument parser, which has already printed it. */
 function usageExit(error: unknown): number | undefined {
   const { code, exitCode } = (error ?? {}) as { code?: unknown; exitCode?: unknown };
   if (typeof code !== "string" || !code.startsWith("commander.")) return undefined;
   return exitCode === 0 ? 0 : 2;
 }
 
-/** Statuses that say the request's content is wrong, so that sending it again cannot help. */
+/** Statuses that mean the request is invalid, so that retrying cannot help. */
 const badContent: ReadonlySet<number> = new Set([400, 413, 415, 422]);
 
 /**
- * A server's refusal as a failure of the command, about `subject` if there were several things.
- * One fault is told in a line; several are listed, since there is no text of ours to point into.
+ * Converts an API error to a command error, prefixed with `subject` if given. Several diagnostics
+ * are listed one per line, because there is no source to show them in.
  */
 export function refused(error: ApiError, subject?: string): CommandError {
   const { code, message, help, diagnostics } = error.error;
-  const faults = (diagnostics ?? []).filter(({ severity }) => severity === "error");
-  const [first, ...others] = faults;
+  const errors = (diagnostics ?? []).filter(({ severity }) => severity === "error");
+  const [first, ...others] = errors;
   const about = subject === undefined ? "" : `${subject}: `;
-  const listed = others.length > 0 ? faults.map(findingLine) : [];
+  const listed = others.length > 0 ? errors.map(findingLine) : [];
   const one = first !== undefined && others.length === 0 ? first : undefined;
   return new CommandError({
     exitCode: badContent.has(error.status) ? 2 : 1,
@@ -118,7 +117,7 @@ function findingLine({ pointer, message, help }: Diagnostic): string {
   return printable(`${place}${message}${help === undefined ? "" : ` (${help})`}`);
 }
 
-/** How to go on at a command line, where the server's own words are those of its API. */
+/** Help for the command line, which replaces the server's help for API clients. */
 const helpHere: Readonly<Record<string, string>> = {
   "job.differs": "add --replace to replace it, or use another name",
   "auth.token": "pass an operator token with --token or MESH_TOKEN",

@@ -11,16 +11,15 @@ export interface Following extends Printing {
   readonly context: Context;
 }
 
-/** How long an attempt that has not started may take before it is said what it waits for. */
+/** How long an attempt may wait to start before the reason is printed. */
 const MOMENT_SECONDS = 2;
 const WAIT_SECONDS = 20;
-/** How long is waited for the last words of work that is being stopped. */
+/** How long to wait for the last output of a Job that is being stopped. */
 const STOPPING_MS = 30_000;
 
 /**
- * Prints what a Job prints from this attempt on, until the Job has ended. On standard error it says
- * what the Job waits for, and that it is tried again. Answers the Job as it is then; nothing if its
- * record is not kept.
+ * Prints a Job's output from this attempt on, until the Job ends. Wait reasons and retries go to
+ * standard error. Returns the Job's final state, or `undefined` if its record is not kept.
  */
 export async function followAttempts(
   following: Following,
@@ -64,7 +63,7 @@ async function untilEnd(
 ): Promise<JobView | undefined> {
   const { client, ask, signal, context } = following;
   const { id, namespace } = view.state.job;
-  let [now, told, stoppingAt] = [view, "", undefined as number | undefined];
+  let [now, lastReason, stoppingAt] = [view, "", undefined as number | undefined];
   for (let isFirst = true; ; isFirst = false) {
     const task = now.state.tasks[attempt - 1];
     if (task === undefined || isTerminalTask(task.actualStatus)) return now;
@@ -73,8 +72,8 @@ async function untilEnd(
     const isWaiting = task.startedAt === undefined;
     if (isWaiting && !isFirst && stoppingAt === undefined) {
       const why = await whyWaiting(following, now);
-      if (why !== undefined && why !== told) await note(following, now, why);
-      told = why ?? told;
+      if (why !== undefined && why !== lastReason) await note(following, now, why);
+      lastReason = why ?? lastReason;
     }
     const waitSeconds = isWaiting ? MOMENT_SECONDS : WAIT_SECONDS;
     const question = () => client.job(namespace, id, { endOf: attempt, waitSeconds, signal });
@@ -94,13 +93,13 @@ async function whyWaiting({ client, ask, signal }: Following, view: JobView) {
   return whyText(view, task?.message);
 }
 
-/** Says something of a Job on standard error, apart from what the work prints. */
+/** Prints a notice about a Job on standard error, apart from its output. */
 export async function note(
-  { context, untilAnswered }: Following,
+  { context, pendingPrompt }: Following,
   view: JobView,
   text: string,
 ): Promise<void> {
-  await untilAnswered?.();
+  await pendingPrompt?.();
   const { s, paint } = context;
   const line = `job/${view.state.job.spec.name}: ${printableLine(text)}`;
   s.terminal.err(paint(line, "dim"));
@@ -109,6 +108,6 @@ export async function note(
 /** `ended with exit code 7`, `failed: the node was lost`. */
 export function endText({ exitCode, failureReason, message }: Task): string {
   if (failureReason === undefined) return `ended with exit code ${exitCode ?? "unknown"}`;
-  const said = message === undefined ? "" : ` (${message.split("\n")[0]})`;
-  return `failed: ${explainJobReason(failureReason)}${said}`;
+  const detail = message === undefined ? "" : ` (${message.split("\n")[0]})`;
+  return `failed: ${explainJobReason(failureReason)}${detail}`;
 }

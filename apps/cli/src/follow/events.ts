@@ -4,8 +4,8 @@ import type { Ask } from "../client/retry.ts";
 const page = 500;
 
 /**
- * The id of the newest event there is; 0 when there is none. Ids grow, so it is found by doubling
- * and halving: a few dozen short questions, however long the history is.
+ * The id of the newest event, or 0 without any. Ids increase, so an exponential search finds it in
+ * a few dozen requests.
  */
 export async function newestEvent(client: MeshClient): Promise<number> {
   const nothingAfter = async (id: number): Promise<boolean> =>
@@ -26,33 +26,33 @@ export async function newestEvent(client: MeshClient): Promise<number> {
   return high;
 }
 
-const looked = 500;
+const SEARCHED_EVENTS = 500;
 
 /** The last few events that `about` picks, oldest first, among the newest 500 there are. */
 export async function recentEvents(
   client: MeshClient,
   about: (event: EventView) => boolean,
 ): Promise<readonly EventView[]> {
-  const after = Math.max(0, (await newestEvent(client)) - looked);
-  const events = await client.events({ after, limit: looked, waitSeconds: 0 });
+  const after = Math.max(0, (await newestEvent(client)) - SEARCHED_EVENTS);
+  const events = await client.events({ after, limit: SEARCHED_EVENTS, waitSeconds: 0 });
   return events.filter(about).slice(-10);
 }
 
 /**
- * Hands over each event after `after`, in order, as it happens, until `signal` aborts. A server
- * that does not answer ends the following, unless `ask` retries.
+ * Calls `onEvent` for each event after `after`, in order, until `signal` aborts. An unreachable
+ * server ends it with an error, unless `ask` retries.
  */
 export async function followEvents(
   client: MeshClient,
   {
     after,
     signal,
-    tell,
+    onEvent,
     ask = (question) => question(),
   }: {
     readonly after: number;
     readonly signal: AbortSignal;
-    readonly tell: (event: EventView) => Promise<void> | void;
+    readonly onEvent: (event: EventView) => Promise<void> | void;
     readonly ask?: Ask;
   },
 ): Promise<void> {
@@ -64,7 +64,7 @@ export async function followEvents(
     });
     for (const event of events) {
       seen = event.id;
-      await tell(event);
+      await onEvent(event);
     }
   }
 }

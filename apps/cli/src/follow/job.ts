@@ -9,10 +9,10 @@ import { endText, followAttempts } from "./attempts.ts";
 import { recentEvents } from "./events.ts";
 import { handleSignals, type SignalChoice } from "./signals.ts";
 
-/** The exit code where the work has none of its own: it was cancelled, or never started, … */
+/** The exit code if the Job has none, for example because it was cancelled or never started. */
 const NO_EXIT_CODE = 125;
 
-/** How long a server that is away is waited for. */
+/** How long to wait for an unreachable server. */
 const RETRY_TIMEOUT_MS = 10 * 60_000;
 
 /** What was made, as `-o json` names it. */
@@ -23,7 +23,7 @@ export function nameOfJob({ state: { job } }: JobView) {
 
 /** How a Job has ended; `exitCode` is also that of `mesh`. */
 interface End {
-  /** Absent if the Job was left before its end, or nobody knows it. */
+  /** Absent if it is unknown, or the user detached before the end. */
   readonly status?: JobState["job"]["status"];
   readonly exitCode: number;
   readonly attempts?: number;
@@ -32,28 +32,27 @@ interface End {
 }
 
 /**
- * Starts a Job and prints what it prints until it has ended. It fails with the exit code of the
- * work, unless that is 0, and with 125 if the work has none. With `-o json` the output goes to
- * standard error, and at the end one document to standard output. `said` is what is said of the
- * Job once it is there.
+ * Starts a Job and prints its output until it ends. Fails with the Job's exit code unless that is
+ * 0, and with 125 if it has none. With `-o json` the output goes to standard error, and one
+ * document to standard output at the end. `announce` returns the line to print once the Job exists.
  */
 export async function runToEnd(
   context: Context,
   start: () => Promise<JobView>,
-  { onSignal, said }: { onSignal: SignalChoice; said: (job: string) => string },
+  { onSignal, announce }: { onSignal: SignalChoice; announce: (job: string) => string },
 ): Promise<void> {
   const { s, json, paint } = context;
-  // Waited for from now on: a signal that comes while the Job is created must not lose it.
+  // Listen from now on, so that a signal during creation does not orphan the Job.
   const first = s.stopAsked();
   const view = await Promise.race([orNoExitCode(start()), secondSignal(context, first)]);
-  s.terminal.err(paint(said(`job/${view.state.job.spec.name}`), "dim"));
+  s.terminal.err(paint(announce(`job/${view.state.job.spec.name}`), "dim"));
   const { message, help, ...facts } = await followToEnd(context, view, { choice: onSignal, first });
   if (json) s.terminal.out(JSON.stringify({ ...nameOfJob(view), ...facts }, undefined, 2));
   const { exitCode, status = "left" } = facts;
   if (exitCode !== 0) throw new CommandError({ exitCode, code: `run.${status}`, message, help });
 }
 
-/** Rejects at the second signal; whoever sends it does not want to wait for the server's answer. */
+/** Rejects at the second signal, whose sender does not want to wait for the response. */
 async function secondSignal({ s, lineFor }: Context, first: Promise<string>): Promise<never> {
   await first;
   await s.stopAsked();
@@ -62,7 +61,7 @@ async function secondSignal({ s, lineFor }: Context, first: Promise<string>): Pr
   throw new CommandError({ exitCode: NO_EXIT_CODE, code: "run.unknown", message, help });
 }
 
-/** Gives what is not the work's own failure the exit code that says so; bad input keeps its own. */
+/** Gives errors of `mesh` itself an exit code apart from the Job's. Invalid input keeps its own. */
 export async function orNoExitCode<T>(doing: Promise<T>): Promise<T> {
   try {
     return await doing;
@@ -82,9 +81,9 @@ async function followToEnd(
   const { name } = view.state.job.spec;
   const leaving = new AbortController();
   const ask = createRetry(context, RETRY_TIMEOUT_MS);
-  const { left, untilAnswered } = handleSignals(context, view, { ...signals, leaving, ask });
-  const say = json ? s.terminal.err : s.terminal.out;
-  const following = { context, client, ask, say, untilAnswered, signal: leaving.signal };
+  const { left, pendingPrompt } = handleSignals(context, view, { ...signals, leaving, ask });
+  const print = json ? s.terminal.err : s.terminal.out;
+  const following = { context, client, ask, print, pendingPrompt, signal: leaving.signal };
   try {
     const last = await Promise.race([followAttempts(following, view, 1), left]);
     if (last === undefined) return await toldEnd(context, view);
@@ -106,23 +105,23 @@ function endOf({ state: { job, tasks } }: JobView): End {
   const { status, spec, reason } = job;
   const attempts = tasks.length;
   const last = tasks.at(-1);
-  const told = { status, attempts };
-  if (status === "succeeded") return { ...told, exitCode: 0, message: "" };
+  const outcome = { status, attempts };
+  if (status === "succeeded") return { ...outcome, exitCode: 0, message: "" };
   if (status !== "failed" || reason === "deadlineExceeded" || last === undefined) {
     const why = reason === undefined ? "was cancelled" : `failed: ${explainJobReason(reason)}`;
-    return { ...told, exitCode: NO_EXIT_CODE, message: `job/${spec.name} ${why}` };
+    return { ...outcome, exitCode: NO_EXIT_CODE, message: `job/${spec.name} ${why}` };
   }
   const { failureReason, exitCode = 0 } = last;
   const isOwn = failureReason === undefined || failureReason === "outOfMemory";
   const after = attempts === 1 ? "" : `, the last of ${attempts} attempts`;
   const message = `job/${spec.name} ${endText(last)}${after}`;
-  return { ...told, exitCode: isOwn ? ownCode(exitCode) : NO_EXIT_CODE, message };
+  return { ...outcome, exitCode: isOwn ? ownCode(exitCode) : NO_EXIT_CODE, message };
 }
 
-/** A process can end with 1 to 255: any other code would come out as another, such as 256 as 0. */
+/** An exit code must be from 1 to 255: others wrap around, for example 256 to 0. */
 const ownCode = (code: number): number => (code >= 1 && code <= 255 ? code : NO_EXIT_CODE);
 
-/** The end of a Job whose record is not kept, from what was told of it. */
+/** The end of a Job whose record is not kept, according to its events. */
 async function toldEnd({ client }: Context, view: JobView): Promise<End> {
   const { id, spec } = view.state.job;
   const events = await recentEvents(client, ({ type, data }) => {

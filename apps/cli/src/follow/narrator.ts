@@ -6,16 +6,16 @@ import type { Clockface } from "../output/times.ts";
 import { clockText, fromNow, localText, utcText } from "../output/times.ts";
 
 interface Narrator {
-  /** Says that the reader has been told of this Job: its creation needs no line. */
+  /** Marks a Job as announced, so that its creation event is not printed. */
   readonly announce: (jobName: string) => void;
-  /** Tells one event, with what the work printed and when its schedule fires next. */
-  readonly tell: (event: EventView) => Promise<void>;
+  /** Prints one event, with the Job's output and its schedule's next occurrence. */
+  readonly onEvent: (event: EventView) => Promise<void>;
 }
 
 /** What a narrator needs: the server to ask for details, and where and how to print. */
 interface NarratorParts {
   readonly client: MeshClient;
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
   readonly paint: Paint;
   readonly reader: Clockface;
   readonly now: () => number;
@@ -29,15 +29,15 @@ export function createNarrator(parts: NarratorParts): Narrator {
   const announced = new Set<string>();
   return {
     announce: (jobName) => announced.add(jobName),
-    async tell(event) {
+    async onEvent(event) {
       if (event.type === "run.created") announced.add(textOf(event, "runName") ?? "");
       if (isEcho(event, announced)) return;
-      parts.say(eventLine(event, parts));
+      parts.print(eventLine(event, parts));
       const output = await outputOf(event, parts.client);
       for (const line of outputLines(output)) {
-        parts.say(`${" ".repeat(16)}${parts.paint("│", "dim")} ${line}`);
+        parts.print(`${" ".repeat(16)}${parts.paint("│", "dim")} ${line}`);
       }
-      if (event.type.startsWith("run.")) await tellNext(event, parts);
+      if (event.type.startsWith("run.")) await printNext(event, parts);
     },
   };
 }
@@ -70,12 +70,12 @@ function colourOf({ type }: EventView): Colour | undefined {
   return undefined;
 }
 
-async function tellNext(event: EventView, parts: NarratorParts): Promise<void> {
+async function printNext(event: EventView, parts: NarratorParts): Promise<void> {
   const { namespace = "default", name } = event.subject;
   const view = await parts.client.cronJob(namespace, name).catch(() => undefined);
   if (view?.nextAt === undefined) return;
   const next = nextText(view.nextAt, { reader: parts.reader, now: parts.now() });
-  parts.say(parts.paint(`${" ".repeat(16)}next at ${next}`, "dim"));
+  parts.print(parts.paint(`${" ".repeat(16)}next at ${next}`, "dim"));
 }
 
 /** What the work printed last, for an event that ends it. */

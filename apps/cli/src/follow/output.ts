@@ -7,30 +7,30 @@ export interface Printing {
   readonly client: MeshClient;
   readonly ask: Ask;
   /** Takes one line of output. */
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
   /** Leaves out what was printed before this instant. */
   readonly since?: number | undefined;
   /** Ends it at once, with a failure. */
   readonly signal?: AbortSignal | undefined;
-  /** What to wait for before anything more is said: a person is being asked something. */
-  readonly untilAnswered?: (() => Promise<unknown> | undefined) | undefined;
+  /** A pending prompt, which must end before anything more is printed. */
+  readonly pendingPrompt?: (() => Promise<unknown> | undefined) | undefined;
 }
 
-/** How long the server holds an answer while a run prints nothing. */
+/** The timeout of the long poll for output. */
 const WAIT_SECONDS = 20;
 
 /**
- * Prints what a run has printed, in whole lines; with `over`, also what it goes on to print until
- * that aborts. A line that has not ended is printed at the end. Answers whether there was anything.
+ * Prints a run's output in whole lines; with `over`, also new output until that aborts. An
+ * unterminated line is printed at the end. Returns whether there was any output.
  */
 export async function printOutput(
-  { client, ask, say, since = 0, signal, untilAnswered }: Printing,
+  { client, ask, print, since = 0, signal, pendingPrompt }: Printing,
   run: string,
   over?: AbortSignal,
 ): Promise<boolean> {
   let rest = "";
   const end = (): void => {
-    if (rest !== "") say(printable(rest));
+    if (rest !== "") print(printable(rest));
     rest = "";
   };
   const ends = [signal, over].filter((one) => one !== undefined);
@@ -44,18 +44,18 @@ export async function printOutput(
       if (isLast || !over.aborted) throw error;
       return [];
     });
-    await untilAnswered?.();
+    await pendingPrompt?.();
     signal?.throwIfAborted();
     for (const { number, at, text, cut = 0 } of pieces) {
       from = number + 1;
       if (at < since) continue;
       if (cut > 0) {
         end();
-        say(`… ${cut} characters truncated …`);
+        print(`… ${cut} characters truncated …`);
       }
       const lines = (rest + text).split("\n");
       rest = lines.pop() ?? "";
-      for (const line of lines) say(printable(line.replace(/\r$/, "")));
+      for (const line of lines) print(printable(line.replace(/\r$/, "")));
     }
     if (pieces.length > 0 || !isLast) continue;
     end();

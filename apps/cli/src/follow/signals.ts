@@ -21,20 +21,20 @@ type Action = "cancel" | "leave" | "watch";
 interface Handled {
   /** Settles when the work is to be followed no longer. */
   readonly left: Promise<"left running" | "being stopped">;
-  /** While a person is being asked, what settles with the answer. */
-  readonly untilAnswered: () => Promise<unknown> | undefined;
+  /** The pending prompt, if there is one. */
+  readonly pendingPrompt: () => Promise<unknown> | undefined;
 }
 
 /**
- * Does what signals ask for: a person who presses Ctrl-C is asked, and one who presses it again
- * leaves. Without a person the work is cancelled, as a process of one's own would end.
+ * Handles signals. On a terminal, Ctrl-C opens a prompt and a second one leaves the Job running.
+ * Without a terminal the Job is cancelled, as a child process would be.
  */
 export function handleSignals(
   { s, client }: Context,
   view: JobView,
   options: {
     readonly choice: SignalChoice;
-    /** The first signal, where it was waited for before there was a Job. */
+    /** The first signal, if it was already awaited before the Job existed. */
     readonly first: Promise<string>;
     readonly leaving: AbortController;
     readonly ask: Ask;
@@ -56,7 +56,7 @@ export function handleSignals(
       // The work had ended before the signal came.
       if (leaving.signal.aborted) return "left running";
       asking = actionFor(signal).then((action) => {
-        // At once, before anything is printed that has waited for the answer.
+        // Printed at once, before any output that has waited for the prompt.
         if (action === "leave") leaving.abort();
         return action;
       });
@@ -74,13 +74,13 @@ export function handleSignals(
     leaving.abort();
     return "being stopped";
   };
-  return { left: heed(), untilAnswered: () => asking };
+  return { left: heed(), pendingPrompt: () => asking };
 }
 
-/** By the whole word or its first letter; a slip must not cancel anything. */
+/** Accepts the whole word or its first letter, so that a typo cancels nothing. */
 const actions = ["cancel", "leave", "watch"] as const;
 
-/** What the person wants; to watch further if the work ends first, as nothing else is left. */
+/** The user's choice, or to keep watching if the Job ends first. */
 async function askPerson(
   { stopAsked, terminal }: Surroundings,
   ask: NonNullable<Surroundings["ask"]>,
@@ -88,7 +88,7 @@ async function askPerson(
 ): Promise<Action> {
   const takenBack = new AbortController();
   const again = stopAsked().then(() => undefined);
-  const over = ended.then((said) => ({ said }));
+  const over = ended.then((notice) => ({ notice }));
   const choices = "(c)ancel it, (l)eave it running, or (w)atch it further?";
   let question = `\njob/${name} has not ended. ${choices} `;
   try {
@@ -99,15 +99,15 @@ async function askPerson(
         return "leave";
       }
       if (typeof typed === "object") {
-        terminal.err(`\n${typed.said}`);
+        terminal.err(`\n${typed.notice}`);
         return "watch";
       }
       const word = typed.trim().toLowerCase();
       const action = actions.find((one) => word === one || word === one[0]);
       if (action !== undefined) return action;
-      const said =
+      const notice =
         word === "" ? "" : `${JSON.stringify(printable(typed.trim()))} is not an option. `;
-      question = `${said}Type c, l or w: ${choices} `;
+      question = `${notice}Type c, l or w: ${choices} `;
     }
   } finally {
     takenBack.abort();
@@ -117,8 +117,8 @@ async function askPerson(
 const WAIT_SECONDS = 20;
 
 /**
- * Resolves once the Job has ended, or cannot be followed any more, with what to say of it. What is
- * printed waits for the answer of the person, so this is found out apart from it.
+ * Resolves with a message once the Job has ended or cannot be followed. It polls separately,
+ * because output is paused during the prompt.
  */
 async function untilEnded(
   client: MeshClient,
@@ -127,18 +127,18 @@ async function untilEnded(
   signal: AbortSignal,
 ): Promise<string> {
   const { id, namespace, spec } = view.state.job;
-  const said = `job/${spec.name} has ended`;
+  const notice = `job/${spec.name} has ended`;
   try {
     for (let now = await ask(() => client.job(namespace, id), signal); ; ) {
       const { job, tasks } = now.state;
       const last = tasks.at(-1);
       const isOver = last === undefined || isTerminalTask(last.actualStatus);
-      if (isOver || isTerminalJob(job.status)) return said;
+      if (isOver || isTerminalJob(job.status)) return notice;
       const wait = { endOf: tasks.length, waitSeconds: WAIT_SECONDS, signal };
       now = await ask(() => client.job(namespace, id, wait), signal);
     }
   } catch (error) {
-    // Its record is not kept; or whoever follows the Job tells what is wrong.
-    return isNotFound(error) ? said : "";
+    // Either its record is not kept, or the code that follows the Job reports the error.
+    return isNotFound(error) ? notice : "";
   }
 }

@@ -3,8 +3,8 @@ import { badInput } from "../errors/command-error.ts";
 import { nameOfGiven } from "../input/text-files.ts";
 
 /**
- * The documents of a YAML text that was written for another program, as plain data. Unlike in a
- * manifest, anchors and merge keys are allowed there.
+ * The documents of another program's YAML file, as plain data. Unlike in a manifest, anchors and
+ * merge keys are allowed.
  */
 export function readYaml(text: string, file: string): readonly unknown[] {
   const documents = parseAllDocuments(text, { merge: true, logLevel: "silent" });

@@ -15,7 +15,7 @@ import {
 import { formatDiagnostic } from "@mesh/input";
 import { badInput, CommandError, cannot } from "../errors/command-error.ts";
 import { parseCount } from "../input/instants.ts";
-import { faults, manifestName } from "../input/manifest-files.ts";
+import { errorCount, manifestName } from "../input/manifest-files.ts";
 import { nameOfGiven } from "../input/text-files.ts";
 import { type Paint, printable } from "../output/paint.ts";
 import { type Column, tableLines } from "../output/table.ts";
@@ -24,8 +24,8 @@ import type { Context } from "../runtime/command-context.ts";
 import { show } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
-/** How the answer is given. */
-export interface AnswerOptions {
+/** The output options of an import. */
+export interface ReportOptions {
   readonly into?: string;
   readonly count: string;
 }
@@ -39,10 +39,10 @@ export interface Source {
   readonly timeZone: string;
 }
 
-/** Gives out what came over, compares the starts, and ends with what was left out. */
-export async function answer(
+/** Outputs the imported manifests, a comparison of start times, and what was left out. */
+export async function reportImport(
   context: Context,
-  options: AnswerOptions,
+  options: ReportOptions,
   { entries: given, ...source }: Source & { readonly entries: readonly Entry[] },
 ): Promise<void> {
   const { s, json } = context;
@@ -126,31 +126,31 @@ function startLines(
   return tableLines(starts, columns, paint);
 }
 
-/** Names the secrets that the manifests have now, and says where they belong. */
+/** Lists the secrets that the manifests now contain, and where they belong instead. */
 function secretLines(entries: readonly Entry[]): readonly string[] {
   const holders = entries.filter(({ secrets = [] }) => secrets.length > 0);
   if (holders.length === 0) return [];
   const names = new Set(holders.flatMap(({ secrets = [] }) => secrets));
-  const places = holders.map(({ place }) => place).join(", ");
-  return ["", `warning: ${places}: ${secretAdvice([...names])}`].flatMap((text) =>
+  const locations = holders.map(({ place }) => place).join(", ");
+  return ["", `warning: ${locations}: ${secretAdvice([...names])}`].flatMap((text) =>
     text.split("\n"),
   );
 }
 
-/** Says what was left out, with exit code 3 if something else has come. */
+/** Reports what was left out, with exit code 3 if anything else was imported. */
 function leftOut(
   found: readonly Diagnostic[],
   manifests: number,
   { file, text }: Source,
 ): CommandError {
-  // As long as before, so that the places in it stay right.
+  // The length is unchanged, so that offsets stay valid.
   const { text: shown } = hideSecrets(text, (value) => "*".repeat(value.length));
   const place = { text: shown, file: nameOfGiven(file) };
-  const frames = found.map((fault) => formatDiagnostic(fault, place));
+  const frames = found.map((diagnostic) => formatDiagnostic(diagnostic, place));
   return new CommandError({
     exitCode: manifests === 0 ? 2 : 3,
     code: "import.left-out",
-    message: `${faults(found.length)}; ${manifests === 0 ? "nothing" : "all else"} was imported`,
+    message: `${errorCount(found.length)}; ${manifests === 0 ? "nothing" : "all else"} was imported`,
     diagnostics: found,
     frames,
   });
@@ -167,7 +167,7 @@ function documentOf(manifest: Manifest, entry: Entry): string {
   return `${lines.join("\n")}\n${formatManifestYaml(manifest)}`;
 }
 
-/** A text for a comment, without characters that no manifest may have or that a terminal obeys. */
+/** Makes a string safe for a YAML comment and a terminal, by removing control characters. */
 function oneLine(text: string): string {
   return text.replace(/\s+/g, " ").replace(UNSAFE, "\ufffd").trim();
 }
@@ -202,7 +202,7 @@ async function writeManifests(
       await file.writeFile(text).finally(() => file.close());
     }
   } catch (error) {
-    // Half of them would be in the way of the next try.
+    // A partial set of files would block the next attempt.
     for (const path of made) await rm(path, { force: true });
     const message = `nothing was written to ${folder}: ${(error as Error).message}`;
     throw cannot("import.write", message, "free disk space or use another folder");

@@ -17,7 +17,7 @@ import type { Clockface } from "../output/times.ts";
 
 const DAY_MS = 86_400_000;
 
-/** The flag that is parsed, and the clock of who typed it. */
+/** The flag that is parsed, with the user's current time and zone. */
 interface Asked {
   readonly option: string;
   readonly now: number;

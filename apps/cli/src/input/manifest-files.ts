@@ -19,7 +19,7 @@ export const fileOption = [
 
 export const recursiveOption = ["-R, --recursive", "read folders recursively"] as const;
 
-/** How files are looked for. */
+/** How to search for files. */
 export interface Looking {
   readonly recursive?: boolean | undefined;
 }
@@ -52,8 +52,8 @@ interface ManifestFile {
 }
 
 /**
- * Reads files in the order given, and those of a folder in the order of their names; `-` is
- * standard input. Faults are among the diagnostics, also a manifest that two files have.
+ * Reads files in the order given, and those of a folder by name; `-` is standard input. Errors are
+ * returned as diagnostics, including a manifest that appears in two files.
  */
 export async function readManifestFiles(
   given: readonly string[],
@@ -70,7 +70,7 @@ export async function readManifestFiles(
   return withRepeated(read);
 }
 
-/** The files with a fault for each manifest that an earlier file has, too. */
+/** Adds an error for each manifest that an earlier file also has. */
 function withRepeated(files: readonly ManifestFile[]): readonly ManifestFile[] {
   const known = new Map<string, string>();
   return files.map((one) => {
@@ -100,8 +100,8 @@ export interface GivenManifest {
 }
 
 /**
- * All manifests of all files, or a refusal that shows every fault of every file: a command that
- * stores them does so only when each of them is right, so that nothing is half applied.
+ * All manifests of all files. Throws with every error of every file if any is invalid, so that
+ * nothing is half applied.
  */
 export async function readGoodManifests(
   files: readonly string[],
@@ -112,15 +112,17 @@ export async function readGoodManifests(
   const errors = read.flatMap((one) => framesOf(one, "error"));
   if (errors.length > 0) {
     const diagnostics = read.flatMap((one) => one.diagnostics);
-    throw badText(diagnostics, errors, { message: `${faults(errors.length)}; nothing was sent` });
+    throw badText(diagnostics, errors, {
+      message: `${errorCount(errors.length)}; nothing was sent`,
+    });
   }
   const warnings = read.flatMap((one) => framesOf(one, "warning"));
   for (const line of frameLines(warnings, paintFor(s.terminal))) s.terminal.err(line);
   return read.flatMap(({ file, manifests }) => manifests.map((manifest) => ({ file, manifest })));
 }
 
-/** `1 fault to mend`, `3 faults to mend`. */
-export function faults(count: number): string {
+/** `1 error`, `3 errors`. */
+export function errorCount(count: number): string {
   return `${count} ${count === 1 ? "error" : "errors"}`;
 }
 
@@ -131,7 +133,7 @@ export function framesOf(file: ManifestFile, severity: Diagnostic["severity"]): 
     .map((diagnostic) => formatDiagnostic(diagnostic, { text: file.source, file: file.file }));
 }
 
-/** `module/kometa`: how a manifest is called in one word. */
+/** A manifest's kind and name, such as `module/kometa`. */
 export function manifestName(manifest: Manifest): string {
   switch (manifest.kind) {
     case "Module":

@@ -23,7 +23,7 @@ export function resourceOf<R extends Resource>(word: string, allowed: readonly R
   );
 }
 
-/** The same; a word that means none is bad input, and a typo gets the nearest. */
+/** Like `resourceOf`, but throws for an unknown word, and suggests the nearest. */
 export function parseResource<R extends Resource>(word: string, allowed: readonly R[]): R {
   const found = resourceOf(word, allowed);
   if (found !== undefined) return found;
@@ -38,12 +38,12 @@ export function parseResource<R extends Resource>(word: string, allowed: readonl
   );
 }
 
-/** `jobs` → `job`: how one of them is called. */
+/** The singular form: `jobs` → `job`. */
 export function singular(resource: Resource): string {
   return resource.slice(0, -1);
 }
 
-/** A text as a name may have it: lower-case letters and digits, with hyphens for all else. */
+/** Makes a string a valid name: lower-case letters and digits, with hyphens for all else. */
 export function plainName(text: string): string {
   return text
     .toLowerCase()

@@ -165,7 +165,9 @@ function runOwner(run: RunView): string {
   return namespace === "default" ? `cronjob/${schedule}` : `cronjob/${namespace}/${schedule}`;
 }
 
-/** Outcomes without a run, in the words of the page; CronJobs and containers name them apart. */
+/**
+ * Outcomes without a run, in the dashboard's words. CronJobs and containers name them differently.
+ */
 const WITHOUT_RUN: Readonly<Record<string, string>> = {
   skip: "skipped",
   supersede: "superseded",
@@ -173,7 +175,7 @@ const WITHOUT_RUN: Readonly<Record<string, string>> = {
   missed: "did not run",
 };
 
-/** What became of it: for a Job that a schedule made, how the Job stands. */
+/** The outcome, or the Job's status if the schedule created one. */
 function runOutcome(run: RunView): string {
   const outcome = run.kind === "container" ? run.record.outcome : run.outcome;
   if (outcome === "create") return (run.kind === "cronjob" && run.jobStatus) || "created";

@@ -1,4 +1,4 @@
-/** What stands below a command's options: lines that can be typed as they are, with `#` notes. */
+/** The examples below a command's options: command lines, with `#` comments. */
 export function examples(...lines: readonly string[]): string {
   return ["", "Examples:", ...lines.map((line) => `  ${line}`)].join("\n");
 }

@@ -3,7 +3,7 @@ import { localTime } from "@mesh/cron";
 import { formatDuration } from "@mesh/views";
 import { formatInTimeZone } from "date-fns-tz";
 
-/** Where a reader's clock stands: a zone, and the zone data that says what that means. */
+/** A time zone, and the zone data that defines it. */
 export interface Clockface {
   readonly timeZone: string;
   readonly zones: ZoneSource;

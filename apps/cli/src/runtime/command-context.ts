@@ -10,23 +10,23 @@ import type { Surroundings } from "./surroundings.ts";
 
 export const defaultServer = "http://127.0.0.1:7373";
 
-/** What every command shares: where it runs, and what the options for all commands say. */
+/** What every command shares: its surroundings and the global options. */
 export interface Context {
   readonly s: Surroundings;
   readonly json: boolean;
   readonly namespace: string;
-  /** Whether the namespace was asked for, by option or environment, or is only the default. */
+  /** Whether the namespace was set explicitly, and is not just the default. */
   readonly namespaceGiven: boolean;
   readonly serverUrl: string;
   /** The name under which `mesh context` keeps this server, if it was found there. */
   readonly contextName: string | undefined;
   readonly client: MeshClient;
-  /** What shows the server who asks, for requests that the client does not have. */
+  /** The authorization header, for requests that the client does not offer. */
   readonly headers: Readonly<Record<string, string>>;
-  /** A command line to type next: for the same server, and for this namespace or another. */
+  /** A suggested command line for the same server, in this namespace or another. */
   readonly lineFor: (words: string, namespace?: string) => string;
   readonly paint: Paint;
-  /** The clock face of the person who reads. */
+  /** The user's time zone. */
   readonly reader: Clockface;
 }
 
@@ -38,7 +38,7 @@ interface SharedOptions {
   readonly output?: string;
 }
 
-/** Reads the options that every command takes; the environment fills in what was not typed. */
+/** Reads the global options, with the environment as a fallback. */
 export function contextOf(command: Command, s: Surroundings): Context {
   const options = command.optsWithGlobals<SharedOptions>();
   const { name, server, ...kept } = serverOf(options, s);
@@ -47,7 +47,8 @@ export function contextOf(command: Command, s: Surroundings): Context {
     token: nonEmpty(s.env.MESH_TOKEN),
     namespace: nonEmpty(s.env.MESH_NAMESPACE),
   };
-  // A context that was typed comes before the environment, and the one in use after it.
+  // `--context` takes precedence over the environment, and the environment over the current
+  // context.
   const [first, second] =
     options.context === undefined ? [inEnvironment, kept] : [kept, inEnvironment];
   const token = checkedToken(options.token ?? first.token ?? second.token);
@@ -79,8 +80,8 @@ export function contextOf(command: Command, s: Surroundings): Context {
 }
 
 /**
- * What was typed comes before the environment, and that before the context in use. A context's
- * token goes to its own server only.
+ * Options take precedence over the environment, and the environment over the current context. A
+ * context's token is sent only to its own server.
  */
 function serverOf(options: SharedOptions, s: Surroundings): NamedServer & { name?: string } {
   const { server, context } = options;
@@ -92,7 +93,7 @@ function serverOf(options: SharedOptions, s: Surroundings): NamedServer & { name
   return name === undefined ? { server: defaultServer } : { name, ...namedContext(known, name) };
 }
 
-/** Prints an answer: the data itself with `-o json`, otherwise the lines written for a person. */
+/** Prints a result: `data` with `-o json`, otherwise the lines. */
 export function show(context: Context, data: unknown, lines: () => readonly string[]): void {
   const { out } = context.s.terminal;
   if (context.json) out(JSON.stringify(data, undefined, 2));
@@ -112,7 +113,7 @@ export function checkedUrl(text: string): string {
   );
 }
 
-/** Refused here, and never repeated: the platform's own message would print the token. */
+/** Validates the token without quoting it, which the error of `fetch` would do. */
 export function checkedToken(token: string | undefined): string | undefined {
   if (token === undefined || /^[!-~]+$/.test(token)) return token;
   const help = "check --token or MESH_TOKEN for spaces and line breaks";

@@ -4,7 +4,7 @@ import { nearestName } from "@mesh/input";
 import { badInput, cannot } from "../errors/command-error.ts";
 import type { Surroundings } from "./surroundings.ts";
 
-/** A server with what it takes to talk to it, under a name. */
+/** A server and its credentials, stored under a name. */
 export interface NamedServer {
   readonly server: string;
   readonly token?: string | undefined;
@@ -19,7 +19,7 @@ export interface Contexts {
 
 type Env = Pick<Surroundings, "env">;
 
-/** The file of this user, or nothing where there is no home to keep it in. */
+/** The path of the user's contexts file, or `undefined` without a home directory. */
 export function contextsFile({ env }: Env): string | undefined {
   const { XDG_CONFIG_HOME: config, HOME: home } = env;
   if (config) return join(config, "mesh/contexts.json");
@@ -48,7 +48,7 @@ export function readContexts(s: Env): Contexts {
   }
 }
 
-/** Put in place of the old file once it is whole; it holds tokens, so only its owner may read. */
+/** Replaces the file atomically. It holds tokens, so only its owner may read it. */
 export function writeContexts(s: Env, contexts: Contexts): void {
   const file = contextsFile(s);
   if (file === undefined) {

@@ -1,5 +1,50 @@
-// What the process is told while it runs: standard input, answers of a person, signals.
-import type { AskOptions } from "./surroundings.ts";
+// The process that `mesh` runs in: its environment, standard streams and signals.
+import { systemZones } from "@mesh/zones";
+import { wantsColour } from "../output/paint.ts";
+import type { AskOptions, Surroundings } from "./surroundings.ts";
+
+/** Runs this process's command line, and sets its exit code. */
+export async function runInProcess(
+  run: (argv: readonly string[], s: Surroundings) => Promise<number>,
+): Promise<void> {
+  // The user's zone must be read before the process switches to UTC.
+  const localZone = new Intl.DateTimeFormat().resolvedOptions().timeZone;
+  // date-fns-tz is right for every instant only in a process that runs in UTC.
+  process.env.TZ = "UTC";
+
+  const surroundings: Surroundings = {
+    env: process.env,
+    nodeVersion: process.version,
+    processId: process.pid,
+    workingDirectory: process.cwd(),
+    localZone,
+    zones: systemZones(),
+    terminal: {
+      colour: wantsColour(process.stdout, process.env),
+      out: (line) => process.stdout.write(`${line}\n`),
+      err: (line) => process.stderr.write(`${line}\n`),
+    },
+    fetch,
+    now: () => Date.now(),
+    newId: () => crypto.randomUUID(),
+    readStdin,
+    stopAsked,
+    // A getter, because opening standard input is slow and few commands prompt.
+    get ask() {
+      return process.stdin.isTTY && process.stderr.isTTY ? ask : undefined;
+    },
+  };
+
+  // A reader that has gone (`mesh get jobs | head -1`) is no failure.
+  process.stdout.on("error", (error: { code?: string }) => {
+    if (error.code !== "EPIPE") process.exit(1);
+    readerGone();
+  });
+
+  process.exitCode = await run(process.argv.slice(2), surroundings);
+  // A pending request must not keep the process alive.
+  setTimeout(() => process.exit(), 500).unref();
+}
 
 export async function readStdin(): Promise<Uint8Array> {
   const chunks: Buffer[] = [];
@@ -7,13 +52,17 @@ export async function readStdin(): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-/** What starts `mesh`, such as npx, sends on a Ctrl-C that the terminal has sent to both. */
+/**
+ * A launcher such as npx forwards a Ctrl-C that the terminal has already sent to both processes.
+ */
 const SAME_KEY_MS = 200;
 
 let isListening = false;
 const waiting: ((signal: string) => void)[] = [];
 
-/** The next SIGINT, SIGTERM or SIGHUP; one that nobody waits for ends the process at once. */
+/**
+ * Resolves with the next SIGINT, SIGTERM or SIGHUP. A signal that nothing awaits ends the process.
+ */
 export function stopAsked(): Promise<string> {
   return new Promise((resolve) => {
     waiting.push(resolve);
@@ -26,7 +75,7 @@ export function stopAsked(): Promise<string> {
         lastAt = performance.now();
         if (isSame) return;
         if (waiting.length === 0) process.exit(1);
-        for (const told of waiting.splice(0)) told(signal);
+        for (const notify of waiting.splice(0)) notify(signal);
       });
     }
   });
@@ -35,17 +84,17 @@ export function stopAsked(): Promise<string> {
 let isReaderGone = false;
 
 /**
- * Nobody reads standard output any more, as after `| head -1`. Work that is followed hears of it
- * as of a signal, so that it does not run on unnoticed; any other command has done its part.
+ * Handles a closed standard output, as after `| head -1`. A command that follows a Job receives it
+ * as a signal, so that the Job does not run on unnoticed. Any other command exits with 0.
  */
 export function readerGone(): void {
   if (isReaderGone) return;
   isReaderGone = true;
   if (waiting.length === 0) process.exit(0);
-  for (const told of waiting.splice(0)) told("SIGPIPE");
+  for (const notify of waiting.splice(0)) notify("SIGPIPE");
 }
 
-/** A line that a person types. */
+/** Prompts for one line on the terminal. */
 export async function ask(
   question: string,
   { isHidden = false, signal }: AskOptions = {},
@@ -53,8 +102,8 @@ export async function ask(
   const { createInterface } = await import("node:readline/promises");
   const { Writable } = await import("node:stream");
   process.stderr.write(question);
-  // As a terminal, the system shows no key, and Ctrl-C is a key and no signal. What would show the
-  // keys instead goes nowhere.
+  // In terminal mode, keys are not echoed and Ctrl-C raises no signal. Readline's own echo is
+  // discarded.
   const output = new Writable({ write: (_chunk, _encoding, done) => done() });
   const lines = createInterface({ input: process.stdin, output, terminal: isHidden });
   const closed = new Promise<undefined>((resolve) => lines.once("close", () => resolve(undefined)));

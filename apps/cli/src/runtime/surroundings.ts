@@ -1,9 +1,9 @@
 import type { ZoneSource } from "@mesh/cron";
 
 /**
- * All that a command may see of the world. `main.ts` reads it from the process once; a test
- * writes it down. `localZone` is the zone of the person who reads, found before the process
- * puts itself into UTC.
+ * Everything that a command may use of its environment. `process.ts` builds it from the process,
+ * and tests supply their own. `localZone` is the user's zone, read before the process switches to
+ * UTC.
  */
 export interface Surroundings {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -19,19 +19,19 @@ export interface Surroundings {
   readonly newId: () => string;
   readonly readStdin: () => Promise<string | Uint8Array>;
   /**
-   * Resolves with the name of the next signal that asks the process to stop. One that comes while
-   * nobody waits for it ends the process at once.
+   * Resolves with the name of the next signal that asks the process to stop. A signal that nothing
+   * awaits ends the process at once.
    */
   readonly stopAsked: () => Promise<string>;
   /**
-   * Asks the person at the terminal, and resolves with the line that is typed; with nothing if the
-   * person gives up, or `signal` takes the question back. Absent where nobody is there.
+   * Prompts on the terminal, and resolves with the typed line, or with `undefined` if the user
+   * gives up or `signal` aborts. Absent without a terminal.
    */
   readonly ask?: ((question: string, how?: AskOptions) => Promise<string | undefined>) | undefined;
 }
 
 export interface AskOptions {
-  /** Shows nothing of what is typed. Ctrl-C then ends the question and is no signal. */
+  /** Does not echo the input. Ctrl-C then ends the prompt and raises no signal. */
   readonly isHidden?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }

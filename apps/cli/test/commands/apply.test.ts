@@ -123,7 +123,7 @@ describe("mesh apply: what is wrong is refused, and nothing is stored", () => {
     });
   });
 
-  it("a fault in the last document of the last file leaves the first ones unsent", async () => {
+  it("an error in the last document of the last file leaves the first ones unsent", async () => {
     const good = file("good.yaml", job("unsent"));
     const bad = file("last.yaml", [job("unsent-too"), job("UPPER")].join("---\n"));
     const ran = await server.mesh(["apply", "-f", good, "-f", bad]);
@@ -169,7 +169,7 @@ describe("mesh apply: what is wrong is refused, and nothing is stored", () => {
 });
 
 describe("-f, with what a shell makes of a pattern", () => {
-  it("takes several files after one -f, and says how where there is none", async () => {
+  it("takes several files after one -f, and reports how where there is none", async () => {
     const names = ["glob-1.yaml", "glob-2.yaml", "glob-3.yaml"];
     for (const [index, name] of names.entries()) file(name, job(`glob-${index}`));
     const applied = await server.mesh(["apply", "-f", ...names]);

@@ -24,7 +24,7 @@ describe("mesh backup", () => {
     expect(statSync(file).mode & 0o077).toBe(0);
   });
 
-  it("says what is wrong, and leaves no file behind", async () => {
+  it("reports what is wrong, and leaves no file behind", async () => {
     const before = readdirSync(server.folder);
     const refused = await server.mesh(["backup", "none"]);
     expect(refused).toMatchObject({ exitCode: 1, out: "" });

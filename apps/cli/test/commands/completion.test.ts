@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { mesh } from "../support/mesh.ts";
 
-const answers: Readonly<Record<string, unknown>> = {
+const responses: Readonly<Record<string, unknown>> = {
   "/v1/namespaces/default/cronjobs": [{ schedule: { spec: { name: "nightly-dump" } } }],
   "/v1/namespaces/web/cronjobs": [{ schedule: { spec: { name: "sweep" } } }],
   "/v1/namespaces/odd/cronjobs": ["a;reboot", "a$(reboot)", "a b", "a\nb", "a\u001b[1m", "a-1"].map(
@@ -27,7 +27,7 @@ const answers: Readonly<Record<string, unknown>> = {
 async function offered(...line: readonly string[]): Promise<readonly string[]> {
   const fetch = (async (url: string) => {
     const { pathname, search } = new URL(url);
-    return new Response(JSON.stringify({ items: answers[pathname + search] }));
+    return new Response(JSON.stringify({ items: responses[pathname + search] }));
   }) as typeof globalThis.fetch;
   const { out, exitCode } = await mesh(["complete", "--", ...line], { fetch });
   expect(exitCode).toBe(0);
@@ -74,7 +74,7 @@ describe("mesh completion", () => {
     expect(await offered("run", "--name", "")).toEqual([]);
   });
 
-  it("offers nothing where no server answers", async () => {
+  it("offers nothing where no server responds", async () => {
     expect(await offered("-n", "none", "logs", "job", "")).toEqual([]);
   });
 

@@ -134,7 +134,7 @@ describe("mesh cron: bad input has exit code 2, the place and the cure", () => {
     expect(ran.err).toContain("= help: ");
   });
 
-  it("says that the shell has expanded a star", async () => {
+  it("reports that the shell has expanded a star", async () => {
     const ran = await mesh(["cron", "next", "0", "9", "README.md", "src", "test", "docs", "1-5"]);
     expect(ran.exitCode).toBe(2);
     expect(ran.err).toContain("help: quote the expression, or the shell expands each *");
@@ -144,7 +144,7 @@ describe("mesh cron: bad input has exit code 2, the place and the cure", () => {
     ["Europe/Belgrad", "did you mean Europe/Belgrade?"],
     ["PST", "use an IANA name such as Europe/Belgrade or UTC"],
     ["+05:30", "use an IANA name such as Europe/Belgrade or UTC"],
-  ])("refuses the zone %s and says: %s (C7)", async (zone, help) => {
+  ])("refuses the zone %s with the help: %s (C7)", async (zone, help) => {
     const ran = await mesh(["cron", "next", "0 9 * * *", "--tz", zone]);
     expect(ran.exitCode).toBe(2);
     expect(ran.err).toContain("error[timezone.unknown]");
@@ -174,7 +174,7 @@ describe("mesh cron: bad input has exit code 2, the place and the cure", () => {
 });
 
 describe("mesh cron describe", () => {
-  it("says in a sentence when it fires, and lists the fields (C13)", async () => {
+  it("explains in a sentence when it fires, and lists the fields (C13)", async () => {
     const { out, exitCode } = await mesh(["cron", "describe", "*/15 9-17 * * 1-5"]);
     expect(exitCode).toBe(0);
     const [sentence, ...fields] = out.split("\n");

@@ -127,7 +127,7 @@ describe("mesh describe job", () => {
     expect((await server.mesh(["delete", "job", "twice"])).out).toBe("job/twice deleted");
   });
 
-  it("says why a Job failed, and why one waits", async () => {
+  it("reports why a Job failed, and why one waits", async () => {
     await apply(job("hopeless"));
     await endNext(17);
     const failed = await server.mesh(["describe", "job", "hopeless"]);
@@ -217,7 +217,7 @@ describe("mesh and schedules", () => {
     await server.mesh(["delete", "cronjob", "other"]);
   });
 
-  it("suspends and resumes, and says so in the list", async () => {
+  it("suspends and resumes, and reports it in the list", async () => {
     expect((await server.mesh(["suspend", "report"])).out).toBe("cronjob/report suspended");
     expect((await server.mesh(["get", "cronjobs"])).out).toMatch(
       /^report +0 0 1 1 \* +UTC +Allow +suspended/m,
@@ -238,7 +238,7 @@ describe("mesh and schedules", () => {
     for (const [, after] of clocks) expect(after).toMatch(/^(Z| [+-]\d\d:\d\d)/);
   });
 
-  it("why says that nothing has been decided yet, as nothing has come due", async () => {
+  it("why reports that nothing has been decided yet, as nothing has come due", async () => {
     const { out } = await server.mesh(["why", "report"]);
     expect(out.split("\n")).toEqual([
       expect.stringMatching(
@@ -252,7 +252,7 @@ describe("mesh and schedules", () => {
 });
 
 describe("mesh and nodes", () => {
-  it("assigns a module, tells the node's state, takes it off again", async () => {
+  it("assigns a module, shows the node's state, takes it off again", async () => {
     await apply(
       `module: kometa\nversion: 1\nresources:\n  - {type: container, name: web, image: "${image}"}\n`,
     );

@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { startTestServer } from "../support/server.ts";
 
 describe("mesh get", () => {
-  it("lists more than 1000 rows, and says when a limit cuts the list", async () => {
+  it("lists more than 1000 rows, and reports when a limit cuts the list", async () => {
     const { client, mesh, stop } = await startTestServer({ now: () => Date.UTC(2026, 9, 13, 12) });
     onTestFinished(stop);
     await client.createCronJob("default", {

@@ -53,7 +53,7 @@ describe("mesh logs", () => {
     expect(await logs(...argv)).toEqual({ exitCode: 0, out, err: "" });
   });
 
-  it("asks which is meant, and says where to look for what is not there", async () => {
+  it("asks which is meant, and reports where to look for what is not there", async () => {
     expect(await logs("both")).toMatchObject({
       exitCode: 2,
       err:

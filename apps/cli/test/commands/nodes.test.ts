@@ -25,7 +25,7 @@ describe("mesh node", () => {
     await registerNode(createClient({ baseUrl: server.url, fetch, token: own.token }), "n2");
   });
 
-  it("removes a node once its lease has ended, and says before what to do", async () => {
+  it("removes a node once its lease has ended, and reports before what to do", async () => {
     const early = await server.mesh(["node", "remove", "n2"]);
     expect(early).toMatchObject({ exitCode: 1, out: "" });
     expect(early.err).toMatch(/^error: node n2 is ready\nhelp: .*mesh drain n2/);
@@ -37,7 +37,7 @@ describe("mesh node", () => {
 });
 
 describe("mesh describe node", () => {
-  it("says as which user Jobs run where there is no container engine", async () => {
+  it("reports as which user Jobs run where there is no container engine", async () => {
     await server.client.register({
       node: "plain",
       labels: {},
@@ -52,7 +52,7 @@ describe("mesh describe node", () => {
 });
 
 describe("mesh cordon and mesh drain", () => {
-  it("a cordoned node says so in the list, until it is uncordoned", async () => {
+  it("a cordoned node reports it in the list, until it is uncordoned", async () => {
     await registerNode(server.client, "n1");
     expect((await server.mesh(["cordon", "n1"])).out).toBe(
       "node/n1 cordoned: it gets no new tasks",
@@ -72,7 +72,9 @@ describe("mesh cordon and mesh drain", () => {
       .toHaveLength(1);
     const beat = setInterval(() => void registerNode(server.client, "n1"), 500);
     try {
-      const late = await server.mesh(["drain", "n1", "--timeout", "1s"]);
+      let elapsedMs = 0;
+      const hurried = { env: { MESH_SERVER: server.url }, now: () => (elapsedMs += 1000) };
+      const late = await mesh(["drain", "n1", "--timeout", "1s"], hurried);
       expect(late.out).toBe("node/n1 cordoned; it still has a task: default/long");
       expect(late.err).toMatch(/^error: after 1s node n1 still has a task: default\/long\nhelp: /);
       const options = { stopAsked: async () => "SIGINT", now: Date.now };

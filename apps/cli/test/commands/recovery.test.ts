@@ -64,7 +64,7 @@ describe("after a bad night", () => {
     expect(refused).toMatchObject({ exitCode: 2, out: "" });
   });
 
-  it("every line that status says to type next can be typed", async () => {
+  it("every line that status suggests can be typed", async () => {
     const lines = await mesh("status");
     const typed = lines.flatMap((line) => / {2}mesh (.+)$/.exec(line)?.[1] ?? []);
     expect(typed).toEqual([
@@ -79,8 +79,10 @@ describe("after a bad night", () => {
     );
     const tooMany = await server.mesh([...(typed[1] ?? "").split(" "), "--at-most", "2"]);
     expect(tooMany).toMatchObject({ exitCode: 2, err: expect.stringContaining("--at-most 3") });
-    const [said, ...made] = await mesh(typed[1] ?? "");
-    expect(said).toMatch(/^cronjob\/sync has 3 occurrences without a run: 2026-10-13T12:02:00Z \(/);
+    const [printed, ...made] = await mesh(typed[1] ?? "");
+    expect(printed).toMatch(
+      /^cronjob\/sync has 3 occurrences without a run: 2026-10-13T12:02:00Z \(/,
+    );
     expect(made).toHaveLength(3);
     expect(made[0]).toMatch(/^job\/sync-b\w+-202610131202 created$/);
     expect(await mesh(typed[1] ?? "")).toEqual([
@@ -99,7 +101,7 @@ describe("after a bad night", () => {
     expect(await failedRow()).toMatch(new RegExp(`sync-202610131201 +${name}$`));
   });
 
-  it("why tells of what a person started, too", async () => {
+  it("why covers manual runs, too", async () => {
     await mesh("trigger sync --id now");
     expect((await mesh("why sync-tnow"))[0]).toMatch(
       /^job\/sync-tnow is pending; started manually for cronjob\/sync: not assigned to a node yet/,
@@ -111,7 +113,7 @@ describe("after a bad night", () => {
     ]);
   });
 
-  it("several names are answered one by one, also where one is refused", async () => {
+  it("several names are reported one by one, also where one is refused", async () => {
     const ran = await server.mesh(["suspend", "sync", "nobody", "sync"]);
     expect(ran.out.split("\n")).toEqual(["cronjob/sync suspended", "cronjob/sync suspended"]);
     expect(ran.err.split("\n")).toEqual([
@@ -135,14 +137,15 @@ describe("a pause of all schedules", () => {
   it("ends at the next 06:00 of the reader's clock, and is seen everywhere", async () => {
     await apply("daily");
     await apply("sweep", "missed: None\n");
-    const said = "all schedules are paused until Wed 2026-10-14 06:00:00 +02:00: database upgrade";
+    const printed =
+      "all schedules are paused until Wed 2026-10-14 06:00:00 +02:00: database upgrade";
     const argv = ["suspend", "--all", "--until", "06:00", "--because", "database upgrade"];
     const paused = (await server.mesh(argv)).out.split("\n");
-    expect(paused[0]).toBe(said);
+    expect(paused[0]).toBe(printed);
     expect(paused[2]).toBe("  not started at all (missed: None): default/sweep");
     await mesh("delete cronjob sweep");
     for (const line of ["status", "get cronjobs", "next", "why sync", "why sync-202610131201"]) {
-      expect((await mesh(line))[0]).toBe(said);
+      expect((await mesh(line))[0]).toBe(printed);
     }
     expect((await mesh("describe cronjob daily")).join("\n")).toMatch(
       /^all schedules +paused until Wed 2026-10-14 06:00:00 \+02:00: database upgrade$/m,
@@ -187,7 +190,7 @@ describe("a pause of all schedules", () => {
   });
 });
 
-it("why says what a late run waited for, and when it was due, created and begun", async () => {
+it("why reports what a late run waited for, and when it was due, created and begun", async () => {
   for (const name of ["sync", "daily"]) await server.client.deleteCronJob("default", name);
   for (const { state } of await server.client.jobs("default")) {
     await server.client.cancelJob("default", state.job.id);
@@ -201,9 +204,9 @@ it("why says what a late run waited for, and when it was due, created and begun"
   await end("12:08:30");
   await jobThere("queued-202610131207");
   await end("12:10:00");
-  const told = (await mesh("why queued-202610131207")).join("\n");
-  expect(told).toContain("created queued-202610131207, late by 1 min 30 s");
-  expect(told).toContain(
+  const reported = (await mesh("why queued-202610131207")).join("\n");
+  expect(reported).toContain("created queued-202610131207, late by 1 min 30 s");
+  expect(reported).toContain(
     "due at 2026-10-13T12:07Z, created at 2026-10-13T12:08:30Z (1 min 30 s later, because " +
       "queued-202610131206 was active until 2026-10-13T12:08:30Z), begun at " +
       "2026-10-13T12:10Z (1 min 30 s later, once capacity was free)",

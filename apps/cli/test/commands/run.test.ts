@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Surroundings } from "../../src/runtime/surroundings.ts";
-import { mesh } from "../support/mesh.ts";
+import { mesh, refusingFetch } from "../support/mesh.ts";
 import {
   eventually,
   registerNode,
@@ -43,9 +43,9 @@ function start(argv: readonly string[], given: Partial<Surroundings> = {}) {
       eventually(async () => [...out, ...err].find((line) => line.includes(text))),
     async signal(name: string) {
       await eventually(async () => waiting[0]);
-      const told = waiting;
+      const listeners = waiting;
       waiting = [];
-      for (const one of told) one(name);
+      for (const one of listeners) one(name);
     },
   };
 }
@@ -55,11 +55,11 @@ async function startNext(): Promise<string> {
   const { taskId } = await eventually(async () =>
     (await server.client.poll({ node: "n1" })).tasks.find((one) => one.desiredStatus === "running"),
   );
-  await tell(taskId, { status: "running" });
+  await reportTask(taskId, { status: "running" });
   return taskId;
 }
 
-function tell(
+function reportTask(
   taskId: string,
   report: { status: "running" } | { status: "stopped"; exitCode: 143 },
 ) {
@@ -89,21 +89,21 @@ describe("mesh run", () => {
     await server.client.sendOutput({ node: "n1", pieces: [piece] });
     const job = async () => (await server.client.job("default", "unread")).state.job;
     await eventually(async () => ((await job()).status === "cancelled" ? true : undefined));
-    await tell(taskId, { status: "stopped", exitCode: 143 });
+    await reportTask(taskId, { status: "stopped", exitCode: 143 });
     expect((await ended)[0]).toBe(125);
   });
 
-  it("follows the next attempt, and says that there is one", async () => {
+  it("follows the next attempt, and reports that there is one", async () => {
     const running = start(["run", image, "--name", "again", "--retries", "1"]);
     await endNext(3, "no luck\n");
     await endNext(0, "done\n");
     expect(await running.exitCode).toBe(0);
     expect(running.out).toEqual(["no luck", "done"]);
-    const said = "job/again: attempt 1 ended with exit code 3; attempt 2 follows";
-    expect(running.err).toEqual(["job/again created", said]);
+    const message = "job/again: attempt 1 ended with exit code 3; attempt 2 follows";
+    expect(running.err).toEqual(["job/again created", message]);
   });
 
-  it("gives a Job what its options say, and a name from its image", async () => {
+  it("gives a Job what its options set, and a name from its image", async () => {
     const line =
       "run -d -e A=1=2 --env HOME --cpus 1.5 -m 64Mi --backoff-limit 2 --deadline 2h " +
       "--attempt-deadline 90 --secret token/key --secret all -v data:/data:ro " +
@@ -172,7 +172,7 @@ describe("mesh run", () => {
     expect(await server.client.jobs("default")).toEqual(before);
   });
 
-  it("says what it waits for, after a moment, and has exit code 125 when cancelled", async () => {
+  it("reports what it waits for, after a moment, and has exit code 125 when cancelled", async () => {
     const running = start(["run", image, "--name", "far", "--on", "zone=moon"]);
     await running.line("job/far: not assigned to a node yet: 1 node: ");
     await server.client.cancelJob("default", "far");
@@ -180,7 +180,7 @@ describe("mesh run", () => {
     expect(running.err.at(-1)).toBe("error: job/far was cancelled");
   });
 
-  it("has exit code 125 where the task never started, and where no server answers", async () => {
+  it("has exit code 125 where the task never started, and where no server responds", async () => {
     const running = start(["run", image, "--name", "bare", "--secret", "nowhere"]);
     await running.line("created");
     // It is found out when a node asks for work.
@@ -189,7 +189,9 @@ describe("mesh run", () => {
     expect(running.err.at(-1)).toMatch(
       /^error: job\/bare failed: the task never started \(.*nowhere/,
     );
-    const nobody = await mesh(["run", image, "--server", "http://127.0.0.1:9"]);
+    const nobody = await mesh(["run", image, "--server", "http://gone.test"], {
+      fetch: refusingFetch,
+    });
     expect(nobody.exitCode).toBe(125);
   });
 
@@ -239,18 +241,18 @@ describe("mesh run and signals", () => {
     });
     const pieces = [{ of: taskId, number: 0, at: Date.now(), text: "bye\n" }];
     await server.client.sendOutput({ node: "n1", pieces });
-    await tell(taskId, { status: "stopped", exitCode: 143 });
+    await reportTask(taskId, { status: "stopped", exitCode: 143 });
     expect(await running.exitCode).toBe(125);
     expect(running.out).toEqual(["bye"]);
     expect(running.err.at(-1)).toBe("error: job/stopped was cancelled");
   });
 
   it("at a terminal: Ctrl-C asks, and the work goes on, is cancelled or left", async () => {
-    const answers = ["what?", "w", "l"];
+    const replies = ["what?", "w", "l"];
     const asked: string[] = [];
     const ask = async (question: string) => {
       asked.push(question.trim());
-      return answers.shift();
+      return replies.shift();
     };
     const running = start(["run", image, "--name", "asked"], { ask });
     const taskId = await startNext();
@@ -266,7 +268,7 @@ describe("mesh run and signals", () => {
       `help: follow it again with mesh logs -f job asked --server ${server.url}`,
     ]);
     expect((await server.client.job("default", "asked")).state.job.status).toBe("running");
-    await tell(taskId, { status: "stopped", exitCode: 143 });
+    await reportTask(taskId, { status: "stopped", exitCode: 143 });
   });
 
   it("work that ends while the question stands: it is taken back, and the exit code is the work's", async () => {
@@ -300,10 +302,10 @@ describe("mesh run and signals", () => {
     expect(await running.exitCode).toBe(125);
     expect(isBack).toBe(true);
     expect((await server.client.job("default", "twice")).state.job.status).toBe("running");
-    await tell(taskId, { status: "stopped", exitCode: 143 });
+    await reportTask(taskId, { status: "stopped", exitCode: 143 });
   });
 
-  it("says that the work may start if it is stopped before the server has answered", async () => {
+  it("reports that the work may start if it is stopped before the server has responded", async () => {
     const hanging = (() => new Promise(() => undefined)) as typeof fetch;
     const running = start(["run", image, "--name", "unknown"], { fetch: hanging });
     await running.signal("SIGTERM");

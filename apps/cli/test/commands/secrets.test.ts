@@ -105,7 +105,7 @@ it("mesh secret list and delete show names and keys, never a value (S6)", async 
   expect(await keysOf("old")).toEqual([]);
 });
 
-it("a secret that is missing is told with the command that sets it, wherever one looks", async () => {
+it("a secret that is missing is reported with the command that sets it, in every view", async () => {
   const secrets = "[{name: gone, key: user}, {name: gone, key: password, file: password}]";
   const text = `name: lacking\nimage: ${image}\nsecrets: ${secrets}\n`;
   await server.mesh(["apply", "-f", "-"], text);

@@ -25,7 +25,7 @@ describe("mesh simulate", () => {
     ]);
   });
 
-  it("follows an interval up to its end, and says when that has passed", async () => {
+  it("follows an interval up to its end, and reports when that has passed", async () => {
     const until = (end: string) =>
       mesh(ask, {
         stdin: stdin("Allow").replace(/schedule:.*/, `everySeconds: 20\nendAt: ${end}`),
@@ -94,7 +94,7 @@ resources:
     expect(ran.err).toContain(text);
   });
 
-  it("says how far it looked when nothing comes due, or that the schedule is suspended", async () => {
+  it("reports how far it searched when nothing comes due, or that the schedule is suspended", async () => {
     const file = join(examples, "cronjob-nightly.yaml");
     const short = await mesh(["simulate", file, "--through", "2h"]);
     expect(short.out.split("\n")[1]).toBe(
@@ -104,7 +104,7 @@ resources:
     expect(suspended.out.split("\n")[1]).toBe("  no occurrences: the schedule is suspended");
   });
 
-  it("says when a file holds no schedule", async () => {
+  it("reports when a file holds no schedule", async () => {
     const ran = await mesh(["simulate", join(examples, "job.yaml")]);
     expect(ran.exitCode).toBe(2);
     expect(ran.err).toContain("contains no schedule");

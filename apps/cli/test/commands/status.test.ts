@@ -17,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.stop());
 
-it("says what needs a person, until it is done again", async () => {
+it("reports what needs attention, until it is done again", async () => {
   expect(await server.mesh(["status"])).toMatchObject({
     exitCode: 0,
     out: "nothing needs attention",
@@ -26,8 +26,8 @@ it("says what needs a person, until it is done again", async () => {
   await server.mesh(["apply", "-f", "-"], `name: dump\nimage: ${image}\nbackoffLimit: 0\n`);
   await runNextTask(server.client, { node: "n1", exitCode: 3, output: "no space left\n" });
   const { out } = await eventually(async () => {
-    const said = await server.mesh(["status"]);
-    return said.out === "nothing needs attention" ? undefined : said;
+    const printed = await server.mesh(["status"]);
+    return printed.out === "nothing needs attention" ? undefined : printed;
   });
   const [first, second, third, ...more] = out.split("\n");
   expect(first).toMatch(/^dump failed at \w{3} \d{4}-\d\d-\d\d \d\d:\d\d:\d\d \+\d\d:\d\d, /);
@@ -44,8 +44,8 @@ it("says what needs a person, until it is done again", async () => {
     err: "",
   });
   expect((await server.mesh(["logs", "job", "dump"])).out).toBe("no space left");
-  const told = JSON.parse((await server.mesh(["status", "-o", "json"])).out);
-  expect(told).toMatchObject({ attention: [{ kind: "failed", jobId: "dump", exitCode: 3 }] });
+  const reported = JSON.parse((await server.mesh(["status", "-o", "json"])).out);
+  expect(reported).toMatchObject({ attention: [{ kind: "failed", jobId: "dump", exitCode: 3 }] });
 });
 
 it("names the Jobs that failed in one line that does all of them again", async () => {
@@ -72,7 +72,7 @@ it("names the Jobs that failed in one line that does all of them again", async (
   expect(all).toMatch(/^ {2}remaining +2 more: /m);
 });
 
-it("says which Jobs wait for a node, why, and how to let it take them", async () => {
+it("reports which Jobs wait for a node, why, and how to let it take them", async () => {
   const clock = virtualClock(Date.now());
   const other = await startTestServer({ now: clock.now });
   try {
@@ -94,7 +94,7 @@ it("says which Jobs wait for a node, why, and how to let it take them", async ()
   }
 });
 
-it("says that all schedules are paused, until when and why", async () => {
+it("reports that all schedules are paused, until when and why", async () => {
   await server.client.suspendAll({ until: "2999-01-01T00:00Z", because: "database upgrade" });
   const { out } = await server.mesh(["status"]);
   expect(out).toMatch(/^all schedules are paused until \w{3} 2999-01-01 .*: database upgrade$/m);

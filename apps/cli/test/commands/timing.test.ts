@@ -4,30 +4,42 @@ import { createDump, IMAGE, MINUTE, startScene } from "../support/problem-scenar
 
 const INTERVAL = { schedule: "", everySeconds: 15 };
 
-it.each([
-  [INTERVAL, "every 15 seconds"],
-  [{ monthlyPosition: -1 }, "1 12 * * *, only on the last matching day of the month"],
-  [{ excludedDates: ["2026-12-24"] }, "except on 2026-12-24"],
-  [{ startAt: "2027-01-01T01:00+01:00" }, "from 2027-01-01T00:00Z"],
-  [{ endAt: "2027-01-01T00:00Z" }, "until 2027-01-01T00:00Z"],
-  [{ spreadSeconds: 600 }, "delayed by up to 10 minutes"],
-])("get shows %j", async (spec, text) => {
+it("get shows each kind of timing", async () => {
+  const rows = [
+    [INTERVAL, "every 15 seconds"],
+    [{ monthlyPosition: -1 }, "1 12 * * *, only on the last matching day of the month"],
+    [{ excludedDates: ["2026-12-24"] }, "except on 2026-12-24"],
+    [{ startAt: "2027-01-01T01:00+01:00" }, "from 2027-01-01T00:00Z"],
+    [{ endAt: "2027-01-01T00:00Z" }, "until 2027-01-01T00:00Z"],
+    [{ spreadSeconds: 600 }, "delayed by up to 10 minutes"],
+  ] as const;
   const scene = await startScene();
-  await createDump(scene, spec);
-  expect((await scene.cli("get cronjobs -n shop")).out).toContain(text);
+  for (const [index, [spec]] of rows.entries()) {
+    await createDump(scene, { ...spec, name: `dump${index}` });
+  }
+  const lines = (await scene.cli("get cronjobs -n shop")).out.split("\n");
+  for (const [index, [, text]] of rows.entries()) {
+    expect(lines.find((line) => line.startsWith(`dump${index} `))).toContain(text);
+  }
 });
 
 it.each([
-  [INTERVAL, "dump-202610131200s30", "created dump-202610131200s30"],
-  [INTERVAL, "dump", "created dump-202610131201s45"],
-  [{ excludedDates: ["2026-10-13"] }, "dump-202610131201", "excluded"],
-  [{ excludedDates: ["2026-10-13"] }, "dump", "excluded"],
-  [{ startAt: "2027-01-01T00:00Z" }, "dump-202610131201", "2027-01-01"],
-])("with %j, why %s explains the occurrence", async (spec, words, text) => {
+  [
+    INTERVAL,
+    {
+      "dump-202610131200s30": "created dump-202610131200s30",
+      dump: "created dump-202610131201s45",
+    },
+  ],
+  [{ excludedDates: ["2026-10-13"] }, { "dump-202610131201": "excluded", dump: "excluded" }],
+  [{ startAt: "2027-01-01T00:00Z" }, { "dump-202610131201": "2027-01-01" }],
+])("with %j, why explains the occurrence", async (spec, texts) => {
   const scene = await startScene();
   await createDump(scene, { ...spec, missed: "All" });
   await scene.wait(2);
-  expect((await scene.cli(`why ${words} -n shop`)).out).toContain(text);
+  for (const [name, text] of Object.entries(texts)) {
+    expect((await scene.cli(`why ${name} -n shop`)).out, name).toContain(text);
+  }
 });
 
 it("status suggests a backfill of 1000 occurrences for a long gap of an interval", async () => {

@@ -77,7 +77,7 @@ resources:
     expect(ran.err).toMatch(/--> module\.yaml:7:\d+ at \/resources\/0\/schedule/);
   });
 
-  it("reads several files and several documents, and says what each holds", async () => {
+  it("reads several files and several documents, and reports what each holds", async () => {
     const two = file("two.yaml", `${good}---\n${good.replace("name: report", "name: other")}`);
     const ran = await validate(two, join(cases, "service.yaml"));
     expect(ran.exitCode).toBe(0);
@@ -96,7 +96,7 @@ resources:
     expect(bad.err).toContain("--> <stdin>:");
   });
 
-  it("shows the faults of every file in one go", async () => {
+  it("shows the errors of every file in one go", async () => {
     const ran = await validate(
       file("a.yaml", "name: A\nimage: x\n"),
       file("b.yaml", "module: kometa\nversion: 2\nresources: []\n"),
@@ -121,7 +121,7 @@ resources:
     expect(missing).toMatchObject({ exitCode: 2, err: "error: none.yaml: no such file" });
   });
 
-  it("an empty file is a fault, not a success", async () => {
+  it("an empty file is an error, not a success", async () => {
     const ran = await validate(file("empty.yaml", ""));
     expect(ran.exitCode).toBe(2);
     expect(ran.err).toContain("error[yaml.empty]");

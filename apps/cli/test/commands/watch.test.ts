@@ -19,7 +19,7 @@ afterAll(() => server.stop());
 const image = `docker.io/library/busybox@sha256:${"0123456789abcdef".repeat(4)}`;
 
 describe("mesh watch", () => {
-  it("tells attempts, exits and what was printed, as it happens, until it is asked to stop", async () => {
+  it("prints attempts, exits and what was printed, as it happens, until it is asked to stop", async () => {
     await registerNode(server.client, "n1");
     const lines: string[] = [];
     let stop: (signal: string) => void = () => undefined;
@@ -50,12 +50,16 @@ describe("mesh watch", () => {
   });
 });
 
-it("mesh watch says that the server has gone, and goes on when it is back", async () => {
-  const [told, errors]: [string[], string[]] = [[], []];
+it("mesh watch reports that the server has gone, and goes on when it is back", async () => {
+  const [printed, errors]: [string[], string[]] = [[], []];
   let stop: (signal: string) => void = () => undefined;
   let failures = 0;
   const watching = mesh(["watch", "--server", server.url], {
-    terminal: { colour: false, out: (line) => told.push(line), err: (line) => errors.push(line) },
+    terminal: {
+      colour: false,
+      out: (line) => printed.push(line),
+      err: (line) => errors.push(line),
+    },
     stopAsked: () => new Promise((resolve) => (stop = resolve)),
     fetch: async (url, init) => {
       if (!String(url).includes("waitSeconds=20") || failures === 2) return fetch(url, init);
@@ -65,23 +69,25 @@ it("mesh watch says that the server has gone, and goes on when it is back", asyn
   });
   await eventually(async () => errors[0]);
   await server.mesh(["apply", "-f", "-"], `name: meanwhile\nimage: ${image}\n`);
-  await eventually(async () => told.find((line) => line.includes("default/meanwhile is created")));
+  await eventually(async () =>
+    printed.find((line) => line.includes("default/meanwhile is created")),
+  );
   stop("SIGINT");
   expect((await watching).exitCode).toBe(0);
   expect(errors).toEqual([`connection refused at ${server.url}; waiting for it`]);
 });
 
 describe("newestEvent", () => {
-  it("is the id of the last of any number of events, with few questions", async () => {
+  it("is the id of the last of any number of events, with few requests", async () => {
     for (const last of [0, 1, 2, 3, 7, 8, 9, 1000, 1_000_003]) {
       let asked = 0;
-      const answer = async (url: string) => {
+      const respond = async (url: string) => {
         asked += 1;
         const after = Number(new URL(url).searchParams.get("after"));
         const items = after < last ? [{ id: after + 1 }] : [];
         return { status: 200, text: async () => JSON.stringify({ items }) };
       };
-      expect(await newestEvent(createClient({ baseUrl: "http://h", fetch: answer }))).toBe(last);
+      expect(await newestEvent(createClient({ baseUrl: "http://h", fetch: respond }))).toBe(last);
       expect(asked).toBeLessThanOrEqual(2 + 2 * Math.ceil(Math.log2(last + 2)));
     }
   });

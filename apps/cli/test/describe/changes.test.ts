@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { mesh, noon } from "../support/mesh.ts";
+import { mesh, noon, refusingFetch } from "../support/mesh.ts";
 import { startTestServer, type TestServer, virtualClock } from "../support/server.ts";
 
 const clock = virtualClock(noon);
@@ -23,7 +23,7 @@ const file = (path: string, text: string): string => {
 const apply = (text: string, ...more: string[]) => server.mesh(["apply", "-f", "-", ...more], text);
 const diff = (text: string, ...more: string[]) => server.mesh(["diff", "-f", "-", ...more], text);
 
-describe("mesh apply says what changes", () => {
+describe("mesh apply reports what changes", () => {
   it("a CronJob: old and new values and times, and what is passed over (D2a)", async () => {
     await apply(cronJob("report", "0 * * * *", "suspended: true\n"));
     clock.goTo(noon + 2.5 * 3_600_000);
@@ -129,7 +129,7 @@ describe("several things, one by one", () => {
     expect(calls).toBe(2);
   });
 
-  it("mesh delete: each name is answered, and one that is not there stops no other", async () => {
+  it("mesh delete: each name is reported, and one that is not there stops no other", async () => {
     for (const name of ["del-a", "del-b"]) await apply(cronJob(name, "0 9 * * *"));
     const argv = ["delete", "cronjob", "del-a", "del-x", "del-b"];
     const ran = await server.mesh(argv);
@@ -145,7 +145,7 @@ describe("several things, one by one", () => {
 });
 
 describe("mesh diff", () => {
-  it("0 where nothing differs, 1 with the lines that do, 2 where it cannot be said", async () => {
+  it("0 where nothing differs, 1 with the lines that do, 2 where it cannot compare", async () => {
     const text = cronJob("same", "0 9 * * *");
     expect((await diff(text)).exitCode).toBe(1);
     await apply(text);
@@ -167,7 +167,10 @@ describe("mesh diff", () => {
     ]);
     expect((await diff(text, "-n", "nowhere")).exitCode).toBe(2);
     expect((await diff("name: UPPER\n")).exitCode).toBe(2);
-    const gone = await mesh(["diff", "-f", "-", "--server", "http://127.0.0.1:9"], { stdin: text });
+    const gone = await mesh(["diff", "-f", "-", "--server", "http://gone.test"], {
+      stdin: text,
+      fetch: refusingFetch,
+    });
     expect(gone.exitCode).toBe(2);
   });
 });
@@ -190,7 +193,7 @@ describe("a folder of manifests", () => {
     expect(await names("delete", "-R", "-f", "many")).toEqual(all);
   });
 
-  it("one without manifests says so, and where there are some", async () => {
+  it("one without manifests reports it, and where there are some", async () => {
     file("outer/inner/a.yaml", job("deep"));
     file("bare/readme.md", "");
     const outer = await server.mesh(["apply", "-f", "outer"]);
@@ -203,7 +206,7 @@ describe("a folder of manifests", () => {
     expect(bare.err).toBe("error: bare has no file *.yaml, *.yml or *.json");
   });
 
-  it("the same object in two files is a fault that names both places", async () => {
+  it("the same object in two files is an error that names both locations", async () => {
     file("twice/a.yaml", job("double"));
     file("twice/b.yaml", `# again\n${job("double")}`);
     const ran = await server.mesh(["apply", "-f", "twice"]);

@@ -47,14 +47,14 @@ describe("mesh import compose", () => {
       { name: "fast", everySeconds: 10 },
       { name: "dump", schedule: "30 2 * * 1-5", jobTemplate: { image: "postgres:17" } },
     ]);
-    for (const said of [
+    for (const printed of [
       "# - ofelia.slack-webhook: see mesh status for runs that failed",
       "# - it took these variables from the shell: FROM_SHELL",
       "# - these settings of the service sync are not supported: networks",
       "# - it ran inside the running container of db; here in a new one of its image,",
       "# - these labels are not supported: user",
     ]) {
-      expect(ran.out).toContain(said);
+      expect(ran.out).toContain(printed);
     }
     expect(ran.err).toContain("help: docker compose config | mesh import compose -");
   });

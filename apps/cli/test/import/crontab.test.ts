@@ -49,7 +49,7 @@ describe("mesh import crontab", () => {
     expect(ran.err).toContain(`${start}  ${start}  x`);
   });
 
-  it("says in a comment what changes, for people who read it later", async () => {
+  it("explains in a comment what changes, for people who read it later", async () => {
     const { out } = await first("MAILTO=joe\n# Who was here?\n@daily last > ~/who");
     expect(out.split("\n").filter((line) => line.startsWith("#"))).toEqual([
       "# From line 3:",
@@ -70,14 +70,14 @@ describe("mesh import crontab", () => {
     expect(out).toContain("# - it uses /srv/dump.sh of its machine\n");
   });
 
-  it("says what does the work of flock -n here", async () => {
+  it("reports what does the work of flock -n here", async () => {
     const lines = ["flock -n /tmp/a sync.sh", "flock -w 5 /tmp/b next.sh", "ls -n"];
     const stdin = lines.map((line) => `* * * * * ${line}\n`).join("");
     const { out } = await mesh(["import", "crontab", "-"], { stdin });
     expect(out.match(/is active: concurrencyPolicy: Skip/g)).toHaveLength(1);
   });
 
-  it("says which settings are about time, and for whom", async () => {
+  it("reports which settings are about time, and for whom", async () => {
     const lines = "CRON_TZ=Asia/Tokyo\nTZ=UTC\nRANDOM_DELAY=5\n0 9 * * * a";
     const { out, manifest } = await first(lines);
     expect(manifest).toMatchObject({
@@ -101,7 +101,7 @@ describe("mesh import crontab", () => {
     });
   });
 
-  it("finds out that lines name a user, or is told", async () => {
+  it("finds out that lines name a user, or takes it from a flag", async () => {
     const lines = "0 9 * * * root run it\n0 9 * * * www do it";
     expect((await first(lines)).manifest).toMatchObject({ name: "run-it" });
     expect((await first(lines)).out).toContain("# - cron ran it as root; here it runs as the node");

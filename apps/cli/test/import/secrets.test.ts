@@ -21,11 +21,11 @@ describe("a secret in what is imported", () => {
     expect(JSON.stringify(manifests)).toContain("s3cret");
     expect(manifests[0]).toHaveProperty("name", expect.not.stringContaining("cret"));
     expect(comments(ran.out)).toContain(shown);
-    for (const said of [comments(ran.out), ran.err]) {
-      expect(said).toContain(`what looks like a secret (${name}): keep it out of the file`);
-      expect(said).toContain(`mesh secret set ${name.toLowerCase().replace("_", "-")}`);
-      expect(said).toContain("docs/fleet/secrets.md");
-      expect(said).not.toContain("s3cret");
+    for (const printed of [comments(ran.out), ran.err]) {
+      expect(printed).toContain(`what looks like a secret (${name}): keep it out of the file`);
+      expect(printed).toContain(`mesh secret set ${name.toLowerCase().replace("_", "-")}`);
+      expect(printed).toContain("docs/fleet/secrets.md");
+      expect(printed).not.toContain("s3cret");
     }
   });
 

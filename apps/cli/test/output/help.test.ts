@@ -19,8 +19,8 @@ function commandsOf(parent: Command, path: readonly string[] = []): [string, Com
 
 /** The words of a line as a shell would give them; what follows a pipe or a comment is left out. */
 function wordsOf(line: string): readonly string[] {
-  const said = line.replace(/\$\([^)]*\)/g, "said");
-  const words = [...said.matchAll(/"([^"]*)"|'([^']*)'|(\S+)/g)];
+  const printed = line.replace(/\$\([^)]*\)/g, "said");
+  const words = [...printed.matchAll(/"([^"]*)"|'([^']*)'|(\S+)/g)];
   const texts = words.map(([, double, single, bare]) => double ?? single ?? bare ?? "");
   const end = words.findIndex(([all]) => /^(\||&&|#|<|>)/.test(all));
   return end < 0 ? texts : texts.slice(0, end);

@@ -29,7 +29,7 @@ export function spawnDev(
   });
   const lines: string[] = [];
   const listeners = new Set<() => void>();
-  const tell = (): void => {
+  const notify = (): void => {
     for (const listener of listeners) listener();
   };
   let err = "";
@@ -38,13 +38,13 @@ export function spawnDev(
     const parts = (rest + text).split("\n");
     rest = parts.pop() ?? "";
     lines.push(...parts);
-    tell();
+    notify();
   });
   child.stderr.setEncoding("utf8").on("data", (text: string) => {
     err += text;
   });
   const ended = endOf(child).then((code) => {
-    tell();
+    notify();
     return { code, err };
   });
   return {
@@ -55,19 +55,19 @@ export function spawnDev(
       new Promise((resolve, reject) => {
         const done = (end: () => void): void => {
           clearTimeout(timer);
-          listeners.delete(look);
+          listeners.delete(check);
           end();
         };
-        const give = (why: string): void =>
+        const fail = (why: string): void =>
           done(() => reject(new Error(`${pattern} ${why}:\n${lines.join("\n")}\n${err}`)));
-        const look = (): void => {
+        const check = (): void => {
           const found = lines.find((line) => pattern.test(line));
           if (found !== undefined) done(() => resolve(found));
-          else if (child.exitCode !== null) give("never came, and the process has ended");
+          else if (child.exitCode !== null) fail("never came, and the process has ended");
         };
-        const timer = setTimeout(() => give(`did not come within ${seconds} s`), seconds * 1000);
-        listeners.add(look);
-        look();
+        const timer = setTimeout(() => fail(`did not come within ${seconds} s`), seconds * 1000);
+        listeners.add(check);
+        check();
       }),
   };
 }

@@ -55,6 +55,10 @@ export function surroundings(given: Partial<Surroundings> = {}): Surroundings {
   };
 }
 
+/** A `fetch` whose every connection is refused. */
+export const refusingFetch: typeof fetch = () =>
+  Promise.reject(Object.assign(new Error("connect"), { code: "ECONNREFUSED" }));
+
 /** A folder of its own for one test file, and what removes it. */
 export function temporaryFolder(): { readonly path: string; readonly remove: () => void } {
   const path = mkdtempSync(join(tmpdir(), "mesh-cli-"));

@@ -42,7 +42,7 @@ export async function startTestServer(config: Partial<ServerConfig> = {}): Promi
   };
 }
 
-/** A clock that stands still until it is told to go on. */
+/** A clock that moves only when a test sets it. */
 export function virtualClock(startsAt: number) {
   let now = startsAt;
   return {
@@ -53,13 +53,13 @@ export function virtualClock(startsAt: number) {
   };
 }
 
-/** Asks again until the answer is there; the server works in the background, in its own time. */
-export async function eventually<T>(ask: () => Promise<T | undefined>): Promise<T> {
+/** Polls until `probe` returns a value, because the server works in the background. */
+export async function eventually<T>(probe: () => Promise<T | undefined>): Promise<T> {
   const until = Date.now() + 10_000;
   for (;;) {
-    const answer = await ask();
-    if (answer !== undefined) return answer;
-    if (Date.now() > until) throw new Error("it did not come to pass within 10 s");
+    const result = await probe();
+    if (result !== undefined) return result;
+    if (Date.now() > until) throw new Error("the condition was not met within 10 s");
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
 }
@@ -94,11 +94,11 @@ export async function runNextTask(
   const at = Date.now();
   const running = { status: "running", containerId: "c1" } as const;
   const stopped = { status: "stopped", exitCode } as const;
-  const said = [
+  const updates = [
     { report: running },
     { report: stopped, ...(output === undefined ? {} : { output }) },
   ];
-  for (const [index, one] of said.entries()) {
+  for (const [index, one] of updates.entries()) {
     passTime();
     const report = { kind: "task", id: `${taskId}/${index}`, at, taskId, ...one } as const;
     await client.report({ node, reports: [report] });

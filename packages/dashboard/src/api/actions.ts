@@ -1,5 +1,4 @@
 import type { Attention, JobLink, RunRow } from "@mesh/views";
-import type { Action } from "../components/kit.tsx";
 import { MINUTE, occurrenceTime } from "../format/times.ts";
 import { post } from "./connection.ts";
 import { withQuery } from "./job-filter.ts";
@@ -29,10 +28,10 @@ export function runAgain(
 ): Action {
   const { namespace, jobId = "", at: occurrence } = run;
   const what = occurrence === undefined ? jobId : at(occurrence);
-  const told = occurrence === undefined ? "" : " It keeps the same scheduled time.";
+  const timeNote = occurrence === undefined ? "" : " It keeps the same scheduled time.";
   return {
     name: `Run ${what} again`,
-    will: `Repeats ${jobId} as a new run.${told}${hasQueue ? " Completed steps run again." : ""}`,
+    will: `Repeats ${jobId} as a new run.${timeNote}${hasQueue ? " Completed steps run again." : ""}`,
     async run() {
       const path = withQuery(`runs/${encodeURIComponent(jobId)}/rerun`, { namespace });
       return created((await post<{ jobId: string }>(path)).jobId);
@@ -160,3 +159,40 @@ export const cancel = ({ namespace, id, status }: JobLink, hasQueue: boolean): A
     return cancelled ? `${id} is cancelled.` : `${id} had already finished.`;
   },
 });
+
+interface Field {
+  readonly name: string;
+  readonly label: string;
+  readonly type: "text" | "datetime-local";
+}
+
+/** Lets a long operation report its progress, and the user stop it. */
+export interface Control {
+  readonly signal: AbortSignal;
+  readonly onProgress: (done: number) => void;
+}
+
+/** A change on the server, with the text of its confirmation. */
+export interface Action {
+  readonly name: string;
+  /** What will happen, in a sentence or two. */
+  readonly will: string;
+  /** What it applies to, as labels and values. */
+  readonly scope?: readonly (readonly [string, string])[] | undefined;
+  /** Optional inputs. Empty ones are not passed to `run`. */
+  readonly fields?: readonly Field[] | undefined;
+  /** The number of Jobs of a bulk action, which has a progress bar and can be stopped. */
+  readonly total?: number | undefined;
+  /** Resolves to a description of the result. */
+  readonly run: (given: Readonly<Record<string, string>>, control: Control) => Promise<string>;
+  readonly isDanger?: boolean | undefined;
+  /** Runs without a confirmation. */
+  readonly isSure?: boolean | undefined;
+}
+
+/** An action that cannot be confirmed until its Jobs have been counted. */
+export interface UncountedAction extends Omit<Action, "run"> {
+  readonly count: (control: Control) => Promise<Action>;
+}
+
+export type Proposal = Action | UncountedAction;

@@ -1,11 +1,6 @@
 import { type BulkStep, formatCount, type JobLink } from "@mesh/views";
-import {
-  type Action,
-  type Control,
-  countOf,
-  type UncountedAction,
-  WORDS,
-} from "../components/kit.tsx";
+import { countOf, WORDS } from "../format/words.ts";
+import type { Action, Control, UncountedAction } from "./actions.ts";
 import { postStep, type RequestError, reloadAll } from "./connection.ts";
 import { describeFilter, type JobFilter, withQuery } from "./job-filter.ts";
 

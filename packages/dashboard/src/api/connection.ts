@@ -1,8 +1,8 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 
-// The link to the server: requests, and the stream by which it says that something has changed.
+// The connection to the server: requests, and the stream of change notifications.
 
-/** A request that was answered with a refusal, or not at all. */
+/** A request that was rejected, or got no response. */
 export class RequestError extends Error {
   override readonly name = "RequestError";
   readonly status: number | undefined;
@@ -13,7 +13,7 @@ export class RequestError extends Error {
 }
 
 export interface Link {
-  /** `signedOut`: the server wants a token. `away`: it does not answer, since `since`. */
+  /** `signedOut`: the server wants a token. `away`: it has been unreachable since `since`. */
   readonly state: "opening" | "live" | "away" | "signedOut";
   readonly since: number;
   /** The server does not take the token that it was sent. */
@@ -46,14 +46,17 @@ async function request(path: string, init: RequestInit = {}): Promise<Response> 
     ...(init.method === "POST" ? { "content-type": "application/json" } : {}),
     ...(token === null ? {} : { authorization: `Bearer ${token}` }),
   };
-  const answer = await fetch(`api/${path}`, { ...init, headers }).catch(() => {
+  const response = await fetch(`api/${path}`, { ...init, headers }).catch(() => {
     throw new RequestError("The server is not responding.");
   });
-  if (answer.ok) return answer;
-  const isRefused = token !== null && (answer.status === 401 || isForOthers(answer, init));
-  if (isRefused || answer.status === 401) change({ state: "signedOut", isRefused });
-  const text = await answer.text();
-  throw new RequestError(messageOf(text) ?? `The server returned ${answer.status}.`, answer.status);
+  if (response.ok) return response;
+  const isRefused = token !== null && (response.status === 401 || isForOthers(response, init));
+  if (isRefused || response.status === 401) change({ state: "signedOut", isRefused });
+  const text = await response.text();
+  throw new RequestError(
+    messageOf(text) ?? `The server returned ${response.status}.`,
+    response.status,
+  );
 }
 
 /** An agent's token is known, and opens nothing here. */
@@ -106,10 +109,12 @@ const pause = (ms: number): Promise<void> =>
     };
   });
 
-/** A server that says nothing for so long is away, whatever the connection looks like. */
+/**
+ * A server that sends nothing for this long counts as unreachable, even if the connection is open.
+ */
 const SILENT_MS = 15_000;
 
-/** Follows the server for as long as the page is open, and comes back by itself. */
+/** Follows the notification stream while the dashboard is open, and reconnects by itself. */
 export async function follow(): Promise<never> {
   document.addEventListener("visibilitychange", () => change({ version: nextVersion() }));
   for (let tries = 0; ; tries += 1) {

@@ -2,8 +2,9 @@ import "../styles/charts.css";
 import { type Activity, type ActivitySeries, type ChartRange, formatCount } from "@mesh/views";
 import { useRef, useState } from "preact/hooks";
 import { useData, useNow } from "../api/connection.ts";
-import { countOf, Fault } from "../components/kit.tsx";
+import { ErrorMessage } from "../components/kit.tsx";
 import { clock, HOUR, latency, MINUTE, moment } from "../format/times.ts";
+import { countOf } from "../format/words.ts";
 import { Chart, type ChartData, type Series } from "./chart.tsx";
 import { countCeiling, durationCeiling } from "./scales.ts";
 
@@ -39,7 +40,7 @@ export function ActivityCharts(props: {
           ))}
         </fieldset>
       </div>
-      <Fault error={error} />
+      <ErrorMessage error={error} />
       {shown.current === undefined ? null : <Charts activity={shown.current} />}
     </section>
   );

@@ -1,6 +1,7 @@
 import { formatCount } from "@mesh/views";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { onPropose, ProgressBar, type Proposal } from "./kit.tsx";
+import type { Proposal } from "../api/actions.ts";
+import { onPropose, ProgressBar } from "./kit.tsx";
 
 interface Toast {
   readonly text: string;

@@ -4,7 +4,8 @@ import { retry, runAgain, runMissed } from "../api/actions.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import { needsSeconds, timingOf } from "../format/schedule-timing.ts";
 import { occurrenceTime } from "../format/times.ts";
-import { ActionButton, to, workName } from "./kit.tsx";
+import { workName } from "../format/words.ts";
+import { ActionButton, to } from "./kit.tsx";
 
 /** After a bad night the schedules should still be in sight. */
 const SHOWN = 5;

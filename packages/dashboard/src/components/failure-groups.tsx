@@ -3,7 +3,8 @@ import { useState } from "preact/hooks";
 import { changeMatching } from "../api/bulk-actions.ts";
 import { useData } from "../api/connection.ts";
 import { type JobFilter, withQuery } from "../api/job-filter.ts";
-import { ActionButton, Ago, countOf, Fault, Time, to, workName } from "./kit.tsx";
+import { countOf, workName } from "../format/words.ts";
+import { ActionButton, Ago, ErrorMessage, Time, to } from "./kit.tsx";
 import { useSteady } from "./steady.ts";
 
 interface Props {
@@ -12,17 +13,21 @@ interface Props {
   readonly limit?: number | undefined;
   readonly canRetry?: boolean | undefined;
   /** Suspends updates, which could move what is below. */
-  readonly isHeld?: boolean | undefined;
+  readonly isFrozen?: boolean | undefined;
 }
 
 /** Failed Jobs by error, the largest group first. The caller supplies the heading. */
-export function FailureGroups({ filter = {}, limit = 5, canRetry = true, isHeld }: Props) {
+export function FailureGroups({ filter = {}, limit = 5, canRetry = true, isFrozen }: Props) {
   const path = withQuery("queue/failures", { ...filter, status: undefined, error: undefined });
   const loaded = useData<Failures>(path, { isLive: filter.search === undefined });
-  const { value, isBehind, listeners } = useSteady(loaded.value, isHeld);
+  const { value, isBehind, listeners } = useSteady(loaded.value, isFrozen);
   const [isExpanded, setExpanded] = useState(false);
   if (value === undefined) {
-    return loaded.error ? <Fault error={loaded.error} /> : <p class="card quiet">Loading…</p>;
+    return loaded.error ? (
+      <ErrorMessage error={loaded.error} />
+    ) : (
+      <p class="card quiet">Loading…</p>
+    );
   }
   const { groups, others, searchedBackTo } = value;
   const shown = isExpanded ? groups : groups.slice(0, limit);

@@ -1,18 +1,18 @@
 import { formatDuration, type Mark, type ScheduleRow, type Strips } from "@mesh/views";
-import { useMemo, useRef } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { useData } from "../api/connection.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import {
   describedZone,
   needsSeconds,
+  type Span,
   TIMELINE_STEPS,
   timingOf,
 } from "../format/schedule-timing.ts";
 import { fromNow, occurrenceTime, SECOND, viewerZone } from "../format/times.ts";
 import { to } from "./kit.tsx";
 import { Ticks } from "./ticks.tsx";
-import { type Span, Strip } from "./timeline.tsx";
-import { useVirtualRows } from "./virtual-rows.ts";
+import { Strip } from "./timeline.tsx";
 
 const MIN_ROW_PX = 52;
 
@@ -22,9 +22,9 @@ export function Table(props: {
   readonly total: number;
   readonly span: Span;
   readonly now: number;
-  readonly heldUntil: number;
+  readonly pausedUntil: number;
 }) {
-  const { rows, total, span, now, heldUntil } = props;
+  const { rows, total, span, now, pausedUntil } = props;
   const { list, range, offsets } = useVirtualRows(
     rows.map(({ uid }) => uid),
     MIN_ROW_PX,
@@ -60,7 +60,7 @@ export function Table(props: {
             marks={last.current[row.uid] ?? []}
             span={span}
             now={now}
-            heldUntil={heldUntil}
+            pausedUntil={pausedUntil}
           />
         ))}
       </ul>
@@ -74,25 +74,25 @@ function Row({
   marks,
   span,
   now,
-  heldUntil,
+  pausedUntil,
 }: {
   readonly row: ScheduleRow;
   readonly place: { readonly index: number; readonly count: number; readonly top: number };
   readonly marks: readonly Mark[];
   readonly span: Span;
   readonly now: number;
-  readonly heldUntil: number;
+  readonly pausedUntil: number;
 }) {
   const { namespace, spec, problem, waitsForRun } = row;
   const name = labelOf(row);
   const timing = timingOf(row, now);
   const { next, hasEnded } = timing;
   const coming = useMemo(
-    () => timing.marks(span, Math.max(now, heldUntil - 1)),
-    [row, span.from, span.to, now, heldUntil],
+    () => timing.marks(span, Math.max(now, pausedUntil - 1)),
+    [row, span.from, span.to, now, pausedUntil],
   );
   const hasSeconds = needsSeconds(spec);
-  const isScheduled = next !== undefined && next >= heldUntil;
+  const isScheduled = next !== undefined && next >= pausedUntil;
   const idle = spec.suspended ? "resume to see" : next ? "all are paused" : "no further runs";
   const isRunning = marks.some(({ kind }) => kind === "running");
   const timezone = describedZone(spec) ?? viewerZone;
@@ -137,4 +137,47 @@ function Row({
       </div>
     </li>
   );
+}
+
+/** Rows rendered above and below the viewport, so that scrolling shows no gap. */
+const OVERSCAN = 6;
+
+/**
+ * The range of a long list's rows that is in view, and the offset of each row and of the list's
+ * end. A row counts as `estimatePx` high until it has been rendered as a child of `list`.
+ */
+export function useVirtualRows(keys: readonly string[], estimatePx: number) {
+  const list = useRef<HTMLUListElement>(null);
+  const heights = useRef(new Map<string, number>()).current;
+  const [range, setRange] = useState({ from: 0, to: 40 });
+  const offsets = [0];
+  for (const key of keys) offsets.push((offsets.at(-1) ?? 0) + (heights.get(key) ?? estimatePx));
+
+  const update = useRef((): void => undefined);
+  update.current = () => {
+    if (list.current === null) return;
+    let isResized = false;
+    for (const [index, row] of [...list.current.children].entries()) {
+      const key = keys[range.from + index] as string;
+      const { offsetHeight } = row as HTMLElement;
+      isResized ||= offsetHeight !== (heights.get(key) ?? estimatePx);
+      heights.set(key, offsetHeight);
+    }
+    const top = -list.current.getBoundingClientRect().top;
+    const rowAt = (y: number): number => offsets.findLastIndex((offset) => offset <= y);
+    const from = Math.max(0, rowAt(top) - OVERSCAN);
+    const to = rowAt(top + innerHeight) + 1 + OVERSCAN;
+    if (isResized || from !== range.from || to !== range.to) setRange({ from, to });
+  };
+  useLayoutEffect(() => update.current());
+  useEffect(() => {
+    const listener = (): void => update.current();
+    addEventListener("scroll", listener, { passive: true });
+    addEventListener("resize", listener);
+    return () => {
+      removeEventListener("scroll", listener);
+      removeEventListener("resize", listener);
+    };
+  }, []);
+  return { list, range, offsets };
 }

@@ -2,21 +2,21 @@ import { useRef, useState } from "preact/hooks";
 import { useLink } from "../api/connection.ts";
 
 /**
- * Holds a live value still while the pointer or the keyboard focus is in an element, so that a
+ * Freezes a live value while the pointer or the keyboard focus is in an element, so that a
  * click lands on the row it was aimed at. Spread `listeners` on that element. The result of the
- * user's own action is not held back.
+ * user's own action is shown at once.
  */
 export function useSteady<T>(latest: T | undefined, isLocked = false) {
   const { own } = useLink();
-  // Each is the value of `own` at the time of the event, so an action ends the hold.
+  // Each is the value of `own` at the time of the event, so an action unfreezes it.
   const [pointedAt, setPointedAt] = useState<number>();
   const [focusedAt, setFocusedAt] = useState<number>();
-  const held = useRef({ value: latest, own });
-  const isHeld = isLocked || pointedAt === own || focusedAt === own;
-  const { value } = held.current;
-  const isAfterAction = held.current.own !== own && !isLocked;
+  const shown = useRef({ value: latest, own });
+  const isFrozen = isLocked || pointedAt === own || focusedAt === own;
+  const { value } = shown.current;
+  const isAfterAction = shown.current.own !== own && !isLocked;
   const mustUpdate = value === undefined || latest === undefined || isAfterAction;
-  if (latest !== value && (mustUpdate || !isHeld)) held.current = { value: latest, own };
+  if (latest !== value && (mustUpdate || !isFrozen)) shown.current = { value: latest, own };
   const listeners = {
     onPointerMove: () => setPointedAt(own),
     onPointerLeave: () => setPointedAt(undefined),
@@ -28,5 +28,10 @@ export function useSteady<T>(latest: T | undefined, isLocked = false) {
       if (!(currentTarget as Node).contains(relatedTarget as Node)) setFocusedAt(undefined);
     },
   };
-  return { value: held.current.value, isHeld, isBehind: held.current.value !== latest, listeners };
+  return {
+    value: shown.current.value,
+    isFrozen,
+    isBehind: shown.current.value !== latest,
+    listeners,
+  };
 }

@@ -1,5 +1,5 @@
+import type { Span } from "../format/schedule-timing.ts";
 import { clock, DAY, HOUR, MINUTE } from "../format/times.ts";
-import type { Span } from "./timeline.tsx";
 
 /** The labels of a time axis, at round local times. */
 export function Ticks({ span }: { readonly span: Span }) {

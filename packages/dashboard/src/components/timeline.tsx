@@ -1,24 +1,11 @@
-import { formatDuration, type Mark } from "@mesh/views";
+import { formatDuration } from "@mesh/views";
 import { useRef, useState } from "preact/hooks";
-import { clock, HOUR, MINUTE, occurrenceTime } from "../format/times.ts";
-import { to, WORDS } from "./kit.tsx";
+import type { Drawn, Span } from "../format/schedule-timing.ts";
+import { clock, MINUTE, occurrenceTime } from "../format/times.ts";
+import { WORDS } from "../format/words.ts";
+import { to } from "./kit.tsx";
 
-/** What a strip shows from its left to its right end. */
-export interface Span {
-  readonly from: number;
-  readonly to: number;
-}
-
-/** The last hour and the next ten minutes. It moves once a minute. */
-export function lastHour(now: number): Span {
-  const minute = now - (now % MINUTE);
-  return { from: minute - HOUR, to: minute + 10 * MINUTE };
-}
-
-/** A mark, or an occurrence that is to come. */
-export type Drawn = Omit<Mark, "kind"> & { readonly kind: Mark["kind"] | "soon" };
-
-/** Everything that is to be said of a mark, in one sentence. */
+/** A mark's description, in one sentence. */
 export function markText(mark: Drawn, now: number, hasSeconds = false): string {
   const { kind, firstAt, lastAt, count, why, startedAt, endedAt } = mark;
   const first = occurrenceTime(firstAt, now, hasSeconds);
@@ -48,7 +35,7 @@ const summary = (marks: readonly Drawn[]): string => {
 };
 
 /**
- * A schedule's occurrences on a line of time. The arrow keys go from one to the next, Enter opens
+ * A schedule's occurrences on a timeline. The arrow keys go from one to the next, Enter opens
  * the run; the sentence of the one that is pointed at is shown and read out.
  */
 export function Strip({

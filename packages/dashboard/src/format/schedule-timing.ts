@@ -1,7 +1,6 @@
 import { describeTiming, isTimeZone, type Timetable, timetable } from "@mesh/cron";
-import type { ScheduleRow } from "@mesh/views";
-import type { Drawn, Span } from "../components/timeline.tsx";
-import { dateTime, MINUTE, SECOND } from "./times.ts";
+import type { Mark, ScheduleRow } from "@mesh/views";
+import { dateTime, HOUR, MINUTE, SECOND } from "./times.ts";
 
 type Spec = ScheduleRow["spec"];
 
@@ -71,3 +70,18 @@ function upcomingMarks(times: Timetable, spec: Spec, span: Span, after: number):
   }
   return marks;
 }
+
+/** What a strip shows from its left to its right end. */
+export interface Span {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** The last hour and the next ten minutes. It moves once a minute. */
+export function lastHour(now: number): Span {
+  const minute = now - (now % MINUTE);
+  return { from: minute - HOUR, to: minute + 10 * MINUTE };
+}
+
+/** A mark, or an occurrence that is to come. */
+export type Drawn = Omit<Mark, "kind"> & { readonly kind: Mark["kind"] | "soon" };

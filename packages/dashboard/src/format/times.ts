@@ -11,7 +11,7 @@ function format(at: number, options: Intl.DateTimeFormatOptions): string {
   return known.format(at);
 }
 
-/** The zone of whoever looks. */
+/** The user's time zone. */
 export const viewerZone = new Intl.DateTimeFormat().resolvedOptions().timeZone;
 
 /** `03:00` */

@@ -6,8 +6,9 @@ import {
   type WorkerRow,
 } from "@mesh/views";
 import { useData, useNow } from "../api/connection.ts";
-import { countOf, ExactTime } from "../components/kit.tsx";
+import { ExactTime } from "../components/kit.tsx";
 import { SECOND } from "../format/times.ts";
+import { countOf } from "../format/words.ts";
 import { parseError } from "./error-text.ts";
 
 type Outcome = "running" | "succeeded" | "failed" | "cancelled";

@@ -1,8 +1,9 @@
 import type { Attempt, QueueJobPage } from "@mesh/views";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { useData } from "../api/connection.ts";
-import { countOf, Fault } from "../components/kit.tsx";
+import { ErrorMessage } from "../components/kit.tsx";
 import { seconds } from "../format/times.ts";
+import { countOf } from "../format/words.ts";
 
 /** What a handler logged. It follows new lines unless the user has scrolled up. */
 export function Logs({ logs, droppedLogs }: Pick<QueueJobPage, "logs" | "droppedLogs">) {
@@ -52,7 +53,7 @@ export function Output({ of }: { readonly of: Attempt }) {
   return (
     <section>
       <h2>Output</h2>
-      <Fault error={error} />
+      <ErrorMessage error={error} />
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, also without a mouse */}
       <pre class="card terminal" tabIndex={0}>
         {pieces?.length === 0 ? "No output." : null}

@@ -1,8 +1,9 @@
 import type { JobRow } from "@mesh/views";
 import { useNow } from "../api/connection.ts";
 import type { JobFilter } from "../api/job-filter.ts";
-import { Status, to, workName } from "../components/kit.tsx";
+import { Status, to } from "../components/kit.tsx";
 import { fromNow } from "../format/times.ts";
+import { workName } from "../format/words.ts";
 import { keyOf } from "./read-page.ts";
 import { isSelectable, type Selection } from "./selection.tsx";
 

@@ -1,6 +1,6 @@
 import { formatDuration, type HandlerOverview, type LimitUse } from "@mesh/views";
-import { countOf } from "../components/kit.tsx";
 import { Usage } from "../components/usage.tsx";
+import { countOf } from "../format/words.ts";
 import { pauseOf } from "./pauses.tsx";
 
 /** Badges for what keeps a handler's Jobs from starting. */

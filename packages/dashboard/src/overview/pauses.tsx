@@ -1,6 +1,7 @@
 import type { GroupName, HandlerOverview, HandlerPause } from "@mesh/views";
+import type { Action } from "../api/actions.ts";
 import { post, useNow } from "../api/connection.ts";
-import { type Action, ActionButton } from "../components/kit.tsx";
+import { ActionButton } from "../components/kit.tsx";
 import { moment } from "../format/times.ts";
 import { groupFilter, groupKey, groupLabel } from "./groups.ts";
 
@@ -29,7 +30,7 @@ export function PauseList({ handler }: { readonly handler: HandlerOverview }) {
   const scopeOf = (group?: GroupName) => (group ? `Group ${groupLabel(group)}` : "This handler");
   if (handler.pauses.length === 0) return null;
   return (
-    <ul class="card held pauses" aria-label="Pauses">
+    <ul class="card caution pauses" aria-label="Pauses">
       {handler.pauses.map(({ group, until, reason }) => (
         <li key={groupKey(group)}>
           <span>

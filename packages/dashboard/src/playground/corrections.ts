@@ -1,14 +1,14 @@
 import { type Diagnostic, safeParseCron } from "@mesh/cron";
 import { convertCrontab } from "@mesh/cron/crontab";
 
-/** What can be written for a text that is refused. */
+/** Suggested corrections of an invalid expression. */
 export interface Correction {
   readonly expression: string;
   /** Set if the text names one. */
   readonly timeZone?: string | undefined;
 }
 
-/** One text can have a fault in each field, and for some faults there are two ways out. */
+/** An expression can have an error in each field, and some errors have two fixes. */
 const MAX_FAULTS = 5;
 const MAX_SHOWN = 4;
 
@@ -29,15 +29,15 @@ function converted(text: string, dialect: "vixie" | "kubernetes" | "quartz"): Co
   return only && !second ? [{ expression: only.source, timeZone: line?.timeZone }] : [];
 }
 
-function corrected(text: string, faults: number): readonly string[] {
+function corrected(text: string, maxErrors: number): readonly string[] {
   const result = safeParseCron(text);
   if (result.ok) return [text.trim()];
-  const [fault] = result.diagnostics;
-  if (faults === 0 || fault === undefined) return [];
-  return proposals(text, fault).flatMap((next) => corrected(next, faults - 1));
+  const [error] = result.diagnostics;
+  if (maxErrors === 0 || error === undefined) return [];
+  return proposals(text, error).flatMap((next) => corrected(next, maxErrors - 1));
 }
 
-/** The text with the fault replaced by what the help says; it may have further faults. */
+/** The expression with the fix from the error's help applied. It may have further errors. */
 function proposals(text: string, { code, help = "", range }: Diagnostic): readonly string[] {
   if (code === "cron.fields") {
     const fields = text.trim().split(/[ \t]+/);

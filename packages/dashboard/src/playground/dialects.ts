@@ -22,7 +22,7 @@ import {
 
 // What a line means to other cron programs, next to what it means here.
 
-/** The answer of one other program. */
+/** How one other program reads the expression. */
 export interface Elsewhere {
   readonly name: string;
   /** What its lines are found in. */
@@ -47,7 +47,7 @@ interface Question extends Reading {
   readonly changes: readonly ClockChange[];
 }
 
-type Answer = Omit<Elsewhere, "name" | "of">;
+type Result = Omit<Elsewhere, "name" | "of">;
 
 /** `own` matches what only this program knows. The converter refuses it for the others as well. */
 const PROGRAMS = [
@@ -69,13 +69,13 @@ export function readElsewhere(text: string, question: Question): readonly Elsewh
 }
 
 /** What a line means there that is refused here. */
-function meaning(line: CrontabLine | undefined, isOwn: boolean): Answer {
+function meaning(line: CrontabLine | undefined, isOwn: boolean): Result {
   if (line === undefined) return { verdict: "Not accepted", why: "This is not a schedule." };
   const { expressions, notes } = line;
-  const fault = notes.find(({ severity }) => severity === "error");
+  const error = notes.find(({ severity }) => severity === "error");
   if (expressions.length === 0) {
-    const why = fault === undefined ? "This is not a schedule." : sentence(fault.message);
-    if (fault?.code !== "crontab.no-equal") return { verdict: "Not accepted", why };
+    const why = error === undefined ? "This is not a schedule." : sentence(error.message);
+    if (error?.code !== "crontab.no-equal") return { verdict: "Not accepted", why };
     return isOwn
       ? { verdict: "No equivalent", why }
       : { verdict: "Not accepted", why: "It does not support this syntax." };
@@ -90,7 +90,7 @@ export const sentence = (message: string): string =>
   `${message.charAt(0).toUpperCase()}${message.slice(1)}${message.endsWith("?") ? "" : "."}`;
 
 /** What is different there for a line that is accepted here. */
-function compare(cron: CronExpression, line: CrontabLine | undefined, question: Question): Answer {
+function compare(cron: CronExpression, line: CrontabLine | undefined, question: Question): Result {
   const { expressions = [], dst } = line ?? {};
   if (expressions.length === 0) {
     return isSatisfiable(cron) ? meaning(line, false) : { verdict: "Same", why: "It never runs." };
@@ -184,7 +184,7 @@ function clockDifference(
 const WEEKDAYS = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 
 /** Quartz accepts no line of five fields. */
-function inQuartz(cron: CronExpression, { changes }: Question): Answer {
+function inQuartz(cron: CronExpression, { changes }: Question): Result {
   const there = formatQuartz(cron);
   const why = "There a line begins with the seconds, and one of the day fields is a ?.";
   if (there === undefined) {

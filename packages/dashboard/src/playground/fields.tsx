@@ -4,11 +4,11 @@ import { viewerZone } from "../format/times.ts";
 import type { Correction } from "./corrections.ts";
 import { sentence } from "./dialects.ts";
 
-// The fields of "Try an expression", each with what is wrong in it and how to mend that.
+// The fields of "Try an expression", each with its error and suggested fixes.
 
 interface LineProps {
   readonly text: string;
-  readonly fault: Diagnostic | undefined;
+  readonly error: Diagnostic | undefined;
   readonly onText: (text: string) => void;
 }
 
@@ -16,12 +16,12 @@ interface LineProps {
 const isUnfinished = ({ code, found }: Diagnostic): boolean =>
   code === "cron.fields" && Number(found) < 5;
 
-/** The expression, with carets under its fault. */
-export function LineField({ text, fault, onText }: LineProps) {
+/** The expression, with carets under its error. */
+export function LineField({ text, error, onText }: LineProps) {
   const [scrolled, setScrolled] = useState(0);
-  const isWrong = fault !== undefined && !isUnfinished(fault);
-  const start = (isWrong && fault.range?.start.offset) || 0;
-  const end = (isWrong && fault.range?.end.offset) || 0;
+  const isWrong = error !== undefined && !isUnfinished(error);
+  const start = (isWrong && error.range?.start.offset) || 0;
+  const end = (isWrong && error.range?.end.offset) || 0;
   return (
     <label class="try-line">
       Expression
@@ -32,7 +32,7 @@ export function LineField({ text, fault, onText }: LineProps) {
         autocomplete="off"
         autocapitalize="off"
         aria-invalid={isWrong}
-        aria-describedby="try-says"
+        aria-describedby="try-status"
         onInput={(event) => onText(event.currentTarget.value)}
         onScroll={(event) => setScrolled(event.currentTarget.scrollLeft)}
       />
@@ -47,18 +47,18 @@ export function LineField({ text, fault, onText }: LineProps) {
   );
 }
 
-interface FaultProps {
-  readonly fault: Diagnostic;
+interface ParseErrorProps {
+  readonly error: Diagnostic;
   readonly corrections: readonly Correction[];
   readonly onTry: (correction: Correction) => void;
 }
 
 /** What is wrong with the expression, and what can be written for it. */
-export function Fault({ fault, corrections, onTry }: FaultProps) {
+export function ParseError({ error, corrections, onTry }: ParseErrorProps) {
   return (
     <>
-      <p class={isUnfinished(fault) ? "quiet" : "bad"}>{sentence(fault.message)}</p>
-      {corrections.length === 0 && <p class="quiet">{sentence(fault.help ?? "")}</p>}
+      <p class={isUnfinished(error) ? "quiet" : "bad"}>{sentence(error.message)}</p>
+      {corrections.length === 0 && <p class="quiet">{sentence(error.help ?? "")}</p>}
       {corrections.map((correction) => (
         <p class="row" key={correction.expression}>
           <span class="quiet">Write</span>
@@ -75,11 +75,11 @@ export function Fault({ fault, corrections, onTry }: FaultProps) {
 
 interface ZoneProps {
   readonly timeZone: string;
-  readonly fault: Diagnostic | undefined;
+  readonly error: Diagnostic | undefined;
   readonly onZone: (timeZone: string) => void;
 }
 
-export function ZoneField({ timeZone, fault, onZone }: ZoneProps) {
+export function ZoneField({ timeZone, error, onZone }: ZoneProps) {
   const names = useMemo(
     () => [...new Set([viewerZone, "UTC", ...Intl.supportedValuesOf("timeZone")])],
     [],
@@ -93,8 +93,8 @@ export function ZoneField({ timeZone, fault, onZone }: ZoneProps) {
           list="try-zones"
           spellcheck={false}
           autocomplete="off"
-          aria-invalid={fault !== undefined}
-          aria-describedby="try-zone-says"
+          aria-invalid={error !== undefined}
+          aria-describedby="try-zone-status"
           // The list has only what begins like the text, so the next key replaces the text.
           onFocus={(event) => event.currentTarget.select()}
           onInput={(event) => onZone(event.currentTarget.value)}
@@ -105,10 +105,10 @@ export function ZoneField({ timeZone, fault, onZone }: ZoneProps) {
           <option key={name} value={name} />
         ))}
       </datalist>
-      <div id="try-zone-says" aria-live="polite">
-        {fault && <p class="bad">{sentence(fault.message)}</p>}
-        {fault?.help && !fault.allowed && <p class="quiet">{sentence(fault.help)}</p>}
-        {fault?.allowed?.map((name) => (
+      <div id="try-zone-status" aria-live="polite">
+        {error && <p class="bad">{sentence(error.message)}</p>}
+        {error?.help && !error.allowed && <p class="quiet">{sentence(error.help)}</p>}
+        {error?.allowed?.map((name) => (
           <button key={name} type="button" onClick={() => onZone(name)}>
             {name}
           </button>

@@ -12,7 +12,7 @@ import type { Elsewhere } from "./dialects.ts";
 
 // What an expression means: in times, when clocks change, and to other programs.
 
-interface AnswerProps {
+interface ResultProps {
   readonly cron: CronExpression;
   readonly reading: Reading;
   readonly now: Instant;
@@ -22,7 +22,7 @@ const MOST = 10;
 /** The calendar repeats itself after 400 years: what has not run by then never does. */
 const AHEAD = 500 * 366 * DAY;
 
-export function NextTimes({ cron, reading, now }: AnswerProps) {
+export function NextTimes({ cron, reading, now }: ResultProps) {
   const { timeZone } = reading;
   const window = { after: now, through: now + AHEAD };
   const next = occurrencesBetween(cron, window, { ...reading, limit: MOST });
@@ -76,7 +76,7 @@ export function NextTimes({ cron, reading, now }: AnswerProps) {
 const shortDay = (at: Instant, now: Instant, timeZone: string): string =>
   day(at, now, timeZone).replace(/[a-z]{4,}/gi, (word) => word.slice(0, 3));
 
-interface ClockProps extends AnswerProps {
+interface ClockProps extends ResultProps {
   readonly changes: readonly ClockChange[];
   readonly onDst: (dst: "Once" | undefined) => void;
 }
@@ -136,20 +136,20 @@ const SIGNS = {
 } as const;
 
 interface ElsewhereProps {
-  readonly answers: readonly Elsewhere[];
+  readonly results: readonly Elsewhere[];
   /** What is offered already. */
   readonly offered: readonly string[];
   readonly onTry: (expression: string) => void;
 }
 
-export function ElsewhereTable({ answers, offered, onTry }: ElsewhereProps) {
+export function ElsewhereTable({ results, offered, onTry }: ElsewhereProps) {
   return (
     <section class="try-wide">
       <h2>In other schedulers</h2>
       <div class="card try-elsewhere">
         <table>
           <tbody>
-            {answers.map(({ name, of, verdict, why, here = [], there }) => (
+            {results.map(({ name, of, verdict, why, here = [], there }) => (
               <tr key={name}>
                 <th scope="row">
                   {name} <span class="quiet">{of}</span>

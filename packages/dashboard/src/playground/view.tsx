@@ -12,7 +12,7 @@ import { MINUTE, viewerZone } from "../format/times.ts";
 import { clockChanges, type Reading } from "./clock-changes.ts";
 import { type Correction, correctionsOf } from "./corrections.ts";
 import { readElsewhere } from "./dialects.ts";
-import { CopyLink, Fault, LineField, ZoneField } from "./fields.tsx";
+import { CopyLink, LineField, ParseError, ZoneField } from "./fields.tsx";
 import { ElsewhereTable, NextTimes, WhenClocksChange } from "./results.tsx";
 
 // What does this crontab line mean here, and what did it mean there?
@@ -78,18 +78,18 @@ export function TryView(props: TryProps) {
   const isEmpty = expression.trim() === "";
   const result = useMemo(() => safeParseCron(expression), [expression]);
   const cron = result.ok ? result.value : undefined;
-  const fault = isEmpty || result.ok ? undefined : result.diagnostics[0];
-  const corrections = useMemo(() => (fault ? correctionsOf(expression) : []), [expression]);
+  const error = isEmpty || result.ok ? undefined : result.diagnostics[0];
+  const corrections = useMemo(() => (error ? correctionsOf(expression) : []), [expression]);
   const zone = useMemo(() => admitTimeZone(form.timeZone), [form.timeZone]);
-  // While a zone is being typed, the answer stays as it was.
+  // While a zone is being typed, the result stays as it was.
   const known = useRef(home);
   if (zone.ok) known.current = zone.value;
   const timeZone = known.current;
-  const says = useRef<HTMLDivElement>(null);
+  const status = useRef<HTMLDivElement>(null);
   const onTry = (next: Correction): void => {
     change({ expression: next.expression, timeZone: next.timeZone ?? timeZone });
     // The button that was pressed may be gone.
-    says.current?.focus();
+    status.current?.focus();
   };
   return (
     <div class="try">
@@ -99,19 +99,19 @@ export function TryView(props: TryProps) {
         <div>
           <LineField
             text={expression}
-            fault={fault}
+            error={error}
             onText={(text) => change({ expression: text })}
           />
-          <div id="try-says" aria-live="polite" tabIndex={-1} ref={says}>
+          <div id="try-status" aria-live="polite" tabIndex={-1} ref={status}>
             {isEmpty && <p class="quiet">{HINT}</p>}
             {cron && <p class="try-meaning">{describeCron(cron)}</p>}
-            {fault && <Fault fault={fault} corrections={corrections} onTry={onTry} />}
+            {error && <ParseError error={error} corrections={corrections} onTry={onTry} />}
           </div>
         </div>
         <div>
           <ZoneField
             timeZone={form.timeZone}
-            fault={zone.ok ? undefined : zone.diagnostics[0]}
+            error={zone.ok ? undefined : zone.diagnostics[0]}
             onZone={(name) => change({ timeZone: name })}
           />
           {cron && <CopyLink params={writeForm({ expression, timeZone, dst })} />}
@@ -120,7 +120,7 @@ export function TryView(props: TryProps) {
       {isEmpty ? (
         <Examples onTry={onTry} />
       ) : (
-        <Answer
+        <Result
           cron={cron}
           corrections={corrections}
           onTry={onTry}
@@ -132,7 +132,7 @@ export function TryView(props: TryProps) {
   );
 }
 
-interface AnswerProps {
+interface ResultProps {
   readonly form: Form;
   readonly cron: CronExpression | undefined;
   readonly corrections: readonly Correction[];
@@ -140,19 +140,19 @@ interface AnswerProps {
   readonly onDst: (dst: "Once" | undefined) => void;
 }
 
-function Answer({ form, cron, corrections, onTry, onDst }: AnswerProps) {
+function Result({ form, cron, corrections, onTry, onDst }: ResultProps) {
   const { expression, timeZone, dst } = form;
   const time = useNow();
   const now = time - (time % MINUTE);
   const changes = useMemo(() => clockChanges(timeZone, now), [timeZone, now]);
-  const answers = useMemo(
+  const results = useMemo(
     () => readElsewhere(expression, { timeZone, dst, now, changes }),
     [expression, dst, changes],
   );
   const reading = { timeZone, dst };
-  const isKnown = cron !== undefined || answers.some(({ verdict }) => verdict !== "Not accepted");
+  const isKnown = cron !== undefined || results.some(({ verdict }) => verdict !== "Not accepted");
   return (
-    <div class="try-answer">
+    <div class="try-result">
       {cron && isSatisfiable(cron) && (
         <>
           <NextTimes cron={cron} reading={reading} now={now} />
@@ -167,7 +167,7 @@ function Answer({ form, cron, corrections, onTry, onDst }: AnswerProps) {
       )}
       {isKnown && (
         <ElsewhereTable
-          answers={answers}
+          results={results}
           offered={corrections.map(({ expression: text }) => text)}
           onTry={(text) => onTry({ expression: text })}
         />
@@ -186,7 +186,7 @@ const EXAMPLES = [
   ["0 0/5 14 ? * 2-6", "a schedule of Quartz"],
 ] as const;
 
-function Examples({ onTry }: Pick<AnswerProps, "onTry">) {
+function Examples({ onTry }: Pick<ResultProps, "onTry">) {
   return (
     <section>
       <h2>For example</h2>

@@ -3,16 +3,9 @@ import type { ComponentChildren } from "preact";
 import { cancel, retry, runAgain } from "../api/actions.ts";
 import { useData } from "../api/connection.ts";
 import { withQuery } from "../api/job-filter.ts";
-import {
-  ActionButton,
-  ExactTime,
-  Fault,
-  readable,
-  Status,
-  to,
-  workName,
-} from "../components/kit.tsx";
+import { ActionButton, ErrorMessage, ExactTime, readable, Status, to } from "../components/kit.tsx";
 import { clock, day, MINUTE, seconds } from "../format/times.ts";
+import { workName } from "../format/words.ts";
 import { Attempts } from "../jobs/attempts.tsx";
 import { Logs, Output } from "../jobs/output.tsx";
 import { keyOf } from "../jobs/read-page.ts";
@@ -49,7 +42,7 @@ export function JobView(props: {
         /
       </nav>
       {job && about ? <Header job={job} about={about} /> : <h1>{id}</h1>}
-      <Fault error={error} />
+      <ErrorMessage error={error} />
       {job && about && <Details job={job} about={about} />}
       {!job && !error && <p class="card quiet">Loading…</p>}
     </div>

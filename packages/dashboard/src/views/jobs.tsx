@@ -4,8 +4,9 @@ import { changeMatching, verbFor } from "../api/bulk-actions.ts";
 import { reloadAll, useData } from "../api/connection.ts";
 import { describeFilter, type JobFilter, withQuery } from "../api/job-filter.ts";
 import { FailureGroups } from "../components/failure-groups.tsx";
-import { ActionButton, countOf, Time, to, WORDS } from "../components/kit.tsx";
+import { ActionButton, Time, to } from "../components/kit.tsx";
 import { useSteady } from "../components/steady.ts";
+import { countOf, WORDS } from "../format/words.ts";
 import { Filters, StatusTabs, totalOf } from "../jobs/filters.tsx";
 import {
   formatListState,
@@ -63,7 +64,7 @@ function Results(
   const { value, partial, error, pageKey } = useJobPage(state);
   const selection = useSelection(pageKey);
   const selected = selection.keys.size;
-  const { value: page, isHeld, isBehind, listeners } = useSteady(value, selected > 0);
+  const { value: page, isFrozen, isBehind, listeners } = useSteady(value, selected > 0);
   const jobs = (page ?? partial)?.items ?? [];
   const selectable = jobs.filter((job) => isSelectable(job, hasQueue));
   if (error !== undefined && page === undefined) {
@@ -80,7 +81,7 @@ function Results(
       {filter.status === "failed" && filter.error === undefined && !isEmpty && (
         <section>
           <h2>Failures by error</h2>
-          <FailureGroups filter={filter} limit={4} canRetry={hasQueue} isHeld={isHeld} />
+          <FailureGroups filter={filter} limit={4} canRetry={hasQueue} isFrozen={isFrozen} />
         </section>
       )}
       <div class="card job-list">

@@ -1,6 +1,6 @@
 import type { ContainerStrip } from "@mesh/views";
 import { useData, useNow } from "../api/connection.ts";
-import { Ago, Fault } from "../components/kit.tsx";
+import { Ago, ErrorMessage } from "../components/kit.tsx";
 import { Strip } from "../components/timeline.tsx";
 import { DAY } from "../format/times.ts";
 
@@ -36,7 +36,7 @@ export function NodesView() {
   const { value: nodes, error } = useData<readonly Node[]>("nodes");
   return (
     <>
-      <Fault error={error} />
+      <ErrorMessage error={error} />
       <h2>Nodes</h2>
       {nodes?.length === 0 ? (
         <p class="card quiet">No node has joined yet.</p>

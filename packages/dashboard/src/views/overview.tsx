@@ -4,7 +4,8 @@ import type { HandlerOverview, Overview } from "@mesh/views";
 import { useData } from "../api/connection.ts";
 import { ActivityCharts } from "../charts/activity.tsx";
 import { FailureGroups } from "../components/failure-groups.tsx";
-import { countOf, Fault, to } from "../components/kit.tsx";
+import { ErrorMessage, to } from "../components/kit.tsx";
+import { countOf } from "../format/words.ts";
 import { BacklogCard } from "../overview/backlog.tsx";
 import { ageOf, Totals } from "../overview/counts.tsx";
 import { GroupTable } from "../overview/group-table.tsx";
@@ -26,7 +27,7 @@ export function OverviewView(props: {
   return (
     <>
       {work === undefined ? null : <HandlerHeader work={work} handler={handler} />}
-      <Fault error={error} />
+      <ErrorMessage error={error} />
       {overview === undefined ? (
         error === undefined && <p class="card quiet loading">Loading…</p>
       ) : (

@@ -5,13 +5,16 @@ import { remove, resume, runNow, suspend } from "../api/actions.ts";
 import { useData, useNow } from "../api/connection.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import { useSchedules } from "../api/schedules.ts";
-import { ActionButton, Fault, to } from "../components/kit.tsx";
+import { ActionButton, ErrorMessage, to } from "../components/kit.tsx";
 import { RunHistory } from "../components/run-history.tsx";
 import { Ticks } from "../components/ticks.tsx";
-import { type Drawn, lastHour, type Span, Strip } from "../components/timeline.tsx";
+import { Strip } from "../components/timeline.tsx";
 import {
+  type Drawn,
   describedZone,
+  lastHour,
   needsSeconds,
+  type Span,
   TIMELINE_STEPS,
   timingOf,
 } from "../format/schedule-timing.ts";
@@ -47,7 +50,7 @@ export function ScheduleView(props: {
   if (row === undefined) {
     return (
       <>
-        <Fault error={error} />
+        <ErrorMessage error={error} />
         <p class="card quiet">{all === undefined ? "Loading…" : `There is no schedule ${name}.`}</p>
       </>
     );
@@ -106,8 +109,8 @@ function Known(props: {
           </a>
         </p>
       )}
-      {problem === undefined ? null : <Fault error={new Error(problem)} />}
-      <Fault error={error} />
+      {problem === undefined ? null : <ErrorMessage error={new Error(problem)} />}
+      <ErrorMessage error={error} />
       <LastHour row={row} now={now} />
       <Fortnight row={row} now={now} />
       <h2>History</h2>

@@ -5,15 +5,16 @@ import { useData, useNow } from "../api/connection.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import { useSchedules } from "../api/schedules.ts";
 import { AttentionList } from "../components/attention.tsx";
-import { ActionButton, Fault } from "../components/kit.tsx";
+import { ActionButton, ErrorMessage } from "../components/kit.tsx";
 import { Table } from "../components/schedule-table.tsx";
-import { Legend, lastHour, type Span } from "../components/timeline.tsx";
+import { Legend } from "../components/timeline.tsx";
+import { lastHour, type Span } from "../format/schedule-timing.ts";
 import { DAY, HOUR, MINUTE } from "../format/times.ts";
 import { BacklogBanner } from "../overview/backlog.tsx";
 
 // What went wrong tonight, what comes next?
 
-/** The evening before: whoever looks in the morning, or later, sees the whole night. */
+/** The previous evening, so that the whole night is visible the next day. */
 const evening = (now: number): number => new Date(now).setHours(-6, 0, 0, 0);
 
 const WINDOWS: Readonly<Record<string, (now: number) => Span>> = {
@@ -31,7 +32,7 @@ export function SchedulesView(props: {
   const { pause, hasQueue } = props;
   const now = useNow();
   /** Nothing starts before this. */
-  const heldUntil = pause === undefined ? now : Date.parse(pause.until);
+  const pausedUntil = pause === undefined ? now : Date.parse(pause.until);
   const { all, error } = useSchedules();
   const [text, setText] = useState("");
   const [window, setWindow] = useState(FIRST);
@@ -48,7 +49,7 @@ export function SchedulesView(props: {
     <>
       {hasQueue ? <BacklogBanner /> : null}
       <AttentionList attention={attention} all={all} now={now} hasQueue={hasQueue} />
-      <Fault error={error} />
+      <ErrorMessage error={error} />
       <div class="row tools">
         <h2>Schedules</h2>
         <label class="push">
@@ -80,7 +81,7 @@ export function SchedulesView(props: {
       {all === undefined ? (
         <p class="card quiet">Loading schedules…</p>
       ) : (
-        <Table rows={shown} total={all.length} span={span} now={now} heldUntil={heldUntil} />
+        <Table rows={shown} total={all.length} span={span} now={now} pausedUntil={pausedUntil} />
       )}
       <Legend />
     </>

@@ -2,9 +2,10 @@ import "../styles/records.css";
 import { formatCount, type WorkerRow } from "@mesh/views";
 import { useState } from "preact/hooks";
 import { useData, useNow } from "../api/connection.ts";
-import { countOf, Fault, Time, to } from "../components/kit.tsx";
+import { ErrorMessage, Time, to } from "../components/kit.tsx";
 import { Usage } from "../components/usage.tsx";
 import { fromNow, SECOND } from "../format/times.ts";
+import { countOf } from "../format/words.ts";
 
 const SHOWN_HANDLERS = 8;
 
@@ -13,7 +14,7 @@ export function WorkersView() {
   const { value: workers, error } = useData<readonly WorkerRow[]>("workers");
   return (
     <>
-      <Fault error={error} />
+      <ErrorMessage error={error} />
       {workers === undefined ? (
         error === undefined && <p class="card quiet loading">Loading…</p>
       ) : (
@@ -27,7 +28,7 @@ function WorkerTable({ workers }: { readonly workers: readonly WorkerRow[] }) {
   const now = useNow(SECOND);
   if (workers.length === 0) {
     return (
-      <p class="card held">
+      <p class="card caution">
         <strong>No worker is running.</strong> Jobs stay queued until a process with their handler
         calls <code>start()</code> or <code>runDue()</code>.
       </p>

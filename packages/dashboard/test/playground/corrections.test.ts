@@ -5,7 +5,7 @@ import { correctionsOf } from "../../src/playground/corrections.ts";
 const texts = (text: string): readonly string[] =>
   correctionsOf(text).map(({ expression }) => expression);
 
-describe("what can be written for a text that is refused", () => {
+describe("what can be written for an invalid expression", () => {
   it.each([
     ["a name", "0 9 * * MON-FRI", ["0 9 * * 1-5"]],
     ["a fault in two fields", "0 9 * JAN MON", ["0 9 * 1 1"]],

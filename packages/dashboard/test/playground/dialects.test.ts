@@ -21,8 +21,8 @@ describe("what a line that is accepted here means elsewhere", () => {
 
   it("both day fields: one of them is enough there, and the first such day is named (C3)", () => {
     const { vixie, kubernetes } = elsewhere("0 0 13 * 5");
-    for (const answer of [vixie, kubernetes]) {
-      expect(answer).toMatchObject({
+    for (const result of [vixie, kubernetes]) {
+      expect(result).toMatchObject({
         verdict: "Different",
         why:
           "There a day needs to match only one of the two day fields. " +
@@ -94,7 +94,7 @@ describe("what a line that is refused here means elsewhere", () => {
     expect([vixie?.verdict, kubernetes?.verdict, quartz?.verdict]).toEqual(verdicts);
   });
 
-  it("an accepted line says when it runs, and what to write here", () => {
+  it("an accepted line reports when it runs, and what to write here", () => {
     expect(elsewhere("0 0 12 ? * 2-6").quartz).toMatchObject({
       why: "At 12:00 on Monday through Friday.",
       here: ["0 12 * * 1-5"],

@@ -1,0 +1,24 @@
+import { formatCount } from "@mesh/views";
+
+/** An image's short name, without the default registry and most of its digest. */
+export const workName = (work: string): string =>
+  work
+    .replace(/^docker\.io\/(?:library\/)?/, "")
+    .replace(/@sha256:([0-9a-f]{7})[0-9a-f]{57}$/, "@$1");
+
+/** `1 Job`, `1,200 Jobs` */
+export const countOf = (count: number, noun: string): string =>
+  `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;
+
+/** The label of each status. */
+export const WORDS: Readonly<Record<string, string>> = {
+  pending: "queued",
+  running: "running",
+  succeeded: "succeeded",
+  failed: "failed",
+  cancelled: "cancelled",
+  skip: "skipped",
+  supersede: "superseded",
+  expire: "did not run",
+  soon: "upcoming",
+};
