@@ -86,9 +86,27 @@ const layers = {
 
   "packages/host": [],
 
-  "packages/dashboard": [],
+  "packages/dashboard": [
+    ".",
+    "views",
+    "overview jobs charts playground",
+    "components",
+    "api",
+    "format styles",
+  ],
 
-  "apps/cli": [],
+  "apps/cli": [
+    ".",
+    "commands",
+    "dashboard dev import",
+    "follow",
+    "describe",
+    "client",
+    "input",
+    "runtime",
+    "errors",
+    "output",
+  ],
 };
 
 const layerRules = Object.entries(layers).flatMap(([workspace, order]) => {
@@ -202,7 +220,11 @@ module.exports = {
       name: "every-import-is-found",
       severity: "error",
       from: { path: "^(packages|apps|docs/examples)/" },
-      to: { couldNotResolve: true },
+      // `npm test` runs without the builds, so only `npm run test:slow` checks imports of them.
+      to: {
+        couldNotResolve: true,
+        ...(process.env.MESH_SUITE === "quick" && { pathNot: "^\\.\\./dist/" }),
+      },
     },
   ],
   options: {
@@ -210,6 +232,8 @@ module.exports = {
     exclude: {
       path: "^(packages|apps|docs/examples)/[^/]+/(dist|test/fixtures|\\.turbo|\\.results|\\.stryker-tmp[^/]*)/",
     },
+    skipAnalysisNotInRules: true,
+    moduleSystems: ["es6", "cjs"],
     tsPreCompilationDeps: true,
     tsConfig: { fileName: `${__dirname}/packages/config/tsconfig.pure.json` },
     enhancedResolveOptions: {

@@ -38,7 +38,11 @@ export function capture(command, args, { cwd, environment = {}, onAlive } = {}) 
       ticks += 1;
       if (ticks <= 3 || ticks % 3 === 0) onAlive?.(Math.round(seconds()));
     }, 10_000);
-    const forward = (signal) => child.kill(signal);
+    let isInterrupted = false;
+    const forward = (signal) => {
+      isInterrupted = true;
+      child.kill(signal);
+    };
     for (const signal of signals) process.on(signal, forward);
     const settled = () => {
       clearInterval(alive);
@@ -50,7 +54,14 @@ export function capture(command, args, { cwd, environment = {}, onAlive } = {}) 
     });
     child.once("close", (code) => {
       settled();
-      resolve({ code: code ?? 1, output: output.join(""), seconds: seconds() });
+      // Turborepo exits with 0 when a signal stops it.
+      const failure = isInterrupted || code === null ? 1 : 0;
+      resolve({
+        code: code || failure,
+        isInterrupted,
+        output: output.join(""),
+        seconds: seconds(),
+      });
     });
   });
 }

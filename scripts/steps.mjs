@@ -7,19 +7,40 @@ export const root = join(fileURLToPath(import.meta.url), "../..");
 export const tool = (name) => join(root, "node_modules", ".bin", name);
 
 /**
- * Runs one step and prints its line, with what `note` says once it has ended.
- * Answers whether it passed, and its output.
+ * Runs `[name, command, args, options]` steps in order, `concurrency` at a time, and returns
+ * whether each passed. After a signal no step starts, and the rest count as failed.
  */
-export async function step(name, command, args, { note = () => "", ...options } = {}) {
+export async function runSteps(steps, concurrency) {
+  const queue = [...steps];
+  const outcomes = [];
+  let isInterrupted = false;
+  const work = async () => {
+    while (queue.length > 0 && !isInterrupted) {
+      const result = await step(...queue.shift());
+      isInterrupted ||= result.isInterrupted;
+      outcomes.push(result.passed);
+    }
+  };
+  await Promise.all(Array.from({ length: concurrency }, work));
+  for (const [name] of queue) report(false, name, 0, "not started");
+  return [...outcomes, ...queue.map(() => false)];
+}
+
+/**
+ * Runs one step and prints its line, followed by the result of `note`. Returns its output and
+ * whether it passed: it exited with 0, was not interrupted, and `isComplete` returns true.
+ */
+export async function step(name, command, args, stepOptions = {}) {
+  const { note = () => "", isComplete = () => true, ...options } = stepOptions;
   const onAlive = (seconds) => console.log(`  … ${name}, ${seconds} s`);
   const result = await capture(command, args, { cwd: root, onAlive, ...options });
-  const passed = result.code === 0;
-  tell(passed, name, result.seconds, note());
+  const passed = result.code === 0 && isComplete();
+  report(passed, name, result.seconds, result.isInterrupted ? "interrupted" : note());
   if (!passed) console.log(`\n${indent(withoutNoise(result.output).trimEnd())}\n`);
   return { ...result, passed };
 }
 
-function tell(passed, name, seconds, note) {
+function report(passed, name, seconds, note) {
   const time = `${seconds.toFixed(1)} s`.padStart(8);
   console.log(`  ${passed ? "ok  " : "FAIL"} ${name.padEnd(34)}${time}${note && `   ${note}`}`);
 }

@@ -1,5 +1,7 @@
 // `npm test`: every check that needs no service. Exit code 0 only when all of them passed.
-// With `--slow`, only the test files that packages/config/vitest.ts lists as slow.
+// With `--slow`, the test files that packages/config/vitest.ts lists as slow, and the checks
+// that need every build or the tests' types.
+import { listWorkspaces } from "./checks/source-tree.mjs";
 import {
   addCounts,
   closingLine,
@@ -9,61 +11,85 @@ import {
   readResults,
   testedFolders,
 } from "./results.mjs";
-import { root, step, tool } from "./steps.mjs";
+import { root, runSteps, tool } from "./steps.mjs";
 
-const turbo = (task) => [
+const isSlow = process.argv.includes("--slow");
+const suite = isSlow ? "slow" : "test";
+process.env.MESH_SUITE = isSlow ? "slow" : "quick";
+
+const turbo = (task, ...filters) => [
   ...["run", task, "--continue=always", "--output-logs=errors-only", "--ui=stream"],
-  ...["--concurrency=2", "--no-update-notifier"],
+  ...["--concurrency=1", "--no-update-notifier", ...filters],
 ];
 
-const checks = [
-  ["types", tool("turbo"), turbo("//#types")],
-  ["types of the scripts", tool("tsc"), ["-p", "scripts"]],
-  ["lint and format", tool("biome"), ["check", "--error-on-warnings", "."]],
+/** A test run that left no results was cut short, whatever its exit code. */
+const haveResults = (folders) => ({
+  isComplete: () => folders.every((folder) => readResults(root, folder, suite) !== undefined),
+});
+
+/** A step that tests these workspaces one after another, or takes their results from the cache. */
+function testsOf(name, folders) {
+  const filters = folders.map((folder) => `--filter=./${folder}`);
+  return [`tests of ${name}`, tool("turbo"), turbo("test", ...filters), haveResults(folders)];
+}
+
+// Turborepo cannot be told which task to start first, so the largest suites are steps of their own.
+const [scheduler, fleet, host, cli] = [
+  ["packages/scheduler"],
+  ["packages/fleet"],
+  ["packages/host"],
+  ["apps/cli"],
+];
+const core = ["cron", "jobs", "concurrency", "declaration"].map((name) => `packages/${name}`);
+const others = listWorkspaces(root)
+  .filter(({ manifest }) => manifest.scripts?.test !== undefined)
+  .map(({ folder }) => folder)
+  .filter((folder) => ![scheduler, fleet, host, cli, core].flat().includes(folder));
+
+const longestFirst = [
+  testsOf("the scheduler", scheduler),
+  testsOf("the core packages", core),
+  testsOf("the other workspaces", others),
+  isSlow
+    ? ["types, with the tests", tool("turbo"), turbo("//#types")]
+    : ["types of the sources", tool("turbo"), turbo("//#types:src")],
+  testsOf("the fleet", fleet),
+  testsOf("the CLI", cli),
+  testsOf("the host", host),
   [
     "import boundaries",
     tool("depcruise"),
     ["--config", ".dependency-cruiser.cjs", "packages", "apps", "docs/examples"],
   ],
-  ["purity of packages", process.execPath, ["scripts/check.mjs", "purity"]],
-  ["file names and style", process.execPath, ["scripts/check.mjs", "tidy"]],
-  ["versions and declared imports", process.execPath, ["scripts/check.mjs", "manifests"]],
+  ["tests of the scripts", tool("vitest"), ["run", "--root", "scripts"], haveResults(["scripts"])],
+];
+
+const quickChecks = [
+  ["purity, style and manifests", process.execPath, ["scripts/check.mjs"]],
+  ["lint and format", tool("biome"), ["check", "--error-on-warnings", "."]],
   ["claims", process.execPath, ["scripts/claims.mjs", "--check"]],
 ];
 
-const isSlow = process.argv.includes("--slow");
-const suite = isSlow ? "slow" : "test";
-process.env.MESH_SUITE = isSlow ? "slow" : "quick";
-// Only slow tests read the built declarations, which take most of a build.
-if (!isSlow) process.env.MESH_BUILD = "run";
-
-const outcomes = [];
-async function runChecks() {
-  while (checks.length > 0) outcomes.push(await step(...checks.shift()));
-}
-if (!isSlow) {
-  console.log("Checks");
-  await Promise.all([runChecks(), runChecks()]);
-}
-
-console.log("\nTests");
 const folders = testedFolders(root);
 for (const folder of folders) forgetResults(root, folder, suite);
-outcomes.push(await step("scripts", tool("vitest"), ["run", "--root", "scripts"]));
-outcomes.push(await step("workspaces", tool("turbo"), turbo("test")));
+// A third step keeps two cores busy while a test waits. The slow tests have deadlines in real time.
+const outcomes = await (isSlow
+  ? runSteps(longestFirst, 2)
+  : runSteps([...longestFirst, ...quickChecks], 3));
 
+console.log();
 const counts = folders.map((folder) => {
   const tests = readResults(root, folder, suite);
   const count = countResults(tests ?? []);
   if (tests?.length > 0) console.log(`       ${folder.padEnd(34)}${formatCounts(count)}`);
   return count;
 });
-const checked = { passed: outcomes.filter(({ passed }) => passed).length };
-const failedSteps = outcomes.length - checked.passed;
+const passedSteps = outcomes.filter(Boolean).length;
+const failedSteps = outcomes.length - passedSteps;
 const tests = addCounts(counts);
 if (tests.todo > 0) console.log(`\n${tests.todo} tests are marked todo`);
 
 // A failed test also fails its step: the step counts only where no test speaks for it.
 const failed = Math.max(tests.failed, failedSteps);
-console.log(`\n${closingLine({ ...tests, passed: tests.passed + checked.passed, failed })}`);
-process.exitCode = failedSteps === 0 && tests.failed === 0 ? 0 : 1;
+console.log(`\n${closingLine({ ...tests, passed: tests.passed + passedSteps, failed })}`);
+process.exitCode = failed === 0 ? 0 : 1;

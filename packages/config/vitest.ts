@@ -20,7 +20,7 @@ const alias = [
  * workspace. `npm test` leaves them to `npm run test:slow`; plain `vitest` runs everything.
  */
 const SLOW: Readonly<Record<string, readonly string[]>> = {
-  scripts: ["releases", "boundaries"],
+  scripts: ["releases", "boundaries", "not-built", "readme", "source-types", "test-cache"],
   cron: ["zone-data", "crontab.prop"],
   jobs: ["explorer"],
   concurrency: ["explorer"],
@@ -37,7 +37,15 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "stores/sqlite/exit",
   ],
   fleet: ["observability/health", "laws.prop", "db/backup", "db/cost", "upgrade/released-data"],
-  cli: ["dev/session", "commands/run", "commands/problems", "commands/recovery"],
+  cli: [
+    "dev/session",
+    "commands/run",
+    "commands/problems",
+    "commands/recovery",
+    "commands/get",
+    "released-journal",
+    "cron-main",
+  ],
 };
 
 function selection(name: string): NonNullable<ViteUserConfig["test"]> {

@@ -1,7 +1,10 @@
 // The files of a checkout as the checks see them: paths relative to its root, parsed on demand.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join, sep } from "node:path";
-import ts from "typescript";
+
+// The compiler takes a second to load, and most users of this file parse nothing.
+const typescript = () => createRequire(import.meta.url)("typescript");
 
 const skippedFolders = new Set([
   ...["node_modules", "dist", ".git", ".turbo", ".results", ".mesh", ".changeset"],
@@ -70,14 +73,25 @@ export function listWorkspaces(root) {
   );
 }
 
+const parsed = new Map();
+
+/** The syntax tree of a file. Checks that run in one process share it. */
 export function parseSource(path, text) {
-  return ts.createSourceFile(path, text, ts.ScriptTarget.ES2022, true);
+  if (parsed.get(path)?.text !== text) {
+    const { createSourceFile, JSDocParsingMode, ScriptTarget } = typescript();
+    const options = {
+      languageVersion: ScriptTarget.ES2022,
+      jsDocParsingMode: JSDocParsingMode.ParseNone,
+    };
+    parsed.set(path, createSourceFile(path, text, options, true));
+  }
+  return parsed.get(path);
 }
 
 /** Calls `visit` for every node, parents first. */
 export function walk(node, visit) {
   visit(node);
-  ts.forEachChild(node, (child) => walk(child, visit));
+  node.forEachChild((child) => walk(child, visit));
 }
 
 /** A finding of a check: where, and what the rule says. */

@@ -17,7 +17,7 @@ describe("a program of a clone", () => {
     ["agent", "mesh-agent"],
     ["server", "mesh-server"],
     ["cli", "mesh"],
-  ])("%s: says in one line how to build it, and starts once it is built", (app, program) => {
+  ])("%s: reports in one line how to build it, and starts once it is built", (app, program) => {
     const bin = join(clone, "apps", app, "bin", `${program}.js`);
     cpSync(join(root, "apps", app, "bin"), join(clone, "apps", app, "bin"), { recursive: true });
     const run = () => spawnSync(process.execPath, [bin], { encoding: "utf8" });

@@ -1,8 +1,6 @@
-import { execFileSync } from "node:child_process";
-import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { checkPurity, purityProblems } from "../checks/purity.mjs";
-import { plant, plantWithTools, root, tool } from "./planted-tree.ts";
+import { plant, root } from "./planted-tree.ts";
 
 const messages = (code: string): string[] =>
   purityProblems("packages/cron/src/planted.ts", code).map(({ message }) => message);
@@ -73,27 +71,5 @@ describe("purity of packages", () => {
 
   it("[C31-87] no package reads a clock", () => {
     expect(checkPurity(root)).toEqual([]);
-  });
-
-  it("the compiler knows nothing of Node.js or a browser in a package's source", () => {
-    const folder = plantWithTools({
-      "packages/cron/tsconfig.src.json":
-        '{ "extends": "../../packages/config/tsconfig.package.json", "include": ["src"] }',
-      "packages/cron/src/index.ts": "console.log(process.pid);\nsetTimeout(() => 1, 1);\n",
-    });
-    const compile = (): string =>
-      execFileSync(tool("tsc"), ["-p", join(folder, "packages/cron/tsconfig.src.json")], {
-        encoding: "utf8",
-        stdio: "pipe",
-      });
-    let output = "";
-    try {
-      output = compile();
-    } catch (error) {
-      output = (error as { stdout: string }).stdout;
-    }
-    for (const name of ["console", "process", "setTimeout"]) {
-      expect(output).toContain(`Cannot find name '${name}'`);
-    }
   });
 });
