@@ -165,16 +165,14 @@ async function applyExample(
 ): Promise<void> {
   const { s, paint, reader } = context;
   const print = s.terminal.out;
-  const outcomeText = (outcome: ApplyAnswer["outcome"]): string =>
+  const verb = (outcome: ApplyAnswer["outcome"]): string =>
     outcome === "updated" ? "reset to the example" : outcome;
   const applied = await client.applyModule(module);
   await client.assignModule(exampleModule, node);
-  print(
-    `module/${exampleModule} ${outcomeText(applied.outcome)}: a scheduled container on node ${node}`,
-  );
+  print(`module/${exampleModule} ${verb(applied.outcome)}: a scheduled container on node ${node}`);
   const scheduled = await client.applyCronJob(namespace, cronJob);
   const when = "a Job each minute, once the last one has ended";
-  print(`cronjob/${exampleCronJob} ${outcomeText(scheduled.outcome)}: ${when}`);
+  print(`cronjob/${exampleCronJob} ${verb(scheduled.outcome)}: ${when}`);
   const { nextAt } = await client.cronJob(namespace, exampleCronJob);
   if (nextAt !== undefined) {
     print(paint(`  next at ${nextText(nextAt, { reader, now: s.now() })}`, "dim"));

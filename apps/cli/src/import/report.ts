@@ -147,10 +147,11 @@ function leftOut(
   const { text: shown } = hideSecrets(text, (value) => "*".repeat(value.length));
   const place = { text: shown, file: nameOfGiven(file) };
   const frames = found.map((diagnostic) => formatDiagnostic(diagnostic, place));
+  const imported = manifests === 0 ? "nothing" : "all else";
   return new CommandError({
     exitCode: manifests === 0 ? 2 : 3,
     code: "import.left-out",
-    message: `${errorCount(found.length)}; ${manifests === 0 ? "nothing" : "all else"} was imported`,
+    message: `${errorCount(found.length)}; ${imported} was imported`,
     diagnostics: found,
     frames,
   });

@@ -28,10 +28,10 @@ export function runAgain(
 ): Action {
   const { namespace, jobId = "", at: occurrence } = run;
   const what = occurrence === undefined ? jobId : at(occurrence);
-  const timeNote = occurrence === undefined ? "" : " It keeps the same scheduled time.";
+  const note = occurrence === undefined ? "" : " It keeps the same scheduled time.";
   return {
     name: `Run ${what} again`,
-    will: `Repeats ${jobId} as a new run.${timeNote}${hasQueue ? " Completed steps run again." : ""}`,
+    will: `Repeats ${jobId} as a new run.${note}${hasQueue ? " Completed steps run again." : ""}`,
     async run() {
       const path = withQuery(`runs/${encodeURIComponent(jobId)}/rerun`, { namespace });
       return created((await post<{ jobId: string }>(path)).jobId);

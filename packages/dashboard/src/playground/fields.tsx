@@ -12,7 +12,7 @@ interface LineProps {
   readonly onText: (text: string) => void;
 }
 
-/** Whoever is still typing has made no mistake yet. */
+/** An expression that is still being typed is not shown as an error. */
 const isUnfinished = ({ code, found }: Diagnostic): boolean =>
   code === "cron.fields" && Number(found) < 5;
 

@@ -84,7 +84,7 @@ function Containers() {
   );
 }
 
-/** What a person wants to know first, in words. */
+/** The most important fact about a node, in words. */
 function stateOf({ ready, cordoned, status, generation }: Node): readonly [string, string] {
   if (!ready) return ["failed", "away"];
   if (status !== undefined && status.problems.length > 0) return ["failed", "has a problem"];
