@@ -5,10 +5,6 @@
  * @packageDocumentation
  */
 
-import type { Instant } from "@mesh/input";
-import type { Runtime } from "./runtime/context.ts";
-import { startLoop as startWakeLoop } from "./runtime/loop.ts";
-
 export { scheduleCalls } from "./api/schedules.ts";
 export { liveStreams, pageFile } from "./http/handler.ts";
 export type { ApiParts, Route as PageRoute } from "./http/routes.ts";
@@ -26,6 +22,7 @@ export { type JobTemplate, stateOf } from "./model/schedule.ts";
 export { withoutClaim as givenBack } from "./model/writes.ts";
 export { gather } from "./runtime/batcher.ts";
 export type { Runtime } from "./runtime/context.ts";
+export { type Loop, startLoop } from "./runtime/engine-loop.ts";
 export { randomId } from "./runtime/ids.ts";
 export type { Applied, CronJob, Edited } from "./schedules/edit.ts";
 export {
@@ -47,20 +44,3 @@ export { changes, fields as members, insert, nameWithin, recordOf } from "./stor
 export { where } from "./stores/sql/lists.ts";
 export type { Store } from "./stores/store.ts";
 export { checkSize } from "./validation/input.ts";
-
-/** A repeated pass, never run twice at a time. */
-export interface Loop {
-  /** Runs a pass soon; several calls before it starts are one. */
-  look(): void;
-  /** Starts no further pass, and resolves when the last one has ended. */
-  stop(): Promise<void>;
-}
-
-/** Runs `pass` at once, on each `look`, and at the instant that the last pass returned. */
-export function startLoop(
-  runtime: Pick<Runtime, "store" | "emit" | "failing">,
-  pass: () => Promise<Instant | undefined>,
-): Loop {
-  const { wake, stop } = startWakeLoop(runtime, pass);
-  return { look: wake, stop };
-}
