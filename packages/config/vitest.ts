@@ -32,7 +32,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "schedules/simulator-laws",
     "volume",
     "exchange/statements",
-    "runtime/gauges-volume",
+    "monitor/gauges-volume",
     "stores/size",
     "stores/sqlite/exit",
   ],
