@@ -1,5 +1,6 @@
 // Tables that must match the repository. `npm --prefix docs run check` covers links and examples.
 import { readdirSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { listWorkspaces, readManifest, readText } from "../checks/source-tree.mjs";
@@ -39,4 +40,24 @@ describe("index pages", () => {
       expect(pages.filter((name) => !index.includes(`](${name}`))).toEqual([]);
     },
   );
+});
+
+describe("docs/internals/architecture.md", () => {
+  const page: string = readText(root, "docs/internals/architecture.md");
+  const { forbidden } = createRequire(import.meta.url)(join(root, ".dependency-cruiser.cjs")) as {
+    forbidden: { name: string; from: { path: string } }[];
+  };
+
+  it("lists each package's folders in the order that the import check enforces", () => {
+    const enforced = new Map<string, string[]>();
+    for (const { from } of forbidden.filter(({ name }) => name === "imports-point-down")) {
+      const [workspace = "", folder = ""] = from.path.replace("[^/]+$", "").split("/src/");
+      enforced.set(workspace, [...(enforced.get(workspace) ?? []), ...(folder ? [folder] : [])]);
+    }
+    const tables = page
+      .split("| folder | job |")
+      .slice(1)
+      .map((rest) => rest.split("\n\n")[0]?.match(/(?<=^\| `)[^`]+/gm));
+    expect(tables).toEqual([...enforced.values()]);
+  });
 });
