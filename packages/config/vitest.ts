@@ -21,9 +21,11 @@ const alias = [
  */
 const SLOW: Readonly<Record<string, readonly string[]>> = {
   scripts: ["releases", "boundaries", "not-built", "readme", "source-types", "test-cache"],
-  cron: ["zone-data", "crontab.prop"],
-  jobs: ["explorer"],
-  concurrency: ["explorer"],
+  cron: ["zone-data", "crontab.prop", "large-input"],
+  jobs: ["explorer", "large-input"],
+  concurrency: ["explorer", "large-input"],
+  declaration: ["large-input"],
+  kubernetes: ["kubectl"],
   scheduler: [
     "docs/recipes",
     "docs/readme",

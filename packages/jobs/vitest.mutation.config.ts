@@ -11,6 +11,7 @@ export default defineConfig({
       "test/diagram.test.ts",
       "test/docs.test.ts",
       "test/explorer.test.ts",
+      "test/large-input.test.ts",
       "test/safe-lab.test.ts",
     ],
     setupFiles: ["./test/fixed-seed.ts"],

@@ -41,15 +41,19 @@ export function timeZones(): fc.Arbitrary<string> {
   );
 }
 
+/** Building this arbitrary takes 20 ms, so it is built once. */
+let names: fc.Arbitrary<string> | undefined;
+
 /** Specs that `createSchedule` accepts. With `policy`, all have this concurrency policy. */
 export function scheduleSpecs(
   fixed: { policy?: ConcurrencyPolicy | undefined } = {},
 ): fc.Arbitrary<ScheduleSpec> {
   const policy =
     fixed.policy === undefined ? fc.constantFrom(...policies) : fc.constant(fixed.policy);
+  names ??= fc.stringMatching(/^[a-z][a-z0-9]{0,8}(-[a-z0-9]{1,8})?$/);
   return fc.record(
     {
-      name: fc.stringMatching(/^[a-z][a-z0-9]{0,8}(-[a-z0-9]{1,8})?$/),
+      name: names,
       schedule: cronTexts(),
       timezone: timeZones(),
       dst: fc.constantFrom("Literal", "Once"),

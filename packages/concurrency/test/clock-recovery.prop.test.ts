@@ -1,3 +1,4 @@
+import { ok, strictEqual } from "node:assert";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
@@ -16,7 +17,7 @@ import { at, created, schedule } from "./seed-schedule.ts";
 
 const MINUTE = 60_000;
 
-/** Someone who runs one schedule: looks at it each minute and keeps a ledger, whatever the clock. */
+/** A caller that runs one schedule: polls it each minute and keeps a ledger, whatever the clock. */
 interface Runner {
   state: ScheduleState;
   /** Final outcomes, oldest first: what a database would hold. */
@@ -26,13 +27,13 @@ interface Runner {
   readonly ran: Instant[];
 }
 
-function look(runner: Runner, now: Instant, isBusy: boolean, keepsLedger: boolean): void {
+function poll(runner: Runner, now: Instant, isBusy: boolean, keepsLedger: boolean): void {
   const active = isBusy ? [{ id: "busy", status: "running" } as const] : [];
   for (let again = true; again; ) {
     const known = (keepsLedger ? runner.ledger : runner.memory) as readonly DecidedRow[];
     const { schedule: state, decided } = recoverClock(runner.state, { now, decided: known });
     const decision = decideSchedule(state, active, { now, decided });
-    expect(decision.clockBehind).toBeUndefined();
+    strictEqual(decision.clockBehind, undefined);
     for (const outcome of decision.outcomes) {
       if (outcome.outcome === "hold") continue;
       runner.ledger.push(outcome);
@@ -70,7 +71,7 @@ describe("a clock that ran ahead (D9)", () => {
             const state = schedule(spec, start);
             const runner: Runner = { state, ledger: [], memory: [], ran: [] };
             for (let i = 0; i <= livedMinutes; i += 1) {
-              look(runner, start + (aheadMinutes + i) * MINUTE, isBusy, keepsLedger);
+              poll(runner, start + (aheadMinutes + i) * MINUTE, isBusy, keepsLedger);
             }
             const back = start + (livedMinutes + 1) * MINUTE;
             const before = new Set(runner.ran);
@@ -79,14 +80,14 @@ describe("a clock that ran ahead (D9)", () => {
                 row.outcome === "skip" && row.count === 1 ? [row.firstAt] : [],
               ),
             );
-            for (let i = 0; i <= 130; i += 1) look(runner, back + i * MINUTE, false, keepsLedger);
+            for (let i = 0; i <= 130; i += 1) poll(runner, back + i * MINUTE, false, keepsLedger);
             expect(new Set(runner.ran).size).toBe(runner.ran.length);
             const step =
               { "* * * * *": 1, "*/7 * * * *": 7, "0 * * * *": 60 }[spec.schedule ?? ""] ?? 1;
             for (let minute = back + MINUTE; minute <= back + 130 * MINUTE; minute += MINUTE) {
               const isOccurrence = new Date(minute).getUTCMinutes() % step === 0;
               const isDone = before.has(minute) || skipped.has(minute);
-              if (isOccurrence && !isDone) expect(runner.ran).toContain(minute);
+              if (isOccurrence && !isDone) ok(runner.ran.includes(minute), `${minute} never ran`);
             }
           },
         ),
@@ -139,12 +140,12 @@ describe("a clock that ran ahead (D9)", () => {
     (keepsLedger) => {
       const state = schedule({ schedule: "0 * * * *" }, at("12:30"));
       const runner: Runner = { state, ledger: [], memory: [], ran: [] };
-      look(runner, at("14:10"), false, keepsLedger);
-      // A machine without a battery for its clock starts, and is told the time some minutes later.
+      poll(runner, at("14:10"), false, keepsLedger);
+      // A machine without a battery for its clock starts, and gets the time some minutes later.
       const days = 5 * 1440 * MINUTE;
-      look(runner, at("14:20") - days, false, keepsLedger);
-      look(runner, at("15:20") - days, false, keepsLedger);
-      look(runner, at("16:10"), false, keepsLedger);
+      poll(runner, at("14:20") - days, false, keepsLedger);
+      poll(runner, at("15:20") - days, false, keepsLedger);
+      poll(runner, at("16:10"), false, keepsLedger);
       const inTheirTime = ["13:00", "14:00", "15:00", "16:00"].map((time) => at(time));
       expect(runner.ran.filter((one) => one > at("12:30"))).toEqual(inTheirTime);
       expect(runner.ran).toHaveLength(5);
@@ -166,10 +167,10 @@ describe("a clock that ran ahead (D9)", () => {
       memory: [],
       ran: [],
     };
-    for (let i = 1; i <= 100; i += 1) look(runner, at("12:00") + i * 2 * MINUTE, false, false);
+    for (let i = 1; i <= 100; i += 1) poll(runner, at("12:00") + i * 2 * MINUTE, false, false);
     expect(runner.ran).toHaveLength(100);
     expect(runner.memory).toHaveLength(64);
-    for (let i = 0; i <= 260; i += 1) look(runner, at("12:00") + i * MINUTE, false, false);
+    for (let i = 0; i <= 260; i += 1) poll(runner, at("12:00") + i * MINUTE, false, false);
     expect(new Set(runner.ran).size).toBe(runner.ran.length);
     expect(runner.ran).toContain(at("12:00") + 260 * MINUTE);
   });

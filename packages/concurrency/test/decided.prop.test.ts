@@ -23,7 +23,7 @@ describe("occurrences that are already decided (D9)", () => {
         (plain, later, ranges) => {
           const state: ScheduleState = { ...plain, spec: { ...plain.spec, suspended: false } };
           const now = baseOf(state) + later;
-          const around = allOccurrences(state, baseOf(state), now + 2 * day).slice(0, 40);
+          const around = allOccurrences(state, baseOf(state), now + 2 * day, 40);
           const decided = ranges.flatMap(({ from, length, asInterval }): (number | Interval)[] => {
             const covered = around.slice(from, from + length + 1);
             const [firstAt] = covered;
@@ -54,7 +54,10 @@ describe("occurrences that are already decided (D9)", () => {
             );
             expect([inside[0], inside.at(-1)]).toEqual([o.firstAt, o.lastAt]);
           }
-          const future = allOccurrences(state, now, now + 40 * day).filter((t) => !isDecided(t));
+          // At most 40 are decided, so the next one is among the first 41.
+          const future = allOccurrences(state, now, now + 40 * day, 41).filter(
+            (t) => !isDecided(t),
+          );
           if (future.length > 0) expect(evidence.nextAt).toBe(future[0]);
         },
       ),

@@ -123,19 +123,3 @@ describe("stored data is plain", () => {
     expect(parseScheduleState({ ...state, lastScheduleAt: undefined })).toStrictEqual(state);
   });
 });
-
-describe("long lists", () => {
-  const often = { schedule: "* * * * *", missedScheduleLimit: 10_000 } as const;
-
-  it("thousands of decided instants, names in use and active runs do not reach the time limit", () => {
-    const through = now + 10_000 * MINUTE;
-    const decided = Array.from({ length: 20_000 }, (_, i) => nowhere + i * MINUTE);
-    const latest = schedule({ ...often, missed: "Latest" });
-    expect(decideSchedule(latest, [], { now: through, decided }).outcomes).toEqual([]);
-    const namesInUse = Array.from({ length: 10_000 }, (_, i) => `other-${i}`);
-    const many = decideSchedule(schedule(often), [], { now: through, namesInUse });
-    expect(many.outcomes).toHaveLength(10_000);
-    const steps = simulate(schedule(often), { through: LAST, runSeconds: 1e9 });
-    expect(steps).toHaveLength(10_000);
-  });
-});

@@ -17,12 +17,13 @@ export function allOccurrences(
   { spec }: ScheduleState,
   after: number,
   through: number,
+  limit = Infinity,
 ): readonly number[] {
   if (through <= after) return [];
   return occurrencesBetween(
     parseCron(spec.schedule),
     { after, through },
-    { timeZone: spec.timezone, dst: spec.dst, limit: Infinity },
+    { timeZone: spec.timezone, dst: spec.dst, limit },
   );
 }
 

@@ -1,3 +1,4 @@
+import { deepStrictEqual, ok } from "node:assert";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import {
@@ -40,25 +41,23 @@ it.each(POLICIES)(
       let state = create({ ...spec, concurrencyPolicy, timezone, startAt, endAt });
       const all: number[] = [];
       for (let at = startAt; at <= endAt; at += spec.everySeconds * 1000) all.push(at);
-      const excluded = all.filter((at) => spec.excludedDates.some((date) => date === dateOf(at)));
+      const excluded = all.filter((at) => new Set<string>(spec.excludedDates).has(dateOf(at)));
       const included = all.filter((at) => !excluded.includes(at));
       const recorded: number[] = [];
       let now = START;
       const record = (from: number[], firstAt: number, lastAt: number, count: number) => {
         const covered = from.filter((at) => firstAt <= at && at <= lastAt);
-        expect([firstAt, lastAt, count]).toEqual([
-          covered[0],
-          covered.at(-1),
-          Math.min(covered.length, spec.missedScheduleLimit),
-        ]);
-        expect(lastAt + spreadOffsetMs(state)).toBeLessThanOrEqual(now);
+        deepStrictEqual(
+          [firstAt, lastAt, count],
+          [covered[0], covered.at(-1), Math.min(covered.length, spec.missedScheduleLimit)],
+        );
+        ok(lastAt + spreadOffsetMs(state) <= now);
         recorded.push(...covered);
       };
       const decide = (active: ActiveRun[]) => {
         const decision = decideSchedule(state, active, { now });
-        expect(
-          replayDecision(parseEvidence(JSON.parse(JSON.stringify(decision.evidence)))),
-        ).toEqual(decision);
+        const stored = JSON.parse(JSON.stringify(decision.evidence));
+        deepStrictEqual(replayDecision(parseEvidence(stored)), decision);
         for (const one of decision.excluded ?? [])
           record(excluded, one.firstAt, one.lastAt, one.count);
         for (const one of decision.outcomes) {
@@ -99,10 +98,10 @@ it.each(POLICIES)(
           const active = isBusy ? running : [];
           const expected = decideSchedule(plain, active, { now });
           const found = decideSchedule(spread, active, { now: now + spreadOffsetMs(spread) });
-          expect([found.outcomes, found.stopRunIds]).toEqual([
-            expected.outcomes,
-            expected.stopRunIds,
-          ]);
+          deepStrictEqual(
+            [found.outcomes, found.stopRunIds],
+            [expected.outcomes, expected.stopRunIds],
+          );
           [plain, spread] = [expected.schedule, found.schedule];
         }
       },

@@ -1,5 +1,6 @@
+import { deepStrictEqual, strictEqual } from "node:assert";
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, it } from "vitest";
 import { isCronSyntaxError, parseCron } from "../src/index.ts";
 import { cronText } from "../src/testing.ts";
 
@@ -14,9 +15,9 @@ const FIELDS = [
 
 type Field = (typeof FIELDS)[number];
 
-/** Every place of a value and of a step, written N; V is any value that the field allows. */
-const VALUE_PLACES = ["[N]", "V,[N],V", "[N]-V", "V-[N]", "V,[N]-V/2", "V-[N]/2,V"];
-const STEP_PLACES = ["*/[N]", "V-V/[N]", "V,*/[N],V"];
+/** Every position of a value and of a step, written N; V is any value that the field allows. */
+const VALUE_POSITIONS = ["[N]", "V,[N],V", "[N]-V", "V-[N]", "V,[N]-V/2", "V-[N]/2,V"];
+const STEP_POSITIONS = ["*/[N]", "V-V/[N]", "V,*/[N],V"];
 
 /**
  * A field with one number just outside its bounds, and the code of its refusal, which is to point
@@ -24,23 +25,26 @@ const STEP_PLACES = ["*/[N]", "V-V/[N]", "V,*/[N],V"];
  * sign, and so the whole item is refused.
  */
 function refusedFields({ min, max }: Field): readonly { field: string; code: string }[] {
-  const wholeItem = (place: string) => place.replace(/[[\]]/g, "").replace(/[^,]*N[^,]*/, "[$&]");
-  const outside = (places: readonly string[], number: number, code: string) =>
-    places.map((place) => ({ field: place.replace("N", `${number}`), code }));
+  const wholeItem = (position: string) =>
+    position.replace(/[[\]]/g, "").replace(/[^,]*N[^,]*/, "[$&]");
+  const outside = (positions: readonly string[], number: number, code: string) =>
+    positions.map((position) => ({ field: position.replace("N", `${number}`), code }));
   return [
-    ...outside(VALUE_PLACES, max + 1, "cron.range"),
+    ...outside(VALUE_POSITIONS, max + 1, "cron.range"),
     ...(min > 0
-      ? outside(VALUE_PLACES, min - 1, "cron.range")
-      : outside(VALUE_PLACES.map(wholeItem), -1, "cron.syntax")),
-    ...outside(STEP_PLACES, 0, "cron.step"),
-    ...outside(STEP_PLACES, 10_000, "cron.syntax"),
+      ? outside(VALUE_POSITIONS, min - 1, "cron.range")
+      : outside(VALUE_POSITIONS.map(wholeItem), -1, "cron.syntax")),
+    ...outside(STEP_POSITIONS, 0, "cron.step"),
+    ...outside(STEP_POSITIONS, 10_000, "cron.syntax"),
   ];
 }
+
+const expressions = cronText();
 
 /** Expressions that have this field, with one value for its V, among any four others. */
 function around({ key, min, max }: Field, field: string): fc.Arbitrary<string> {
   const index = FIELDS.findIndex((other) => other.key === key);
-  return fc.tuple(cronText(), fc.integer({ min, max })).map(([text, value]) =>
+  return fc.tuple(expressions, fc.integer({ min, max })).map(([text, value]) =>
     text
       .split(" ")
       .with(index, field.replaceAll("V", `${value}`))
@@ -68,11 +72,10 @@ describe.each(FIELDS)("[C31-72][C31-76] $key from $min to $max (C1, C2)", (bound
         const [before = "", found = "", after = ""] = marked.split(/[[\]]/);
         const error = errorOf(before + found + after);
         const [diagnostic] = error.diagnostics;
-        expect(error.field).toBe(key);
-        expect(diagnostic).toMatchObject({ code, found });
-        expect(diagnostic?.range?.start.offset).toBe(before.length);
-        expect(diagnostic?.range?.end.offset).toBe(before.length + found.length);
-        if (code === "cron.range") expect(diagnostic?.allowed).toEqual([`${min}-${max}`]);
+        deepStrictEqual([error.field, diagnostic?.code, diagnostic?.found], [key, code, found]);
+        strictEqual(diagnostic?.range?.start.offset, before.length);
+        strictEqual(diagnostic?.range?.end.offset, before.length + found.length);
+        if (code === "cron.range") deepStrictEqual(diagnostic?.allowed, [`${min}-${max}`]);
       }),
     );
   });
@@ -84,15 +87,15 @@ describe.each(FIELDS)("[C31-72][C31-76] $key from $min to $max (C1, C2)", (bound
         const read = (field: string) => written(parseCron(expression.replace("N", field))[key]);
         for (const value of all) {
           const pair = all.filter((each) => each === value || each === other);
-          expect(read(`${value}`)).toBe(`${value}`);
-          expect(read(`${other},${value},${other}`)).toBe(written(pair));
-          expect(read(`${value}-${max}`)).toBe(written(all.filter((each) => each >= value)));
-          expect(read(`${min}-${value}`)).toBe(written(all.filter((each) => each <= value)));
+          strictEqual(read(`${value}`), `${value}`);
+          strictEqual(read(`${other},${value},${other}`), written(pair));
+          strictEqual(read(`${value}-${max}`), written(all.filter((each) => each >= value)));
+          strictEqual(read(`${min}-${value}`), written(all.filter((each) => each <= value)));
         }
         for (const step of steps) {
           const reached = written(all.filter((each) => (each - min) % step === 0));
-          expect(read(`*/${step}`)).toBe(reached);
-          expect(read(`${min}-${max}/${step}`)).toBe(reached);
+          strictEqual(read(`*/${step}`), reached);
+          strictEqual(read(`${min}-${max}/${step}`), reached);
         }
       }),
     );

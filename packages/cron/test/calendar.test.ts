@@ -1,3 +1,4 @@
+import { deepStrictEqual } from "node:assert";
 import { describe, expect, it } from "vitest";
 import { matchesCron, nextOccurrence, parseCron, previousOccurrence } from "../src/index.ts";
 import { monthLength, monthOf } from "../src/model/calendar.ts";
@@ -11,12 +12,12 @@ describe("the calendar", () => {
     const check = (day: number) => {
       const date = new Date(day * DAY);
       const { year, month, first: start, length } = monthOf(day);
-      expect([year, month, day - start + 1]).toEqual([
-        date.getUTCFullYear(),
-        date.getUTCMonth() + 1,
-        date.getUTCDate(),
-      ]);
-      expect(length).toBe(new Date(Date.UTC(year, month, 0)).getUTCDate());
+      const lastDay = new Date(Date.UTC(year, month, 0)).getUTCDate();
+      // `expect` would take most of the time in a loop this long.
+      deepStrictEqual(
+        [year, month, day - start + 1, length],
+        [date.getUTCFullYear(), date.getUTCMonth() + 1, date.getUTCDate(), lastDay],
+      );
     };
     for (let day = first; day < last; day += 9) check(day);
     for (let day = last; day >= first; day -= 31) check(day);

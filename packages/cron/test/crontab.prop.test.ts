@@ -1,8 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { convertCrontab } from "../src/crontab/convert.ts";
 import { literalStarts, vixieStarts, type Window } from "../src/crontab/starts.ts";
-import { dialectStarts } from "../src/crontab.ts";
+import { convertCrontab, dialectStarts } from "../src/crontab.ts";
 import { occurrencesBetween } from "../src/index.ts";
 import { type DialectName, dialectCase } from "./support/dialect-cases.ts";
 import { wallClock } from "./support/stepping.ts";

@@ -16,7 +16,7 @@ import { ODD_TRANSITIONS, transitionsOf } from "./support/transitions.ts";
 const MINUTE = 60_000;
 
 /** A zone and an instant within two days of one of its odd changes of offset, or anywhere. */
-const place = fc.oneof(
+const zonedInstant = fc.oneof(
   fc
     .constantFrom(...ODD_TRANSITIONS)
     .chain(([timeZone, at]) =>
@@ -37,11 +37,16 @@ const dst = fc.constantFrom("Literal" as const, "Once" as const);
 describe("C11 laws", () => {
   it("[C31-86] (a) next equals the minute-stepping reference, for any horizon (C5)", () => {
     fc.assert(
-      fc.property(anyCron, place, fc.integer({ min: 0, max: 4000 }), (cron, at, horizonMinutes) => {
-        const { timeZone, instant } = at;
-        const next = nextOccurrence(cron, instant, { timeZone, horizonMinutes });
-        expect(next).toBe(nextByStepping(cron, instant, timeZone, horizonMinutes));
-      }),
+      fc.property(
+        anyCron,
+        zonedInstant,
+        fc.integer({ min: 0, max: 4000 }),
+        (cron, at, horizonMinutes) => {
+          const { timeZone, instant } = at;
+          const next = nextOccurrence(cron, instant, { timeZone, horizonMinutes });
+          expect(next).toBe(nextByStepping(cron, instant, timeZone, horizonMinutes));
+        },
+      ),
     );
   });
 
@@ -49,7 +54,7 @@ describe("C11 laws", () => {
     fc.assert(
       fc.property(
         anyCron,
-        place,
+        zonedInstant,
         dst,
         fc.double({ min: 0, max: 1, noNaN: true }),
         (cron, at, rule, part) => {
@@ -72,7 +77,7 @@ describe("C11 laws", () => {
     fc.assert(
       fc.property(
         anyCron,
-        place,
+        zonedInstant,
         dst,
         fc.double({ min: 0, max: 1, noNaN: true }),
         (cron, at, rule, part) => {
@@ -91,7 +96,7 @@ describe("C11 laws", () => {
     fc.assert(
       fc.property(
         anyCron,
-        place,
+        zonedInstant,
         dst,
         spans,
         fc.integer({ min: 1, max: 200 }),
@@ -157,7 +162,7 @@ describe("C11 laws", () => {
 
   it("(j) previous of just after next is next (C10)", () => {
     fc.assert(
-      fc.property(anyCron, place, dst, (cron, at, rule) => {
+      fc.property(anyCron, zonedInstant, dst, (cron, at, rule) => {
         const options = { timeZone: at.timeZone, dst: rule };
         const next = nextOccurrence(cron, at.instant, options);
         if (next === undefined) return;
@@ -171,7 +176,7 @@ describe("C11 laws", () => {
 
   it("matches agrees with the five fields on the wall clock (C3, C4)", () => {
     fc.assert(
-      fc.property(anyCron, place, (cron, { timeZone, instant }) => {
+      fc.property(anyCron, zonedInstant, (cron, { timeZone, instant }) => {
         const minute = Math.floor(instant / MINUTE);
         expect(matchesCron(cron, instant, { timeZone })).toBe(
           matchesByDefinition(cron, minute, timeZone),
@@ -197,7 +202,7 @@ describe("C9 Once", () => {
 
   it("the occurrences are those of C9 read word for word", () => {
     fc.assert(
-      fc.property(fc.oneof(often, fixed), place, (cron, { timeZone, instant }) => {
+      fc.property(fc.oneof(often, fixed), zonedInstant, (cron, { timeZone, instant }) => {
         const from = Math.floor(instant / MINUTE);
         const through = from + 1440;
         const wanted = onceByDefinition(cron, { from, through }, timeZone);
@@ -227,7 +232,7 @@ describe("C9 Once", () => {
   it("with a star in minute or hour it is Literal", () => {
     const starred = cronCase().filter(({ text }) => /^\S*\*|^\S+ \S*\*/.test(text));
     fc.assert(
-      fc.property(starred, place, ({ text }, { timeZone, instant }) => {
+      fc.property(starred, zonedInstant, ({ text }, { timeZone, instant }) => {
         const cron = parseCron(text);
         const once = nextOccurrence(cron, instant, { timeZone, dst: "Once" });
         expect(once).toBe(nextOccurrence(cron, instant, { timeZone }));

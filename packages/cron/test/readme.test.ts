@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import ts from "typescript";
 import { describe, expect, it } from "vitest";
-import { convertCrontab } from "../src/crontab/convert.ts";
+import { convertCrontab } from "../src/crontab.ts";
 import * as cron from "../src/index.ts";
 
 const readme = ["../README.md", "../../../docs/pure/cron.md"]

@@ -14,26 +14,34 @@ const DAY = 86_400_000;
 const STEP = 1_800_000;
 const iso = (at: number) => new Date(at).toISOString();
 
-/** The definition, asked about one instant. */
-function occurs(timing: Timing, at: number): boolean {
+/** The definition, for one instant and its local date. */
+function occurs(timing: Timing, at: number, date: string): boolean {
   const { schedule = "", everySeconds, timezone: timeZone = "UTC", dst, startAt, endAt } = timing;
   const { excludedDates = [], monthlyPosition: nth } = timing;
   if ((startAt && at < Date.parse(startAt)) || (endAt && at > Date.parse(endAt))) return false;
-  const date = localTime(at, { timeZone }).local.slice(0, 10);
   if (excludedDates.includes(date)) return false;
   if (everySeconds) return (at - (startAt ? Date.parse(startAt) : 0)) % (everySeconds * 1000) === 0;
   const cron = parseCron(schedule);
   if (!matchesCron(cron, at, { timeZone, dst })) return false;
   if (nth === undefined) return true;
   const month = date.slice(0, 7);
-  const days = Array.from({ length: 31 }, (_, i) => new Date(Date.parse(month) + i * DAY))
-    .filter(
-      (day) =>
-        cron.dayOfWeek.includes(day.getUTCDay()) && cron.dayOfMonth.includes(day.getUTCDate()),
-    )
-    .map((day) => day.toISOString().slice(0, 10))
-    .filter((day) => day.startsWith(month) && !excludedDates.includes(day));
+  const days = daysOf(month)
+    .filter(({ weekday }, i) => cron.dayOfWeek.includes(weekday) && cron.dayOfMonth.includes(i + 1))
+    .map((day) => day.date)
+    .filter((day) => !excludedDates.includes(day));
   return (nth > 0 ? days : days.reverse())[Math.abs(nth) - 1] === date;
+}
+
+const months = new Map<string, readonly { date: string; weekday: number }[]>();
+
+function daysOf(month: string) {
+  const days =
+    months.get(month) ??
+    Array.from({ length: 31 }, (_, i) => new Date(Date.parse(month) + i * DAY))
+      .map((day) => ({ date: day.toISOString().slice(0, 10), weekday: day.getUTCDay() }))
+      .filter(({ date }) => date.startsWith(month));
+  months.set(month, days);
+  return days;
 }
 
 describe.each([
@@ -46,6 +54,10 @@ describe.each([
 ])("around the clock change of %s on %s", (timezone, date) => {
   const change = Date.parse(date);
   const steps = Array.from({ length: 384 }, (_, i) => change + (i - 192) * STEP);
+  const dates = new Map(
+    steps.map((at) => [at, localTime(at, { timeZone: timezone }).local.slice(0, 10)]),
+  );
+  const dateOf = (at: number) => dates.get(at) as string;
   const bound = (from: number[]) =>
     fc.option(fc.constantFrom(...from).map(iso), { nil: undefined, freq: 2 });
   const recurrence = fc.oneof(
@@ -74,16 +86,14 @@ describe.each([
     const law = fc.property(recurrence, restrictions, fc.constantFrom(...steps), (a, b, cut) => {
       const timing = { ...a, ...b, timezone };
       const [after, through] = [change - 4 * DAY - 1, change + 4 * DAY - 1];
-      const expected = steps.filter((at) => occurs(timing, at));
+      const expected = steps.filter((at) => occurs(timing, at, dateOf(at)));
       const times = timetable(timing);
       expect(times.between(after, through, 999)).toEqual(expected);
       expect(times.first(cut, through)).toBe(expected.find((at) => at > cut));
       expect(times.last(after, cut)).toBe(expected.filter((at) => at <= cut).at(-1));
       const removed = steps
-        .filter((at) =>
-          b.excludedDates.includes(localTime(at, { timeZone: timezone }).local.slice(0, 10)),
-        )
-        .filter((at) => occurs({ ...timing, excludedDates: [] }, at));
+        .filter((at) => b.excludedDates.includes(dateOf(at)))
+        .filter((at) => occurs({ ...timing, excludedDates: [] }, at, dateOf(at)));
       const found = times
         .excluded(after, through)
         .flatMap((one) => one.between(after, through, 999));

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { engineZones, nextOccurrence, occurrencesBetween, parseCron } from "../src/index.ts";
-import { tzifZones } from "../src/zones/tzif.ts";
+import { tzifZones } from "../src/tzif.ts";
 import { readRows } from "./support/case-rows.ts";
 import { digestBySource, zoneDigests, zoneFiles, zones2026f } from "./support/zone-fixtures.ts";
 

@@ -23,8 +23,16 @@ function parts<T extends object, K extends keyof T>(
   return fc.record(model, { requiredKeys: [...requiredKeys] }) as unknown as Arbitrary<T>;
 }
 
-const letters = (alphabet: string, minLength: number, maxLength: number) =>
-  fc.string({ unit: fc.constantFrom(...alphabet), minLength, maxLength });
+const strings = new Map<string, Arbitrary<string>>();
+
+/** Strings of these letters. They are slow to build, and `chain` asks for them in every run. */
+function letters(alphabet: string, minLength: number, maxLength: number): Arbitrary<string> {
+  const key = `${minLength} ${maxLength} ${alphabet}`;
+  const built =
+    strings.get(key) ?? fc.string({ unit: fc.constantFrom(...alphabet), minLength, maxLength });
+  strings.set(key, built);
+  return built;
+}
 
 /** Random DNS labels. They begin with `k`, as no reserved name does. */
 export function labels(maxLength = 12): Arbitrary<string> {
@@ -55,8 +63,7 @@ export function schedules(): Arbitrary<string> {
     .map((fields) => fields.join(" "));
 }
 
-const words = () =>
-  fc.string({ unit: fc.constantFrom(..."abc XYZ0_:*#\n\t\"'\\{}é%$"), maxLength: 20 });
+const words = () => letters("abc XYZ0_:*#\n\t\"'\\{}é%$", 0, 20);
 
 const environments = () =>
   fc.dictionary(letters("ABCdef_", 1, 8), words(), { maxKeys: 4, noNullPrototype: true });

@@ -49,12 +49,6 @@ describe("plain data (R4)", () => {
     expect(checkBound(proxy, BOUND).map(({ code }) => code)).toEqual(["shape.type"]);
   });
 
-  it("a map that is shared at every level costs a bounded time", () => {
-    let shared: object = {};
-    for (let level = 0; level < 30; level++) shared = { a: shared, b: shared };
-    expect(refused({ ...JOB, environment: shared })).toEqual(["shape.too-large "]);
-  });
-
   it("one value has one problem", () => {
     const fields = { activeDeadlineSeconds: 0.5, backoffLimit: -1.5 };
     expect(refused({ ...JOB, ...fields })).toHaveLength(2);
@@ -74,10 +68,5 @@ describe("a declaration of a hostile sender (R7)", () => {
     };
     const result = safeParseDeclaration(changing, BOUND);
     expect(result).toMatchObject({ ok: true, value: declaration });
-  });
-
-  it("half a million wrong items are refused by the first", () => {
-    const sent = { ...declaration, modules: new Array(520_000).fill(0) };
-    expect(checkBound(sent, BOUND).map(({ pointer }) => pointer)).toEqual(["/modules/0"]);
   });
 });

@@ -206,14 +206,13 @@ describe("every source field is carried over, known to be irrelevant, or reporte
         const source: Fields = { ...Object.fromEntries(chosen), ...unknown };
         const entries = convert(source);
         expect(entries.flatMap(({ faults }) => faults)).toEqual([]);
+        const [carried, report] = [JSON.stringify(manifestsOf(entries)), reportOf(entries)];
         for (const key of Object.keys(source)) {
           const { [key]: _, ...rest } = source;
           const without = convert(rest);
-          const mentions = (of: readonly Entry[]) =>
-            reportOf(of).split(DESCRIBED[key] ?? key).length;
-          const isCarried =
-            JSON.stringify(manifestsOf(entries)) !== JSON.stringify(manifestsOf(without));
-          const isReported = mentions(entries) > mentions(without);
+          const mentions = (text: string) => text.split(DESCRIBED[key] ?? key).length;
+          const isCarried = carried !== JSON.stringify(manifestsOf(without));
+          const isReported = mentions(report) > mentions(reportOf(without));
           expect(isCarried || isReported, key).toBe(!(key in irrelevant));
         }
       }),

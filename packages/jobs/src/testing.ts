@@ -28,9 +28,18 @@ const plain = { noNullPrototype: true } as const;
 
 const START = Date.UTC(2026, 9, 13, 9);
 
+const patterns = new Map<string, fc.Arbitrary<string>>();
+
+/** Strings that match a pattern. Building the arbitrary takes 20 ms, so each is built once. */
+function matching(pattern: RegExp): fc.Arbitrary<string> {
+  const strings = patterns.get(pattern.source) ?? fc.stringMatching(pattern);
+  patterns.set(pattern.source, strings);
+  return strings;
+}
+
 /** Valid names of Jobs: DNS-1123 labels of at most 63 characters. */
 export function jobNames(): fc.Arbitrary<string> {
-  return fc.stringMatching(/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/);
+  return matching(/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/);
 }
 
 export function backoffs(): fc.Arbitrary<Backoff> {
@@ -80,13 +89,13 @@ export function jobPolicies(): fc.Arbitrary<JobPolicy> {
 
 /** Whole specs. Every field except `name` and `image` may be absent. */
 export function jobSpecs(): fc.Arbitrary<JobSpec> {
-  const word = fc.stringMatching(/^[a-z]{1,8}$/);
+  const word = matching(/^[a-z]{1,8}$/);
   return fc.record(
     {
       ...policyFields(),
       image: word,
       command: fc.array(fc.string(), { maxLength: 3 }),
-      environment: fc.dictionary(fc.stringMatching(/^[A-Z_]{1,8}$/), fc.string(), {
+      environment: fc.dictionary(matching(/^[A-Z_]{1,8}$/), fc.string(), {
         maxKeys: 3,
         noNullPrototype: true,
       }),
@@ -140,7 +149,7 @@ export function jobHistories(
   return fc
     .record({
       spec: jobPolicies(),
-      jobId: fc.stringMatching(/^[a-z]{1,6}$/),
+      jobId: matching(/^[a-z]{1,6}$/),
       steps: fc.array(step(), { maxLength: options.maxEvents ?? 20 }),
     })
     .map(({ spec, jobId, steps }) => {

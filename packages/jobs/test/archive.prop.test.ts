@@ -1,3 +1,4 @@
+import { deepStrictEqual } from "node:assert";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import {
@@ -37,7 +38,7 @@ it("a Job with archived tasks goes on as it would with all of them", () => {
         const step = transitionJob(whole, eventFor(whole, event));
         if (step.state === undefined || step.state.job.updatedAt > 1e13) return;
         const own = transitionJob(short, eventFor(short, event));
-        expect([own.effects, own.wake]).toEqual([step.effects, step.wake]);
+        deepStrictEqual([own.effects, own.wake], [step.effects, step.wake]);
         const { state, tasks } = archiveTasks(own.state as State, 3);
         whole = step.state;
         short = parseJobState(JSON.parse(JSON.stringify(state)));

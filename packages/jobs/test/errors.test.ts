@@ -67,11 +67,7 @@ const texts: readonly [string, () => Error, string][] = [
   ],
   [
     "shape.too-large",
-    () => {
-      let shared: object = {};
-      for (let level = 0; level < 30; level++) shared = { a: shared, b: shared };
-      return create({ name: "a", shared });
-    },
+    () => create({ name: "a", rows: Array(5000).fill(Array(255).fill(0)) }),
     "invalid job spec\n  there are more than 1048576 values\n    help: keep large data elsewhere",
   ],
   [

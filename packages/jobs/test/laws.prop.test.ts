@@ -1,3 +1,4 @@
+import { ok } from "node:assert";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { createJob, pendingEffects, transitionJob } from "../src/index.ts";
@@ -22,7 +23,7 @@ describe("for any sequence of events, repeated, late and in any order (J10)", ()
   it.each(Object.entries(laws))("%s", (_, holds) => {
     fc.assert(
       fc.property(jobHistories(), (history) => {
-        play(history, (step) => expect(holds(...step)).toBe(true));
+        play(history, (step) => ok(holds(...step)));
       }),
     );
   });

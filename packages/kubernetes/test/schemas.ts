@@ -1,6 +1,7 @@
-import { Deployment } from "kubernetes-models/apps/v1";
-import { CronJob, Job } from "kubernetes-models/batch/v1";
-import { ConfigMap } from "kubernetes-models/v1";
+import { Deployment } from "kubernetes-models/apps/v1/Deployment";
+import { CronJob } from "kubernetes-models/batch/v1/CronJob";
+import { Job } from "kubernetes-models/batch/v1/Job";
+import { ConfigMap } from "kubernetes-models/v1/ConfigMap";
 import type { KubernetesObject } from "../src/index.ts";
 
 const MODELS = { Deployment, CronJob, Job, ConfigMap } as Record<

@@ -2,11 +2,27 @@ import type { CronExpression } from "../../src/index.ts";
 
 const formatters = new Map<string, Intl.DateTimeFormat>();
 
+const hourlyOffsets = new Map<string, Map<number, number>>();
+
 /**
- * The wall clock of a UTC minute in a zone, read straight from the engine, in minutes since
- * 1970-01-01T00:00 on that clock.
+ * The wall clock of a UTC minute in a zone, in minutes since 1970-01-01T00:00 on that clock. The
+ * engine is slow, so it is asked about single minutes only in an hour in which the offset changes.
  */
 export function wallClock(minute: number, timeZone: string) {
+  const hour = Math.floor(minute / 60);
+  const offset = offsetAtHour(hour, timeZone);
+  if (offset === offsetAtHour(hour + 1, timeZone)) return { local: minute + offset };
+  return { local: readWallClock(minute, timeZone) };
+}
+
+function offsetAtHour(hour: number, timeZone: string): number {
+  const offsets = hourlyOffsets.get(timeZone) ?? new Map<number, number>();
+  const offset = offsets.get(hour) ?? readWallClock(hour * 60, timeZone) - hour * 60;
+  hourlyOffsets.set(timeZone, offsets.set(hour, offset));
+  return offset;
+}
+
+function readWallClock(minute: number, timeZone: string): number {
   let formatter = formatters.get(timeZone);
   if (formatter === undefined) {
     formatter = new Intl.DateTimeFormat("en-US", {
@@ -29,7 +45,7 @@ export function wallClock(minute: number, timeZone: string) {
   const shown = new Date(0);
   shown.setUTCFullYear(year, (month as number) - 1, day);
   shown.setUTCHours(hour as number, minuteOfHour);
-  return { local: shown.getTime() / 60_000 };
+  return shown.getTime() / 60_000;
 }
 
 /** C3 and C4 read word for word: the five fields against the wall clock. */

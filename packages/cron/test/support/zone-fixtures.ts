@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import type { ZoneSource } from "../../src/index.ts";
-import { type TzifFiles, tzifZones } from "../../src/zones/tzif.ts";
+import { type TzifFiles, tzifZones } from "../../src/tzif.ts";
 import { digestOf } from "../fixtures/digest.mjs";
 
 const fixture = (name: string): URL => new URL(`../fixtures/${name}`, import.meta.url);
