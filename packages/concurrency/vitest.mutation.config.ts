@@ -5,7 +5,7 @@ import { defineConfig } from "vitest/config";
 
 /**
  * For `npm run mutation`: the same tests, without those that visit millions of states or compare
- * documents, so that each mutant is judged in a moment. It runs in a copy of this folder at another
+ * documents, so that each mutant is tested quickly. It runs in a copy of this folder at another
  * depth, so it finds the other packages by looking upwards.
  */
 const here = dirname(fileURLToPath(import.meta.url));

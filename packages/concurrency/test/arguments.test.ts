@@ -27,7 +27,7 @@ describe("arguments that are no instant are named", () => {
     expect(call).toThrow(`${argument} must be epoch milliseconds, found "2026-10-13T12:00Z"`);
   });
 
-  it("a Date is told what to pass instead", () => {
+  it("the error for a Date says what to pass instead", () => {
     const now = new Date(0) as unknown as number;
     expect(() => decideSchedule(state, [], { now })).toThrow(
       "now must be epoch milliseconds, found a Date: pass now.getTime()",

@@ -9,7 +9,7 @@ const messages = (spec: Partial<ScheduleSpec>) => check(spec).map(({ message }) 
 const belgrade = { timezone: "Europe/Belgrade" } as const;
 
 describe("what to know of a schedule before it is stored", () => {
-  it("nothing is said where all is well", () => {
+  it("a valid spec has no diagnostics", () => {
     expect(check({})).toEqual([]);
     expect(check({ ...belgrade, schedule: "0 3 * * *" })).toEqual([]);
   });
@@ -80,11 +80,11 @@ describe("clock changes within a year, with both readings (C8, C9)", () => {
     ["every other hour", { ...belgrade, schedule: "0 */2 * * *" }],
     ["a zone without changes", { timezone: "Asia/Kolkata" }],
     ["UTC", { timezone: "UTC" }],
-  ])("nothing is said of %s", (_, spec) => {
+  ])("there is no warning for %s", (_, spec) => {
     expect(check(spec)).toEqual([]);
   });
 
-  it("without `now` no clock change is looked for: time comes in", () => {
+  it("without `now` clock changes are not checked: time is an argument", () => {
     const spec = { name: "nightly", schedule: "30 2 * * *", ...belgrade };
     expect(checkSchedule(spec)).toEqual([]);
     expect(() => checkSchedule(spec, { now: new Date(now) as unknown as number })).toThrow(

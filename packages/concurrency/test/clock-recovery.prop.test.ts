@@ -96,7 +96,7 @@ describe("a clock that ran ahead (D9)", () => {
     },
   );
 
-  it("the base goes back to now, and the answer says how far the clock had been ahead", () => {
+  it("the base goes back to now, and the result says how far the clock had been ahead", () => {
     const ahead = { ...schedule(), lastScheduleAt: at("13:00"), effectiveFrom: at("12:30") };
     const rows: readonly DecidedRow[] = [
       { outcome: "create", at: at("12:59") },

@@ -38,7 +38,7 @@ describe("one occurrence in a sentence", () => {
     expect(explainOccurrence(decisions, at(time) + 59_999)).toBe(sentence);
   });
 
-  it("the second of two equal local times is told to be left out by dst Once", () => {
+  it("the second of two equal local times is explained as left out by dst Once", () => {
     const once = schedule({ schedule: "30 2 * * *", timezone: "Europe/Belgrade", dst: "Once" });
     const decision = decideSchedule(once, [], { now: at("13:00") });
     expect(explainOccurrence([decision], Date.parse("2026-10-25T01:30Z"))).toMatch(
@@ -46,7 +46,7 @@ describe("one occurrence in a sentence", () => {
     );
   });
 
-  it("of several decisions the final one is told, and of those that hold it the last", () => {
+  it("of several decisions the final one is explained, and of those that hold it the last", () => {
     const forbid = schedule({ ...hourly, concurrencyPolicy: "Forbid" });
     const held = decideSchedule(forbid, running("r1"), { now: at("13:00") });
     const again = decideSchedule(held.schedule, running("r2"), { now: at("13:10") });
@@ -59,14 +59,14 @@ describe("one occurrence in a sentence", () => {
     );
   });
 
-  it("one of many that were passed over is told by itself, with the reason", () => {
+  it("one of many that were passed over is explained by itself, with the reason", () => {
     const decision = decideSchedule(schedule({ missed: "Latest" }), [], { now: at("12:09") });
     expect(explainOccurrence([decision], at("12:04"))).toBe(
       "2026-10-13T12:04Z: expired, because it was missed, and only the newest missed occurrence is started",
     );
   });
 
-  it("what an edit or a suspension left out is told by the decision that follows", () => {
+  it("what an edit or a suspension left out is explained by the decision that follows", () => {
     const state = schedule(hourly);
     const { schedule: paused } = suspendSchedule(state, { now: at("12:30") });
     const idle = decideSchedule(paused, [], { now: at("13:30") });
@@ -83,7 +83,7 @@ describe("one occurrence in a sentence", () => {
     );
   });
 
-  it("without the decision about it there is no answer", () => {
+  it("without the decision about it there is no explanation", () => {
     expect(explainOccurrence([], at("13:00"))).toBeUndefined();
     expect(explainOccurrence([second], at("13:00"))).toBeUndefined();
     expect(() => explainOccurrence([], new Date(0) as unknown as number)).toThrow("at.getTime()");
@@ -128,7 +128,7 @@ describe("a decision in words", () => {
     ]);
   });
 
-  it("what the limit cut off is said, and looked at again at once", () => {
+  it("what the limit cut off is reported, and decided again at once", () => {
     const state = schedule({ missedScheduleLimit: 1 }, at("12:00", "2026-10-10"));
     const text = explainDecision(decideSchedule(state, [], { now: at("13:30:00.250") }));
     expect(text).toContain("now: 2026-10-13T13:30:00.250Z");

@@ -8,11 +8,9 @@ import {
   parseEvidence,
   parseScheduleState,
   replayDecision,
-  simulate,
 } from "../src/index.ts";
 import { at, schedule } from "./seed-schedule.ts";
 
-const MINUTE = 60_000;
 const LAST = 253_402_300_799_999;
 const state = schedule({ schedule: "*/5 * * * *" });
 const now = at("12:30");
@@ -31,7 +29,7 @@ describe("what becomes evidence is checked before it is decided on (D9a)", () =>
     ["an interval backwards", [{ firstAt: now, lastAt: nowhere, count: 1, countIsExact: true }]],
     ["an interval without end", [{ firstAt: 0, lastAt: 1 / 0, count: 1, countIsExact: true }]],
     ["no count", [{ firstAt: nowhere, lastAt: now }]],
-    ["a text", "12:05"],
+    ["a string", "12:05"],
     ["a set", new Set([at("12:05")])],
   ])("decided as %s is refused, not overlooked (D9)", (_, decided) => {
     expect(() => decideSchedule(state, [], { now, decided: decided as Interval[] })).toThrow(
@@ -45,7 +43,7 @@ describe("what becomes evidence is checked before it is decided on (D9a)", () =>
     ["no run", [null]],
     ["a hole", new Array(1)],
     ["an occurrence as text", [{ id: "a", status: "running", occurrenceAt: "x" }]],
-    ["a text", "ab"],
+    ["a string", "ab"],
     ["null", null],
   ])("active with %s is refused", (_, active) => {
     expect(() => decideSchedule(state, asRuns(active), { now })).toThrow(/^active/);
@@ -71,8 +69,8 @@ describe("what becomes evidence is checked before it is decided on (D9a)", () =>
     { spec: { ...state.spec, missedScheduleLimit: "7" } },
     { spec: { ...state.spec, startingDeadlineSeconds: "x" } },
     { spec: { ...state.spec, suspended: "false" } },
-  ])("a state with %o is not decided on", (members) => {
-    const broken = { ...state, ...members } as typeof state;
+  ])("a state with %o is not decided on", (fields) => {
+    const broken = { ...state, ...fields } as typeof state;
     const errors: unknown[] = [];
     for (const decide of [
       () => decideSchedule(broken, [], { now }),
@@ -112,14 +110,14 @@ describe("stored data is plain", () => {
     expect(JSON.parse(JSON.stringify(decision))).toStrictEqual(decision);
   });
 
-  it("a state whose members are inherited is refused: they would not be stored", () => {
+  it("a state whose fields are inherited is refused: they would not be stored", () => {
     expect(() => parseScheduleState(Object.create(state))).toThrow(/plain data/);
     expect(() => createSchedule(Object.create(state.spec), { uid: "u", now })).toThrow(
       /plain data/,
     );
   });
 
-  it("a member that is undefined is left out", () => {
+  it("a field that is undefined is left out", () => {
     expect(parseScheduleState({ ...state, lastScheduleAt: undefined })).toStrictEqual(state);
   });
 });

@@ -86,7 +86,7 @@ describe("exported data is plain JSON, and a copy works in its place", () => {
     );
   });
 
-  it("evidence takes of a run its three members only, and no list of the caller's", () => {
+  it("evidence takes of a run its three fields only, and no list of the caller's", () => {
     const state: ScheduleState = {
       v: 1,
       uid: "s1",

@@ -105,7 +105,7 @@ describe("missed runs (D8)", () => {
     ]);
   });
 
-  describe("a run of Latest is told what it stands for", () => {
+  describe("a run of Latest lists what it stands for", () => {
     const latest = { missed: "Latest", concurrencyPolicy: "Forbid" } as const;
     const standsFor = (decision: Decision) =>
       decision.outcomes.flatMap((outcome) =>

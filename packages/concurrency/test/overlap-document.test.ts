@@ -20,7 +20,7 @@ function tableOf(concurrencyPolicy: ConcurrencyPolicy): string {
       const now = at("12:00:30") + due * 60_000;
       const decision = decideSchedule(schedule({ concurrencyPolicy }), runs, { now });
       const { outcomes, stopRunIds, wake } = decision;
-      const told = outcomes.map((o) => {
+      const described = outcomes.map((o) => {
         if (o.outcome === "create") return `create ${clock(o.at)}`;
         const span = o.count === 1 ? clock(o.firstAt) : `${clock(o.firstAt)}–${clock(o.lastAt)}`;
         return `${o.outcome} ${span} (${o.reason})`;
@@ -29,7 +29,7 @@ function tableOf(concurrencyPolicy: ConcurrencyPolicy): string {
       const checkpoint = lastScheduleAt === undefined ? "unchanged" : clock(lastScheduleAt);
       const woken = wake.kind === "at" ? clock(wake.at) : wake.kind;
       const stops = stopRunIds.length > 0 ? "yes" : "no";
-      return `| ${active} | ${due} | ${told.join(", ")} | ${stops} | ${checkpoint} | ${woken} |`;
+      return `| ${active} | ${due} | ${described.join(", ")} | ${stops} | ${checkpoint} | ${woken} |`;
     }),
   );
   return [

@@ -47,13 +47,13 @@ export function referenceDecision(
     for (const at of due.slice(0, -1)) of.set(at, "supersede newerDue");
     due = due.slice(-1);
   } else due = due.slice(0, limit);
-  const stops = judge(policy, active, due, of, (at) =>
+  const stops = applyPolicy(policy, active, due, of, (at) =>
     namesInUse.includes(occurrenceName(spec.name, at)),
   );
   return { of, stops, checkpoint: checkpointOf(state, of) };
 }
 
-function judge(
+function applyPolicy(
   policy: string,
   active: readonly ActiveRun[],
   due: readonly number[],

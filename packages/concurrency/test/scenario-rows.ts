@@ -1,8 +1,8 @@
 import type { ConcurrencyPolicy, ScheduleSpec } from "../src/index.ts";
 
 /**
- * Scenarios that other schedulers pin in their own tests, told in our words.
- * `ours` is what our rules answer; `agrees` says whether that is what they do, or why not.
+ * Scenarios that other schedulers pin in their own tests, in our terms.
+ * `ours` is what our rules give; `agrees` says whether that is what they do, or why not.
  */
 export interface Scenario {
   readonly id: string;
@@ -57,7 +57,7 @@ export const cronJobScenarios: readonly Scenario[] = [
   ...under(seedPolicies, {
     id: "T04",
     source: k8s,
-    what: "created 09:59, now 10:01: exactly one run; the next look in 59 minutes",
+    what: "created 09:59, now 10:01: exactly one run; the next wake-up in 59 minutes",
     created: "09:59",
     now: "10:01",
     ours: { created: ["10:00"], wake: "11:00" },
@@ -214,7 +214,7 @@ export const cronJobScenarios: readonly Scenario[] = [
   {
     id: "T23",
     source: utils,
-    what: "weekday mornings, Friday 16:30: the next look is on Monday",
+    what: "weekday mornings, Friday 16:30: the next wake-up is on Monday",
     created: "2026-10-16 16:29",
     now: "2026-10-16 16:30",
     spec: { schedule: "30 10,11,12 * * 1-5" },

@@ -34,9 +34,9 @@ describe("scenarios of other schedulers", () => {
       const runs = active.map((status, i): ActiveRun => ({ id: `r${i}`, status }));
       const decision = decideSchedule(state, runs, { now, namesInUse });
       const starts = created(decision);
-      const told =
+      const described =
         starts.length > 10 ? [`${starts.length} from ${starts[0]} to ${starts.at(-1)}`] : starts;
-      expect(told).toEqual(ours.created);
+      expect(described).toEqual(ours.created);
       expect(others(decision)).toEqual(ours.others ?? []);
       expect(decision.stopRunIds).toHaveLength(ours.stops ?? 0);
       const { wake } = decision;

@@ -166,7 +166,7 @@ describe("specs (D1)", () => {
     }
   });
 
-  it("a slip of the pen is answered with the nearest name", () => {
+  it("a typo gets the nearest name as a suggestion", () => {
     const helpFor = (extra: object): string | undefined =>
       refusal({ ...good, ...extra }).diagnostics[0]?.help;
     expect(helpFor({ suspend: true })).toBe("write suspended");

@@ -185,10 +185,10 @@ describe("names and evidence", () => {
     expect(explainDecision(fresh)).toContain("created report-202610131203, on time");
   });
 
-  it("[C31-138] the bundle alone answers for the decision (D9a)", () => {
+  it("[C31-138] the bundle alone reproduces the decision (D9a)", () => {
     const decision = incident();
     const stored = JSON.parse(JSON.stringify(decision.evidence));
-    // A zone that no data knows: the replay would throw if it looked.
+    // A zone that no data knows: the replay would throw if it read zone data.
     stored.schedule.spec.timezone = "Nowhere/Removed";
     const replayed = replayDecision(stored);
     expect(replayed.outcomes).toEqual(decision.outcomes);

@@ -138,7 +138,7 @@ describe("what would happen", () => {
     ).toHaveLength(10_000);
   });
 
-  it("a run of no length has ended by the time it is looked at again", () => {
+  it("a run of no length has ended by the next decision", () => {
     const steps = simulate(schedule({ concurrencyPolicy: "Queue" }), {
       through: at("12:02"),
       runSeconds: 0,

@@ -33,7 +33,7 @@ describe("stored states", () => {
     expect(parseScheduleState(JSON.parse(JSON.stringify(full)))).toEqual(full);
   });
 
-  it("an unknown version is refused, and only that is said", () => {
+  it("an unknown version is refused, and only that is reported", () => {
     const error = refused(() => parseScheduleState({ v: 2, everything: "else" }));
     expect(error.message).toBe(
       "this schedule cannot be read\n  /v: this release supports version 1, found 2\n    help: read it with the release that wrote it, or a newer one",
@@ -71,7 +71,7 @@ describe("stored evidence", () => {
     { now: at("12:05"), namesInUse: ["x"], decided: [at("12:01")] },
   );
 
-  it("evidence with every member is read back", () => {
+  it("evidence with every field is read back", () => {
     expect(Object.keys(evidence)).toEqual(
       expect.arrayContaining(["expired", "superseded", "nextAt", "namesInUse", "decided"]),
     );
@@ -262,13 +262,13 @@ describe("states that were never admitted", () => {
 describe("what is no state at all", () => {
   const options = { now: at("12:00"), decided: [] };
   it.each([
-    ["a text that was not parsed", JSON.stringify(schedule())],
+    ["a string that was not parsed", JSON.stringify(schedule())],
     ["a row that is missing", undefined],
     ["a row with the state in it", { state: schedule() }],
   ])("%s is refused with the function that reads it", (_, state) => {
     const wrong = state as unknown as ScheduleState;
-    const told = /^this schedule cannot be read\n {2}.*\n {4}help: .* parseScheduleState$/;
-    expect(() => decideSchedule(wrong, [], options)).toThrow(told);
-    expect(() => recoverClock(wrong, options)).toThrow(told);
+    const message = /^this schedule cannot be read\n {2}.*\n {4}help: .* parseScheduleState$/;
+    expect(() => decideSchedule(wrong, [], options)).toThrow(message);
+    expect(() => recoverClock(wrong, options)).toThrow(message);
   });
 });

@@ -38,7 +38,7 @@ describe("what admission says to an expression of another program", () => {
     ["0 0/15 9 * * ?", "write 0-59/15 9 * * *: there are no seconds"],
     ["0 15 10 ? * 6#3", "write 15 10 15-21 * 5: there are no seconds"],
     ["0 0 12 L * ?", "leave out seconds and years, then check 0 12 L * *"],
-    // Values that have an equal: the whole expression, all its faults mended.
+    // Values that have an equivalent: the whole expression, all its errors fixed.
     ["0 9 ? JAN MON-FRI", "write 0 9 * 1 1-5"],
     ["0 9 * * 7", "write 0 9 * * 0"],
     ["0 9 * * 1#2", "write 0 9 8-14 * 1"],
@@ -61,7 +61,7 @@ describe("what admission says to an expression of another program", () => {
     if (offered !== undefined) expect(admitCron(offered)).toMatchObject({ ok: true });
   });
 
-  it("@reboot is said to be no time of day, and gets no five fields", () => {
+  it("@reboot is reported as not a time of day, and gets no five fields", () => {
     expect(only("@reboot")).toMatchObject({
       code: "cron.macro",
       message: "@reboot means when the machine starts, which is not a time of day",

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { nextOccurrence, occurrencesBetween, parseCron } from "../src/index.ts";
-import { answer, type Row, readRows } from "./support/case-rows.ts";
+import { type Row, readRows, resultOf } from "./support/case-rows.ts";
 
 const rows = readRows<Row>("cron.jsonl");
 const machineZone = process.env.TZ;
@@ -24,7 +24,7 @@ describe.each(PROCESS_ZONES)("published cases with the process in %s", (zone, mi
   });
 
   it.each(rows.map((row) => [row.id, row] as const))("%s", (_, row) => {
-    expect(answer(row)).toEqual(row.expect);
+    expect(resultOf(row)).toEqual(row.expect);
   });
 
   it("[C31-90] the process's own zone plays no part (C7)", () => {
@@ -55,9 +55,9 @@ describe("rows that made other libraries hang", () => {
           return [{ at: window.from, offsetSeconds: 0 }];
         },
       };
-      answer(row, zones);
+      resultOf(row, zones);
       expect(reads).toBeLessThanOrEqual(3);
-      answer(row, zones);
+      resultOf(row, zones);
       expect(reads).toBeLessThanOrEqual(3);
     },
   );

@@ -39,9 +39,9 @@ const ODD_CHANGES = [
 
 /** What the expressions of the one line in `text` give together, a minute in two of them twice. */
 function converted(text: string, dialect: DialectName, window: Window, timeZone: string) {
-  const answers = convertCrontab(text, { dialect });
-  expect(answers).toHaveLength(1);
-  const [line] = answers;
+  const results = convertCrontab(text, { dialect });
+  expect(results).toHaveLength(1);
+  const [line] = results;
   const errors = line?.notes.filter(({ severity }) => severity === "error") ?? [];
   expect(errors.map(({ code }) => code)).toEqual(line?.expressions.length ? [] : ["crontab.never"]);
   const between = { after: (window.from - 1) * 60_000, through: window.through * 60_000 };
@@ -140,7 +140,7 @@ const pieces = fc.constantFrom(
 );
 
 describe("any text at all (C14)", () => {
-  it("is answered, line after line, and each note marks what it found", () => {
+  it("is converted, line after line, and each note marks what it found", () => {
     const dialects = fc.constantFrom<DialectName>("vixie", "kubernetes", "quartz");
     fc.assert(
       fc.property(fc.array(pieces, { maxLength: 60 }), dialects, (parts, dialect) => {

@@ -6,7 +6,7 @@ import { readRows } from "./support/case-rows.ts";
 
 type Dialect = CrontabOptions["dialect"];
 
-/** A text whose last answer begins with this note. */
+/** A crontab whose last result begins with this note. */
 interface NoteRow {
   readonly dialect: Dialect;
   readonly text: string;
@@ -78,7 +78,7 @@ CRON_TZ=
 describe("a whole table (C14)", () => {
   const lines = convertCrontab(TABLE, { dialect: "vixie", userColumn: true });
 
-  it("has an answer for each entry, and for each setting of which something must be said", () => {
+  it("has a result for each entry, and for each setting that needs a note", () => {
     expect(lines.map(({ line }) => line)).toEqual([6, 7, 8, 9, 10, 11, 12, 13, 15]);
     expect(lines.map(sources)).toEqual([
       ["17 * * * *"],
@@ -122,7 +122,7 @@ describe("a whole table (C14)", () => {
     expect(lines[8]).not.toHaveProperty("timeZone");
   });
 
-  it("gives answers that serve as options, and that JSON keeps", () => {
+  it("gives results that serve as options, and that JSON keeps", () => {
     const [opening] = lines[7]?.expressions ?? [];
     const after = new Date("2026-10-13T00:00Z");
     const options = { timeZone: "Europe/Belgrade", ...lines[7] };

@@ -38,7 +38,7 @@ function isQuiet(from: number, through: number, timeZone: string): boolean {
   return true;
 }
 
-/** Ours and theirs, for random cases whose answer lies within a month and near no change. */
+/** Ours and theirs, for random cases whose result lies within a month and near no change. */
 function compare(theirs: (text: string, after: number, timeZone: string) => number | undefined) {
   let compared = 0;
   fc.assert(
@@ -89,7 +89,7 @@ describe("beside other libraries, where the rules are the same", () => {
   });
 });
 
-/** Where the rules differ: text, instant asked from, what the other library answers, and what ours. */
+/** Where the rules differ: text, instant asked from, the other library's result, and ours. */
 const DIFFERENCES = [
   ["croner", "30 2 * * *", "2026-03-28T12:00Z", "2026-03-29T01:00Z", "2026-03-30T00:30Z"],
   ["cron-parser", "30 2 * * *", "2026-03-28T12:00Z", "2026-03-29T01:30Z", "2026-03-30T00:30Z"],

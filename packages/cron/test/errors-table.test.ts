@@ -4,13 +4,13 @@ import { admitCron, admitTimeZone, checkTiming, safeParseCron } from "../src/ind
 import { readRows } from "./support/case-rows.ts";
 
 describe("the table of codes", () => {
-  it("has a row for each code, and each code has a fault here", () => {
+  it("has a row for each code, and each code has an example here", () => {
     const table = readFileSync(
       new URL("../../../docs/reference/errors/cron.md", import.meta.url),
       "utf8",
     );
     const codes = new Set<string>(
-      ["faults.jsonl", "crontab-notes.jsonl"]
+      ["syntax-errors.jsonl", "crontab-notes.jsonl"]
         .flatMap((name) => readRows<{ code: string }>(name))
         .map(({ code }) => code),
     );

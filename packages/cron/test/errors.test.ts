@@ -9,15 +9,15 @@ import {
 } from "../src/index.ts";
 import { readRows } from "./support/case-rows.ts";
 
-/** A text at fault, its code and field, and the message line by line: what, where, help. */
-interface FaultRow {
+/** An invalid string, its code and field, and the message line by line: what, where, help. */
+interface ErrorRow {
   readonly text: string;
   readonly code: string;
   readonly field: string | null;
   readonly lines: readonly string[];
 }
 
-const FAULTS = readRows<FaultRow>("faults.jsonl");
+const ERRORS = readRows<ErrorRow>("syntax-errors.jsonl");
 
 function errorOf(text: string): CronSyntaxError {
   try {
@@ -28,8 +28,8 @@ function errorOf(text: string): CronSyntaxError {
   throw new Error(`accepted: ${text}`);
 }
 
-describe("the text of each fault", () => {
-  it.each(FAULTS)("$text is $code", ({ text, code, field, lines }) => {
+describe("the text of each error", () => {
+  it.each(ERRORS)("$text is $code", ({ text, code, field, lines }) => {
     const error = errorOf(text);
     expect(error.message.split("\n")).toEqual(lines);
     expect(error.code).toBe(code);
@@ -43,16 +43,16 @@ describe("the text of each fault", () => {
     });
   });
 
-  it("a text of the greatest length is read, and its fault told", () => {
+  it("a string of the greatest length is read, and its error reported", () => {
     expect(errorOf(`99${" ".repeat(247)}* * * *`).code).toBe("cron.range");
     expect(errorOf(`99${" ".repeat(248)}* * * *`).code).toBe("cron.too-long");
   });
 
-  it("the number of fields is told as found and allowed", () => {
+  it("the number of fields is reported as found and allowed", () => {
     expect(errorOf("1 2 3").diagnostics[0]).toMatchObject({ found: "3", allowed: ["5"] });
   });
 
-  it("a text that is too long is shown from close before its end", () => {
+  it("a string that is too long is shown from close before its end", () => {
     const error = errorOf(`0${" ".repeat(260)}9 * * *`);
     expect(error.code).toBe("cron.too-long");
     expect(error.message.split("\n")).toEqual([
@@ -63,7 +63,7 @@ describe("the text of each fault", () => {
     ]);
   });
 
-  it("the caret stands under the fault, however long the text", () => {
+  it("the caret stands under the error, however long the text", () => {
     for (let count = 1; count < 80; count++) {
       const text = `${"5,".repeat(count)}77 * * * *`;
       const [, shown, mark] = errorOf(text).message.split("\n") as [string, string, string];
@@ -74,7 +74,7 @@ describe("the text of each fault", () => {
   });
 });
 
-describe("the span of a fault", () => {
+describe("the span of an error", () => {
   const spanOf = (text: string) => {
     const result = safeParseCron(text);
     if (result.ok) throw new Error(`accepted: ${text}`);
@@ -93,8 +93,8 @@ describe("the span of a fault", () => {
     expect(spanOf("\n\n0 24 * * *")?.range?.start).toEqual({ offset: 4, line: 3, column: 3 });
   });
 
-  it("is exactly what was found, for each fault in one place", () => {
-    for (const { text } of FAULTS) {
+  it("is exactly what was found, for each error in one place", () => {
+    for (const { text } of ERRORS) {
       const diagnostic = spanOf(text);
       const range = diagnostic?.range;
       if (range === undefined || diagnostic?.code === "cron.fields") continue;
@@ -136,7 +136,7 @@ describe("the error classes", () => {
   });
 });
 
-describe("the help offers the whole field, mended at once", () => {
+describe("the help offers the whole field, with every error fixed", () => {
   it.each([
     ["0 9 * * MON-FRI", "write 1-5"],
     ["0 9 * * mon,Wed,FRIDAY", "write 1,3,5"],
@@ -151,7 +151,7 @@ describe("the help offers the whole field, mended at once", () => {
     ["0 9 1 JAN-MAR,12 *", "write 1-3,12"],
     ["0 9 1 NOV-FEB *", "write 11-12,1-2"],
     ["0 9 * * 6-0", "write 6,0 to continue after 6, or write 0-6"],
-    // What cannot be mended by other numbers is told by its rule.
+    // What other numbers cannot fix is explained by its rule.
     ["0 9 * * 5-7/2", "use a value from 0 to 6"],
     ["0 9 * * MON,x", "use values from 0 to 6"],
     ["7,60 * * * *", "use a value from 0 to 59"],

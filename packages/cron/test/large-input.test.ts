@@ -4,7 +4,7 @@ import { type CrontabLine, convertCrontab } from "../src/crontab.ts";
 const codes = (line: CrontabLine | undefined) => line?.notes.map(({ code }) => code);
 
 describe("a large crontab (C14)", () => {
-  it("a text has at most 10,000 lines to convert and 100 time zones", () => {
+  it("a crontab has at most 10,000 lines to convert and 100 time zones", () => {
     const lines = convertCrontab("* * * * * x\n".repeat(10_002), { dialect: "vixie" });
     expect(lines).toHaveLength(10_001);
     expect(lines.at(-1)).toMatchObject({ line: 10_001, expressions: [] });

@@ -71,7 +71,7 @@ describe("C5 nextOccurrence", () => {
     expect(first(1, "* * * * *", "2026-10-13T09:00:30")).toEqual(["2026-10-13T09:01"]);
   });
 
-  it("[C31-84] looks at 527 040 minutes, the last one included", () => {
+  it("[C31-84] searches 527 040 minutes, the last one included", () => {
     expect(first(1, "0 0 29 2 *", "2027-02-27T23:59")).toEqual([]);
     expect(first(1, "0 0 29 2 *", "2027-02-28T00:00")).toEqual(["2028-02-29T00:00"]);
   });
@@ -109,7 +109,7 @@ describe("C5 nextOccurrence", () => {
     );
   });
 
-  it("a date that always falls in a gap has no answer, however far one looks", () => {
+  it("a date that always falls in a gap has no occurrence, however far the search goes", () => {
     const cron = parseCron("30 2 25-31 3 0");
     const after = Date.UTC(2026, 0);
     expect(nextOccurrence(cron, after, { ...BELGRADE, horizonMinutes: Infinity })).toBeUndefined();
@@ -118,7 +118,7 @@ describe("C5 nextOccurrence", () => {
     );
   });
 
-  it("answers up to the ends of time that a Date can hold, and not past them", () => {
+  it("finds occurrences up to the limits of a Date, and not past them", () => {
     const every = parseCron("* * * * *");
     const end = 8.64e15;
     expect(nextOccurrence(every, end)).toBeUndefined();
@@ -171,7 +171,7 @@ describe("C6 occurrencesBetween", () => {
     expect(occurrencesBetween(minutely, window, { limit: 7 })).toHaveLength(7);
   });
 
-  it("looks past the horizon, and at nothing in an empty window", () => {
+  it("searches past the horizon, and finds nothing in an empty window", () => {
     const leap = parseCron("0 0 29 2 *");
     const window = { after: Date.UTC(2001, 0), through: Date.UTC(2013, 0) };
     expect(occurrencesBetween(leap, window)).toEqual([

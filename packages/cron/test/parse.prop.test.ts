@@ -61,7 +61,7 @@ const anyText = fc.oneof(
 );
 
 describe("C2 over any text", () => {
-  it("a text is accepted exactly if the grammar has it", () => {
+  it("a string is accepted exactly if the grammar has it", () => {
     fc.assert(
       fc.property(anyText, (text) => {
         expect([text, safeParseCron(text).ok]).toEqual([text, isInGrammar(text)]);

@@ -149,7 +149,7 @@ describe("C2 grammar", () => {
     expect(codeOf("1,".repeat(50_000))).toBe("cron.too-long");
   });
 
-  it("the order of refusals is length, foreign character, macro, zone, count, leftmost fault", () => {
+  it("the order of refusals is length, foreign character, macro, zone, count, leftmost error", () => {
     expect(codeOf(`@daily é${"x".repeat(260)}`)).toBe("cron.too-long");
     expect(codeOf("@daily é")).toBe("cron.syntax");
     expect(codeOf("@daily TZ=UTC")).toBe("cron.macro");

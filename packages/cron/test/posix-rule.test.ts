@@ -69,7 +69,7 @@ describe("the rule of a compiled file's footer (RFC 8536)", () => {
     expect(parsePosixRule("AAA+1:02:03").standardSeconds).toBe(-3723);
   });
 
-  it("a text that is no rule is refused", () => {
+  it("a string that is no rule is refused", () => {
     for (const text of [
       "",
       "CET",

@@ -17,25 +17,25 @@ function written(value: unknown): string {
 }
 
 /** Each statement that a comment follows is run; what it gives must be what the comment says. */
-function run(example: string): (readonly [found: string, said: string])[] {
+function run(example: string): (readonly [found: string, documented: string])[] {
   const known = { ...cron, convertCrontab };
   const names = Object.keys(known).join(", ");
   const body = example
     .replace(/^import .*$/gm, "")
     .replace(
       /^( *)([^\s/].*?|\);) \/\/ (.*)$/gm,
-      (line, indent: string, code: string, said: string) =>
-        code.startsWith("const ") ? line : `${indent}${code}//=${said}`,
+      (line, indent: string, code: string, documented: string) =>
+        code.startsWith("const ") ? line : `${indent}${code}//=${documented}`,
     );
   const statements = body.replace(
     /^ *(?!const|try|import)([a-zA-Z][^;]*);\/\/=(.*)$/gm,
-    (_, code: string, said: string) => `note((${code}), ${JSON.stringify(said)});`,
+    (_, code: string, documented: string) => `note((${code}), ${JSON.stringify(documented)});`,
   );
   const script = ts.transpile(`const { ${names} } = cron;\n${statements}`, {
     target: ts.ScriptTarget.ES2022,
   });
   const noted: [string, string][] = [];
-  const note = (value: unknown, said: string) => noted.push([written(value), said]);
+  const note = (value: unknown, documented: string) => noted.push([written(value), documented]);
   new Function("cron", "note", script)(known, note);
   return noted;
 }
@@ -50,7 +50,7 @@ describe("the README and guide", () => {
     (_, example) => {
       const noted = run(example);
       expect(noted.length).toBeGreaterThan(0);
-      for (const [found, said] of noted) expect(found).toBe(said);
+      for (const [found, documented] of noted) expect(found).toBe(documented);
       const comments = example.match(/^(?! *const ).*\/\/ /gm) ?? [];
       expect(noted).toHaveLength(comments.length);
     },

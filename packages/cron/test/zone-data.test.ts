@@ -19,16 +19,16 @@ const engineRelease = process.versions.tz as string;
 const engine = engineZones({ version: engineRelease });
 
 describe("C7a zone data is an input", () => {
-  it.each(drift.map((row) => [row.id, row] as const))("%s: new data, new answer", (_, row) => {
+  it.each(drift.map((row) => [row.id, row] as const))("%s: new data, new result", (_, row) => {
     const cron = parseCron(row.expr);
     const window = { after: new Date(row.after), through: new Date("2028-01-01T00:00Z") };
-    const answer = (zones: typeof engine) =>
+    const resultOf = (zones: typeof engine) =>
       occurrencesBetween(cron, window, { timeZone: row.tz, zones, limit: row.limit }).map((at) =>
         at.toISOString().replace(".000Z", "Z"),
       );
-    expect(answer(zones2026f)).toEqual(row.expect_2026f);
+    expect(resultOf(zones2026f)).toEqual(row.expect_2026f);
     if (["2025b", "2025c"].includes(engineRelease)) {
-      expect(answer(engine)).toEqual(row.expect_2025b_2025c);
+      expect(resultOf(engine)).toEqual(row.expect_2025b_2025c);
     }
   });
 

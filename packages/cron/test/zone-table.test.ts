@@ -79,11 +79,11 @@ describe("the table of a zone", () => {
   });
 
   it("forgets names when it has met over a thousand, not before", () => {
-    let looked = 0;
+    let lookups = 0;
     const zones: ZoneSource = {
       ...sourceOf(0, []).source,
       findZone: (name) => {
-        looked++;
+        lookups++;
         return name;
       },
     };
@@ -91,14 +91,14 @@ describe("the table of a zone", () => {
     const ask = (index: number) =>
       nextOccurrence(cron, START, { timeZone: `Made/Up${index}`, zones });
     for (let index = 0; index < 1000; index++) ask(index);
-    expect(looked).toBe(1000);
+    expect(lookups).toBe(1000);
     for (let index = 0; index < 1000; index++) ask(index);
-    expect(looked).toBe(1000);
+    expect(lookups).toBe(1000);
     for (let index = 1000; index < 1100; index++) ask(index);
-    expect(looked).toBe(1100);
+    expect(lookups).toBe(1100);
     ask(0);
     ask(1099);
-    expect(looked).toBe(1101);
+    expect(lookups).toBe(1101);
   });
 
   it("refuses a source without a valid offset, saying of which zone", () => {
@@ -122,7 +122,7 @@ describe("the table of a zone", () => {
 
   it.each<[string, (from: number, through: number) => readonly unknown[]]>([
     ["no number as its start", () => [[Number.NaN, 0]]],
-    ["a text as its start", (from) => [[String(from), 0]]],
+    ["a string as its start", (from) => [[String(from), 0]]],
     ["a late start", (from) => [[from + HOUR, 0]]],
     ["an early start", (from) => [[from - HOUR, 0]]],
     [

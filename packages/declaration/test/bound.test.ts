@@ -135,7 +135,7 @@ describe("checkBound", () => {
     expect(codes(send({ ...sent, schedule: "0 4 * * *" }))).toEqual(["declaration.hash"]);
   });
 
-  it("[A53-52] the host judges the schedule itself and refuses the whole (R7)", () => {
+  it("[A53-52] the host checks the schedule itself and refuses the whole (R7)", () => {
     const sent = (fields: Json) => {
       const declaration = send(completed({ ...SCHEDULED, ...fields }));
       expect(safeParseDeclaration(declaration, BOUND)).not.toHaveProperty("value");
@@ -183,7 +183,7 @@ describe("checkBound", () => {
     }
   });
 
-  it("an inherited member is refused, for no JSON has one (R7)", () => {
+  it("an inherited property is refused, for no JSON has one (R7)", () => {
     expect(codes(Object.assign(Object.create({ zzz: 1 }), send()))).toEqual(["shape.type"]);
   });
 

@@ -37,11 +37,11 @@ describe("compareManifests: what means the same is no change", () => {
     ["the name of an image", job({}), job({ image: "docker.io/library/busybox:1.36" })],
     ["an empty list or map", job({ secrets: [], environment: {} }), job({})],
     ["the key of a secret", job({ secrets: [{ name: "a" }] }), job({ secrets: [secret] })],
-    ["suspended that is not said", cronJob({ suspended: true }), cronJob({})],
+    ["an absent suspended", cronJob({ suspended: true }), cronJob({})],
     ["a module's account", parsedModule(DIRECTORY), parsedModule({ ...DIRECTORY, mode: "0750" })],
   ])("%s", (_, before, after) => {
     expect(changesOf(before, after)).toEqual([]);
-    // Written as in the new one, so that no line of a text differs.
+    // Written as in the new one, so that no line of the YAML differs.
     expect(compareManifests(before, after).before).toEqual(after);
   });
 

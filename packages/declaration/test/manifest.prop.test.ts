@@ -18,8 +18,8 @@ type Path = readonly (string | number)[];
 /** Paths to every map whose keys are the format's own. */
 function maps(value: unknown, path: Path = []): readonly Path[] {
   if (typeof value !== "object" || value === null || path.at(-1) === "environment") return [];
-  const nested = Object.entries(value).flatMap(([key, member]) =>
-    maps(member, [...path, Array.isArray(value) ? Number(key) : key]),
+  const nested = Object.entries(value).flatMap(([key, field]) =>
+    maps(field, [...path, Array.isArray(value) ? Number(key) : key]),
   );
   return Array.isArray(value) ? nested : [path, ...nested];
 }
@@ -49,7 +49,7 @@ const strangeKeys = fc.oneof(
   fc.string({ maxLength: 12 }).map((text) => `x${text}`),
 );
 
-/** One random change of plain data: a member set, dropped, renamed or repeated. */
+/** One random change of plain data: a field set, dropped, renamed or repeated. */
 const changes = fc.record({
   where: fc.nat(),
   which: fc.nat(),
@@ -187,7 +187,7 @@ describe("parsing", () => {
 });
 
 describe("values that are no plain data", () => {
-  it("inherited members and cycles are refused (R4)", () => {
+  it("inherited properties and cycles are refused (R4)", () => {
     const inherited = Object.create({ image: "busybox" });
     inherited.name = "report";
     const parsed = safeParseManifest(inherited);

@@ -13,7 +13,7 @@ const job = (more: string) => `name: a\nimage: ${IMAGE}\n${more}\n`;
 const cronJob = (more: string) => `name: a\nschedule: "0 3 * * *"\n${more}\n`;
 const template = `jobTemplate: {image: "${IMAGE}"}`;
 
-describe("a number that is written as a text (R4)", () => {
+describe("a number that is written as a string (R4)", () => {
   it.each([
     ["activeDeadlineSeconds: 1h", "write 3600"],
     ["activeDeadlineSeconds: 1m30s", "write 90"],
@@ -125,7 +125,7 @@ describe("errors of shape and of meaning (R4)", () => {
   });
 });
 
-it("@reboot is answered with what there is instead (R4)", () => {
+it("the help for @reboot names the alternative (R4)", () => {
   expect(errors(`name: a\nschedule: "@reboot"\n${template}\n`)).toEqual([
     expect.stringContaining("/schedule: in a module, a container without schedule starts"),
   ]);

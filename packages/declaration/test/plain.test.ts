@@ -25,11 +25,11 @@ const NOT_PLAIN: readonly [string, object, string][] = [
   ["a Map", { environment: new Map([["A", "1"]]) }, "/environment"],
   ["a Date", { environment: new Date(0) }, "/environment"],
   ["a regular expression", { resources: /x/ }, "/resources"],
-  ["an inherited member", { resources: Object.create({ cpu: "1" }) }, "/resources"],
+  ["an inherited property", { resources: Object.create({ cpu: "1" }) }, "/resources"],
   ["a symbol as key", { [Symbol("x")]: 1 }, ""],
   // biome-ignore lint/suspicious/noSparseArray: a hole is what is refused
   ["a list with a hole", { command: [, "a"] }, "/command"],
-  ["a list with a member", { command: Object.assign(["a"], { x: 1 }) }, "/command"],
+  ["a list with a field", { command: Object.assign(["a"], { x: 1 }) }, "/command"],
   ["a list of ten million holes", { command: new Array(10_000_000) }, "/command"],
 ];
 
@@ -56,7 +56,7 @@ describe("plain data (R4)", () => {
 });
 
 describe("a declaration of a hostile sender (R7)", () => {
-  it("what is answered is what was checked, whatever a getter says the second time", () => {
+  it("what is returned is what was checked, whatever a getter says the second time", () => {
     let reads = 0;
     const changing = {
       v: 1,

@@ -16,7 +16,7 @@ const modules: Readonly<Record<string, unknown>> = {
   "@mesh/declaration/yaml": yaml,
 };
 
-/** Runs TypeScript of the README with the packages it imports, and answers what it printed. */
+/** Runs TypeScript of the README with the packages it imports, and returns what it printed. */
 function run(code: string): string {
   const compilerOptions = { module: ts.ModuleKind.CommonJS, target: ts.ScriptTarget.ES2022 };
   const plain = ts.transpileModule(code, { compilerOptions }).outputText;

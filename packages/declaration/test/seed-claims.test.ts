@@ -174,7 +174,7 @@ describe("ADR 53: a container with a schedule", () => {
   });
 });
 
-/** For each field of a Job's work a value that is wrong, and how that is told. */
+/** For each field of a Job's work a value that is wrong, and its diagnostic. */
 const WRONG_WORK: Readonly<Record<keyof JobTemplate, readonly [unknown, string, string]>> = {
   image: ["busy box", "image.whitespace", "/image"],
   imagePullPolicy: ["Daily", "shape.enum", "/imagePullPolicy"],

@@ -1,6 +1,6 @@
 import { isPlainMap } from "@mesh/input";
 
-/** Texts of a map, or of a list of `name=value`, as compose allows for labels and variables. */
+/** The strings of a map, or a list of `name=value`, as compose allows for labels and variables. */
 export function pairsOf(value: unknown): ReadonlyMap<string, string | undefined> {
   const pairs = isPlainMap(value)
     ? Object.entries(value).map(([name, one]) => [name, textOf(one)] as const)
@@ -43,7 +43,7 @@ export function jsonOr(text: string | undefined): unknown {
   }
 }
 
-/** The texts as compose reads them: `$$` is `$`. Adds the variables that it would fill in. */
+/** The strings as compose reads them: `$$` is `$`. Adds the variables that it would fill in. */
 export function unescaped(value: unknown, unknown: Set<string>): unknown {
   if (Array.isArray(value)) return value.map((one) => unescaped(one, unknown));
   if (isPlainMap(value)) {

@@ -110,7 +110,7 @@ function convert(job: OfeliaJob, context: Context): Converted | Refusal {
   const { name, holder, labels } = job;
   const { zone, image, placement, services, daemons, nameFor } = context;
   const schedule = readOfeliaSchedule(labels.get("schedule")?.trim() ?? "", zone.timeZone);
-  if (schedule.fault !== undefined) return schedule.fault;
+  if (schedule.error !== undefined) return schedule.error;
   const work = workOf(job, context);
   if ("message" in work) return work;
   const variables = new Set<string>();

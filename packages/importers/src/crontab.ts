@@ -34,7 +34,7 @@ export function importCrontab(text: string, options: CrontabOptions): readonly E
     if (faults.length > 0) {
       entries.push({ place, original, manifests: [], notes: [], faults });
     } else if (line.schedule === undefined) {
-      // A setting: what is to be said of it belongs to the lines below it.
+      // A setting: its notes belong to the lines below it.
       isDelayed ||= line.notes.some(({ code }) => code === "crontab.random-delay");
     } else {
       entries.push(entryOf(line, { ...options, place, original, isDelayed, nameFor }));
@@ -136,44 +136,47 @@ function notesOf(
   { image, imageGiven, isDelayed, names }: Place & { readonly names: readonly string[] },
 ): readonly string[] {
   const { command = "", user, environment = {}, notes, expressions } = line;
-  const said = notes
+  const remarks = notes
     .filter(({ code }) => code !== "crontab.standard-input")
     .map(({ message }) => message);
-  if (expressions.length > 1) said.push("it needs two manifests: apply and delete both together");
+  if (expressions.length > 1)
+    remarks.push("it needs two manifests: apply and delete both together");
   if (line.timeZone !== undefined) {
-    said.push("CRON_TZ is its time zone, as cronie reads it; Debian's cron ignores the setting");
+    remarks.push("CRON_TZ is its time zone, as cronie reads it; Debian's cron ignores the setting");
   }
-  if (environment.TZ) said.push("TZ is only for the command, as under cron: not for the schedule");
-  if (isDelayed) said.push("cronie started it with a random delay; here it starts on time");
-  if (names.length > 0) said.push(`the settings above it are its environment: ${names.join(", ")}`);
+  if (environment.TZ)
+    remarks.push("TZ is only for the command, as under cron: not for the schedule");
+  if (isDelayed) remarks.push("cronie started it with a random delay; here it starts on time");
+  if (names.length > 0)
+    remarks.push(`the settings above it are its environment: ${names.join(", ")}`);
   const { MAILTO = "" } = environment;
   if (MAILTO !== "") {
-    said.push(
+    remarks.push(
       `cron mailed its output to ${MAILTO}; here mesh logs shows it,\n` +
         "and webhooks report failures: docs/fleet/monitoring.md",
     );
   }
   if (user !== undefined) {
-    said.push(`cron ran it as ${user}; here it runs as the node's user for Jobs`);
+    remarks.push(`cron ran it as ${user}; here it runs as the node's user for Jobs`);
   }
   if (/\bflock\s(?:\S+\s)*?(?:-\w*n|--nonblock)/.test(command)) {
-    said.push(
+    remarks.push(
       "flock -n fails while an earlier run is active: concurrencyPolicy: Skip\n" +
         "skips such a run instead",
     );
   }
   if (environment.HOME === undefined && needsHome(command)) {
-    said.push("cron started it in its user's home; here in a new folder: write full paths");
+    remarks.push("cron started it in its user's home; here in a new folder: write full paths");
   }
   const paths = pathsOfCommand(hideSecrets(command).text);
-  if (paths.length > 0) said.push(`it uses ${paths.join(", ")} of its machine`);
-  said.push(
+  if (paths.length > 0) remarks.push(`it uses ${paths.join(", ")} of its machine`);
+  remarks.push(
     imageGiven
       ? `it runs in ${image}, which must contain its dependencies`
       : "a raw-exec node runs it on the host as the agent's user, or as an unprivileged\n" +
           "user if the agent is root. Other engines need an image",
   );
-  return said;
+  return remarks;
 }
 
 function noCommand(schedule: string): Diagnostic {
@@ -196,14 +199,14 @@ function noUser(place: string): Diagnostic {
 }
 
 /** Replaces advice for callers of the library with advice that someone who imports can follow. */
-function betterHelp(fault: Diagnostic): Diagnostic {
-  if (fault.help?.includes("dialect")) {
+function betterHelp(error: Diagnostic): Diagnostic {
+  if (error.help?.includes("dialect")) {
     const help = "remove the seconds and the year; to run more than once a minute, use a loop";
-    return { ...fault, help };
+    return { ...error, help };
   }
-  if (fault.found !== "@reboot") return fault;
+  if (error.found !== "@reboot") return error;
   return {
-    ...fault,
+    ...error,
     help: "leave this line in the crontab, or start the command from a systemd unit",
   };
 }

@@ -8,7 +8,7 @@ export interface Entry {
   readonly place: string;
   /** How it stands there, with what its author wrote above it. */
   readonly original: readonly string[];
-  /** Two, if a schedule needs two expressions here. None if there is a fault. */
+  /** Two, if a schedule needs two expressions here. None if there is an error. */
   readonly manifests: readonly Manifest[];
   /** What means something else here, or is to be done first. A note can have several lines. */
   readonly notes: readonly string[];
@@ -21,7 +21,7 @@ export interface Entry {
   readonly startsThere?: ((search: Search) => readonly number[]) | undefined;
 }
 
-/** What a Job takes over from a service or from labels, and what must be said about it. */
+/** What a Job takes over from a service or from labels, and the notes about it. */
 export interface Taken {
   readonly template: Partial<JobTemplate>;
   readonly notes: readonly string[];
@@ -53,7 +53,7 @@ export function warningEntry(place: string, warning: string): Entry {
   return { place, original: [], manifests: [], notes: [], warnings: [warning], faults: [] };
 }
 
-/** The entry with its manifests if all are valid. Otherwise with the faults, and without any. */
+/** The entry with its manifests if all are valid. Otherwise with the errors, and without any. */
 export function checked(entry: Entry): Entry {
   const faults = entry.manifests.flatMap((manifest) => {
     const read = safeParseManifest(manifest);

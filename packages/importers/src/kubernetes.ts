@@ -44,7 +44,7 @@ function entryOf(imported: KubernetesImport): Entry {
     warnings,
     faults: diagnostics
       .filter(({ severity }) => severity === "error")
-      .map((fault) => ({ ...fault, pointer: `${object}${fault.pointer}` })),
+      .map((error) => ({ ...error, pointer: `${object}${error.pointer}` })),
     startsThere:
       schedule &&
       ((search) =>

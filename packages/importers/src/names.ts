@@ -18,7 +18,7 @@ export function createNames(maxLength = MAX_NAME): (preferred: string) => string
   };
 }
 
-/** A text as a name may have it: lower-case letters and digits, with hyphens for all else. */
+/** A string as a valid name: lower-case letters and digits, with hyphens for all else. */
 export function plainName(text: string): string {
   return text
     .toLowerCase()

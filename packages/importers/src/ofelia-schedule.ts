@@ -12,7 +12,7 @@ interface OfeliaSchedule {
   /** Set if the schedule names a time zone itself. */
   readonly timeZone?: string | undefined;
   readonly notes: readonly string[];
-  readonly fault?: { readonly message: string; readonly help: string };
+  readonly error?: { readonly message: string; readonly help: string };
   readonly startsThere?: Entry["startsThere"];
 }
 
@@ -55,12 +55,12 @@ function splitZone(text: string): readonly string[] {
 }
 
 function refused(message: string, help: string): OfeliaSchedule {
-  return { timings: [], notes: [], fault: { message, help } };
+  return { timings: [], notes: [], error: { message, help } };
 }
 
 function refusedLine(line: CrontabLine | undefined): OfeliaSchedule {
-  const fault = line?.notes.find(({ severity }) => severity === "error");
-  const { message = "there is no schedule", help = "add the label schedule" } = fault ?? {};
+  const error = line?.notes.find(({ severity }) => severity === "error");
+  const { message = "there is no schedule", help = "add the label schedule" } = error ?? {};
   return refused(message, help);
 }
 

@@ -7,7 +7,7 @@ import { isKnownProgram } from "./host-command.ts";
 const ACCOUNT =
   /^(?:root|nobody|www(?:-data|run)?|apache|postgres|munin|ubuntu|ec2-user|vagrant|pi|_\w+)$/;
 
-/** Whether the lines of a crontab name a user, judged by its path, its header and its lines. */
+/** Whether the lines of a crontab name a user, inferred from its path, its header and its lines. */
 export function hasUserColumn(text: string, path = ""): boolean {
   const users = convertCrontab(text, { dialect: "vixie" }).flatMap(({ command }) =>
     command === undefined ? [] : [possibleUser(command)],

@@ -40,7 +40,7 @@ interface Reader {
 
 /**
  * A copy of plain data. Check and keep the copy: the original could change or give another value
- * the next time it is read. Members whose value is `undefined` are left out.
+ * the next time it is read. Fields whose value is `undefined` are left out.
  * A value that JSON cannot represent is refused, such as a `Map`, a `Date`, a function, a list with
  * holes, or an object with a getter that throws. So is data with more than 32 levels, which may
  * contain itself, or with more than 1 048 576 values.
@@ -102,7 +102,7 @@ function copyList(reader: Reader, list: readonly unknown[]): unknown {
   if (Object.keys(list).length !== list.length) return refuse(reader, list);
   const copy: unknown[] = [];
   for (let index = 0; index < list.length && reader.problem === undefined; index++) {
-    copy.push(copyMember(reader, index, list[index]));
+    copy.push(copyChild(reader, index, list[index]));
   }
   return copy;
 }
@@ -111,19 +111,19 @@ function copyMap(reader: Reader, map: object): unknown {
   if (!isPlainMap(map) || Object.getOwnPropertySymbols(map).length > 0) return refuse(reader, map);
   const copy: Record<string, unknown> = {};
   for (const key of Object.keys(map)) {
-    // Read each member only once: a getter may return another value the second time.
+    // Read each field only once: a getter may return another value the second time.
     reader.path.push(key);
-    const member = map[key];
+    const child = map[key];
     reader.path.pop();
-    if (member !== undefined) setOwn(copy, key, copyMember(reader, key, member));
+    if (child !== undefined) setOwn(copy, key, copyChild(reader, key, child));
     if (reader.problem !== undefined) break;
   }
   return copy;
 }
 
-function copyMember(reader: Reader, key: string | number, member: unknown): unknown {
+function copyChild(reader: Reader, key: string | number, child: unknown): unknown {
   reader.path.push(key);
-  const copy = copyValue(reader, member);
+  const copy = copyValue(reader, child);
   reader.path.pop();
   return copy;
 }
@@ -152,7 +152,7 @@ function refuseWhole(
   return undefined;
 }
 
-/** Sets a member of the map. It also works for `__proto__`, where an assignment would not. */
+/** Sets a field of the map. It also works for `__proto__`, where an assignment would not. */
 export function setOwn(map: Record<string, unknown>, key: string, value: unknown): void {
   if (key !== "__proto__") map[key] = value;
   else Object.defineProperty(map, key, { value, enumerable: true, writable: true });

@@ -118,7 +118,7 @@ export function renameHelp(word: string, nearest: string | undefined): string | 
 
 /**
  * How many letters must be inserted, deleted, replaced or swapped with the next one to turn `a`
- * into `b`. The answer is at most `most`.
+ * into `b`. The result is at most `most`.
  */
 export function editDistance(a: string, b: string, most: number): number {
   if (Math.abs(a.length - b.length) >= most) return most;

@@ -6,7 +6,7 @@ import { isPlainMap } from "./value-kind.ts";
 /** Checks one value and adds each problem that it finds to `problems`. */
 export type Check = (value: unknown, pointer: string, problems: Diagnostic[]) => void;
 
-type Members = Readonly<Record<string, Check>>;
+type Fields = Readonly<Record<string, Check>>;
 
 /** Lists and maps are not checked further after this many problems: bad input may have millions. */
 const MAX_PROBLEMS = 20;
@@ -35,7 +35,7 @@ export function textUpTo(maxBytes: number): Check {
   };
 }
 
-/** The length of a text in bytes of UTF-8. Half a surrogate pair counts as three bytes. */
+/** The length of a string in bytes of UTF-8. Half a surrogate pair counts as three bytes. */
 export function utf8Length(value: string): number {
   let bytes = value.length;
   for (let i = 0; i < value.length; i++) {
@@ -108,11 +108,11 @@ export function listOf(item: Check, least = 0): Check {
 }
 
 /**
- * Accepts a plain map with these members. A member whose value is `undefined` counts as absent.
- * Other members are refused, unless the map is `open`; the help names the one that is most likely
+ * Accepts a plain map with these fields. A field whose value is `undefined` counts as absent.
+ * Other fields are refused, unless the map is `open`; the help names the one that is most likely
  * meant.
  */
-export function mapOf(required: Members, optional: Members = {}, { open = false } = {}): Check {
+export function mapOf(required: Fields, optional: Fields = {}, { open = false } = {}): Check {
   const known = { ...required, ...optional };
   const names = Object.keys(known);
   return (value, pointer, problems) => {
@@ -134,7 +134,7 @@ export function mapOf(required: Members, optional: Members = {}, { open = false 
   };
 }
 
-/** The problem that a member has an unknown name. */
+/** The problem that a field has an unknown name. */
 export function unknownName(
   name: string,
   pointer: string,
@@ -149,8 +149,8 @@ export function unknownName(
   );
 }
 
-/** Accepts one of several kinds of maps. The member `key` says which kind it is. */
-export function variantOf(key: string, shapes: Members): Check {
+/** Accepts one of several kinds of maps. The field `key` says which kind it is. */
+export function variantOf(key: string, shapes: Fields): Check {
   const kinds = Object.keys(shapes);
   const tag = mapOf({ [key]: oneOf(kinds) }, {}, { open: true });
   return (value, pointer, problems) => {
@@ -189,17 +189,17 @@ export function versionOf(known: readonly number[], shape: Check): Check {
   };
 }
 
-/** Accepts a map that passes `shape` and has at least one of these members, and at most `most`. */
-export function someOf(shape: Check, members: readonly string[], most: number): Check {
+/** Accepts a map that passes `shape` and has at least one of these fields, and at most `most`. */
+export function someOf(shape: Check, fields: readonly string[], most: number): Check {
   return (value, pointer, problems) => {
     const before = problems.length;
     shape(value, pointer, problems);
     if (problems.length > before) return;
-    const present = members.filter((key) => (value as Record<string, unknown>)[key] !== undefined);
+    const present = fields.filter((key) => (value as Record<string, unknown>)[key] !== undefined);
     if (present.length > 0 && present.length <= most) return;
     const wanted = most === 1 ? "exactly one" : "at least one";
-    const message = `must have ${wanted} of ${members.join(", ")}`;
-    problems.push(problem("shape.missing", pointer, message, { allowed: members }));
+    const message = `must have ${wanted} of ${fields.join(", ")}`;
+    problems.push(problem("shape.missing", pointer, message, { allowed: fields }));
   };
 }
 

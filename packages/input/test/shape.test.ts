@@ -62,7 +62,7 @@ describe("shapes", () => {
     ]);
   });
 
-  it("of data whose version is not known, only that is said", () => {
+  it("of data whose version is not known, only that is reported", () => {
     const check = versionOf([1, 2], mapOf({ v: wholeNumber(1, 2), name: text }));
     expect(problemsOf(check, { v: 3, anything: "else" })).toEqual([
       "version.unsupported /v: this release supports version 1 and 2",
@@ -81,7 +81,7 @@ describe("shapes", () => {
 describe("plain data", () => {
   const read = (value: unknown) => readPlain(value, () => {});
 
-  it("is copied, without members that are undefined and without a minus before zero", () => {
+  it("is copied, without fields that are undefined and without a minus before zero", () => {
     const value = { a: -0, b: undefined, c: [{ d: null }], ["__proto__"]: 1 };
     const { copy, problems } = read(value);
     expect(problems).toEqual([]);
@@ -111,7 +111,7 @@ describe("plain data", () => {
   });
 });
 
-it("a map without its kind is told which kinds there are", () => {
+it("a map without its kind gets the list of kinds", () => {
   const backoff = variantOf("kind", {
     None: mapOf({ kind: text }),
     Constant: mapOf({ kind: text }),

@@ -39,7 +39,7 @@ describe("assignableAt", () => {
     ["succeeded", after(atlas(), stopped("09:02", 0))],
     ["failed for good", after(atlas(), failed("09:02"))],
     ["cancelled", after(atlas(), ask("cancelRequested", "09:02"))],
-  ])("no answer for a Job that is %s (J6, J8)", (_, state) => {
+  ])("undefined for a Job that is %s (J6, J8)", (_, state) => {
     expect(assignableAt(state)).toBeUndefined();
   });
 });

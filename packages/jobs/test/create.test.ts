@@ -59,7 +59,7 @@ describe("a new Job", () => {
     expect(effects).toEqual([{ id: `start/t1/${at("09:00")}`, type: "startTask", task }]);
   });
 
-  it("names its first task after itself unless told otherwise (J11)", () => {
+  it("names its first task after itself by default (J11)", () => {
     expect(createJob({ name: "a" }, context).state.job.taskIds).toEqual(["j1-1"]);
   });
 
@@ -120,7 +120,7 @@ describe("a new Job", () => {
     expect(state.job.spec.command).toEqual(["sh"]);
   });
 
-  it("keeps members that it does not know, for a service with a spec of its own (J1)", () => {
+  it("keeps fields that it does not know, for a service with a spec of its own (J1)", () => {
     const spec = { name: "invoice", handler: "sendInvoice", input: { ids: [1, 2], to: null } };
     expect(createJob(spec, context).state.job.spec).toEqual({ ...spec, backoffLimit: 0 });
   });
@@ -197,7 +197,7 @@ describe("a spec that is wrong", () => {
     ["a limit of 0", { backoffLimit: 0 }, ""],
     ["a limit above", { backoffLimit: 10_001 }, "limit.range /backoffLimit"],
     ["a fraction as limit", { backoffLimit: 0.5 }, "shape.type /backoffLimit"],
-    ["a text as limit", { backoffLimit: "1" }, "shape.type /backoffLimit"],
+    ["a string as limit", { backoffLimit: "1" }, "shape.type /backoffLimit"],
     ["null as limit", { backoffLimit: null }, "shape.type /backoffLimit"],
     ["no number as limit", { backoffLimit: Number.NaN }, "shape.type /backoffLimit"],
     ["the shortest deadline", { activeDeadlineSeconds: 1 }, ""],
@@ -310,8 +310,8 @@ describe("a spec that is wrong", () => {
     ["a date", { since: new Date(0) }, "shape.type /since"],
     ["a hole in a list", { list: [1, undefined] }, "shape.type /list/1"],
     ["a bigint", { size: 1n }, "shape.type /size"],
-  ])("%s", (_, members, expected) => {
-    expect(problemsOf({ name: "a", ...members })).toEqual(expected === "" ? [] : [expected]);
+  ])("%s", (_, fields, expected) => {
+    expect(problemsOf({ name: "a", ...fields })).toEqual(expected === "" ? [] : [expected]);
   });
 
   it("is refused when it is nested without end", () => {
@@ -358,7 +358,7 @@ describe("a slip in the policy of a spec of your own (J1)", () => {
     );
   });
 
-  it("members that mean something else pass as they are", () => {
+  it("fields that mean something else pass as they are", () => {
     const own = {
       name: "a",
       image: "b",
@@ -376,7 +376,7 @@ describe("a slip in the policy of a spec of your own (J1)", () => {
     expect(createJob(own, context).state.job.spec).toMatchObject(own);
   });
 
-  it("a state that was stored with such a member is read as before", () => {
+  it("a state that was stored with such a field is read as before", () => {
     const { state } = createJob({ name: "a" }, context);
     const stored = { ...state, job: { ...state.job, spec: { ...state.job.spec, retries: 3 } } };
     expect(parseJobState(JSON.parse(JSON.stringify(stored)))).toEqual(stored);

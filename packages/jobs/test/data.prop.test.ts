@@ -23,7 +23,7 @@ import {
 
 const context = { jobId: "j", namespace: "default", now: Date.UTC(2026, 9, 13, 9) };
 
-/** It equals what JSON and structuredClone make of it, so no member is `undefined`. */
+/** It equals what JSON and structuredClone make of it, so no field is `undefined`. */
 function expectPlain(value: unknown): void {
   expect(JSON.parse(JSON.stringify(value))).toStrictEqual(value);
   expect(structuredClone(value)).toStrictEqual(value);

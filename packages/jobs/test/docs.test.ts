@@ -73,7 +73,7 @@ describe("docs/reference/errors/jobs.md", () => {
     expect([...codes].sort()).toEqual([...used].sort());
   });
 
-  it("quotes texts that the tests pin", () => {
+  it("quotes messages that the tests pin", () => {
     const pinned = read("test/errors.test.ts").replaceAll('\\"', '"');
     for (const [, example] of page.matchAll(/^\| `[a-z.-]+` \| [^|]+ \| [^|]+ \| `([^|]+)` \|/gm)) {
       expect(pinned).toContain(example);

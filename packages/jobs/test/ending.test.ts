@@ -36,15 +36,15 @@ describe("a deadline", () => {
       reason: "tooEarly",
     });
     for (const time of ["09:10", "09:11"]) {
-      const answer = step(state, ask("timeReached", time));
-      expect(answer.state?.job).toMatchObject({
+      const result = step(state, ask("timeReached", time));
+      expect(result.state?.job).toMatchObject({
         status: "failed",
         reason: "deadlineExceeded",
         completedAt: at(time),
         attempts: 1,
       });
-      expect(answer.effects).toEqual([{ id: "stop/t1", type: "stopTask", taskId: "t1" }]);
-      expect(answer.state?.tasks[0]).toMatchObject({
+      expect(result.effects).toEqual([{ id: "stop/t1", type: "stopTask", taskId: "t1" }]);
+      expect(result.state?.tasks[0]).toMatchObject({
         actualStatus: "running",
         desiredStatus: "removed",
       });
@@ -96,14 +96,14 @@ describe("a deadline of the attempt (J8)", () => {
   });
 
   it("asks the task to stop, and changes nothing else until its end is reported", () => {
-    const answer = step(begun, ask("timeReached", "09:03"));
-    expect(answer.effects).toEqual([{ id: "stop/t1", type: "stopTask", taskId: "t1" }]);
-    expect(answer).not.toHaveProperty("wake");
-    expect(answer.state?.job).toMatchObject({ status: "running", attempts: 1, taskIds: ["t1"] });
-    expect(answer.state?.tasks).toMatchObject([
+    const result = step(begun, ask("timeReached", "09:03"));
+    expect(result.effects).toEqual([{ id: "stop/t1", type: "stopTask", taskId: "t1" }]);
+    expect(result).not.toHaveProperty("wake");
+    expect(result.state?.job).toMatchObject({ status: "running", attempts: 1, taskIds: ["t1"] });
+    expect(result.state?.tasks).toMatchObject([
       { actualStatus: "running", desiredStatus: "removed" },
     ]);
-    expect(pendingEffects(asked)).toEqual(answer.effects);
+    expect(pendingEffects(asked)).toEqual(result.effects);
     expect(step(asked, ask("timeReached", "09:30"))).toMatchObject({ outcome: "ignored" });
   });
 
@@ -125,9 +125,9 @@ describe("a deadline of the attempt (J8)", () => {
 
   it("bounds each attempt anew, and the last one ends the Job", () => {
     const second = after(asked, gone("09:04"), assigned("09:05", "t2"), running("09:06", "t2"));
-    const answer = step(second, ask("timeReached", "09:07"));
-    expect(answer.effects).toEqual([{ id: "stop/t2", type: "stopTask", taskId: "t2" }]);
-    expect(jobAfter(answer.state ?? second, gone("09:08", "t2"))).toMatchObject({
+    const result = step(second, ask("timeReached", "09:07"));
+    expect(result.effects).toEqual([{ id: "stop/t2", type: "stopTask", taskId: "t2" }]);
+    expect(jobAfter(result.state ?? second, gone("09:08", "t2"))).toMatchObject({
       status: "failed",
       reason: "backoffLimit",
       attempts: 2,
@@ -135,43 +135,43 @@ describe("a deadline of the attempt (J8)", () => {
   });
 
   it("asks once: a cancel that follows asks for nothing more", () => {
-    const answer = step(asked, ask("cancelRequested", "09:04"));
-    expect(answer.state?.job.status).toBe("cancelled");
-    expect(answer.effects).toEqual([]);
+    const result = step(asked, ask("cancelRequested", "09:04"));
+    expect(result.state?.job.status).toBe("cancelled");
+    expect(result.effects).toEqual([]);
   });
 });
 
 describe("cancel", () => {
   it("is the end of a Job, and its live task is to be removed (J8)", () => {
-    const answer = step(after(atlas(), assigned("09:01")), ask("cancelRequested", "09:02"));
-    expect(answer.state?.job).toMatchObject({
+    const result = step(after(atlas(), assigned("09:01")), ask("cancelRequested", "09:02"));
+    expect(result.state?.job).toMatchObject({
       status: "cancelled",
       completedAt: at("09:02"),
       updatedAt: at("09:02"),
     });
-    expect(answer.state?.job).not.toHaveProperty("reason");
-    expect(answer.state?.tasks[0]).toMatchObject({
+    expect(result.state?.job).not.toHaveProperty("reason");
+    expect(result.state?.tasks[0]).toMatchObject({
       actualStatus: "assigned",
       desiredStatus: "removed",
     });
-    expect(answer.effects).toEqual([{ id: "stop/t1", type: "stopTask", taskId: "t1" }]);
-    expect(pendingEffects(answer.state ?? atlas())).toEqual(answer.effects);
+    expect(result.effects).toEqual([{ id: "stop/t1", type: "stopTask", taskId: "t1" }]);
+    expect(pendingEffects(result.state ?? atlas())).toEqual(result.effects);
   });
 
   it("removes a task at once that no node has (J8)", () => {
-    const answer = step(atlas(), ask("cancelRequested", "09:02"));
-    expect(answer.effects).toEqual([]);
-    expect(answer.state?.tasks[0]).toMatchObject({
+    const result = step(atlas(), ask("cancelRequested", "09:02"));
+    expect(result.effects).toEqual([]);
+    expect(result.state?.tasks[0]).toMatchObject({
       actualStatus: "removed",
       desiredStatus: "removed",
       finishedAt: at("09:02"),
     });
-    expect(answer.state?.tasks[0]).not.toHaveProperty("exitCode");
+    expect(result.state?.tasks[0]).not.toHaveProperty("exitCode");
   });
 
   it("stops work that runs without a node, too (J8)", () => {
-    const answer = step(after(atlas(), running("09:01")), ask("cancelRequested", "09:02"));
-    expect(answer.effects).toEqual([{ id: "stop/t1", type: "stopTask", taskId: "t1" }]);
+    const result = step(after(atlas(), running("09:01")), ask("cancelRequested", "09:02"));
+    expect(result.effects).toEqual([{ id: "stop/t1", type: "stopTask", taskId: "t1" }]);
   });
 
   it("is not undone by a success that comes after it (J8, J10)", () => {
@@ -189,10 +189,10 @@ describe("suspend", () => {
       outcome: "ignored",
       reason: "suspended",
     });
-    const answer = step(state, ask("resumeRequested", "09:03"));
-    expect(answer.state?.job).not.toHaveProperty("suspendedAt");
-    expect(answer.effects).toEqual([
-      { id: `start/t1/${at("09:03")}`, type: "startTask", task: answer.state?.tasks[0] },
+    const result = step(state, ask("resumeRequested", "09:03"));
+    expect(result.state?.job).not.toHaveProperty("suspendedAt");
+    expect(result.effects).toEqual([
+      { id: `start/t1/${at("09:03")}`, type: "startTask", task: result.state?.tasks[0] },
     ]);
     expect(jobAfter(state, ask("resumeRequested", "09:03"), assigned("09:04")).updatedAt).toBe(
       at("09:04"),
@@ -227,9 +227,9 @@ describe("suspend", () => {
 describe("delete", () => {
   it("[C31-56] removes the record of a Job with no live task (J9)", () => {
     for (const state of [atlas(), after(atlas(), stopped("09:05", 0))]) {
-      const answer = step(state, ask("deleteRequested", "09:06"));
-      expect(answer).not.toHaveProperty("state");
-      expect(answer).toEqual({
+      const result = step(state, ask("deleteRequested", "09:06"));
+      expect(result).not.toHaveProperty("state");
+      expect(result).toEqual({
         outcome: "advanced",
         effects: [
           { id: "release/j1", type: "releaseVolumes", taskIds: ["t1"] },
@@ -255,9 +255,9 @@ describe("delete", () => {
 
   it("[C31-57] marks the live task for removal and asks for its stop (J9)", () => {
     for (const state of [after(atlas(), assigned("09:01")), after(atlas(), running("09:01"))]) {
-      const answer = step(state, ask("deleteRequested", "09:02"));
-      expect(answer.effects).toEqual([{ id: "stop/t1", type: "stopTask", taskId: "t1" }]);
-      expect(answer.state?.tasks).toMatchObject([{ id: "t1", desiredStatus: "removed" }]);
+      const result = step(state, ask("deleteRequested", "09:02"));
+      expect(result.effects).toEqual([{ id: "stop/t1", type: "stopTask", taskId: "t1" }]);
+      expect(result.state?.tasks).toMatchObject([{ id: "t1", desiredStatus: "removed" }]);
     }
   });
 
@@ -269,8 +269,8 @@ describe("delete", () => {
       ask("deleteRequested", "09:07"),
     );
     expect(pendingEffects(state).map(({ type }) => type)).toEqual(["stopTask"]);
-    const answer = step(state, stopped("09:08", 143, "t2"));
-    expect(answer.effects).toEqual([
+    const result = step(state, stopped("09:08", 143, "t2"));
+    expect(result.effects).toEqual([
       { id: "release/j1", type: "releaseVolumes", taskIds: ["t1", "t2"] },
       { id: "delete/j1", type: "deleteJob", jobId: "j1" },
     ]);
@@ -287,14 +287,14 @@ describe("delete", () => {
 
   it("of a Job that has ended but whose task still lives waits for that task (J9)", () => {
     const ended = after(atlas(), running("09:01"), ask("cancelRequested", "09:02"));
-    const answer = step(ended, ask("deleteRequested", "09:03"));
-    expect(answer.state?.job).toEqual({
+    const result = step(ended, ask("deleteRequested", "09:03"));
+    expect(result.state?.job).toEqual({
       ...ended.job,
       deletedAt: at("09:03"),
       updatedAt: at("09:03"),
     });
-    expect(answer.effects).toEqual([]);
-    expect(step(answer.state ?? ended, gone("09:04"))).not.toHaveProperty("state");
+    expect(result.effects).toEqual([]);
+    expect(step(result.state ?? ended, gone("09:04"))).not.toHaveProperty("state");
   });
 });
 

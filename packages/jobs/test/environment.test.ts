@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { attemptEnvironment, runEnvironment } from "../src/index.ts";
 import { after, at, atlas, failed } from "./atlas.ts";
 
-it("an attempt is told its run, its number and itself; the run is the same for all (J12)", () => {
+it("an attempt gets its run, its number and itself; the run is the same for all (J12)", () => {
   const state = after(atlas({ backoffLimit: 1 }), failed("09:05"));
   expect(attemptEnvironment(state, { taskId: "t1" })).toEqual({
     MESH_NAME: "atlas-report",
@@ -18,12 +18,12 @@ it("an attempt is told its run, its number and itself; the run is the same for a
   });
 });
 
-it("scheduled work is told its occurrence, RFC 3339 in UTC (J12)", () => {
+it("scheduled work gets its occurrence, RFC 3339 in UTC (J12)", () => {
   const environment = attemptEnvironment(atlas(), { taskId: "t1", occurrenceAt: at("09:00") });
   expect(environment).toMatchObject({ MESH_SCHEDULED_AT: "2026-10-13T09:00:00Z" });
 });
 
-it("a run that stands for missed ones is told since when, and how many (D8)", () => {
+it("a run that stands for missed ones gets the first one and their count (D8)", () => {
   const standsFor = { firstAt: at("03:00"), lastAt: at("08:00"), count: 6, countIsExact: true };
   const attempt = { taskId: "t1", occurrenceAt: at("09:00"), standsFor };
   expect(attemptEnvironment(atlas(), attempt)).toMatchObject({
@@ -34,7 +34,7 @@ it("a run that stands for missed ones is told since when, and how many (D8)", ()
   expect(attemptEnvironment(atlas(), { taskId: "t1" })).not.toHaveProperty("MESH_MISSED_COUNT");
 });
 
-it("work that is no Job is told what it has: a module, and no task or namespace (J12)", () => {
+it("work that is no Job gets what it has: a module, and no task or namespace (J12)", () => {
   const facts = {
     name: "kometa-sync",
     attempt: 1,

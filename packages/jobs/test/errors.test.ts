@@ -138,7 +138,7 @@ describe("an error", () => {
     expect(create({ name: "a", run: () => 1 }).message).toContain("found a function");
   });
 
-  it("is told apart by its guard, whichever copy of the package made it", () => {
+  it("is recognized by its guard, whichever copy of the package made it", () => {
     const made = [new JobSpecError([]), new TransitionError([]), new StateError([])];
     const guards = [isJobSpecError, isTransitionError, isStateError];
     expect(guards.map((guard) => made.map(guard))).toEqual([

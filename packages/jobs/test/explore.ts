@@ -42,7 +42,7 @@ export const policies: readonly Policy[] = [
   },
 ];
 
-/** Everything that can be said about a state: on time, too early, late, twice, of any task. */
+/** Everything that can happen to a state: on time, too early, late, twice, of any task. */
 function* eventsAt(state: State, spanSeconds: number): Generator<JobEvent> {
   const { updatedAt, taskIds } = state.job;
   const last = START + spanSeconds * SECOND;
@@ -86,7 +86,7 @@ function placeOf({ job, tasks }: State): string {
 
 /**
  * Every state that any interleaving of these events leads to; `visit` sees each step from each.
- * Time goes on for `spanSeconds`, second by second. Answers with how many states there are.
+ * Time goes on for `spanSeconds`, second by second. Returns the number of states.
  */
 export function explore(
   policy: Policy,

@@ -24,7 +24,7 @@ describe("what a careless caller gives does not reach what is stored (J11)", () 
     }
   });
 
-  it.each([null, undefined])("%s is no event, and told so as any other is", (event) => {
+  it.each([null, undefined])("%s is rejected like any other invalid event", (event) => {
     const { state } = createJob({ name: "report" }, context);
     let refusal: unknown;
     try {

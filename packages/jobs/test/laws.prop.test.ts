@@ -36,7 +36,7 @@ describe("the histories of these properties", () => {
       play(history, ([, , { state, outcome, reason }]) => {
         seen.add(outcome === "ignored" ? `${reason}` : (state?.job.status ?? "gone"));
         if ((state?.job.attempts ?? 1) > 1) seen.add("retried");
-        if ((state?.job.ignoredFailures ?? 0) > 0) seen.add("forgiven");
+        if ((state?.job.ignoredFailures ?? 0) > 0) seen.add("ignoredFailure");
         if (state?.job.reason) seen.add(state.job.reason);
         if (state?.job.deletedAt !== undefined) seen.add("deleted");
         if (state?.tasks.some((task) => task.notBefore !== undefined)) seen.add("delayed");
@@ -52,7 +52,7 @@ describe("the histories of these properties", () => {
         "gone",
         "deleted",
         "retried",
-        "forgiven",
+        "ignoredFailure",
         "delayed",
         "backoffLimit",
         "failurePolicy",

@@ -49,7 +49,7 @@ describe.each([
 type Ending = "fails" | "is lost" | "succeeds";
 
 /**
- * A Job after attempts that ended like this, each of which it asked for. It forgives lost ones, as
+ * A Job after attempts that ended like this, each of which it asked for. It ignores lost ones, as
  * many as `maxIgnored` says.
  */
 function afterEndings(
@@ -67,13 +67,13 @@ function afterEndings(
   }, created);
 }
 
-/** Failures that a Job survives: as many as it retries, and those that it forgives, in any order. */
+/** Failures that a Job survives: as many as it retries, and those that it ignores, in any order. */
 const survived = fc
   .record({ backoffLimit: fc.nat(20), maxIgnored: fc.nat(10) })
   .chain(({ backoffLimit, maxIgnored }) => {
     const counted = Array.from({ length: backoffLimit }, (): Ending => "fails");
-    const forgiven = Array.from({ length: maxIgnored }, (): Ending => "is lost");
-    const all = [...counted, ...forgiven];
+    const ignored = Array.from({ length: maxIgnored }, (): Ending => "is lost");
+    const all = [...counted, ...ignored];
     return fc.record({
       limits: fc.constant({ backoffLimit, maxIgnored }),
       all: fc.shuffledSubarray(all, { minLength: all.length }),
@@ -93,7 +93,7 @@ describe("a Job with a limit (J4, J7)", () => {
     fc.assert(fc.property(fc.nat(200), law));
   });
 
-  it("is over with the attempt after its last retry, and forgives no more than it may", () => {
+  it("is over with the attempt after its last retry, and ignores no more than it may", () => {
     fc.assert(
       fc.property(survived, ({ limits, all }) => {
         for (const last of ["fails", "is lost", "succeeds"] as const) {

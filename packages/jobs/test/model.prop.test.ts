@@ -21,7 +21,7 @@ interface Model {
   status: JobStatus | "gone";
   live: "pending" | "assigned" | "running" | "healthy" | "over";
   attempts: number;
-  forgiven: number;
+  ignored: number;
   readyAt: number;
   /** When the current attempt began, and whether it was asked to stop for taking too long. */
   startedAt: number | undefined;
@@ -53,13 +53,13 @@ function apply(model: Model, real: Real, event: JobEvent): void {
     status: step.state?.job.status ?? "gone",
     live: step.state === undefined || ended ? "over" : current?.actualStatus,
     attempts: step.state?.job.attempts ?? model.attempts,
-    forgiven: step.state?.job.ignoredFailures ?? model.forgiven,
+    ignored: step.state?.job.ignoredFailures ?? model.ignored,
     suspended: step.state === undefined ? model.suspended : "suspendedAt" in step.state.job,
   }).toEqual({
     status: model.status,
     live: model.live,
     attempts: model.attempts,
-    forgiven: model.forgiven,
+    ignored: model.ignored,
     suspended: model.suspended,
   });
 }
@@ -165,10 +165,10 @@ function expectEnd(ending: Ending, model: Model, { policy, start }: Real): void 
   });
   const deadline = policy.activeDeadlineSeconds;
   const isLate = deadline !== undefined && model.now >= start + deadline * 1000;
-  const canForgive = model.forgiven < (policy.failurePolicy?.maxIgnored ?? 10);
+  const canIgnore = model.ignored < (policy.failurePolicy?.maxIgnored ?? 10);
   if (ending.status === "stopped" && code === 0 && !model.overdue) close(model, "succeeded");
   else if (isLate || rule?.action === "Fail") close(model, "failed");
-  else if (rule?.action === "Ignore" && canForgive) again(model, "forgiven", 0);
+  else if (rule?.action === "Ignore" && canIgnore) again(model, "ignored", 0);
   else if (model.attempts > (policy.backoffLimit ?? 0)) close(model, "failed");
   else again(model, "attempts", delayOf(policy, model.attempts));
 }
@@ -178,7 +178,7 @@ function close(model: Model, status: "succeeded" | "failed"): void {
   model.endedAt = model.now;
 }
 
-function again(model: Model, counter: "attempts" | "forgiven", delaySeconds: number): void {
+function again(model: Model, counter: "attempts" | "ignored", delaySeconds: number): void {
   model[counter] += 1;
   model.status = "pending";
   model.live = "pending";
@@ -210,7 +210,7 @@ function ask(what: "cancel" | "delete" | "suspend" | "resume"): Command {
   });
 }
 
-/** Something that was said before is said again: reports of ended tasks, stale assignments. */
+/** Repeats an earlier event: reports of ended tasks, stale assignments. */
 function repeat(index: number): Command {
   return command(`stale ${index}`, (model, real) => {
     const event = real.past[index % Math.max(1, real.past.length)];
@@ -257,7 +257,7 @@ it("a Job agrees with a reading of the rules of its own, command by command (J2 
             status: "pending",
             live: "pending",
             attempts: 1,
-            forgiven: 0,
+            ignored: 0,
             readyAt: start,
             startedAt: undefined,
             overdue: false,

@@ -172,16 +172,16 @@ describe("parseJobState", () => {
 
   it.each<[string, (draft: Draft) => unknown, Problems]>([
     ["no map", () => null, ["shape.type "]],
-    ["a text", () => "{}", ["shape.type "]],
+    ["a string", () => "{}", ["shape.type "]],
     ["no version", ({ job, tasks }) => ({ job, tasks }), ["shape.missing /v"]],
     ["a later version", (draft) => ({ ...draft, v: 2 }), ["version.unsupported /v"]],
     ["a version in words", (draft) => ({ ...draft, v: "1" }), ["shape.type /v"]],
     ["a later version of another shape", () => ({ v: 3, run: {} }), ["version.unsupported /v"]],
     ["no tasks", ({ v, job }) => ({ v, job }), ["shape.missing /tasks"]],
     ["an empty list of tasks", ({ v, job }) => ({ v, job, tasks: [] }), ["shape.empty /tasks"]],
-    ["a member too many", (draft) => ({ ...draft, note: 1 }), ["shape.unknown-key /note"]],
+    ["a field too many", (draft) => ({ ...draft, note: 1 }), ["shape.unknown-key /note"]],
     [
-      "wrong members everywhere, all of them named",
+      "wrong fields everywhere, all of them named",
       ({ v, job, tasks }) => ({
         v,
         job: { ...job, status: "done", attempts: "2", spec: { name: "A", backoffLimit: -1 } },
@@ -198,7 +198,7 @@ describe("parseJobState", () => {
       ],
     ],
     [
-      "no jobs' own members",
+      "no jobs' own fields",
       ({ v, tasks }) => ({ v, job: {}, tasks }),
       [
         "id",
@@ -210,10 +210,10 @@ describe("parseJobState", () => {
         "taskIds",
         "createdAt",
         "updatedAt",
-      ].map((member) => `shape.missing /job/${member}`),
+      ].map((field) => `shape.missing /job/${field}`),
     ],
     [
-      "no task's own members",
+      "no task's own fields",
       ({ v, job }) => ({ v, job, tasks: [{}] }),
       [
         "id",
@@ -223,19 +223,19 @@ describe("parseJobState", () => {
         "restartCount",
         "createdAt",
         "updatedAt",
-      ].map((member) => `shape.missing /tasks/0/${member}`),
+      ].map((field) => `shape.missing /tasks/0/${field}`),
     ],
   ])("refuses %s", (_, change, expected) => {
     expect(problemsOf(() => parseJobState(change(stored() as unknown as Draft)))).toEqual(expected);
   });
 
-  const task = (i: number, members: object) => (draft: Draft) => ({
+  const task = (i: number, fields: object) => (draft: Draft) => ({
     ...draft,
-    tasks: draft.tasks.map((each, k) => (k === i ? { ...each, ...members } : each)),
+    tasks: draft.tasks.map((each, k) => (k === i ? { ...each, ...fields } : each)),
   });
-  const job = (members: object) => (draft: Draft) => ({
+  const job = (fields: object) => (draft: Draft) => ({
     ...draft,
-    job: { ...draft.job, ...members },
+    job: { ...draft.job, ...fields },
   });
 
   it.each<[string, (draft: Draft) => unknown, Problems]>([
@@ -270,8 +270,8 @@ describe("parseJobState", () => {
 
   it("refuses a success by a task that did not exit with 0 (J10)", () => {
     const state = after(atlas(), stopped("09:05", 0));
-    for (const members of [{ exitCode: 1 }, { actualStatus: "failed" }]) {
-      const tasks = [{ ...state.tasks[0], ...members }];
+    for (const fields of [{ exitCode: 1 }, { actualStatus: "failed" }]) {
+      const tasks = [{ ...state.tasks[0], ...fields }];
       expect(problemsOf(() => parseJobState({ ...state, tasks }))).toEqual([
         "state.invariant /job/status",
       ]);

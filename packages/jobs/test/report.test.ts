@@ -196,8 +196,8 @@ describe("a whole life", () => {
       expect(state.tasks).toHaveLength(1);
       expect(pendingEffects(state)).toEqual([]);
       const dayLater = at("09:05") + 86_400_000;
-      const answer = step(state, { type: "timeReached", at: dayLater });
-      expect(answer).toEqual({ state, effects: [], outcome: "ignored", reason: "jobEnded" });
+      const result = step(state, { type: "timeReached", at: dayLater });
+      expect(result).toEqual({ state, effects: [], outcome: "ignored", reason: "jobEnded" });
     }
   });
 });
@@ -207,9 +207,9 @@ describe("late, repeated and stale events", () => {
     for (const code of [0, 1]) {
       const ended = after(atlas(), running("09:02"), stopped("09:05", code));
       for (const late of [running("09:06"), failed("09:06"), stopped("09:06", 1 - code)]) {
-        const answer = step(ended, late);
-        expect(answer.state).toBe(ended);
-        expect(answer).toMatchObject({ outcome: "ignored", reason: "taskOver", effects: [] });
+        const result = step(ended, late);
+        expect(result.state).toBe(ended);
+        expect(result).toMatchObject({ outcome: "ignored", reason: "taskOver", effects: [] });
       }
     }
     const twice = after(atlas({ backoffLimit: 5 }), failed("09:05"), failed("09:05"));
@@ -230,9 +230,9 @@ describe("late, repeated and stale events", () => {
       ],
     ];
     for (const [state, event, reason] of rows) {
-      const answer = step(state, event);
-      expect(answer).toMatchObject({ outcome: "ignored", reason, effects: [] });
-      expect(answer.state).toBe(state);
+      const result = step(state, event);
+      expect(result).toMatchObject({ outcome: "ignored", reason, effects: [] });
+      expect(result.state).toBe(state);
     }
   });
 
@@ -287,9 +287,9 @@ describe("late, repeated and stale events", () => {
     ],
   ])("are ignored with a reason (J5): %s", (_, events, event, reason) => {
     const state = after(atlas({ backoffLimit: 1 }), ...events);
-    const answer = step(state, event);
-    expect(answer.state).toBe(state);
-    expect(answer).toMatchObject({ outcome: "ignored", reason, effects: [] });
+    const result = step(state, event);
+    expect(result.state).toBe(state);
+    expect(result).toMatchObject({ outcome: "ignored", reason, effects: [] });
   });
 
   it("an event's time is clamped to the last: time never runs back in a Job (J5)", () => {
@@ -311,13 +311,13 @@ describe("late, repeated and stale events", () => {
       ],
       [failed("09:03", { exitCode: 9 }), { actualStatus: "failed", exitCode: 9 }],
     ] as const;
-    for (const [event, members] of rows) {
-      const answer = step(cancelled, event);
-      expect(answer.outcome).toBe("advanced");
-      expect(answer.effects).toEqual([]);
-      expect(answer.state?.job).toBe(cancelled.job);
-      expect(answer.state?.tasks).toEqual([
-        { ...cancelled.tasks[0], ...members, updatedAt: at("09:03"), finishedAt: at("09:03") },
+    for (const [event, fields] of rows) {
+      const result = step(cancelled, event);
+      expect(result.outcome).toBe("advanced");
+      expect(result.effects).toEqual([]);
+      expect(result.state?.job).toBe(cancelled.job);
+      expect(result.state?.tasks).toEqual([
+        { ...cancelled.tasks[0], ...fields, updatedAt: at("09:03"), finishedAt: at("09:03") },
       ]);
     }
     expect(taskOf(after(cancelled, gone("09:00")), "t1").finishedAt).toBe(at("09:02"));

@@ -61,7 +61,7 @@ describe("a retry", () => {
     expect(reuse).toThrow('the Job already has a task with this id, found "t1"');
   });
 
-  it("names its task after the Job unless told otherwise (J11)", () => {
+  it("names its task after the Job by default (J11)", () => {
     const { state } = transitionJob(atlas({ backoffLimit: 1 }), stopped("09:05", 1));
     expect(state?.job.taskIds).toEqual(["t1", "j1-2"]);
   });
@@ -153,9 +153,9 @@ describe("a retry", () => {
   });
 
   it("asks for its start (J11)", () => {
-    const answer = step(atlas({ backoffLimit: 1 }), stopped("09:05", 1));
-    expect(answer.effects).toEqual([
-      { id: `start/t2/${at("09:05")}`, type: "startTask", task: answer.state?.tasks[1] },
+    const result = step(atlas({ backoffLimit: 1 }), stopped("09:05", 1));
+    expect(result.effects).toEqual([
+      { id: `start/t2/${at("09:05")}`, type: "startTask", task: result.state?.tasks[1] },
     ]);
   });
 });
@@ -300,7 +300,7 @@ describe("a failure policy", () => {
     });
   });
 
-  it("Ignore forgives ten failures where nothing else is said (J7)", () => {
+  it("Ignore ignores ten failures by default (J7)", () => {
     let state = withPolicy({ rules: [{ action: "Ignore", onExitCodes: { notIn: [] } }] }, 0);
     for (let i = 1; i <= 10; i += 1) state = after(state, stopped("09:05", 1, `t${i}`));
     expect(state.job).toMatchObject({ status: "pending", attempts: 1, ignoredFailures: 10 });

@@ -1,5 +1,5 @@
+import { readFields } from "./field-reader.ts";
 import type { FindConfigMap } from "./from-environment.ts";
-import { takeFrom } from "./taking.ts";
 
 /** The objects of one file, and what each needs to know about the others. */
 export interface Bundle {
@@ -18,7 +18,7 @@ const MAX_JOB_NAME = 63;
 export function readBundle(value: unknown): Bundle {
   const objects = flatten(value);
   const headers = objects.map((one) => {
-    const object = takeFrom(one, []);
+    const object = readFields(one, []);
     const metadata = object.map("metadata");
     const id = `${object.text("kind")}/${metadata.text("name")}`;
     return { id, namespace: metadata.text("namespace"), data: object.map("data") };
@@ -49,7 +49,7 @@ export function readBundle(value: unknown): Bundle {
 }
 
 function flatten(value: unknown): readonly unknown[] {
-  if (!takeFrom(value, []).text("kind")?.endsWith("List")) return [value];
+  if (!readFields(value, []).text("kind")?.endsWith("List")) return [value];
   const { items } = value as { items?: unknown };
   return Array.isArray(items) ? items.flatMap(flatten) : [];
 }

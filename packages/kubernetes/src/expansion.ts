@@ -8,7 +8,7 @@ export function escapeExpansion(text: string): string {
 }
 
 /**
- * What Kubernetes makes of such a text: `$$` is `$`, and `$(NAME)` is the value of the variable. It
+ * How Kubernetes expands a string: `$$` is `$`, and `$(NAME)` is the value of the variable. It
  * stays as it is if there is no such variable.
  */
 export function expandVariables(text: string, variables: Readonly<Record<string, string>>): string {

@@ -1,13 +1,17 @@
 import { type JobTemplate, safeParseQuantity } from "@mesh/declaration";
 import { expandVariables } from "./expansion.ts";
+import type { FieldReader } from "./field-reader.ts";
 import { type FindConfigMap, variablesOf } from "./from-environment.ts";
 import { storageOf, withOwnFiles } from "./from-storage.ts";
 import { isLatest } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
-import type { Taking } from "./taking.ts";
 
 /** What the container of a pod gives to a Job: its image, command, environment and storage. */
-export function containerOf(reporter: Reporter, pod: Taking, find: FindConfigMap): JobTemplate {
+export function containerOf(
+  reporter: Reporter,
+  pod: FieldReader,
+  find: FindConfigMap,
+): JobTemplate {
   const containers = [...pod.maps("containers"), ...pod.maps("initContainers")];
   const [container] = containers;
   if (container === undefined || containers.length > 1) {
@@ -39,7 +43,7 @@ export function containerOf(reporter: Reporter, pod: Taking, find: FindConfigMap
 }
 
 /** Every container has these limits here, so a pod that asks for them asks for nothing more. */
-function skipHarmless(security: Taking): void {
+function skipHarmless(security: FieldReader): void {
   security.skip("runAsNonRoot");
   security.map("seccompProfile").skipIf("type", "RuntimeDefault");
   security.skipIf("privileged", false);
@@ -50,11 +54,11 @@ function skipHarmless(security: Taking): void {
 
 /** The `command` of Kubernetes is the entrypoint here, and `args` is the command. */
 function commandOf(
-  container: Taking,
+  container: FieldReader,
   environment: Readonly<Record<string, string>>,
 ): Pick<JobTemplate, "entrypoint" | "command"> {
   const [entrypoint = [], command = []] = ["command", "args"].map((field) =>
-    container.texts(field)?.map((word) => expandVariables(word, environment)),
+    container.strings(field)?.map((word) => expandVariables(word, environment)),
   );
   return {
     ...(entrypoint.length === 0 ? {} : { entrypoint }),
@@ -63,7 +67,7 @@ function commandOf(
 }
 
 /** In Kubernetes an absent request equals the limit, and an absent limit means no limit. */
-function resourcesOf(container: Taking): Pick<JobTemplate, "resources"> {
+function resourcesOf(container: FieldReader): Pick<JobTemplate, "resources"> {
   const resources = container.map("resources");
   const given = { limits: resources.map("limits"), requests: resources.map("requests") };
   const requests: { cpu?: string; memory?: string } = {};
@@ -78,7 +82,7 @@ function resourcesOf(container: Taking): Pick<JobTemplate, "resources"> {
   return requests.cpu === "100m" && requests.memory === "128Mi" ? {} : { resources: requests };
 }
 
-function amountOf(kind: "cpu" | "memory", amounts: Taking): string | undefined {
+function amountOf(kind: "cpu" | "memory", amounts: FieldReader): string | undefined {
   const text = amounts.text(kind) ?? amounts.number(kind)?.toString();
   if (text === undefined || Number.parseFloat(text) === 0) return undefined;
   const read = kind === "cpu" ? safeParseQuantity(text, kind) : safeParseQuantity(text, "memory");

@@ -1,8 +1,8 @@
 import type { JobTemplate } from "@mesh/declaration";
 import { expandVariables } from "./expansion.ts";
+import type { FieldReader } from "./field-reader.ts";
 import { secretOf } from "./from-storage.ts";
 import type { Reporter } from "./reporter.ts";
-import type { Taking } from "./taking.ts";
 
 type Secret = NonNullable<JobTemplate["secrets"]>[number];
 
@@ -15,7 +15,11 @@ interface Variables {
 }
 
 /** The variables whose values are known, and the secrets that others were read from. */
-export function variablesOf(reporter: Reporter, container: Taking, find: FindConfigMap): Variables {
+export function variablesOf(
+  reporter: Reporter,
+  container: FieldReader,
+  find: FindConfigMap,
+): Variables {
   const values = new Map(container.maps("envFrom").flatMap((one) => readAll(reporter, one, find)));
   const secrets: Secret[] = [];
   for (const variable of container.maps("env")) {
@@ -56,7 +60,7 @@ export function variablesOf(reporter: Reporter, container: Taking, find: FindCon
 /** What the export adds in place of the variables that a Mesh host sets. */
 const EXPORTED = /^MESH_(RUN_ID|TASK_ID|NAMESPACE|NAME|SECRETS|MODULE|ATTEMPT)$/;
 
-function isAllowed(reporter: Reporter, container: Taking, name: string): boolean {
+function isAllowed(reporter: Reporter, container: FieldReader, name: string): boolean {
   if (EXPORTED.test(name)) return false;
   if (/^(?!MESH_)[A-Za-z_]\w*$/.test(name)) return true;
   reporter.warn("kubernetes.environment", container.path, {
@@ -66,7 +70,7 @@ function isAllowed(reporter: Reporter, container: Taking, name: string): boolean
   return false;
 }
 
-function readKey(reference: Taking, find: FindConfigMap): string | undefined {
+function readKey(reference: FieldReader, find: FindConfigMap): string | undefined {
   reference.skip("optional");
   const key = reference.text("key") ?? "";
   return find(reference.text("name") ?? "")?.get(key);
@@ -75,7 +79,7 @@ function readKey(reference: Taking, find: FindConfigMap): string | undefined {
 /** The variables of one `envFrom` source. */
 function readAll(
   reporter: Reporter,
-  source: Taking,
+  source: FieldReader,
   find: FindConfigMap,
 ): readonly (readonly [string, string])[] {
   const prefix = source.text("prefix") ?? "";

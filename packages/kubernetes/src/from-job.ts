@@ -1,9 +1,9 @@
 import type { JobTemplate } from "@mesh/declaration";
+import type { FieldReader } from "./field-reader.ts";
 import { containerOf } from "./from-container.ts";
 import type { FindConfigMap } from "./from-environment.ts";
 import { UNREACHABLE } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
-import type { Taking } from "./taking.ts";
 
 type FailurePolicy = NonNullable<JobTemplate["failurePolicy"]>;
 type FailureRule = FailurePolicy["rules"][number];
@@ -15,7 +15,11 @@ const RETRIES = 6;
 const BACKOFF = { kind: "Exponential", delaySeconds: 10, factor: 2, maxSeconds: 360 } as const;
 
 /** The template of a Job for the `spec` of a `batch/v1` Job. */
-export function templateOf(reporter: Reporter, spec: Taking, find: FindConfigMap): JobTemplate {
+export function templateOf(
+  reporter: Reporter,
+  spec: FieldReader,
+  find: FindConfigMap,
+): JobTemplate {
   for (const field of ["completions", "parallelism"]) {
     const count = spec.number(field) ?? 1;
     if (count === 1) continue;
@@ -65,7 +69,7 @@ export function templateOf(reporter: Reporter, spec: Taking, find: FindConfigMap
 const MAX_TOLERANCE_SECONDS = 86_400;
 
 /** How long the pod tolerates an unreachable node. Other tolerations are reported. */
-function toleranceOf(reporter: Reporter, pod: Taking): number | undefined {
+function toleranceOf(reporter: Reporter, pod: FieldReader): number | undefined {
   let tolerance: number | undefined;
   for (const toleration of pod.maps("tolerations")) {
     const key = toleration.text("key") ?? "any taint";
@@ -83,14 +87,14 @@ function toleranceOf(reporter: Reporter, pod: Taking): number | undefined {
   return tolerance;
 }
 
-/** The value without members that are `undefined`, since they are left out of a manifest. */
+/** The value without fields that are `undefined`, since they are left out of a manifest. */
 export function withoutAbsent<T extends object>(value: T): T {
   const present = Object.entries(value).filter(([, one]) => one !== undefined);
   return Object.fromEntries(present) as T;
 }
 
 /** The labels that a node must have: `nodeSelector`, and what a node affinity requires. */
-function placementOf(reporter: Reporter, pod: Taking): Placement {
+function placementOf(reporter: Reporter, pod: FieldReader): Placement {
   const selected = pod
     .map("nodeSelector")
     .entries()
@@ -108,7 +112,7 @@ function placementOf(reporter: Reporter, pod: Taking): Placement {
   const matched = expressions.flatMap((expression): Placement => {
     const operator = expression.text("operator");
     const key = expression.text("key") ?? "";
-    const values = expression.texts("values") ?? [];
+    const values = expression.strings("values") ?? [];
     if (operator === "NotIn") {
       return values.map((value) => ({ key, operator: "not_equals", value }));
     }
@@ -133,7 +137,7 @@ function placementOf(reporter: Reporter, pod: Taking): Placement {
 
 const ACTIONS = { FailJob: "Fail", Ignore: "Ignore", Count: "Count" } as const;
 
-function failurePolicyOf(reporter: Reporter, policy: Taking): FailurePolicy {
+function failurePolicyOf(reporter: Reporter, policy: FieldReader): FailurePolicy {
   const rules = policy.maps("rules").flatMap((rule): readonly FailureRule[] => {
     const action = ACTIONS[rule.text("action") as keyof typeof ACTIONS];
     const onExitCodes = rule.map("onExitCodes");

@@ -2,10 +2,10 @@ import { convertTimings } from "@mesh/cron/crontab";
 import type { CronJobManifest, Diagnostic, Manifest } from "@mesh/declaration";
 import { safeParseManifest } from "@mesh/declaration";
 import { type Bundle, readBundle } from "./bundle.ts";
+import { type FieldReader, readFields } from "./field-reader.ts";
 import type { FindConfigMap } from "./from-environment.ts";
 import { templateOf, withoutAbsent } from "./from-job.ts";
 import { createReporter, type Reporter } from "./reporter.ts";
-import { type Taking, takeFrom } from "./taking.ts";
 
 /** A Kubernetes object as manifests. */
 export interface KubernetesImport {
@@ -30,10 +30,10 @@ export interface KubernetesImport {
  */
 export function fromKubernetes(value: unknown): readonly KubernetesImport[] {
   const bundle = readBundle(value);
-  return bundle.objects.map((object) => importObject(takeFrom(object, []), bundle));
+  return bundle.objects.map((object) => importObject(readFields(object, []), bundle));
 }
 
-function importObject(object: Taking, bundle: Bundle): KubernetesImport {
+function importObject(object: FieldReader, bundle: Bundle): KubernetesImport {
   const kind = object.text("kind") ?? "document without a kind";
   const reporter = createReporter([]);
   object.skip("apiVersion");
@@ -67,14 +67,14 @@ function checkManifest(reporter: Reporter, manifest: Manifest): void {
 interface Subject {
   readonly kind: string;
   readonly name: string;
-  readonly metadata: Taking;
+  readonly metadata: FieldReader;
   readonly bundle: Bundle;
   readonly find: FindConfigMap;
 }
 
 type Read = Pick<KubernetesImport, "manifests" | "schedule">;
 
-function manifestsOf(reporter: Reporter, object: Taking, subject: Subject): Read {
+function manifestsOf(reporter: Reporter, object: FieldReader, subject: Subject): Read {
   const { kind, metadata, find } = subject;
   const refuse = (message: string, help: string): Read => {
     reporter.fail("kubernetes.no-equal", [], { message, help });
@@ -108,7 +108,7 @@ function manifestsOf(reporter: Reporter, object: Taking, subject: Subject): Read
           ],
         }
       : cronJobsOf(reporter, spec, subject);
-  object.tellRest(reporter);
+  object.reportRest(reporter);
   return read;
 }
 
@@ -123,7 +123,7 @@ function nameOf(reporter: Reporter, { kind, name, bundle }: Subject): string {
   return own;
 }
 
-function cronJobsOf(reporter: Reporter, spec: Taking, subject: Subject): Read {
+function cronJobsOf(reporter: Reporter, spec: FieldReader, subject: Subject): Read {
   const name = nameOf(reporter, subject);
   const text = spec.text("schedule") ?? "";
   const [line, second] = convertTimings(text, { dialect: "kubernetes" });
@@ -164,7 +164,7 @@ function zoneOfController(reporter: Reporter): string {
   return "UTC";
 }
 
-function policyOf(spec: Taking): Pick<CronJobManifest, "concurrencyPolicy"> {
+function policyOf(spec: FieldReader): Pick<CronJobManifest, "concurrencyPolicy"> {
   const policy = spec.text("concurrencyPolicy");
   return policy === undefined || policy === "Allow"
     ? {}

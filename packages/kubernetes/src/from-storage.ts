@@ -1,7 +1,7 @@
 import type { JobTemplate } from "@mesh/declaration";
+import type { FieldReader } from "./field-reader.ts";
 import { normalizeMountPath } from "./mounts.ts";
 import type { Reporter } from "./reporter.ts";
-import type { Taking } from "./taking.ts";
 
 type Secret = NonNullable<JobTemplate["secrets"]>[number];
 type Claim = NonNullable<JobTemplate["volumeClaims"]>[number];
@@ -33,8 +33,8 @@ export function withOwnFiles(secrets: readonly Secret[]): readonly Secret[] {
 /** The secrets and volume claims that a container mounts. Other volumes have no equal here. */
 export function storageOf(
   reporter: Reporter,
-  pod: Taking,
-  container: Taking,
+  pod: FieldReader,
+  container: FieldReader,
 ): { readonly secrets: readonly Secret[]; readonly volumeClaims: readonly Claim[] } {
   const volumes = new Map(
     pod.maps("volumes").map((one) => [one.text("name") ?? "", volumeOf(one)]),
@@ -80,7 +80,7 @@ interface Volume {
 }
 
 /** A volume is read once, since several mounts can use it. */
-function volumeOf(volume: Taking): Volume {
+function volumeOf(volume: FieldReader): Volume {
   const source = volume.map("persistentVolumeClaim");
   return {
     claim: source.text("claimName"),
@@ -90,7 +90,7 @@ function volumeOf(volume: Taking): Volume {
 }
 
 /** The secrets of a volume: one as a whole, or some with their keys. */
-function secretsOf(volume: Taking): readonly Secret[] {
+function secretsOf(volume: FieldReader): readonly Secret[] {
   const whole = volume.map("secret");
   const sources = volume
     .map("projected")

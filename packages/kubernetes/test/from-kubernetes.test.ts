@@ -23,8 +23,8 @@ const template = (object: object) => {
   const [manifest] = imported(object)?.manifests ?? [];
   return manifest?.kind === "CronJob" ? manifest.jobTemplate : undefined;
 };
-/** Codes and pointers of all that is said. */
-const told = (object: object): readonly string[] =>
+/** Codes and pointers of all diagnostics. */
+const reported = (object: object): readonly string[] =>
   (imported(object)?.diagnostics ?? []).map(
     ({ code, pointer, severity }) => `${severity === "error" ? "error " : ""}${code} ${pointer}`,
   );
@@ -47,7 +47,7 @@ describe("fromKubernetes", () => {
         },
       },
     ]);
-    expect(told(cronJob())).toEqual([]);
+    expect(reported(cronJob())).toEqual([]);
   });
 
   it.each([
@@ -78,7 +78,7 @@ describe("fromKubernetes", () => {
       command: ["hi joe", "$(x)"],
       environment: { WHO: "joe", GREETING: "hi joe" },
     });
-    expect(told(object)).toEqual([]);
+    expect(reported(object)).toEqual([]);
   });
 
   it("takes secrets, claims, labels and limits over, and says how to get them ready", () => {
@@ -111,7 +111,7 @@ describe("fromKubernetes", () => {
       placement: [{ key: "disk", operator: "equals", value: "fast" }],
       resources: { cpu: "1", memory: "1Gi" },
     });
-    expect(told(cronJob({}, pod)).map((text) => text.split(" ")[0])).toEqual([
+    expect(reported(cronJob({}, pod)).map((text) => text.split(" ")[0])).toEqual([
       "kubernetes.secret",
       "kubernetes.secret",
       "kubernetes.secret",
@@ -133,7 +133,7 @@ describe("fromKubernetes", () => {
       serviceAccountName: "deployer",
     };
     const where = "/spec/jobTemplate/spec/template/spec";
-    expect([...told(cronJob({ futureField: 1 }, pod))].sort()).toEqual([
+    expect([...reported(cronJob({ futureField: 1 }, pod))].sort()).toEqual([
       `kubernetes.environment ${where}/containers/0/env/0`,
       `kubernetes.environment ${where}/containers/0/envFrom/0`,
       "kubernetes.no-equal /spec/futureField",
@@ -164,7 +164,7 @@ describe("fromKubernetes", () => {
     ["a wrong image", cronJob({}, container({ image: "A B" })), "kubernetes.manifest "],
   ])("%s: refused, and nothing comes out", (_, object, expected) => {
     expect(imported(object)?.manifests).toEqual([]);
-    expect(told(object)).toContain(`error ${expected}`);
+    expect(reported(object)).toContain(`error ${expected}`);
   });
 
   it("reads what kubectl get prints: a List, with what the cluster added", () => {

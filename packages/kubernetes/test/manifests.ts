@@ -35,7 +35,7 @@ export function only(manifest: Manifest, options?: KubernetesOptions): Kubernete
 }
 
 /** Codes and pointers of what is not exact; errors are marked. */
-export function told(manifest: Manifest, options?: KubernetesOptions): readonly string[] {
+export function reported(manifest: Manifest, options?: KubernetesOptions): readonly string[] {
   return toKubernetes(manifest, options).diagnostics.map(
     ({ code, pointer, severity }) => `${severity === "error" ? "error " : ""}${code} ${pointer}`,
   );

@@ -11,7 +11,7 @@ const modules: Readonly<Record<string, unknown>> = {
   "@mesh/kubernetes": kubernetes,
 };
 
-/** Runs TypeScript with the packages it imports, and answers what it printed. */
+/** Runs TypeScript with the packages it imports, and returns what it printed. */
 function run(code: string): string {
   const compilerOptions = { module: ts.ModuleKind.CommonJS, target: ts.ScriptTarget.ES2022 };
   const plain = ts.transpileModule(code, { compilerOptions }).outputText;

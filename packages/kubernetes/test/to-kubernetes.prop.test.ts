@@ -27,7 +27,7 @@ function claimsOf(manifest: Manifest): Record<string, string> {
   return Object.fromEntries(directories.map(({ path }, index) => [path, `claim-${index}`]));
 }
 
-/** What Kubernetes makes of a text: `$$` is `$`, and `$(NAME)` without such a variable stays. */
+/** What Kubernetes makes of a string: `$$` is `$`, and `$(NAME)` without such a variable stays. */
 function expand(text: string): string {
   return text.replace(/\$\$|\$\([^)]*\)/g, (part) => (part === "$$" ? "$" : `<${part}>`));
 }
@@ -111,7 +111,7 @@ describe("toKubernetes", () => {
     );
   });
 
-  it("a text reaches the process as it was written", () => {
+  it("a string reaches the process as it was written", () => {
     const text = fc.string({ unit: fc.constantFrom(..."$()aB "), maxLength: 12 });
     fc.assert(
       fc.property(text, (written) => {

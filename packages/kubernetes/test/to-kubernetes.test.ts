@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { toKubernetes } from "../src/index.ts";
-import { at, container, cronJob, IMAGE, job, module, only, told } from "./manifests.ts";
+import { at, container, cronJob, IMAGE, job, module, only, reported } from "./manifests.ts";
 import { validate } from "./schemas.ts";
 
 const POD = ["spec", "template", "spec"] as const;
@@ -40,7 +40,7 @@ describe("a Job", () => {
     expect(pod).not.toHaveProperty("command");
   });
 
-  it("knows its run, task, name and namespace; what is not set is told", () => {
+  it("knows its run, task, name and namespace; what is not set is reported", () => {
     const object = only(job({ environment: { TZ: "UTC" } }));
     const environment = at(object, ...POD, "containers", 0, "env") as { name: string }[];
     expect(environment.map(({ name }) => name)).toEqual([
@@ -50,7 +50,7 @@ describe("a Job", () => {
       "MESH_NAMESPACE",
       "MESH_NAME",
     ]);
-    expect(told(job())).toEqual(["kubernetes.environment "]);
+    expect(reported(job())).toEqual(["kubernetes.environment "]);
   });
 
   it("places by labels, where not_equals is also true without the label", () => {
@@ -87,13 +87,13 @@ describe("a Job", () => {
       { secret: { name: "token", items: [{ key: "pass", path: "api-pass" }] } },
       { secret: { name: "other", items: [{ key: "value", path: "other" }] } },
     ]);
-    expect(told(manifest)).toEqual([
+    expect(reported(manifest)).toEqual([
       "kubernetes.environment ",
       "kubernetes.secret /secrets/0",
       "kubernetes.secret /secrets/1",
       "kubernetes.claim /volumeClaims/0",
     ]);
-    expect(told(job({ secrets: [{ name: "Token_1" }] }))).toContain(
+    expect(reported(job({ secrets: [{ name: "Token_1" }] }))).toContain(
       "error kubernetes.name /secrets/0/name",
     );
   });
@@ -109,13 +109,13 @@ describe("a Job", () => {
       activeDeadlineSeconds: 60,
       ttlSecondsAfterFinished: 5,
     });
-    expect(told(manifest)).toContain("kubernetes.delay /backoffLimit");
+    expect(reported(manifest)).toContain("kubernetes.delay /backoffLimit");
     const bounded = job({ attemptDeadlineSeconds: 30 });
     expect(at(only(bounded), ...POD)).toMatchObject({ activeDeadlineSeconds: 30 });
     expect(only(bounded).spec).not.toHaveProperty("activeDeadlineSeconds");
-    expect(told(bounded)).toContain("kubernetes.deadline /attemptDeadlineSeconds");
+    expect(reported(bounded)).toContain("kubernetes.deadline /attemptDeadlineSeconds");
     const own = job({ backoff: { kind: "Constant", delaySeconds: 1 } });
-    expect(told(own)).toContain("kubernetes.delay /backoff");
+    expect(reported(own)).toContain("kubernetes.delay /backoff");
   });
 });
 
@@ -132,7 +132,7 @@ describe("a failure policy", () => {
       { action: "FailJob", onExitCodes: { operator: "In", values: [7, 42] } },
       { action: "Count", onExitCodes: { operator: "NotIn", values: [3] } },
     ]);
-    expect(told(manifest)).toEqual(["kubernetes.environment "]);
+    expect(reported(manifest)).toEqual(["kubernetes.environment "]);
   });
 
   it("by nodeLost is DisruptionTarget, and ignoring has no end there", () => {
@@ -141,7 +141,7 @@ describe("a failure policy", () => {
     expect(at(only(manifest), "spec", "podFailurePolicy", "rules")).toEqual([
       { action: "Ignore", onPodConditions: [{ type: "DisruptionTarget", status: "True" }] },
     ]);
-    expect(told(manifest)).toEqual([
+    expect(reported(manifest)).toEqual([
       "kubernetes.failure-policy /failurePolicy/rules/0",
       "kubernetes.failure-policy /failurePolicy/maxIgnored",
       "kubernetes.environment ",
@@ -154,7 +154,7 @@ describe("a failure policy", () => {
       { action: "Fail", onReasons: ["nodeLost"], onExitCodes: { in: [1] } },
     ]) {
       expect(toKubernetes(policy(rule)).objects).toEqual([]);
-      expect(told(policy(rule))).toContain(
+      expect(reported(policy(rule))).toContain(
         "error kubernetes.failure-policy /failurePolicy/rules/0",
       );
     }
@@ -174,7 +174,7 @@ describe("a CronJob", () => {
       failedJobsHistoryLimit: 1,
     });
     expect(at(object, ...JOB_SPEC)).toMatchObject({ backoffLimit: 0 });
-    expect(told(cronJob())).toEqual([
+    expect(reported(cronJob())).toEqual([
       "kubernetes.history /schedule",
       "kubernetes.environment /jobTemplate",
     ]);
@@ -193,7 +193,7 @@ describe("a CronJob", () => {
   it("[and-days] both day fields restricted is refused, unless accepted", () => {
     const manifest = cronJob({ schedule: "0 0 13 * 5" });
     expect(toKubernetes(manifest).objects).toEqual([]);
-    expect(told(manifest)[0]).toBe("error kubernetes.and-days /schedule");
+    expect(reported(manifest)[0]).toBe("error kubernetes.and-days /schedule");
     const accepted = toKubernetes(manifest, { accept: ["kubernetes.and-days"] });
     expect(accepted.objects).toHaveLength(1);
     expect(accepted.diagnostics[0]).toMatchObject({ severity: "warning" });
@@ -207,7 +207,7 @@ describe("a CronJob", () => {
   ])("policy %s is %s there", (concurrencyPolicy, expected, warning) => {
     const manifest = cronJob({ concurrencyPolicy });
     expect(at(only(manifest), "spec", "concurrencyPolicy")).toBe(expected);
-    expect(told(manifest).includes("kubernetes.policy /concurrencyPolicy")).toBe(
+    expect(reported(manifest).includes("kubernetes.policy /concurrencyPolicy")).toBe(
       warning !== undefined,
     );
   });
@@ -224,18 +224,18 @@ describe("a CronJob", () => {
   ])("policy %s is refused; %s stands for it when accepted", (concurrencyPolicy, nearest) => {
     const manifest = cronJob({ concurrencyPolicy });
     expect(toKubernetes(manifest).objects).toEqual([]);
-    expect(told(manifest)).toContain("error kubernetes.policy /concurrencyPolicy");
+    expect(reported(manifest)).toContain("error kubernetes.policy /concurrencyPolicy");
     const object = only(manifest, { accept: ["kubernetes.policy"] });
     expect(at(object, "spec", "concurrencyPolicy")).toBe(nearest);
   });
 
   it("a backlog that is asked for is refused, one by default is warned about", () => {
-    expect(told(cronJob({ missed: "All" }))).toContain("error kubernetes.backlog /missed");
-    expect(told(cronJob({ missed: undefined, missedScheduleLimit: 5 }))).toContain(
+    expect(reported(cronJob({ missed: "All" }))).toContain("error kubernetes.backlog /missed");
+    expect(reported(cronJob({ missed: undefined, missedScheduleLimit: 5 }))).toContain(
       "error kubernetes.backlog /missedScheduleLimit",
     );
-    expect(told(cronJob({ missed: undefined }))).toContain("kubernetes.backlog /schedule");
-    expect(told(cronJob({ missed: "Latest" })).join()).not.toContain("backlog");
+    expect(reported(cronJob({ missed: undefined }))).toContain("kubernetes.backlog /schedule");
+    expect(reported(cronJob({ missed: "Latest" })).join()).not.toContain("backlog");
   });
 
   it("missed: None and deadlines become a starting deadline; under 10 s is refused", () => {
@@ -245,7 +245,7 @@ describe("a CronJob", () => {
     expect(deadline({ missed: "None", startingDeadlineSeconds: 30 })).toBe(30);
     expect(deadline({ startingDeadlineSeconds: 300 })).toBe(300);
     expect(deadline({})).toBeUndefined();
-    expect(told(cronJob({ startingDeadlineSeconds: 5 }))).toContain(
+    expect(reported(cronJob({ startingDeadlineSeconds: 5 }))).toContain(
       "error kubernetes.deadline /startingDeadlineSeconds",
     );
   });
@@ -253,13 +253,13 @@ describe("a CronJob", () => {
   it("zones that change their clock and suspension are warned about", () => {
     const manifest = cronJob({ timezone: "Europe/Belgrade", suspended: true });
     expect(only(manifest).spec).toMatchObject({ timeZone: "Europe/Belgrade", suspend: true });
-    expect(told(manifest)).toEqual(
+    expect(reported(manifest)).toEqual(
       expect.arrayContaining([
         "kubernetes.daylight-saving /timezone",
         "kubernetes.resume /suspended",
       ]),
     );
-    expect(told(cronJob({ dst: "Once", timezone: "Europe/Belgrade" }))).toContain(
+    expect(reported(cronJob({ dst: "Once", timezone: "Europe/Belgrade" }))).toContain(
       "kubernetes.daylight-saving /dst",
     );
   });
@@ -303,7 +303,7 @@ describe("a module", () => {
       startingDeadlineSeconds: 10,
     });
     expect(at(object, ...JOB_SPEC)).toMatchObject({ backoffLimit: 0 });
-    expect(told(module(container({ schedule: "0 0 13 * 5" })))).toContain(
+    expect(reported(module(container({ schedule: "0 0 13 * 5" })))).toContain(
       "error kubernetes.and-days /resources/0/schedule",
     );
   });
@@ -314,15 +314,15 @@ describe("a module", () => {
     expect(name({})).toBe(name({}));
     expect(name({})).not.toBe(name({ environment: { A: "1" } }));
     const gated = module(once, container());
-    expect(told(gated)).toContain("error kubernetes.gate /resources/0/run-once");
+    expect(reported(gated)).toContain("error kubernetes.gate /resources/0/run-once");
     expect(toKubernetes(gated, { accept: ["kubernetes.gate"] }).objects).toHaveLength(2);
-    expect(told(module(container(), once)).join()).not.toContain("gate");
+    expect(reported(module(container(), once)).join()).not.toContain("gate");
   });
 
   it("a directory is the claim that the caller names, and is refused without one", () => {
     const volumes = [{ source: "/var/lib/mesh/kometa/cache", target: "/cache" }];
     const manifest = module(HOME, container({ volumes }));
-    expect(told(manifest)).toContain("error kubernetes.volume /resources/1/volumes/0/source");
+    expect(reported(manifest)).toContain("error kubernetes.volume /resources/1/volumes/0/source");
     const object = only(manifest, { claims: { "/var/lib/mesh/kometa": "kometa-data" } });
     validate(object);
     expect(at(object, ...POD, "containers", 0, "volumeMounts")).toEqual([
@@ -355,15 +355,15 @@ describe("a module", () => {
       fsGroup: 200_001,
       runAsNonRoot: true,
     });
-    expect(told(module(container()))).toContain("kubernetes.account /account");
+    expect(reported(module(container()))).toContain("kubernetes.account /account");
   });
 
   it("a name that is too long there is refused", () => {
     const name = "a".repeat(50);
-    expect(told(module(container({ name, schedule: "0 3 * * *" })))).toContain(
+    expect(reported(module(container({ name, schedule: "0 3 * * *" })))).toContain(
       "error kubernetes.name /resources/0/name",
     );
-    expect(told(module(container({ name: "a".repeat(60) })))).toContain(
+    expect(reported(module(container({ name: "a".repeat(60) })))).toContain(
       "error kubernetes.name /resources/0/name",
     );
   });
@@ -372,7 +372,7 @@ describe("a module", () => {
 describe("names of a module's objects", () => {
   it("two containers whose objects would share a name are refused", () => {
     const manifest = module(container(), container({ name: "kometa-sync" }));
-    expect(told(manifest)).toContain("error kubernetes.name /resources/1/name");
+    expect(reported(manifest)).toContain("error kubernetes.name /resources/1/name");
   });
 });
 

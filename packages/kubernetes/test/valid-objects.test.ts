@@ -1,22 +1,24 @@
 import { describe, expect, it } from "vitest";
 import { toKubernetes } from "../src/index.ts";
-import { at, container, cronJob, job, module, only, told } from "./manifests.ts";
+import { at, container, cronJob, job, module, only, reported } from "./manifests.ts";
 
 const HOME = "/var/lib/mesh/kometa";
 const directory = { type: "directory", path: HOME };
 const mounted = (target: string) => container({ volumes: [{ source: HOME, target }] });
 
-describe("what the API server would refuse is told before", () => {
+describe("what the API server would refuse is reported beforehand", () => {
   it("a colon in a target is refused", () => {
     const claims = [{ claim: "data", target: "/data:ro" }];
-    expect(told(job({ volumeClaims: claims }))).toContain("error kubernetes.volume /volumeClaims");
+    expect(reported(job({ volumeClaims: claims }))).toContain(
+      "error kubernetes.volume /volumeClaims",
+    );
     const options = { claims: { [HOME]: "data" } };
-    expect(told(module(directory, mounted("/a:b")), options)).toContain(
+    expect(reported(module(directory, mounted("/a:b")), options)).toContain(
       "error kubernetes.volume /resources/1/volumes",
     );
   });
 
-  it("two places that are one are refused", () => {
+  it("two mounts at one path are refused", () => {
     const file = { type: "file", path: `${HOME}/a`, content: "" };
     const below = { type: "directory", path: `${HOME}/b` };
     const volumes = [
@@ -24,7 +26,7 @@ describe("what the API server would refuse is told before", () => {
       { source: `${HOME}/b`, target: "/c/a" },
     ];
     const manifest = module(directory, file, below, container({ volumes }));
-    expect(told(manifest, { claims: { [HOME]: "data" } })).toContain(
+    expect(reported(manifest, { claims: { [HOME]: "data" } })).toContain(
       "error kubernetes.volume /resources/3/volumes",
     );
   });
@@ -37,13 +39,13 @@ describe("what the API server would refuse is told before", () => {
       { name: "volume-0", persistentVolumeClaim: { claimName: "data.fast" } },
     ]);
     expect(pod("data")).toMatchObject([{ name: "claim-data" }]);
-    expect(told(manifest, { claims: { [HOME]: "Data_1" } })).toContain(
+    expect(reported(manifest, { claims: { [HOME]: "Data_1" } })).toContain(
       "error kubernetes.name /resources/1/volumes/0/source",
     );
   });
 
   it("a namespace is a label, and a user's ids are whole numbers", () => {
-    expect(told(job(), { namespace: "Team A" })).toContain("error kubernetes.name ");
+    expect(reported(job(), { namespace: "Team A" })).toContain("error kubernetes.name ");
     expect(() => toKubernetes(job(), { user: { uid: -1, gid: 0 } })).toThrow(RangeError);
     expect(() => toKubernetes(job(), { user: { uid: 0, gid: 0.5 } })).toThrow("user.gid");
   });
@@ -53,18 +55,20 @@ describe("what the API server would refuse is told before", () => {
     ["too many", Array.from({ length: 256 }, (_, code) => code + 1)],
   ])("exit codes that are %s are refused", (_, codes) => {
     const failurePolicy = { rules: [{ action: "Fail", onExitCodes: { in: codes } }] };
-    expect(told(job({ backoffLimit: 1, failurePolicy }))).toContain(
+    expect(reported(job({ backoffLimit: 1, failurePolicy }))).toContain(
       "error kubernetes.failure-policy /failurePolicy/rules/0/onExitCodes",
     );
   });
 
   it.each(["Latest", "None"])("a limit means nothing beside missed: %s (D8)", (missed) => {
-    expect(told(cronJob({ missed, missedScheduleLimit: 50 }))).toEqual(told(cronJob({ missed })));
+    expect(reported(cronJob({ missed, missedScheduleLimit: 50 }))).toEqual(
+      reported(cronJob({ missed })),
+    );
   });
 
   it("a ConfigMap is measured in bytes", () => {
     const content = "€".repeat(400_000);
     const file = { type: "file", path: "/etc/mesh/kometa/a", content };
-    expect(told(module(file))).toContain("error kubernetes.config-size /resources");
+    expect(reported(module(file))).toContain("error kubernetes.config-size /resources");
   });
 });

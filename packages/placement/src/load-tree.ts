@@ -35,7 +35,7 @@ export function createLoadTree(leaves: readonly Leaf[]): LoadTree {
   return tree;
 }
 
-/** Changes leaf `i`, and all places above it. */
+/** Changes leaf `i`, and all nodes above it. */
 export function updateLeaf(tree: LoadTree, i: number, leaf: Leaf): void {
   let place = tree.width + i;
   setLeaf(tree, place, leaf);

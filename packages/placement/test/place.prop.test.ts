@@ -62,7 +62,7 @@ const nodes = fc
     })),
   );
 
-/** S3 word by word: for each task look at every node. */
+/** S3 word by word: for each task, check every node. */
 function placeOneByOne(pending: readonly PendingTask[], given: readonly NodeState[]): Assignment[] {
   const state = [...given]
     .sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1))
@@ -96,7 +96,7 @@ function placeOneByOne(pending: readonly PendingTask[], given: readonly NodeStat
 }
 
 describe("placeTasks", () => {
-  it("gives each task the node that looking at every node would give it (S3)", () => {
+  it("gives each task the node that checking every node would give it (S3)", () => {
     fc.assert(
       fc.property(tasks, nodes, (pending, given) => {
         expect(placeTasks(pending, given).assignments).toEqual(placeOneByOne(pending, given));
@@ -112,8 +112,8 @@ describe("placeTasks", () => {
         const ids = pending.map(({ taskId }) => taskId);
         const inOrder = (some: readonly { taskId: string }[]) =>
           some.map(({ taskId }) => ids.indexOf(taskId));
-        for (const places of [inOrder(assignments), inOrder(unplaced)]) {
-          expect(places).toEqual([...places].sort((a, b) => a - b));
+        for (const positions of [inOrder(assignments), inOrder(unplaced)]) {
+          expect(positions).toEqual([...positions].sort((a, b) => a - b));
         }
         expect([...inOrder(assignments), ...inOrder(unplaced)].sort((a, b) => a - b)).toEqual(
           ids.map((_, i) => i),
@@ -163,14 +163,14 @@ describe("placeTasks", () => {
     );
   });
 
-  it("changes none of its arguments, and its answer is plain JSON", () => {
+  it("changes none of its arguments, and its result is plain JSON", () => {
     fc.assert(
       fc.property(tasks, nodes, (pending, given) => {
         const before = structuredClone([pending, given]);
-        const answer = placeTasks(pending, given);
+        const result = placeTasks(pending, given);
         expect([pending, given]).toEqual(before);
-        expect(JSON.parse(JSON.stringify(answer))).toStrictEqual(answer);
-        expect(structuredClone(answer)).toStrictEqual(answer);
+        expect(JSON.parse(JSON.stringify(result))).toStrictEqual(result);
+        expect(structuredClone(result)).toStrictEqual(result);
       }),
     );
   });

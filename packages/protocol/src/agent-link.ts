@@ -1,14 +1,14 @@
 /**
  * The messages between the agent of a host and the server.
  *
- * An answer to a poll contains what is new for the node. An agent that may have missed an answer
- * asks for everything, so that a lost or repeated answer does no harm. The agent reports what has
+ * A response to a poll contains what is new for the node. An agent that may have missed a response
+ * asks for everything, so that a lost or repeated response does no harm. The agent reports what has
  * happened on its host. Each report has an id, and the agent sends it again until the server
  * acknowledges it.
  */
 import type { HostDeclaration } from "@mesh/declaration";
 import * as v from "valibot";
-import { count, exitCode, instant, list, name, text, texts } from "./fields.ts";
+import { count, exitCode, instant, list, name, stringMap, text } from "./fields.ts";
 
 /**
  * The version of these messages that this release's agent understands. Agents refuse unknown
@@ -28,7 +28,7 @@ export const engineSchema = v.strictObject({
 /** `POST /v1/agent/register`: adds the node or updates its data. It is safe to repeat. */
 export const registerRequestSchema = v.strictObject({
   node: name,
-  labels: texts(4096),
+  labels: stringMap(4096),
   capacity: v.strictObject({ cpuMillicores: count, memoryBytes: count }),
   engine: engineSchema,
   agentVersion: text,
@@ -60,13 +60,13 @@ export const joinAnswerSchema = v.strictObject({ token: text });
 
 /**
  * `POST /v1/agent/work`: waits until there is something new for the node. Without `isCurrent` it
- * is answered at once, with everything that the node should have.
+ * gets a response at once, with everything that the node should have.
  */
 export const pollRequestSchema = v.strictObject({
   node: name,
   /** The generation of the declaration that the node got last, whether or not it refused it. */
   generation: v.optional(count),
-  /** The node has got every answer since the last one that had everything. */
+  /** The node has got every response since the last one that had everything. */
   isCurrent: v.optional(v.boolean()),
   /** Tasks that the node is already stopping: it need not be asked again. */
   stopping: v.optional(list(name, 1000)),
@@ -242,7 +242,7 @@ export const taskAssignmentSchema = v.strictObject({
     imagePullPolicy: v.optional(v.picklist(["Always", "IfNotPresent", "Never"])),
     entrypoint: v.optional(v.array(v.string())),
     command: v.optional(v.array(v.string())),
-    environment: v.optional(texts(Number.POSITIVE_INFINITY)),
+    environment: v.optional(stringMap(Number.POSITIVE_INFINITY)),
     cpuMillicores: count,
     memoryBytes: count,
     /** If absent, the limits equal the requests above. */
@@ -254,7 +254,7 @@ export const taskAssignmentSchema = v.strictObject({
   }),
 });
 
-/** The answer to register and heartbeat. The lease begins when the request was sent. */
+/** The response to register and heartbeat. The lease begins when the request was sent. */
 export const leaseSchema = v.strictObject({
   leaseSeconds: v.number(),
   /** For how long tasks keep running without a heartbeat; the lease if absent. Version 2. */
@@ -263,7 +263,7 @@ export const leaseSchema = v.strictObject({
 });
 
 /**
- * The answer to a poll. `declaration` is absent if the node already has the newest one. This schema
+ * The response to a poll. `declaration` is absent if the node has the newest one. This schema
  * does not check its content: `checkBound` of `@mesh/declaration` does. With `isWhole`, `tasks` has
  * all tasks of the node, and the node stops and removes the containers of all others. Without it,
  * `tasks` has those that are new or are to stop, and nothing changes for the others.

@@ -16,9 +16,9 @@ import {
   pollAnswerSchema,
   reportsAnswerSchema,
 } from "./agent-link.ts";
+import { type DashboardCalls, dashboardCalls } from "./dashboard-calls.ts";
 import { apiError, linkError } from "./errors.ts";
 import { ALL, type ListPage, lister } from "./lists.ts";
-import { type PageCalls, pageCalls } from "./page-calls.ts";
 import { parse } from "./parse.ts";
 import { at, withQuery } from "./paths.ts";
 import type {
@@ -51,7 +51,7 @@ export type Fetch = (
   },
 ) => Promise<{ status: number; text(): Promise<string> }>;
 
-/** How long the server may wait for news before it answers, and what ends the wait early. */
+/** How long the server may wait for a change before it responds, and what ends the wait early. */
 interface Wait {
   readonly waitSeconds?: number | undefined;
   readonly signal?: unknown;
@@ -62,7 +62,7 @@ interface Wait {
  * A list without a `limit` option is returned whole. The others return one page by default, and
  * follow cursors up to a given `limit`, which may be `Infinity`.
  */
-export interface MeshClient extends PageCalls {
+export interface MeshClient extends DashboardCalls {
   /** How the server does, also while it is failing. */
   health(): Promise<HealthView>;
   namespaces(): Promise<readonly string[]>;
@@ -114,7 +114,7 @@ export interface MeshClient extends PageCalls {
   ): Promise<readonly TaskView[]>;
   /**
    * What a run has printed, from piece `from` on. `run` is the id of a task or of a container's
-   * run. While there is nothing, the server waits up to `waitSeconds` before it answers.
+   * run. While there is nothing, the server waits up to `waitSeconds` before it responds.
    */
   output(
     run: string,
@@ -162,7 +162,7 @@ export interface MeshClient extends PageCalls {
 /**
  * A client for one server, which sends its requests with the given `fetch`.
  * Each call rejects with an `ApiError` if the server refuses the request (status 4xx or 5xx), and
- * with a `LinkError` if there is no answer or no valid one: see `isApiError` and `isLinkError`.
+ * with a `LinkError` if there is no response or no valid one: see `isApiError` and `isLinkError`.
  */
 export function createClient(options: {
   baseUrl: string;
@@ -176,7 +176,7 @@ export function createClient(options: {
     at("namespaces", ns, "cronjobs", name, verb);
   return {
     health: () => call("GET", at("health")),
-    ...pageCalls(call, list),
+    ...dashboardCalls(call, list),
     namespaces: () => list(at("namespaces"), ALL),
     createNamespace: (ns) => call("PUT", at("namespaces", ns)),
     secrets: (ns) => list(secret(ns), ALL),
@@ -248,11 +248,11 @@ function caller(options: { baseUrl: string; fetch: Fetch; token?: string | undef
         ...(body === undefined ? {} : { body: JSON.stringify(body) }),
         ...(signal === undefined ? {} : { signal }),
       })
-      .then(async (answer) => ({ status: answer.status, text: await answer.text() }))
+      .then(async (response) => ({ status: response.status, text: await response.text() }))
       .catch((cause: unknown) => Promise.reject(linkError(base, cause)));
     const value = readJson(base, status, text);
-    const isAnswer = (status >= 200 && status < 300) || isHealth(status, value);
-    if (!isAnswer) {
+    const isSuccess = (status >= 200 && status < 300) || isHealth(status, value);
+    if (!isSuccess) {
       const isJoin = path === at("agent", "join");
       const given = options.token === undefined ? "no token" : "token";
       throw apiError(status, value, isJoin ? "join token" : given);
@@ -260,8 +260,8 @@ function caller(options: { baseUrl: string; fetch: Fetch; token?: string | undef
     return value as T;
   };
   const readPage = async <T>(path: string | undefined, signal: unknown): Promise<ListPage<T>> => {
-    const answer = await call<ListPage<T> | undefined>("GET", path, undefined, signal);
-    if (Array.isArray(answer?.items)) return answer;
+    const response = await call<ListPage<T> | undefined>("GET", path, undefined, signal);
+    if (Array.isArray(response?.items)) return response;
     throw linkError(base, new TypeError("the response has no list of items"));
   };
   return { call, list: lister(readPage) };

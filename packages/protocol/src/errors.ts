@@ -37,7 +37,7 @@ export type LinkErrorCode =
   | "link.answer";
 
 /**
- * The error if `baseUrl` gives no answer or no valid one. `code` says what is wrong, `help` what to
+ * The error if `baseUrl` gives no valid response. `code` says what is wrong, `help` what to
  * change, and `cause` is the original error.
  */
 export class LinkError extends Error {
@@ -48,8 +48,8 @@ export class LinkError extends Error {
 
   constructor(baseUrl: string, cause: unknown) {
     const reasons = reasonsOf(cause);
-    const fault = faults.find(({ signs }) => reasons.some((reason) => signs?.test(reason)));
-    const { code, text, help, helpWithTls = help }: LinkFault = fault ?? noAnswer;
+    const failure = failures.find(({ signs }) => reasons.some((reason) => signs?.test(reason)));
+    const { code, text, help, helpWithTls = help }: LinkFailure = failure ?? noResponse;
     super(
       text.replace("URL", () => baseUrl).replace("REASON", () => reasons.at(-1) ?? ""),
       {
@@ -68,7 +68,7 @@ export class LinkError extends Error {
   }
 }
 
-interface LinkFault {
+interface LinkFailure {
   readonly code: LinkErrorCode;
   /** Codes and messages of the platform. */
   readonly signs?: RegExp;
@@ -78,7 +78,7 @@ interface LinkFault {
   readonly helpWithTls?: string;
 }
 
-const faults: readonly LinkFault[] = [
+const failures: readonly LinkFailure[] = [
   {
     code: "link.refused",
     signs: /ECONNREFUSED/,
@@ -130,7 +130,7 @@ const faults: readonly LinkFault[] = [
   },
 ];
 
-const noAnswer: LinkFault = {
+const noResponse: LinkFailure = {
   code: "link.answer",
   text: "no valid response from URL: REASON",
   help: "check that MESH_SERVER is the address of a Mesh server",

@@ -14,10 +14,10 @@ export const exitCode = v.pipe(
 );
 
 /**
- * A map of names to texts. The `record` of valibot is not used, because it silently removes names
+ * A map of names to strings. The `record` of valibot is not used, because it silently removes names
  * such as `constructor`.
  */
-export const texts = (longest: number) =>
+export const stringMap = (longest: number) =>
   v.custom<Readonly<Record<string, string>>>(
     (value) =>
       typeof value === "object" &&
@@ -33,7 +33,7 @@ export const texts = (longest: number) =>
     "must be a map of strings",
   );
 
-/** A list whose length is looked at before anything in it, so that a long one costs nothing. */
+/** A list whose length is checked before anything in it, so that a long one costs nothing. */
 export function list<Item extends v.GenericSchema>(item: Item, most: number) {
   const isShort = (value: unknown): boolean => !Array.isArray(value) || value.length <= most;
   const first = v.custom<unknown[]>(isShort, `must have at most ${most} items`);

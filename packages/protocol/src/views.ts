@@ -1,4 +1,4 @@
-/** The answers of the API for operators. All instants are in milliseconds since the epoch. */
+/** The responses of the API for operators. All instants are in milliseconds since the epoch. */
 import type { ActiveRun, Decision, Interval, ScheduleState } from "@mesh/concurrency";
 import type { CronJobManifest, Diagnostic, Manifest, ModuleManifest } from "@mesh/declaration";
 import type { FailureReason, JobState } from "@mesh/jobs";
@@ -165,7 +165,7 @@ export interface SecretView {
   readonly updatedAt: number;
 }
 
-/** With `dryRun`, an apply is checked and answered as always, and changes nothing. */
+/** With `dryRun`, an apply is checked and gets its usual response, and changes nothing. */
 export interface DryRun {
   readonly dryRun?: boolean | undefined;
 }

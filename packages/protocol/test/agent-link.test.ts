@@ -45,7 +45,7 @@ describe("reports (A8)", () => {
   it.each([
     ["stopped without a code", task({ status: "stopped" })],
     ["an unknown status", task({ status: "exited", exitCode: 0 })],
-    ["an unknown member", task({ status: "removed", code: 1 })],
+    ["an unknown field", task({ status: "removed", code: 1 })],
     ["a code that no system has", task({ status: "stopped", exitCode: 2 ** 33 })],
     ["a fractional code", task({ status: "stopped", exitCode: 0.5 })],
     ["an unknown reason", task({ status: "failed", reason: "bad luck" })],
@@ -66,7 +66,7 @@ describe("reports (A8)", () => {
     expect(accepts(reportsRequestSchema, many(501))).toBe(false);
   });
 
-  it("a text of more than 4096 characters is refused, not cut", () => {
+  it("a string of more than 4096 characters is refused, not cut", () => {
     const failed = (message: string) => task({ status: "failed", message });
     expect(accepts(reportSchema, failed("x".repeat(4096)))).toBe(true);
     expect(accepts(reportSchema, failed("x".repeat(4097)))).toBe(false);
@@ -97,7 +97,7 @@ describe("requests of an agent", () => {
   });
 
   it.each([
-    ["an unknown member", { ...register, admin: true }],
+    ["an unknown field", { ...register, admin: true }],
     ["an unknown engine", { ...register, engine: { kind: "rkt", version: "1" } }],
     ["a capacity below nothing", { ...register, capacity: { cpuMillicores: -1, memoryBytes: 1 } }],
     ["a label that is no text", { ...register, labels: { zone: 1 } }],
@@ -106,7 +106,7 @@ describe("requests of an agent", () => {
   });
 });
 
-describe("a task as its node is told of it (J2, J12)", () => {
+describe("a task as its node receives it (J2, J12)", () => {
   const assignment = {
     taskId: "t1",
     jobId: "j1",

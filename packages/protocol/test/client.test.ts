@@ -15,16 +15,16 @@ interface Sent {
   readonly body: unknown;
 }
 
-/** A client whose every request is answered alike, and what it sent. */
-function clientAnswering(
-  answer: { status?: number; body?: unknown; text?: string } = {},
+/** A client that gets the same response to every request, and what it sent. */
+function clientReceiving(
+  response: { status?: number; body?: unknown; text?: string } = {},
   token?: string,
 ): { client: MeshClient; sent: Sent[] } {
   const sent: Sent[] = [];
   const fetch: Fetch = async (url, { method, headers, body }) => {
     sent.push({ method, url, headers, body: body === undefined ? undefined : JSON.parse(body) });
-    const text = answer.text ?? JSON.stringify(answer.body ?? { items: [], occurrences: [] });
-    return { status: answer.status ?? 200, text: async () => text };
+    const text = response.text ?? JSON.stringify(response.body ?? { items: [], occurrences: [] });
+    return { status: response.status ?? 200, text: async () => text };
   };
   return { client: createClient({ baseUrl: "http://mesh/", fetch, token }), sent };
 }
@@ -188,7 +188,7 @@ const calls: readonly [string, (client: MeshClient) => Promise<unknown>, string,
 describe("every call of an operator is one request", () => {
   for (const [name, call, line, body] of calls) {
     it(`${name}: ${line}`, async () => {
-      const { client, sent } = clientAnswering();
+      const { client, sent } = clientReceiving();
       await call(client);
       expect(sent).toHaveLength(1);
       expect(`${sent[0]?.method} ${sent[0]?.url}`).toBe(line.replace(" ", " http://mesh"));
@@ -200,23 +200,23 @@ describe("every call of an operator is one request", () => {
   }
 
   it("the table covers every call but the agent's own", () => {
-    const { client } = clientAnswering();
+    const { client } = clientReceiving();
     const agents = ["join", "register", "heartbeat", "poll", "report", "sendOutput"];
     const tested = new Set(calls.map(([name]) => name.split(" ")[0]));
     expect(Object.keys(client).filter((name) => !tested.has(name))).toEqual(agents);
   });
 
   it("the token goes with each request, and none where there is none", async () => {
-    const withToken = clientAnswering({}, "secret");
+    const withToken = clientReceiving({}, "secret");
     await withToken.client.health();
     expect(withToken.sent[0]?.headers.authorization).toBe("Bearer secret");
-    const without = clientAnswering();
+    const without = clientReceiving();
     await without.client.health();
     expect(without.sent[0]?.headers).not.toHaveProperty("authorization");
   });
 
   it("a name is one part of the path whatever it holds", async () => {
-    const { client, sent } = clientAnswering();
+    const { client, sent } = clientReceiving();
     await client.job("a/b", "c?d#e%");
     expect(sent[0]?.url).toBe("http://mesh/v1/namespaces/a%2Fb/jobs/c%3Fd%23e%25");
   });
@@ -224,7 +224,7 @@ describe("every call of an operator is one request", () => {
   it.each(["", ".", ".."])(
     "a name %j would be a step in the path: nothing is sent",
     async (name) => {
-      const { client, sent } = clientAnswering();
+      const { client, sent } = clientReceiving();
       const error = await client.deleteModule(name).catch((e: unknown) => e);
       expect(isApiError(error) && error.status).toBe(404);
       expect(sent).toEqual([]);
@@ -235,9 +235,9 @@ describe("every call of an operator is one request", () => {
 describe("the agent's calls check what comes back", () => {
   const status = { generation: 1, applied: true, current: true, problems: [] };
 
-  it("register and heartbeat answer the lease", async () => {
+  it("register and heartbeat return the lease", async () => {
     const lease = { leaseSeconds: 30, serverVersion: "1.0.0" };
-    const { client, sent } = clientAnswering({ body: lease });
+    const { client, sent } = clientReceiving({ body: lease });
     const engine = { kind: "docker", version: "29" } as const;
     const capacity = { cpuMillicores: 4000, memoryBytes: 8e9 };
     const about = { labels: {}, capacity, engine, agentVersion: "1", zoneData: "2026f" };
@@ -249,30 +249,30 @@ describe("the agent's calls check what comes back", () => {
     ]);
   });
 
-  it("poll answers what the node should hold", async () => {
+  it("poll returns what the node should run", async () => {
     const body = { isWhole: true, tasks: [] };
-    const { client } = clientAnswering({ body });
+    const { client } = clientReceiving({ body });
     expect(await client.poll({ node: "a", generation: 6 })).toEqual(body);
   });
 
-  it("join answers the node's own token, and output is sent without an answer", async () => {
-    const joining = clientAnswering({ body: { token: "own" } });
+  it("join returns the node's own token, and output is sent without a response", async () => {
+    const joining = clientReceiving({ body: { token: "own" } });
     expect(await joining.client.join({ node: "a", joinToken: "new" })).toEqual({ token: "own" });
-    const sending = clientAnswering({ status: 204, text: "" });
-    expect(await sending.client.sendOutput({ node: "a", pieces: [] })).toBeUndefined();
-    expect([joining.sent[0]?.url, sending.sent[0]?.url]).toEqual([
+    const uploading = clientReceiving({ status: 204, text: "" });
+    expect(await uploading.client.sendOutput({ node: "a", pieces: [] })).toBeUndefined();
+    expect([joining.sent[0]?.url, uploading.sent[0]?.url]).toEqual([
       "http://mesh/v1/agent/join",
       "http://mesh/v1/agent/output",
     ]);
   });
 
-  it("report answers what need not be sent again", async () => {
-    const { client } = clientAnswering({ body: { acknowledged: ["r1"] } });
+  it("report returns what need not be sent again", async () => {
+    const { client } = clientReceiving({ body: { acknowledged: ["r1"] } });
     expect(await client.report({ node: "a", reports: [] })).toEqual({ acknowledged: ["r1"] });
   });
 
-  it("an answer of another shape is a LinkError that names the place", async () => {
-    const { client } = clientAnswering({ body: { isWhole: true, tasks: [{ taskId: 3 }] } });
+  it("a response of another shape is a LinkError that names the field", async () => {
+    const { client } = clientReceiving({ body: { isWhole: true, tasks: [{ taskId: 3 }] } });
     const error = await client.poll({ node: "a" }).catch((e: unknown) => e);
     expect(isLinkError(error)).toBe(true);
     expect((error as Error).message).toContain("tasks.0.taskId");
@@ -282,14 +282,14 @@ describe("the agent's calls check what comes back", () => {
 describe("what goes wrong", () => {
   it("a refusal is an ApiError with the server's words", async () => {
     const error = { code: "cron.range", message: "hour 24 is out of range", help: "use 0 to 23" };
-    const { client } = clientAnswering({ status: 400, body: { error } });
+    const { client } = clientReceiving({ status: 400, body: { error } });
     const caught = await client.createCronJob("t", cronJob).catch((e: unknown) => e);
     expect(isApiError(caught)).toBe(true);
     expect(JSON.parse(JSON.stringify(caught))).toEqual({ name: "ApiError", status: 400, error });
   });
 
-  it("a refusal as the page gets it has words and no code of its own", async () => {
-    const { client } = clientAnswering({ status: 404, body: { error: { message: "no run x" } } });
+  it("a refusal as the dashboard gets it has a message and no code of its own", async () => {
+    const { client } = clientReceiving({ status: 404, body: { error: { message: "no run x" } } });
     const caught = await client.rerun("t", "x").catch((e: unknown) => e);
     expect(isApiError(caught) && caught.error).toEqual({
       code: "http.status",
@@ -298,21 +298,21 @@ describe("what goes wrong", () => {
   });
 
   it("a refusal without the agreed shape still tells its status", async () => {
-    const { client } = clientAnswering({ status: 502, body: { oops: true } });
+    const { client } = clientReceiving({ status: 502, body: { oops: true } });
     const caught = await client.health().catch((e: unknown) => e);
     expect(isApiError(caught) && [caught.status, caught.error.code]).toEqual([502, "http.status"]);
   });
 
-  it("a server that is not well answers 503 with its health, which is no refusal", async () => {
+  it("a server that is unhealthy returns 503 with its health, which is no refusal", async () => {
     const body = { status: "failing", problems: ["the disk is full"] };
-    const { client } = clientAnswering({ status: 503, body });
+    const { client } = clientReceiving({ status: 503, body });
     expect(await client.health()).toEqual(body);
-    const refused = clientAnswering({ status: 503, body: { error: { code: "x", message: "y" } } });
+    const refused = clientReceiving({ status: 503, body: { error: { code: "x", message: "y" } } });
     expect(isApiError(await refused.client.health().catch((e: unknown) => e))).toBe(true);
   });
 
-  it("a redirect is no answer", async () => {
-    const { client } = clientAnswering({ status: 302, text: "" });
+  it("a redirect is no response", async () => {
+    const { client } = clientReceiving({ status: 302, text: "" });
     expect(isApiError(await client.jobs("t").catch((e: unknown) => e))).toBe(true);
   });
 
@@ -320,7 +320,7 @@ describe("what goes wrong", () => {
     ["no connection", { text: undefined }],
     ["a page of HTML", { text: "<html>" }],
     ["a list without items", { text: "{}" }],
-    ["an empty answer where a list belongs", { text: "" }],
+    ["an empty response where a list belongs", { text: "" }],
   ])("%s is a LinkError that names the server", async (_, { text }) => {
     const refused = Object.assign(new Error("fetch failed"), {
       cause: new Error("connect ECONNREFUSED 127.0.0.1:7373"),
@@ -335,7 +335,7 @@ describe("what goes wrong", () => {
     if (text === undefined) expect((error as Error).message).toContain("connection refused");
   });
 
-  it("a connection that breaks within the answer is a LinkError", async () => {
+  it("a connection that breaks within the response is a LinkError", async () => {
     const text = async () => Promise.reject(new Error("terminated"));
     const client = createClient({
       baseUrl: "http://a",

@@ -10,7 +10,7 @@ import { createClient, type Fetch, isApiError, isLinkError, LinkError } from "..
 
 const folder = mkdtempSync(join(tmpdir(), "mesh-tls-"));
 const servers: Server[] = [];
-const answer: RequestListener = (_, response) => response.end('{"status":"ok"}');
+const respondOk: RequestListener = (_, response) => response.end('{"status":"ok"}');
 
 afterAll(() => {
   for (const server of servers) server.close();
@@ -33,7 +33,7 @@ async function withCertificate(name: string, options: { names: string; days: num
   const sign = ["-signkey", key, "-days", String(options.days), "-extfile", `${pem}.ext`];
   openssl("x509", "-req", "-in", `${pem}.csr`, ...sign, "-out", pem);
   const files = { key: readFileSync(key), cert: readFileSync(pem) };
-  return { port: await listen(createTlsServer(files, answer)), ca: files.cert };
+  return { port: await listen(createTlsServer(files, respondOk)), ca: files.cert };
 }
 
 /** `fetch` as it is in a process that was started with NODE_EXTRA_CA_CERTS. */
@@ -76,7 +76,7 @@ describe("a server that cannot be reached", () => {
   });
 
   it("it speaks plain HTTP, and the address says https", async () => {
-    const port = await listen(createServer(answer));
+    const port = await listen(createServer(respondOk));
     const { code, text } = await failureAt(`https://127.0.0.1:${port}`);
     expect(code).toBe("link.no-tls");
     expect(text).toContain("begin the address in MESH_SERVER with http://");
@@ -103,7 +103,7 @@ describe.runIf(hasOpenssl)("a server with TLS (needs openssl)", () => {
     good = await withCertificate("good", { names: "IP:127.0.0.1", days: 2 });
   });
 
-  it("answers who trusts its certificate", async () => {
+  it("serves a client that trusts its certificate", async () => {
     const by = trusting(good.ca);
     const client = createClient({ baseUrl: `https://127.0.0.1:${good.port}`, fetch: by });
     expect(await client.health()).toEqual({ status: "ok" });

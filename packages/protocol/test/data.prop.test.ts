@@ -77,11 +77,11 @@ const shapes: readonly [string, v.GenericSchema, fc.Arbitrary<object>][] = [
   ["reports", reportsRequestSchema, fc.record({ node: name, reports: fc.array(report) })],
   ["lease", leaseSchema, fc.record({ leaseSeconds: fc.nat(), serverVersion: text })],
   [
-    "poll's answer",
+    "poll's response",
     pollAnswerSchema,
     fc.record({ isWhole: fc.boolean(), tasks: fc.array(assignment) }),
   ],
-  ["reports' answer", reportsAnswerSchema, fc.record({ acknowledged: fc.array(name) })],
+  ["reports' response", reportsAnswerSchema, fc.record({ acknowledged: fc.array(name) })],
 ];
 
 describe("plain data", () => {
@@ -98,10 +98,10 @@ describe("plain data", () => {
     },
   );
 
-  it.each(shapes)("%s: an unknown member at the top is refused, never dropped", (_, s, values) => {
-    const member = name.filter((key) => key !== "__proto__" && !(key in Object.prototype));
+  it.each(shapes)("%s: an unknown field at the top is refused, never dropped", (_, s, values) => {
+    const field = name.filter((key) => key !== "__proto__" && !(key in Object.prototype));
     fc.assert(
-      fc.property(values, member, (value, key) => {
+      fc.property(values, field, (value, key) => {
         fc.pre(!(key in value));
         const optional = ["isCurrent", "generation", "declaration"].includes(key);
         expect(v.is(s, { ...value, [key]: null })).toBe(

@@ -79,7 +79,7 @@ export interface Mark {
 /** `GET strips?uid=…,…&from=…&to=…&steps=…`: the marks of each schedule, by its uid. */
 export type Strips = Readonly<Record<string, readonly Mark[]>>;
 
-/** `GET attention`: what a person has to look at, the newest first. */
+/** `GET attention`: what needs attention, the newest first. */
 export interface Attention {
   readonly kind: "failed" | "missed" | "waiting" | "problem" | "node" | "container";
   /** Narrows `kind`, which gains no values because released clients depend on them. */

@@ -61,9 +61,9 @@ function commitTwice(local: Local, decision: Decision): Local {
   const next = commit(local, decision);
   const again = decide(next, decision.evidence.now / 60_000);
   const more = again.outcomes.some(({ outcome }) => outcome === "create");
-  // A run that no node has yet ends within the commit that stops it; that is news.
-  const news = decision.evidence.truncated || decision.stopRunIds.length > 0;
-  demand(!more || news, () => ["created again", decision, again]);
+  // A run that no node has yet ends within the commit that stops it; that is a change.
+  const hasChanged = decision.evidence.truncated || decision.stopRunIds.length > 0;
+  demand(!more || hasChanged, () => ["created again", decision, again]);
   return next;
 }
 
@@ -83,7 +83,7 @@ function numbering<T>() {
   };
 }
 
-/** Answers that are worked out once, by two small numbers. */
+/** Results that are computed once, by two small numbers. */
 function memo<T>(work: (store: number, other: number) => T) {
   const known: T[][] = [];
   return (store: number, other = 0): T => {

@@ -37,7 +37,7 @@ interface Wording {
 type Report = (part: Part, wording: Wording, field?: FieldRule) => Problem;
 
 /**
- * The first problem of a string that is not a cron expression. It checks, in this order: the length,
+ * The first problem of an invalid cron expression. It checks, in this order: the length,
  * the characters, macros, a time zone prefix, the number of fields, then the fields from left to
  * right. Speed does not matter here: the parser has already refused the text.
  */

@@ -7,7 +7,7 @@ import type { ZoneSource } from "./source.ts";
 // as PST, BST and IST, which can mean more than one zone.
 const THREE_LETTERS = /^(UTC|GMT|UCT|[CEMW]ET|[EMH]ST|PRC|ROC|ROK)$/i;
 
-/** No time zone has such a long name. Only the beginning of a longer string is compared and shown. */
+/** No time zone has such a long name. Only the start of a longer one is compared and shown. */
 const MAX_SHOWN = 64;
 
 const MAX_SUGGESTIONS = 3;

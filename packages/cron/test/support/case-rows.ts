@@ -32,8 +32,8 @@ export function readRows<T>(name: string): readonly T[] {
 
 const iso = (instant: number): string => new Date(instant).toISOString().replace(".000Z", "Z");
 
-/** What this package answers to a row, in the row's own form. */
-export function answer(row: Row, zones?: ZoneSource): readonly string[] | "none" | "error" {
+/** What this package returns for a row, in the row's own form. */
+export function resultOf(row: Row, zones?: ZoneSource): readonly string[] | "none" | "error" {
   const options = { timeZone: row.tz, zones };
   const after = Date.parse(row.after);
   if (row.kind === "parse") {

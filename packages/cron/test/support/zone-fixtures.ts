@@ -6,7 +6,7 @@ import { digestOf } from "../fixtures/digest.mjs";
 
 const fixture = (name: string): URL => new URL(`../fixtures/${name}`, import.meta.url);
 
-/** What `zdump` said of each zone of a release from 1970 to 2100: count and digest of its changes. */
+/** What `zdump` printed for each zone of a release from 1970 to 2100: count and digest of its changes. */
 export function zoneDigests(release: string): ReadonlyMap<string, string> {
   const lines = readFileSync(fixture(`zone-digest-${release}.txt`), "utf8")
     .trim()

@@ -17,7 +17,7 @@ export const CONTROL =
   /[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u2028\u2029]|\r(?!\n)|(?<!^)\uFEFF|\p{Surrogate}/u;
 
 /**
- * The documents of a YAML 1.2 text as plain data, or the problems. These are not allowed: directives,
+ * The documents of a YAML 1.2 text as plain data, or the errors. These are not allowed: directives,
  * tags, anchors, aliases, merge keys, duplicate keys, keys that are not strings, control
  * characters, more than 32 levels, and more than 256 KiB. Only the first syntax error is returned.
  * For an anchor, only its first use is returned, not its aliases.
@@ -44,7 +44,7 @@ export function readYaml(text: string, { many }: { many: boolean }): YamlText {
 
 type Composed = Document.Parsed<ParsedNode>;
 
-/** The documents of a YAML text. A problem that ends the reading is added to `findings`. */
+/** The documents of a YAML text. An error that ends the reading is added to `findings`. */
 function compose(text: string, lines: LineCounter, findings: YamlFinding[]): readonly Composed[] {
   const parser = new Parser(lines.addNewLine);
   const composer = new Composer({
@@ -77,7 +77,7 @@ function compose(text: string, lines: LineCounter, findings: YamlFinding[]): rea
 }
 
 /**
- * The problem for too many levels. It is checked while the text is parsed, because the next step, the
+ * The error for too many levels. It is checked while the text is parsed, because the next step, the
  * composer, is recursive: many levels could end the process there. The root is not counted.
  */
 function tooDeep(stack: readonly CST.Token[]): YamlFinding | undefined {
@@ -106,7 +106,7 @@ function directive({ offset, source }: CST.Token & { source: string }): YamlFind
   };
 }
 
-/** The problem for too many parts, each of which takes time. A thousand containers have fewer. */
+/** The error for too many parts, each of which takes time. A thousand containers have fewer. */
 function tooMany(offset: number): YamlFinding {
   return {
     code: "yaml.too-large",

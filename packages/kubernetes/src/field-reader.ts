@@ -4,9 +4,9 @@ type Path = readonly (string | number)[];
 
 /**
  * A map of an object that comes from outside. What is taken from it is converted by the caller.
- * `tellRest` then warns about everything else, so that nothing is dropped in silence.
+ * `reportRest` then warns about everything else, so that nothing is dropped in silence.
  */
-export interface Taking {
+export interface FieldReader {
   readonly path: Path;
   isEmpty(): boolean;
   text(key: string): string | undefined;
@@ -14,23 +14,23 @@ export interface Taking {
   numbers(key: string): readonly number[] | undefined;
   flag(key: string): boolean | undefined;
   /** The map at a key, empty if there is none. */
-  map(key: string): Taking;
+  map(key: string): FieldReader;
   /** The maps in the list at a key, empty if there is none. */
-  maps(key: string): readonly Taking[];
-  texts(key: string): readonly string[] | undefined;
-  /** All texts of the map, whatever their keys. */
+  maps(key: string): readonly FieldReader[];
+  strings(key: string): readonly string[] | undefined;
+  /** All strings of the map, whatever their keys. */
   entries(): readonly (readonly [string, string])[];
   /** Leaves out what makes no difference here. */
   skip(...keys: readonly string[]): void;
   skipAll(): void;
   /** Leaves out a key if it has this value, which makes no difference here. */
   skipIf(key: string, value: string | number | boolean): void;
-  tellRest(reporter: Reporter): void;
+  reportRest(reporter: Reporter): void;
 }
 
-export function takeFrom(value: unknown, path: Path): Taking {
+export function readFields(value: unknown, path: Path): FieldReader {
   const left = new Map(Object.entries(isMap(value) ? value : {}));
-  const children: Taking[] = [];
+  const children: FieldReader[] = [];
   const mistyped = new Set<string>();
   const take = <T>(key: string, isRight: (found: unknown) => found is T): T | undefined => {
     const found = left.get(key);
@@ -41,10 +41,10 @@ export function takeFrom(value: unknown, path: Path): Taking {
     left.delete(key);
     return found;
   };
-  const child = (found: unknown, at: Path): Taking => {
-    const taking = takeFrom(found, at);
-    children.push(taking);
-    return taking;
+  const child = (found: unknown, at: Path): FieldReader => {
+    const reader = readFields(found, at);
+    children.push(reader);
+    return reader;
   };
   return {
     path,
@@ -56,7 +56,7 @@ export function takeFrom(value: unknown, path: Path): Taking {
     map: (key) => child(take(key, isMap), [...path, key]),
     maps: (key) =>
       (take(key, isListOf(isMap)) ?? []).map((one, index) => child(one, [...path, key, index])),
-    texts: (key) => take(key, isListOf(isText))?.map(String),
+    strings: (key) => take(key, isListOf(isText))?.map(String),
     entries: () =>
       [...left.keys()].flatMap((key) => {
         const value = take(key, isText);
@@ -69,7 +69,7 @@ export function takeFrom(value: unknown, path: Path): Taking {
     skipIf: (key, value) => {
       if ((flagOf(left.get(key)) ?? left.get(key)) === value) left.delete(key);
     },
-    tellRest: (reporter) => {
+    reportRest: (reporter) => {
       for (const [key, found] of left) {
         if (isNothing(found)) continue;
         if (mistyped.has(key)) {
@@ -84,7 +84,7 @@ export function takeFrom(value: unknown, path: Path): Taking {
           help: "if the Job needs it, change its command or image",
         });
       }
-      for (const one of children) one.tellRest(reporter);
+      for (const one of children) one.reportRest(reporter);
     },
   };
 }

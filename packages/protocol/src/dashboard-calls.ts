@@ -2,17 +2,17 @@ import { ALL, type List } from "./lists.ts";
 import { at, withQuery } from "./paths.ts";
 import type { AboutView, AttentionItem, AttentionView, Parsed, ScheduleView } from "./views.ts";
 
-/** Two instants as ISO 8601 texts, both included; with `only`, what was not started in time. */
+/** Two instants as ISO 8601 strings, both included; with `only`, what was not started in time. */
 export interface BackfillSpan {
   readonly from: string;
   readonly to: string;
   readonly only?: "missed" | undefined;
 }
 
-/** What the page can do, too, over all schedules. Instants are ISO 8601 texts. */
-export interface PageCalls {
+/** What the dashboard can do, too, over all schedules. Instants are ISO 8601 strings. */
+export interface DashboardCalls {
   about(): Promise<AboutView>;
-  /** What a person has to look at, as the page shows it. */
+  /** What needs attention, as the dashboard shows it. */
   attention(): Promise<readonly AttentionView[]>;
   /**
    * Schedules by namespace and name, of all namespaces unless one is given. `after` is the last
@@ -23,7 +23,7 @@ export interface PageCalls {
     after?: string | undefined;
     limit?: number | undefined;
   }): Promise<readonly ScheduleView[]>;
-  /** Holds back all schedules until then, or until `resumeAll`. */
+  /** Suspends all schedules until then, or until `resumeAll`. */
   suspendAll(options?: {
     until?: string | undefined;
     reason?: string | undefined;
@@ -55,7 +55,7 @@ export interface PageCalls {
 type Call = <T>(method: string, path: string | undefined, body?: unknown) => Promise<T>;
 
 /** `/v1` accepts ISO 8601 instants, but returns epoch milliseconds: they are converted here. */
-export const pageCalls = (call: Call, list: List): PageCalls => ({
+export const dashboardCalls = (call: Call, list: List): DashboardCalls => ({
   about: () => call("GET", "/api/about"),
   async attention() {
     const items = await list<Parsed<AttentionItem>>(at("attention"), ALL);
