@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { FILES, OF_SCHEDULERS, OF_SERVERS } from "./dashboard-operations.ts";
 import { type Operation, type Operations, object, ref, V1 } from "./operations.ts";
-import { FILES, OF_SCHEDULERS, OF_SERVERS } from "./page-operations.ts";
 import { RECOVERY } from "./recovery-operations.ts";
 import { answerSchemas, type Schema } from "./schemas.ts";
 

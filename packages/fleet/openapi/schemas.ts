@@ -24,13 +24,13 @@ const at = (path: string): string => fileURLToPath(new URL(path, import.meta.url
 
 const CONFIG: CompletedConfig = {
   ...DEFAULT_CONFIG,
-  path: at("answers.ts"),
+  path: at("responses.ts"),
   tsconfig: at("../tsconfig.json"),
   skipTypeCheck: true,
   jsDoc: "extended",
 };
 
-/** The types of `answers.ts` as schemas, by the names that the document gives them. */
+/** The types of `responses.ts` as schemas, by the names that the document gives them. */
 export function answerSchemas(): Readonly<Record<string, Schema>> {
   const program = createProgram(CONFIG);
   const read = (type: string, expose: "export" | "none") => {

@@ -4,7 +4,7 @@ import { isTerminalJob, isTerminalTask } from "@mesh/jobs";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { jobIdOf } from "../src/jobs/lookup.ts";
-import { jobView } from "../src/jobs/views.ts";
+import { jobView } from "../src/model/job-views.ts";
 import {
   type Bench,
   createVirtualClock,

@@ -7,9 +7,9 @@ import {
   safeParseManifest,
 } from "@mesh/declaration";
 import { isLabel } from "@mesh/input";
-import type { Fleet } from "../context.ts";
 import { invalid, Refusal, refusal } from "../errors/api-error.ts";
-import { nearName } from "../errors/not-found.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { nearName } from "./not-found.ts";
 
 interface Kinds {
   readonly Job: JobManifest;

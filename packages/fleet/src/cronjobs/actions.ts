@@ -1,9 +1,9 @@
 import { triggerName } from "@mesh/concurrency";
 import { type DashboardOptions, randomId } from "@mesh/scheduler/control-plane";
-import type { Fleet } from "../context.ts";
 import { findJob } from "../jobs/lookup.ts";
 import { cancelJob } from "../jobs/manage.ts";
-import { nameOf } from "../jobs/spec.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { nameOf } from "../model/job-spec.ts";
 import {
   cronJobEvent,
   deleteCronJob,

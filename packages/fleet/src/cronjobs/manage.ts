@@ -20,13 +20,13 @@ import {
 } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
 import { requireNamespace } from "../admission/manifests.ts";
-import type { Fleet } from "../context.ts";
+import { notFound } from "../admission/not-found.ts";
 import { readStored } from "../db/json.ts";
 import { keyNumber, keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { refusal } from "../errors/api-error.ts";
-import { notFound } from "../errors/not-found.ts";
 import { jobIdOf } from "../jobs/lookup.ts";
-import { specOf } from "../jobs/spec.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { specOf } from "../model/job-spec.ts";
 
 const CRONJOBS = pager("CronJobs", keyString);
 const DECISIONS = pager("decisions", v.object({ at: keyNumber, line: keyNumber }));

@@ -2,14 +2,14 @@ import type { ContainerRunView, RunView, ScheduledRunView } from "@mesh/protocol
 import type { Trouble } from "@mesh/scheduler";
 import type { StoredRun } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
-import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
 import { keyNumber, keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { fromRow, selectList } from "../db/rows.ts";
 import { CONTAINER_RUN } from "../db/tables.ts";
+import { runFailureReason } from "../jobs/failure-reasons.ts";
 import { jobIdOf } from "../jobs/lookup.ts";
-import { jobView } from "../jobs/views.ts";
-import { runFailureReason } from "../problems/failure-reasons.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { jobView } from "../model/job-views.ts";
 
 /** A run's instant, and the rest of its primary key in the table that it is from. */
 const runKey = v.object({

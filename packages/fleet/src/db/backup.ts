@@ -6,8 +6,8 @@ import { dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { promisify } from "node:util";
 import { StoreError } from "@mesh/scheduler";
-import type { Fleet } from "../context.ts";
 import { refusal } from "../errors/api-error.ts";
+import type { Fleet } from "../model/fleet.ts";
 
 /**
  * Copies a database as it is at one moment. It runs in a process of its own: a large copy takes

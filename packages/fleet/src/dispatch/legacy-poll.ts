@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import * as v from "valibot";
-import type { Fleet } from "../context.ts";
 import { refusal } from "../errors/api-error.ts";
+import type { Fleet } from "../model/fleet.ts";
 import { type Asker, checkedNode, POLL_SECONDS, wholeAnswer } from "./poll.ts";
 
 // Agents of the first release get all that their node should have, each time that this changes.

@@ -1,9 +1,9 @@
 import type { PollAnswer, PollRequest } from "@mesh/protocol";
-import type { Fleet } from "../context.ts";
 import { refusal } from "../errors/api-error.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { refreshDeclaration } from "../nodes/modules.ts";
 import type { NodeRecord } from "../nodes/record.ts";
 import { declarationOf, requireNode } from "../nodes/registry.ts";
-import { refreshDeclaration } from "../resources/modules.ts";
 import { assignmentsOf } from "./assignments.ts";
 
 /** A poll is held at most this long. */

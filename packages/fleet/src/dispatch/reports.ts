@@ -14,12 +14,12 @@ import {
   type StoredJob,
   type TransitionResult,
 } from "@mesh/scheduler/control-plane";
-import type { Fleet } from "../context.ts";
 import { insertRows, unqualified } from "../db/rows.ts";
 import { CONTAINER_RUN } from "../db/tables.ts";
 import { storeOutput } from "../jobs/logs.ts";
 import { jobIdOf, jobsOfTasks, parseTaskId } from "../jobs/lookup.ts";
-import { jobEvent } from "../jobs/views.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { jobEvent } from "../model/job-views.ts";
 import { nodeEvent, requireNode } from "../nodes/registry.ts";
 
 type TaskReport = Extract<Report, { kind: "task" }>;

@@ -4,7 +4,7 @@ import type { Row } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import { fromRow, insertRows, selectList } from "../db/rows.ts";
 import { type Database, EVENT } from "../db/tables.ts";
-import { isFormat1Id } from "../upgrade/upgraded-database.ts";
+import { isFormat1Id } from "../db/upgraded-database.ts";
 
 /** Something to tell; it gets its number when it is stored. */
 export type NewEvent = Omit<EventView, "id" | "at"> & { readonly at?: number | undefined };

@@ -1,8 +1,8 @@
 import { timingSafeEqual } from "node:crypto";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { refusal } from "../errors/api-error.ts";
-import { ANONYMOUS, OPERATOR } from "../events/actor.ts";
 import { digestOf, type NodeOfToken } from "../nodes/tokens.ts";
+import { ANONYMOUS, OPERATOR } from "./actor.ts";
 
 /** Who calls: anybody in dev mode, an operator, or one node's agent. */
 export type Caller =

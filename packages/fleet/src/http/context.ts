@@ -1,5 +1,5 @@
 import type { FastifyInstance, FastifyReply } from "fastify";
-import type { Fleet } from "../context.ts";
+import type { Fleet } from "../model/fleet.ts";
 
 declare module "fastify" {
   interface FastifyRequest {

@@ -2,7 +2,6 @@ import type { JobView, TaskView } from "@mesh/protocol";
 import { isDue, type JobFilter, type StoredJob } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
 import { requireNamespace } from "../admission/manifests.ts";
-import type { Fleet } from "../context.ts";
 import {
   keyNumber,
   keyString,
@@ -11,12 +10,13 @@ import {
   pageInMemory,
   pager,
 } from "../db/paging.ts";
-import { whyWaiting } from "../dispatch/unschedulable.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { nameOf } from "../model/job-spec.ts";
+import { jobView } from "../model/job-views.ts";
 import { requireNode } from "../nodes/registry.ts";
+import { whyWaiting } from "../placement/unschedulable.ts";
 import { outputTails } from "./logs.ts";
 import { findJob } from "./lookup.ts";
-import { nameOf } from "./spec.ts";
-import { jobView } from "./views.ts";
 
 const JOBS = pager("Jobs", v.object({ createdAt: keyNumber, id: keyString }));
 const TASKS = pager("tasks", v.object({ createdAt: keyNumber, id: keyString, attempt: keyNumber }));

@@ -1,12 +1,12 @@
 import type { OutputPiece, OutputRequest } from "@mesh/protocol";
 import { type Columns, keyText, type Row, type Run } from "@mesh/scheduler/control-plane";
-import type { Fleet } from "../context.ts";
 import { keyNumber, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { fromRow, insertRows, selectList, unqualified } from "../db/rows.ts";
 import { OUTPUT, OUTPUT_SIZE } from "../db/tables.ts";
+import { format1KeyOf } from "../db/upgraded-database.ts";
 import { refusal } from "../errors/api-error.ts";
-import { OUTPUT_LIMITS, type OutputLimits } from "../settings.ts";
-import { format1KeyOf } from "../upgrade/upgraded-database.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { OUTPUT_LIMITS, type OutputLimits } from "../model/settings.ts";
 import { jobsOfTasks, parseTaskId, stateOf } from "./lookup.ts";
 
 const limitsOf = ({ settings }: Fleet): OutputLimits => settings.output ?? OUTPUT_LIMITS;

@@ -6,9 +6,9 @@ import {
   type StoredJob,
   type WorkState,
 } from "@mesh/scheduler/control-plane";
-import type { Fleet } from "../context.ts";
-import { format1KeyOf, isFormat1Id } from "../upgrade/upgraded-database.ts";
-import { nameOf } from "./spec.ts";
+import { format1KeyOf, isFormat1Id } from "../db/upgraded-database.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { nameOf } from "../model/job-spec.ts";
 
 /**
  * The id that users and nodes know. A Job is stored under its name until another one takes that, so

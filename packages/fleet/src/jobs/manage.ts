@@ -10,13 +10,13 @@ import {
 import type { ApplyAnswer, JobView } from "@mesh/protocol";
 import { type JobTransition, readJob, type StoredJob } from "@mesh/scheduler/control-plane";
 import { type Admitted, requireNamespace } from "../admission/manifests.ts";
-import type { Fleet } from "../context.ts";
+import { notFound } from "../admission/not-found.ts";
 import { invalid, type Refusal, refusal } from "../errors/api-error.ts";
-import { notFound } from "../errors/not-found.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { nameOf, newJob, specOfRecord } from "../model/job-spec.ts";
+import { jobEvent, jobView } from "../model/job-views.ts";
 import { missingSecrets } from "../resources/secrets.ts";
 import { findJob, jobIdOf, retiredIdOf, stateOf } from "./lookup.ts";
-import { nameOf, newJob, specOfRecord } from "./spec.ts";
-import { jobEvent, jobView } from "./views.ts";
 
 async function requireJob(fleet: Fleet, namespace: string, nameOrId: string): Promise<StoredJob> {
   await requireNamespace(fleet, namespace);

@@ -1,6 +1,6 @@
 import type { JobTransition } from "@mesh/scheduler/control-plane";
-import type { Fleet, Leases } from "../context.ts";
-import { specOfRecord } from "../jobs/spec.ts";
+import type { Fleet, Leases } from "../model/fleet.ts";
+import { specOfRecord } from "../model/job-spec.ts";
 import { nodeEvent } from "./registry.ts";
 
 interface WatchedNode {

@@ -1,13 +1,13 @@
 import type { HeartbeatRequest, Lease, NodeStatus, RegisterRequest } from "@mesh/protocol";
-import type { Fleet } from "../context.ts";
+import { notFound } from "../admission/not-found.ts";
 import { readStored } from "../db/json.ts";
 import { insertRows } from "../db/rows.ts";
 import { NODE } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
-import { notFound } from "../errors/not-found.ts";
-import { declarationFor } from "../resources/modules.ts";
-import { serverVersion } from "../server/version.ts";
-import type { FleetSettings } from "../settings.ts";
+import type { Fleet } from "../model/fleet.ts";
+import type { FleetSettings } from "../model/settings.ts";
+import { serverVersion } from "../model/version.ts";
+import { declarationFor } from "./modules.ts";
 import type { NodeRecord } from "./record.ts";
 import { findNode, nodeEvent, requireNode, updateNode } from "./registry.ts";
 import { revoking } from "./tokens.ts";

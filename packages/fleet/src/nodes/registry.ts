@@ -1,13 +1,13 @@
 import type { HostDeclaration } from "@mesh/declaration";
 import type { NodeStatus, NodeView } from "@mesh/protocol";
 import type { Row } from "@mesh/scheduler/control-plane";
-import type { Fleet } from "../context.ts";
+import { notFound } from "../admission/not-found.ts";
 import { readStored } from "../db/json.ts";
 import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { fromRow, selectList } from "../db/rows.ts";
 import { NODE } from "../db/tables.ts";
-import { notFound } from "../errors/not-found.ts";
-import { demandOf } from "../jobs/spec.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { demandOf } from "../model/job-spec.ts";
 import type { NodeRecord } from "./record.ts";
 
 const nodeOf = (row: Row): NodeRecord => fromRow<NodeRecord>(NODE, row);

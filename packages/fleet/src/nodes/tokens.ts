@@ -1,10 +1,10 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { JoinRequest, JoinToken } from "@mesh/protocol";
 import { checkLabelName } from "../admission/manifests.ts";
-import type { Fleet } from "../context.ts";
+import { notFound } from "../admission/not-found.ts";
 import { refusal } from "../errors/api-error.ts";
-import { notFound } from "../errors/not-found.ts";
 import { serverEvent } from "../events/feed.ts";
+import type { Fleet } from "../model/fleet.ts";
 import { nodeEvent } from "./registry.ts";
 
 /** Only digests are stored, so that nobody can use what a backup contains. */

@@ -1,12 +1,12 @@
 import { setMaxListeners } from "node:events";
 import type { Columns, Controller, Row } from "@mesh/scheduler/control-plane";
-import type { Fleet } from "../context.ts";
 import { insertRows, unqualified } from "../db/rows.ts";
+import type { Fleet } from "../model/fleet.ts";
 import { clearResolvedAlerts, noteOverdue } from "../problems/overdue.ts";
-import { type Wants, wants } from "./kinds.ts";
+import { type Wants, wants } from "../webhooks/filters.ts";
+import { type Endpoint, endpointsOf, type Receiver } from "../webhooks/receivers.ts";
+import { deliver, INTERVAL_MS } from "./delivery.ts";
 import { readHappenings, type Told } from "./outbox.ts";
-import { deliver, INTERVAL_MS } from "./webhooks/delivery.ts";
-import { type Endpoint, endpointsOf, type Receiver } from "./webhooks/receivers.ts";
 
 const RECEIVER: Columns = [
   ["name", "name", "text"],

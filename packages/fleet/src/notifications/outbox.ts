@@ -2,16 +2,16 @@ import { createHash } from "node:crypto";
 import { explainReason, type OutcomeReason, parseScheduleState } from "@mesh/concurrency";
 import { explainFailure, explainJobReason, type JobState } from "@mesh/jobs";
 import { type Columns, keyText } from "@mesh/scheduler/control-plane";
-import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
 import { fromRow, selectList } from "../db/rows.ts";
 import { HAPPENING } from "../db/tables.ts";
+import { runFailureReason } from "../jobs/failure-reasons.ts";
 import { outputTails } from "../jobs/logs.ts";
-import { jobView, originOf } from "../jobs/views.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { jobView, originOf } from "../model/job-views.ts";
+import type { Notice } from "../model/notice.ts";
 import { blockedKey, NOTIFIED_SKIPS as SKIPS } from "../problems/blocked.ts";
-import { runFailureReason } from "../problems/failure-reasons.ts";
-import type { Notice } from "./notice.ts";
-import { jobValues, redact } from "./redact.ts";
+import { jobValues, redact } from "../problems/redact.ts";
 
 /** A row of what happened; a trigger of the database writes most of them. */
 interface Happening {

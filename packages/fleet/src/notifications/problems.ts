@@ -1,9 +1,9 @@
 import type { Columns } from "@mesh/scheduler/control-plane";
-import type { Fleet } from "../context.ts";
 import { insertRows } from "../db/rows.ts";
+import type { Fleet } from "../model/fleet.ts";
+import type { Notice } from "../model/notice.ts";
 import { findProblems } from "../problems/list.ts";
 import type { Problem } from "../problems/problem.ts";
-import type { Notice } from "./notice.ts";
 
 /** A problem is over once no server has seen it for so long: scans of two servers may cross. */
 const CLOSE_AFTER_MS = 30_000;

@@ -6,7 +6,7 @@ import {
   keyText,
   type StoredJob,
 } from "@mesh/scheduler/control-plane";
-import type { Fleet } from "../context.ts";
+import type { Fleet } from "../model/fleet.ts";
 import { GRACE_MS, type Problem, since } from "./problem.ts";
 
 /** So many skipped occurrences in a row are notified as they are recorded. */

@@ -1,12 +1,12 @@
 import { explainFailure } from "@mesh/jobs";
 import type { RunRecord } from "@mesh/protocol";
 import type { ContainerStrip, Mark } from "@mesh/views";
-import type { Fleet } from "../context.ts";
 import { containerRuns } from "../cronjobs/runs.ts";
 import { readStored } from "../db/json.ts";
+import type { Fleet } from "../model/fleet.ts";
 import type { NodeRecord } from "../nodes/record.ts";
-import { containersOf, moduleValues, redact } from "../notifications/redact.ts";
 import { FAILURE_WINDOW_MS, GRACE_MS, type Problem, since } from "./problem.ts";
+import { containersOf, moduleValues, redact } from "./redact.ts";
 
 const RUNS = 2_000;
 

@@ -1,6 +1,6 @@
 import { explainJobReason } from "@mesh/jobs";
-import type { Fleet } from "../context.ts";
-import { runFailureReason } from "./failure-reasons.ts";
+import { runFailureReason } from "../jobs/failure-reasons.ts";
+import type { Fleet } from "../model/fleet.ts";
 import { FAILURE_WINDOW_MS, type Problem, since } from "./problem.ts";
 
 const MAX_SCHEDULES = 1_000;

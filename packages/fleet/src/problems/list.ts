@@ -1,20 +1,20 @@
 import type { NodeStatus } from "@mesh/protocol";
 import type { Naming } from "@mesh/scheduler/control-plane";
 import type { Attention } from "@mesh/views";
-import type { Fleet } from "../context.ts";
 import { readStored } from "../db/json.ts";
-import { waitingProblems } from "../dispatch/unschedulable.ts";
 import { lastLine } from "../jobs/logs.ts";
 import { jobIdOf, taskIdOf } from "../jobs/lookup.ts";
-import { specOfRecord } from "../jobs/spec.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { specOfRecord } from "../model/job-spec.ts";
 import type { NodeRecord } from "../nodes/record.ts";
 import { listNodes } from "../nodes/registry.ts";
-import { moduleValues, redact } from "../notifications/redact.ts";
+import { waitingProblems } from "../placement/unschedulable.ts";
 import { blockedSchedules } from "./blocked.ts";
 import { containerProblems } from "./containers.ts";
 import { ledgerFailures } from "./ledger-failures.ts";
 import { overdueSchedules } from "./overdue.ts";
 import { type Problem, since } from "./problem.ts";
+import { moduleValues, redact } from "./redact.ts";
 
 const MAX_NODES = 10_000;
 

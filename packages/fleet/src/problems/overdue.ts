@@ -1,7 +1,7 @@
 import type { Columns, Row } from "@mesh/scheduler/control-plane";
-import type { Fleet } from "../context.ts";
 import { insertRows, selectList } from "../db/rows.ts";
 import { HAPPENING } from "../db/tables.ts";
+import type { Fleet } from "../model/fleet.ts";
 import { GRACE_MS, type Problem, since } from "./problem.ts";
 
 const PAGE = 1000;

@@ -1,5 +1,5 @@
 import type { Attention } from "@mesh/views";
-import type { Notice } from "../notifications/notice.ts";
+import type { Notice } from "../model/notice.ts";
 
 /** A condition that needs attention for as long as it holds. */
 export interface Problem {

@@ -1,6 +1,6 @@
 import { ensureNamespace, listNamespaces } from "../admission/manifests.ts";
-import type { Fleet } from "../context.ts";
 import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
+import type { Fleet } from "../model/fleet.ts";
 
 const NAMESPACES = pager("namespaces", keyString);
 

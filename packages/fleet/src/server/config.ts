@@ -3,9 +3,9 @@ import type { SchedulerOptions } from "@mesh/scheduler";
 import * as v from "valibot";
 import { stringMap } from "../admission/string-map.ts";
 import { StartError } from "../errors/start-error.ts";
-import { ANONYMOUS, OPERATOR } from "../events/actor.ts";
-import { type ReceiverConfig, receiver } from "../notifications/webhooks/receivers.ts";
-import { type Ceilings, OUTPUT_LIMITS, type OutputLimits } from "../settings.ts";
+import { ANONYMOUS, OPERATOR } from "../http/actor.ts";
+import { type Ceilings, OUTPUT_LIMITS, type OutputLimits } from "../model/settings.ts";
+import { type ReceiverConfig, receiver } from "../webhooks/receivers.ts";
 
 const LEVELS = ["silent", "fatal", "error", "warn", "info", "debug", "trace"] as const;
 

@@ -7,16 +7,16 @@ import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { staleZonesWarning, systemZones } from "@mesh/zones";
 import type { FastifyInstance } from "fastify";
 import { removeCopy } from "../db/backup.ts";
+import { databaseFileOf, openDataFolder } from "../db/data-dir.ts";
+import { isUpgraded } from "../db/upgraded-database.ts";
 import { StartError } from "../errors/start-error.ts";
-import { openFleet } from "../fleet.ts";
-import { buildApp, stopServing } from "../http/app.ts";
 import { type Disk, openDisk } from "../observability/health.ts";
 import { createLog, eventLogger, gatherLines, retryLogger } from "../observability/log.ts";
 import { upgradedRetention } from "../upgrade/retention.ts";
 import { upgradeDataFolder } from "../upgrade/upgrade-folder.ts";
-import { isUpgraded } from "../upgrade/upgraded-database.ts";
+import { buildApp, stopServing } from "./app.ts";
 import { checkConfig, type ServerConfig } from "./config.ts";
-import { databaseFileOf, openDataFolder } from "./data-dir.ts";
+import { openFleet } from "./open-fleet.ts";
 
 export interface RunningServer {
   readonly url: string;

@@ -6,7 +6,7 @@ import type {
   ScheduleRecord,
 } from "@mesh/scheduler/control-plane";
 import type { DatabaseSyncInstance } from "@photostructure/sqlite";
-import { withDefaults } from "../jobs/spec.ts";
+import { withDefaults } from "../model/job-spec.ts";
 import { convertSpec } from "./convert-jobs.ts";
 import { readBatches } from "./format1-file.ts";
 

@@ -1,5 +1,5 @@
+import type { FleetSettings, OutputLimits } from "../model/settings.ts";
 import type { ServerConfig } from "../server/config.ts";
-import type { FleetSettings, OutputLimits } from "../settings.ts";
 
 /** The longest retention that can be configured. */
 export const UNLIMITED_DAYS = 100_000;

@@ -1,8 +1,8 @@
 import { copyFileSync, existsSync, renameSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { isStoreError } from "@mesh/scheduler";
+import { databaseFileOf, earlierCopyOf } from "../db/data-dir.ts";
 import { isStartError, StartError } from "../errors/start-error.ts";
-import { databaseFileOf, earlierCopyOf } from "../server/data-dir.ts";
 import { convertDatabase } from "./convert-database.ts";
 import {
   flush,

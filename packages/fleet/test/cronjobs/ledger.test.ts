@@ -1,6 +1,6 @@
 import { replayDecision } from "@mesh/concurrency";
 import { describe, expect, it } from "vitest";
-import { newJob } from "../../src/jobs/spec.ts";
+import { newJob } from "../../src/model/job-spec.ts";
 import {
   advanceWith,
   type Bench,

@@ -2,9 +2,9 @@ import { copyFileSync, readdirSync, readFileSync, rmSync, statSync, writeFileSyn
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { describe, expect, it } from "vitest";
-import type { Fleet } from "../../src/context.ts";
 import { backUp } from "../../src/db/backup.ts";
 import { isStartError, restoreState, startServer } from "../../src/index.ts";
+import type { Fleet } from "../../src/model/fleet.ts";
 import {
   type Bench,
   HOUR,

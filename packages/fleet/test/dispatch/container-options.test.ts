@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { whyWaiting } from "../../src/dispatch/unschedulable.ts";
+import { whyWaiting } from "../../src/placement/unschedulable.ts";
 import {
   hostOf,
   IMAGE,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { pruner } from "../../src/db/retention.ts";
+import { pruner } from "../../src/server/retention.ts";
 import {
   type Bench,
   DAY,

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { waitingTeller } from "../../src/dispatch/unschedulable.ts";
+import { waitingTeller } from "../../src/placement/unschedulable.ts";
 import {
   advanceWith,
   DAY,

@@ -2,10 +2,10 @@ import { chmodSync, renameSync, rmSync, truncateSync, writeFileSync } from "node
 import { createClient, type HealthView, type MeshClient } from "@mesh/protocol";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { afterEach, describe, expect, it, onTestFinished } from "vitest";
-import type { Fleet } from "../../src/context.ts";
-import { openFleet } from "../../src/fleet.ts";
 import { type RunningServer, startServer } from "../../src/index.ts";
+import type { Fleet } from "../../src/model/fleet.ts";
 import { openDisk } from "../../src/observability/health.ts";
+import { openFleet } from "../../src/server/open-fleet.ts";
 import {
   createVirtualClock,
   MINUTE,

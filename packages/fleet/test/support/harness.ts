@@ -19,13 +19,13 @@ import { sqliteStore } from "@mesh/scheduler/sqlite";
 import type { FastifyInstance } from "fastify";
 import pg from "pg";
 import { afterAll, afterEach, expect } from "vitest";
-import type { Fleet } from "../../src/context.ts";
-import { openFleet } from "../../src/fleet.ts";
-import { buildApp } from "../../src/http/app.ts";
 import type { AuthOptions } from "../../src/http/auth.ts";
-import type { Receiver } from "../../src/notifications/webhooks/receivers.ts";
+import type { Fleet } from "../../src/model/fleet.ts";
+import type { Ceilings, FleetSettings, OutputLimits } from "../../src/model/settings.ts";
 import { createLog, eventLogger } from "../../src/observability/log.ts";
-import type { Ceilings, FleetSettings, OutputLimits } from "../../src/settings.ts";
+import { buildApp } from "../../src/server/app.ts";
+import { openFleet } from "../../src/server/open-fleet.ts";
+import type { Receiver } from "../../src/webhooks/receivers.ts";
 
 /** 2026-10-13T12:00:00Z, a Tuesday: where the cases begin unless they say otherwise. */
 export const NOON = Date.UTC(2026, 9, 13, 12);

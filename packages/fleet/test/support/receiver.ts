@@ -5,7 +5,7 @@ import {
   type ServerResponse,
 } from "node:http";
 import { afterEach } from "vitest";
-import type { Notice } from "../../src/notifications/notice.ts";
+import type { Notice } from "../../src/model/notice.ts";
 
 /** What a receiver of notifications got. */
 export interface Received extends Notice {

@@ -1,4 +1,4 @@
-import { pageRoutesOf } from "../../src/http/routes/dashboard.ts";
+import { pageRoutesOf } from "../../src/routes/dashboard.ts";
 import type { Bench } from "./harness.ts";
 
 export const nameless = (path: string): string => path.replaceAll(/\{\w+\}|:\w+/g, "{}");

@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { describe } from "vitest";
-import { restoreState } from "../../src/db/restore.ts";
-import { openDataFolder } from "../../src/server/data-dir.ts";
+import { openDataFolder } from "../../src/db/data-dir.ts";
+import { restoreState } from "../../src/server/restore.ts";
 import { upgradeDataFolder } from "../../src/upgrade/upgrade-folder.ts";
 import { fixture, recordingOf, unpackServer } from "../fixtures/unpack.ts";
 import { temporaryFolder } from "../support/harness.ts";

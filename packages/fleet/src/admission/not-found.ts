@@ -1,0 +1,110 @@
+import { foldWord, nearestName } from "@mesh/input";
+import type { NameSearch, Run } from "@mesh/scheduler/control-plane";
+import { type Refusal, refusal } from "../errors/api-error.ts";
+import type { Fleet } from "../model/fleet.ts";
+
+const TABLES = {
+  secret: "secrets",
+  module: "modules",
+  node: "nodes",
+  namespace: "namespaces",
+} as const;
+
+type Kind = "Job" | "CronJob" | keyof typeof TABLES;
+
+interface Where {
+  /** Only for what is in a namespace. */
+  readonly namespace?: string | undefined;
+  /** Needed within a transaction; only for kinds in the fleet's own tables. */
+  readonly run?: Run | undefined;
+}
+
+/** The refusal of a name that is not there. Its help is what may be meant. */
+export async function notFound(
+  fleet: Fleet,
+  kind: Kind,
+  name: string,
+  { what = kind, ...where }: Where & { readonly what?: string } = {},
+): Promise<Refusal> {
+  const { namespace } = where;
+  const message = `there is no ${what} ${namespace === undefined ? "" : `${namespace}/`}${name}`;
+  const other = await otherNamespace(fleet, kind, name, where);
+  const near = other === undefined ? await nearName(fleet, kind, name, where) : undefined;
+  if (near !== undefined) return refusal(404, "not-found", message, `did you mean ${near}?`);
+  const help = other && `it is in the namespace ${other}: use --namespace ${other}`;
+  return refusal(404, "not-found", message, help);
+}
+
+/** How many names are looked at in each direction, however many there are. */
+const SEARCH_LIMIT = 200;
+
+/**
+ * The name that is most likely meant. It is next to the given one in the order of names, begins
+ * with the same two letters, or contains the given one: no others are looked at. There may be too
+ * many Jobs to look into each name.
+ */
+export async function nearName(
+  fleet: Fleet,
+  kind: Kind,
+  name: string,
+  { namespace = "", run }: Where = {},
+): Promise<string | undefined> {
+  const search = (match: NameSearch["match"], text: string) =>
+    searchNames(fleet, kind, { namespace, match, name: text, limit: SEARCH_LIMIT }, run);
+  const part = foldWord(name).replace(/[^a-z0-9]/g, "");
+  const found = [
+    ...(await search("from", name.slice(0, 2))),
+    ...(await search("before", name)),
+    ...(await search("from", name)),
+    ...(part === "" ? [] : await search("like", `%${part}%`)),
+  ];
+  // The id of a Job may have a suffix after the name.
+  const others = found.map((one) => one.replace(/\..*$/, "")).filter((one) => one !== name);
+  return nearestName(name, others, { partial: true });
+}
+
+const CONDITIONS = {
+  from: "name >= $1",
+  before: "name < $1",
+  like: "replace(name, '-', '') like $1",
+};
+
+async function searchNames(
+  { scheduler, database }: Fleet,
+  kind: Kind,
+  search: NameSearch,
+  run: Run = database.run,
+): Promise<readonly string[]> {
+  const { namespace, match, name, limit } = search;
+  if (kind === "Job") return match === "like" ? [] : scheduler.jobs.searchIds({ ...search, match });
+  if (kind === "CronJob") return scheduler.schedules.searchNames(search);
+  const isNamespaced = kind === "secret";
+  const text = `select distinct name from ${database.table(TABLES[kind])}
+    where ${CONDITIONS[match]} ${isNamespaced ? "and namespace = $2" : ""}
+    order by name ${match === "before" ? "desc" : "asc"} limit ${limit}`;
+  const rows = await run(text, isNamespaced ? [name, namespace] : [name]);
+  return rows.map((row) => row.name as string);
+}
+
+/** Another namespace that has the name. */
+async function otherNamespace(
+  { scheduler, database }: Fleet,
+  kind: Kind,
+  name: string,
+  { namespace, run = database.run }: Where,
+): Promise<string | undefined> {
+  if (namespace === undefined) return undefined;
+  const selectOthers = `select name from ${database.table("namespaces")}
+    where name <> $1 order by name limit ${SEARCH_LIMIT}`;
+  if (kind !== "Job" && kind !== "CronJob") {
+    const text = `select min(namespace) as namespace from ${database.table(TABLES[kind])}
+      where namespace in (${selectOthers}) and name = $2`;
+    const [row] = await run(text, [namespace, name]);
+    return (row?.namespace as string | null) ?? undefined;
+  }
+  const others = (await run(selectOthers, [namespace])).map((row) => row.name as string);
+  if (kind === "CronJob")
+    return (await scheduler.schedules.namespacesWith(name, others)).toSorted()[0];
+  const jobs = await scheduler.jobs.load(others.map((other) => ({ namespace: other, id: name })));
+  return jobs.map((job) => job.namespace).sort()[0];
+}

@@ -1,0 +1,33 @@
+import type { SchedulerOptions } from "@mesh/scheduler";
+import type { Receiver } from "../webhooks/receivers.ts";
+
+export interface FleetSettings {
+  /** How long a node may be silent before it gets no new tasks. */
+  readonly leaseSeconds: number;
+  /** How long it may be silent before its tasks are lost; the lease if absent. */
+  readonly disconnectToleranceSeconds?: number | undefined;
+  readonly keepDays?: SchedulerOptions["keepDays"];
+  readonly ceilings: Ceilings;
+  readonly notify?: readonly Receiver[] | undefined;
+  readonly output?: OutputLimits | undefined;
+}
+
+/** Optional ceilings: they delay when tasks get a node, and change nothing that is created. */
+export interface Ceilings {
+  /** Tasks given to nodes in a second, by each server. */
+  readonly startsPerSecond?: number | undefined;
+  /** Tasks on nodes at a time, in each namespace. */
+  readonly runningTasksPerNamespace?: number | undefined;
+}
+
+/** How much of what runs print is kept. */
+export interface OutputLimits {
+  /** Of each run, in characters. Its beginning and its end stay, and the middle goes. */
+  readonly ofRun: number;
+  /** Of all runs. Those go first that have printed nothing for the longest time. */
+  readonly ofAll: number;
+  /** For how many days after a run has last printed something. */
+  readonly days: number;
+}
+
+export const OUTPUT_LIMITS: OutputLimits = { ofRun: 10_000_000, ofAll: 1_000_000_000, days: 7 };

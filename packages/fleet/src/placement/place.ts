@@ -1,0 +1,209 @@
+import { type NodeState, placeTasks } from "@mesh/placement";
+import { keyText, type StoredJob } from "@mesh/scheduler/control-plane";
+import { readStored } from "../db/json.ts";
+import { jobIdOf } from "../jobs/lookup.ts";
+import { agentLabel } from "../model/agent-features.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { type Demand, demandOf } from "../model/job-spec.ts";
+import type { NodeRecord } from "../nodes/record.ts";
+import { usedByNode } from "../nodes/registry.ts";
+
+/** How many tasks get a node in one transaction. */
+const PAGE = 500;
+/** When to look again for Jobs that another server has just locked. */
+const LOCKED_MS = 20;
+
+/** Lets each of the waiting kinds of work go to a node that can take it, the longest wait first. */
+export async function giveJobs(
+  fleet: Fleet,
+  asking: readonly NodeRecord[],
+  rate: StartRate,
+): Promise<{ readonly jobs: readonly StoredJob[]; readonly nextAt?: number | undefined }> {
+  const { scheduler } = fleet;
+  const able = asking.filter(({ isReady, isCordoned }) => isReady && !isCordoned);
+  if (able.length === 0) return { jobs: [] };
+  const now = scheduler.now();
+  const waiting = await scheduler.assignments.backlog();
+  const later = waiting.filter(({ since }) => since > now).map(({ since }) => since);
+  const due = waiting.filter(({ since }) => since <= now).sort((a, b) => a.since - b.since);
+  const nextAt = later.length === 0 ? undefined : later.reduce((a, b) => Math.min(a, b));
+  if (due.length === 0) return { jobs: [], nextAt };
+  const room = await roomOfNamespaces(fleet);
+  const open = due.filter(({ work }) => room(demandOf(work).namespace) > 0);
+  const demands = open.map(({ work }) => ({ work, ...demandOf(work) }));
+  const nodes = await nodeStates(fleet, able, demands);
+  // Only kinds that some node can take: the others must not fill the page.
+  const works = placeTasks(demands.map(taskOf), nodes).assignments.map(({ taskId }) => taskId);
+  if (works.length === 0) return { jobs: [], nextAt };
+  const limit = Math.min(PAGE, rate.available(now));
+  if (limit === 0) return { jobs: [], nextAt: rate.nextAt(now) };
+  const jobs = await scheduler.assignments.assign({ works, limit }, (found) => {
+    const left = new Map<string, number>();
+    const allowed = found.filter(({ namespace }) => {
+      const count = (left.get(namespace) ?? room(namespace)) - 1;
+      left.set(namespace, count);
+      return count >= 0;
+    });
+    const tasks = allowed.map(({ work }, i) => taskOf({ work: String(i), ...demandOf(work) }));
+    return placeTasks(tasks, nodes).assignments.map(({ taskId, nodeId }) => ({
+      job: allowed[Number(taskId)] as StoredJob,
+      worker: nodeId,
+    }));
+  });
+  rate.take(jobs.length, now);
+  remember(fleet, jobs);
+  return { jobs, nextAt: jobs.length === 0 ? now + LOCKED_MS : nextAt };
+}
+
+const REMEMBERED = 10_000;
+
+/** Keeps the records at hand for the reports that follow soon. */
+function remember({ placed }: Fleet, jobs: readonly StoredJob[]): void {
+  for (const job of jobs) placed.set(keyText({ ...job, id: jobIdOf(job) }), job);
+  for (const key of placed.keys()) {
+    if (placed.size <= REMEMBERED) break;
+    placed.delete(key);
+  }
+}
+
+export const taskOf = ({
+  work,
+  request,
+  placement,
+  claims,
+  namespace,
+}: Demand & { work: string }) => ({
+  taskId: work,
+  request,
+  placement,
+  claims: claims.map((claim) => `${namespace}/${claim}`),
+});
+
+/**
+ * The nodes as placement sees them. Volume claims that nobody has used yet are bound to a node
+ * before a task gets them: were they bound afterwards, a crash could tear a volume apart.
+ */
+export async function nodeStates(
+  fleet: Fleet,
+  nodes: readonly NodeRecord[],
+  demands: readonly (Demand & { readonly work: string })[],
+): Promise<readonly NodeState[]> {
+  const used = await usedByNode(
+    fleet,
+    nodes.map(({ name }) => name),
+  );
+  const states = nodes.map((node): NodeState => {
+    const { name, labels, cpuMillicores, memoryBytes } = node;
+    return {
+      nodeId: name,
+      isReady: node.isReady && !node.isCordoned,
+      labels: { ...readStored(labels, {}), ...agentLabel(node.protocol) },
+      capacity: { cpuMillicores, memoryBytes },
+      used: used.get(name) ?? { cpuMillicores: 0, memoryBytes: 0 },
+    };
+  });
+  const withClaims = demands.filter(({ claims }) => claims.length > 0);
+  if (withClaims.length === 0) return states;
+  const bound = await bindClaims(fleet, withClaims, states);
+  const asking = new Set(states.map(({ nodeId }) => nodeId));
+  const elsewhere = [...new Set(bound.values())].filter((node) => !asking.has(node));
+  const none = { cpuMillicores: 0, memoryBytes: 0 };
+  // A claim on a node that does not ask keeps its tasks waiting for that one.
+  const others = elsewhere.map((nodeId) => ({
+    nodeId,
+    isReady: false,
+    capacity: none,
+    used: none,
+  }));
+  return withBoundClaims([...states, ...others], bound);
+}
+
+function withBoundClaims(
+  nodes: readonly NodeState[],
+  bound: ReadonlyMap<string, string>,
+): readonly NodeState[] {
+  const claims = new Map<string, string[]>(nodes.map(({ nodeId }) => [nodeId, []]));
+  for (const [claim, nodeId] of bound) claims.get(nodeId)?.push(claim);
+  return nodes.map((node) => ({ ...node, claims: claims.get(node.nodeId) ?? [] }));
+}
+
+async function bindClaims(
+  { database }: Fleet,
+  demands: readonly (Demand & { readonly work: string })[],
+  nodes: readonly NodeState[],
+): Promise<ReadonlyMap<string, string>> {
+  const table = database.table("claims");
+  const read = async () => {
+    const rows = await database.run(`select namespace, claim, node from ${table}`, []);
+    return new Map(rows.map((row) => [`${row.namespace}/${row.claim}`, row.node as string]));
+  };
+  const bound = await read();
+  const isFree = (claim: string): boolean => !bound.has(claim);
+  const nodeIds = new Set(nodes.map(({ nodeId }) => nodeId));
+  const isHere = (claim: string): boolean => nodeIds.has(bound.get(claim) ?? "");
+  const tasks = demands.map(taskOf).filter(({ claims }) => claims.some(isFree));
+  const { assignments } = placeTasks(
+    tasks.filter(({ claims }) => claims.every((claim) => isFree(claim) || isHere(claim))),
+    withBoundClaims(nodes, bound),
+  );
+  if (assignments.length === 0) return bound;
+  const claimsOf = new Map(tasks.map(({ taskId, claims }) => [taskId, claims]));
+  for (const { taskId, nodeId } of assignments) {
+    for (const claim of claimsOf.get(taskId) ?? []) {
+      const [namespace, name] = claim.split("/");
+      await database.run(
+        `insert into ${table} (namespace, claim, node) values ($1, $2, $3) on conflict do nothing`,
+        [namespace, name, nodeId],
+      );
+    }
+  }
+  return read();
+}
+
+/** How many more tasks a namespace may have on nodes. */
+export async function roomOfNamespaces(fleet: Fleet): Promise<(namespace: string) => number> {
+  const { runningTasksPerNamespace: ceiling } = fleet.settings.ceilings;
+  if (ceiling === undefined) return () => Infinity;
+  const { database, scheduler } = fleet;
+  const nodes = await database.run(`select name from ${database.table("nodes")}`, []);
+  const running = new Map<string, number>();
+  for (const { work, count } of await scheduler.assignments.count(
+    nodes.map(({ name }) => name as string),
+  )) {
+    const { namespace } = demandOf(work);
+    running.set(namespace, (running.get(namespace) ?? 0) + count);
+  }
+  return (namespace) => ceiling - (running.get(namespace) ?? 0);
+}
+
+/** Lets so many starts through in a second: what is not used is kept for one second at most. */
+export interface StartRate {
+  available(now: number): number;
+  take(count: number, now: number): void;
+  /** When the next one may start. */
+  nextAt(now: number): number;
+}
+
+export function createStartRate(startsPerSecond: number): StartRate {
+  const most = Math.max(1, startsPerSecond);
+  let tokens = most;
+  let at: number | undefined;
+  const refill = (now: number): void => {
+    // A clock that was set back gives nothing for the time that seems not to have passed.
+    const passed = at === undefined ? 0 : Math.max(0, now - at);
+    if (most < Infinity) tokens = Math.min(most, tokens + (passed / 1000) * startsPerSecond);
+    at = now;
+  };
+  return {
+    available(now) {
+      refill(now);
+      // A sum of fractions that should be whole may fall short of it by a rounding.
+      return Math.floor(tokens + 1e-9);
+    },
+    take(count, now) {
+      refill(now);
+      if (most < Infinity) tokens = Math.max(0, tokens - count);
+    },
+    nextAt: (now) => now + Math.ceil(((1 - Math.min(1, tokens)) / startsPerSecond) * 1000),
+  };
+}

@@ -1,0 +1,156 @@
+import { explainUnplaced, placeTasks, type UnplacedReason } from "@mesh/placement";
+import type { DueJob } from "@mesh/scheduler/control-plane";
+import { unqualified } from "../db/rows.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { demandOf } from "../model/job-spec.ts";
+import { jobEvent } from "../model/job-views.ts";
+import { listNodes } from "../nodes/registry.ts";
+import { GRACE_MS, type Problem, since as sinceInstant } from "../problems/problem.ts";
+import { nodeStates, roomOfNamespaces, taskOf } from "./place.ts";
+
+interface Wait {
+  /** Why no node takes it now, in words. */
+  readonly why: string;
+  /** A node that would take it, were it not cordoned. */
+  readonly cordoned?: string | undefined;
+}
+
+/** Why these kinds of work wait; a kind that a node could take now is left out. */
+export async function whyWaiting(
+  fleet: Fleet,
+  works: readonly string[],
+): Promise<ReadonlyMap<string, Wait>> {
+  if (works.length === 0) return new Map();
+  const nodes = await listNodes(fleet, 10_000);
+  const demands = works.map((work) => ({ work, ...demandOf(work) }));
+  const states = await nodeStates(fleet, nodes, demands);
+  const cordoned = nodes.filter((node) => node.isReady && node.isCordoned).map(({ name }) => name);
+  const uncordoned = states.map((state) =>
+    cordoned.includes(state.nodeId) ? { ...state, isReady: true } : state,
+  );
+  const room = await roomOfNamespaces(fleet);
+  const { runningTasksPerNamespace: ceiling } = fleet.settings.ceilings;
+  return new Map(
+    demands.flatMap((demand): readonly (readonly [string, Wait])[] => {
+      const { work, namespace } = demand;
+      if (room(namespace) <= 0) {
+        return [[work, { why: `namespace ${namespace} is at its limit of ${ceiling} tasks` }]];
+      }
+      const [unplaced] = placeTasks([taskOf(demand)], states).unplaced;
+      if (unplaced === undefined) return [];
+      // Cordoned nodes that could not take it either are not what it waits for.
+      const without = cordoned.length === 0 ? undefined : placeTasks([taskOf(demand)], uncordoned);
+      const [taken] = without?.assignments ?? [];
+      if (taken === undefined) {
+        const [{ reasons } = unplaced] = without?.unplaced ?? [];
+        return [[work, { why: explainUnplaced(reasons) }]];
+      }
+      const why = reasonsText(unplaced.reasons, cordoned);
+      return [[work, { why, cordoned: taken.nodeId }]];
+    }),
+  );
+}
+
+/**
+ * The reasons in words. Placement counts cordoned nodes as not ready; here they are named instead,
+ * the first five of them.
+ */
+function reasonsText(reasons: readonly UnplacedReason[], cordoned: readonly string[]): string {
+  const names = `${cordoned.slice(0, 5).join(", ")}${cordoned.length > 5 ? ", …" : ""}`;
+  const others = reasons
+    .map((one) =>
+      one.reason === "notReady" ? { ...one, nodes: one.nodes - cordoned.length } : one,
+    )
+    .filter(({ nodes }) => nodes > 0);
+  if (others.length === 0) return `every node is cordoned: ${names}`;
+  return `${explainUnplaced(others)}; cordoned: ${names}`;
+}
+
+/** How long a Job may wait before somebody is told. */
+const REPORT_AFTER_MS = 5_000;
+
+/** A pass that tells of each kind of work that waits for a node, once for each reason. */
+export function waitingTeller(fleet: Fleet): () => Promise<number | undefined> {
+  const { scheduler, feed, database } = fleet;
+  const table = database.table("waiting");
+  const name = unqualified(table);
+  // Of several servers, only the one that has changed the row tells of it.
+  const changed = `insert into ${table} (work, why) values ($1, $2) on conflict (work)
+    do update set why = excluded.why where ${name}.why <> excluded.why returning work`;
+  return async () => {
+    const now = scheduler.now();
+    const waiting = (await scheduler.assignments.backlog()).filter(({ since }) => since <= now);
+    const late = waiting.filter(({ since }) => since <= now - REPORT_AFTER_MS);
+    const reasons = await whyWaiting(
+      fleet,
+      late.map(({ work }) => work),
+    );
+    for (const { work } of await database.run(`select work from ${table}`, [])) {
+      if (waiting.some((one) => one.work === work)) continue;
+      await database.run(`delete from ${table} where work = $1`, [work]);
+    }
+    for (const [work, { why }] of reasons) {
+      if ((await database.run(changed, [work, why])).length === 0) continue;
+      const oldest = await scheduler.assignments.listDue(work, { until: now, limit: 1 });
+      const [first] = await scheduler.jobs.load(oldest);
+      if (first === undefined) continue;
+      feed.tell(jobEvent(first, "attempt.waiting", `waits for a node: ${why}`));
+    }
+    return waiting.length === 0 ? undefined : now + REPORT_AFTER_MS;
+  };
+}
+
+/** So many kinds of work are looked at, those that wait longest, and so many Jobs of each. */
+const KINDS = 100;
+const COUNTED = 1_000;
+
+/** Jobs that no node has taken for a while, grouped by namespace, schedule and reason. */
+export async function waitingProblems(fleet: Fleet): Promise<readonly Problem[]> {
+  const { scheduler } = fleet;
+  const until = scheduler.now() - GRACE_MS;
+  const all = (await scheduler.assignments.backlog()).filter(({ since }) => since <= until);
+  const late = [...all].sort((a, b) => a.since - b.since).slice(0, KINDS);
+  const works = late.map(({ work }) => work);
+  const reasons = await whyWaiting(fleet, works);
+  const groups = new Map<string, { first: Problem; count: number; countIsExact: boolean }>();
+  for (const work of works) {
+    const jobs = await scheduler.assignments.listDue(work, { until, limit: COUNTED });
+    const wait = reasons.get(work);
+    for (const job of jobs) {
+      const key = `${demandOf(work).namespace}/${job.schedule ?? ""}/${wait?.why}`;
+      const group = groups.get(key) ?? {
+        first: problemOf(job, work, wait),
+        count: 0,
+        countIsExact: all.length <= KINDS,
+      };
+      group.count += 1;
+      group.countIsExact &&= jobs.length < COUNTED;
+      groups.set(key, group);
+    }
+  }
+  return [...groups.values()].map(({ first, count, countIsExact }) => ({
+    ...first,
+    attention: { ...first.attention, count, countIsExact },
+  }));
+}
+
+function problemOf({ id, since, schedule }: DueJob, work: string, wait?: Wait): Problem {
+  const { namespace } = demandOf(work);
+  const times = sinceInstant(since);
+  const headline = `Job ${namespace}/${id} has waited for a node since ${times.firstAt}`;
+  return {
+    key: `waiting:${namespace}/${schedule ?? work}`,
+    attention: {
+      kind: "waiting",
+      namespace,
+      schedule: schedule ?? undefined,
+      work: "",
+      jobId: id,
+      cordoned: wait?.cordoned,
+      message: wait?.why ?? "a node has capacity for it now",
+      ...times,
+    },
+    // With room on a node it is about to start.
+    notice: wait && { type: "waiting", message: `${headline}: ${wait.why}` },
+  };
+}

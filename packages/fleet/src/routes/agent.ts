@@ -1,0 +1,67 @@
+import {
+  heartbeatRequestSchema,
+  outputRequestSchema,
+  pollRequestSchema,
+  registerRequestSchema,
+  reportsRequestSchema,
+} from "@mesh/protocol";
+import type { FastifyReply, FastifyRequest } from "fastify";
+import { checkLabelName } from "../admission/manifests.ts";
+import { answerFirstPoll, firstPollRequest } from "../dispatch/legacy-poll.ts";
+import { type Asker, answerPoll } from "../dispatch/poll.ts";
+import { acceptReports } from "../dispatch/reports.ts";
+import { requireOwnNode } from "../http/auth.ts";
+import { type Routes, signalOf } from "../http/context.ts";
+import { noQuery, parseInput } from "../http/schemas.ts";
+import { storeOutput } from "../jobs/logs.ts";
+import { acceptHeartbeat, registerNode } from "../nodes/lifecycle.ts";
+
+/** Agents send less than this at a time. */
+const REPORTS_BYTES = 8 * 1024 * 1024;
+
+export const agentRoutes: Routes = (app, { fleet }) => {
+  app.addHook("preHandler", async ({ query }) => void parseInput(noQuery, query));
+
+  app.post("/v1/agent/register", async (request) => {
+    const body = parseInput(registerRequestSchema, request.body);
+    requireOwnNode(request, body.node);
+    checkLabelName(body.node, "a node's name");
+    return registerNode(fleet, body);
+  });
+
+  app.post("/v1/agent/heartbeat", async (request) => {
+    const body = parseInput(heartbeatRequestSchema, request.body);
+    requireOwnNode(request, body.node);
+    return acceptHeartbeat(fleet, body);
+  });
+
+  const askerOf = ({ caller }: FastifyRequest, reply: FastifyReply): Asker => ({
+    gone: signalOf(reply),
+    isStillKnown: caller.kind === "node" ? caller.isStillKnown : undefined,
+  });
+
+  app.post("/v1/agent/work", async (request, reply) => {
+    const body = parseInput(pollRequestSchema, request.body);
+    requireOwnNode(request, body.node);
+    return answerPoll(fleet, body, askerOf(request, reply));
+  });
+
+  app.post("/v1/agent/poll", async (request, reply) => {
+    const body = parseInput(firstPollRequest, request.body);
+    requireOwnNode(request, body.node);
+    return answerFirstPoll(fleet, body, askerOf(request, reply));
+  });
+
+  app.post("/v1/agent/reports", { bodyLimit: REPORTS_BYTES }, async (request) => {
+    const body = parseInput(reportsRequestSchema, request.body);
+    requireOwnNode(request, body.node);
+    return acceptReports(fleet, body);
+  });
+
+  app.post("/v1/agent/output", { bodyLimit: REPORTS_BYTES }, async (request) => {
+    const body = parseInput(outputRequestSchema, request.body);
+    requireOwnNode(request, body.node);
+    await storeOutput(fleet, body);
+    return {};
+  });
+};

@@ -1,0 +1,77 @@
+import type { DashboardOptions, DashboardRoute } from "@mesh/scheduler/control-plane";
+import type { FastifyInstance, FastifyRequest } from "fastify";
+import { callsOf } from "../cronjobs/actions.ts";
+import { isRefusal } from "../errors/api-error.ts";
+import { isReadOnly } from "../http/auth.ts";
+import type { HttpParts } from "../http/context.ts";
+import { readOutput } from "../jobs/logs.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { listNodes, readNodes } from "../nodes/registry.ts";
+import { containerStrips } from "../problems/containers.ts";
+import { attentionOf, namingOf } from "../problems/list.ts";
+
+/** A page shows so many pieces of what a run has printed, and so many nodes. */
+const PIECES = 1_000;
+const NODES = 1_000;
+
+/** What only the page of a control plane asks for. */
+export const pageRoutesOf = (fleet: Fleet): readonly DashboardRoute[] => [
+  {
+    method: "GET",
+    path: /^nodes$/,
+    parameters: [],
+    handle: async () => readNodes(fleet, await listNodes(fleet, NODES)),
+  },
+  { method: "GET", path: /^containers$/, parameters: [], handle: () => containerStrips(fleet) },
+  {
+    method: "GET",
+    path: /^output\/([^/]+)$/,
+    parameters: [],
+    handle: (run) => readOutput(fleet, run, { from: 0, limit: PIECES, waitSeconds: 0 }),
+  },
+];
+
+/** The page itself, which holds no data: whoever sees it still has to sign in. */
+export function pageRoutes(app: FastifyInstance, { fleet }: HttpParts): void {
+  for (const path of ["/", "/page.js", "/page.css"]) {
+    app.get(path, { config: { isOpen: true } }, () => fleet.scheduler.dashboard.asset(path));
+  }
+  app.get("/openapi.json", { config: { isOpen: true } }, async () => {
+    const { default: document } = await import("../../../../docs/reference/openapi.json");
+    return document;
+  });
+}
+
+/** What the dashboard's API works with on a server. */
+function dashboardOptions(fleet: Fleet): DashboardOptions {
+  return {
+    calls: callsOf(fleet),
+    naming: namingOf(fleet),
+    about: { title: "Mesh", parts: ["nodes", "output"] },
+    attention: () => attentionOf(fleet),
+    routes: pageRoutesOf(fleet),
+    errorResponse: (error) =>
+      isRefusal(error)
+        ? Response.json({ error: error.error }, { status: error.status })
+        : undefined,
+  };
+}
+
+/** What the page asks for, and what it can change: for operators. */
+export function pageApiRoutes(app: FastifyInstance, { fleet }: HttpParts): void {
+  const live = fleet.scheduler.dashboard.liveStreams();
+  app.addHook("preClose", async () => live.close());
+  const options = dashboardOptions(fleet);
+  const answer = (request: FastifyRequest) => {
+    const { method, url, body: parsed, caller } = request;
+    const body = parsed ? Response.json(parsed).body : null;
+    return fleet.scheduler.dashboard.respond(
+      { ...options, calls: callsOf(request.fleet) },
+      { method, url: `http://localhost${url}`, body },
+      isReadOnly(caller) ? "read" : true,
+    );
+  };
+  app.get("/api/live", { config: { isEndless: true } }, () => live.open());
+  app.get("/api/*", answer);
+  app.post("/api/*", answer);
+}

@@ -1,0 +1,153 @@
+import { admit, checkPathName } from "../admission/manifests.ts";
+import { applyCronJob, createCronJob } from "../cronjobs/apply.ts";
+import {
+  deleteCronJob,
+  readCronJob,
+  readCronJobs,
+  readDecisions,
+  resumeCronJob,
+  suspendCronJob,
+  triggerCronJob,
+} from "../cronjobs/manage.ts";
+import { readRuns } from "../cronjobs/runs.ts";
+import { type Routes, signalOf } from "../http/context.ts";
+import {
+  applyJobQuery,
+  applyQuery,
+  decisionsQuery,
+  jobQuery,
+  jobsQuery,
+  listQuery,
+  noBody,
+  noQuery,
+  outputQuery,
+  parseInput,
+  resumeBody,
+  runsQuery,
+  tasksQuery,
+  triggerBody,
+} from "../http/schemas.ts";
+import { readJobViews, readTasks } from "../jobs/lists.ts";
+import { readOutputPage } from "../jobs/logs.ts";
+import {
+  applyJob,
+  cancelJob,
+  createJob,
+  deleteJob,
+  readJobView,
+  waitForAttempt,
+} from "../jobs/manage.ts";
+
+interface InNamespace {
+  Params: { ns: string };
+}
+interface Named {
+  Params: { ns: string; name: string };
+}
+
+/** Jobs, their tasks, and runs. */
+export const jobRoutes: Routes = (app) => {
+  const many = "/v1/namespaces/:ns/jobs";
+
+  app.post<InNamespace>(many, async ({ fleet, params: { ns }, query, body }, reply) => {
+    parseInput(noQuery, query);
+    return reply.code(201).send(await createJob(fleet, ns, admit("Job", body)));
+  });
+
+  app.put<Named>(`${many}/:name`, async ({ fleet, params: { ns, name }, query, body }) => {
+    const { replace, dryRun } = parseInput(applyJobQuery, query);
+    const admitted = admit("Job", body);
+    checkPathName(name, admitted.manifest.name, "/name");
+    const options = { replace: replace === "true", dryRun: dryRun === "true" };
+    return applyJob(fleet, ns, admitted, options);
+  });
+
+  app.get<InNamespace>(many, async ({ fleet, params: { ns }, query }) => {
+    return readJobViews(fleet, ns, parseInput(jobsQuery, query));
+  });
+
+  app.get<Named>(`${many}/:name`, async ({ fleet, params: { ns, name }, query }, reply) => {
+    const { endOf, waitSeconds } = parseInput(jobQuery, query);
+    if (endOf === undefined) return readJobView(fleet, ns, name);
+    const signal = signalOf(reply);
+    return waitForAttempt(fleet, ns, name, { attempt: endOf, waitSeconds, signal });
+  });
+
+  app.delete<Named>(`${many}/:name`, async ({ fleet, params: { ns, name }, query }, reply) => {
+    parseInput(noQuery, query);
+    await deleteJob(fleet, ns, name);
+    return reply.code(202).send();
+  });
+
+  app.post<Named>(`${many}/:name/cancel`, async ({ fleet, params: { ns, name }, query, body }) => {
+    parseInput(noQuery, query);
+    parseInput(noBody, body);
+    return cancelJob(fleet, ns, name);
+  });
+
+  app.get<InNamespace>("/v1/namespaces/:ns/tasks", async ({ fleet, params: { ns }, query }) =>
+    readTasks(fleet, ns, parseInput(tasksQuery, query)),
+  );
+
+  app.get<{ Params: { run: string } }>(
+    "/v1/output/:run",
+    async ({ fleet, params, query }, reply) => {
+      const options = { ...parseInput(outputQuery, query), signal: signalOf(reply) };
+      return readOutputPage(fleet, params.run, options);
+    },
+  );
+
+  app.get("/v1/runs", async ({ fleet, query }) => readRuns(fleet, parseInput(runsQuery, query)));
+};
+
+export const cronJobRoutes: Routes = (app) => {
+  const many = "/v1/namespaces/:ns/cronjobs";
+  const one = `${many}/:name`;
+
+  app.post<InNamespace>(many, async ({ fleet, params: { ns }, query, body }, reply) => {
+    parseInput(noQuery, query);
+    return reply.code(201).send(await createCronJob(fleet, ns, admit("CronJob", body)));
+  });
+
+  app.put<Named>(one, async ({ fleet, params: { ns, name }, query, body }) => {
+    const { dryRun } = parseInput(applyQuery, query);
+    const admitted = admit("CronJob", body);
+    checkPathName(name, admitted.manifest.name, "/name");
+    return applyCronJob(fleet, ns, admitted, { dryRun: dryRun === "true" });
+  });
+
+  app.get<InNamespace>(many, async ({ fleet, params: { ns }, query }) => {
+    return readCronJobs(fleet, ns, parseInput(listQuery, query));
+  });
+
+  app.get<Named>(one, async ({ fleet, params: { ns, name }, query }) => {
+    parseInput(noQuery, query);
+    return readCronJob(fleet, ns, name);
+  });
+
+  app.delete<Named>(one, async ({ fleet, params: { ns, name }, query }, reply) => {
+    parseInput(noQuery, query);
+    await deleteCronJob(fleet, ns, name);
+    return reply.code(202).send();
+  });
+
+  app.post<Named>(`${one}/suspend`, async ({ fleet, params: { ns, name }, query, body }) => {
+    parseInput(noQuery, query);
+    parseInput(noBody, body);
+    return suspendCronJob(fleet, ns, name);
+  });
+
+  app.post<Named>(`${one}/resume`, async ({ fleet, params: { ns, name }, query, body }) => {
+    parseInput(noQuery, query);
+    return resumeCronJob(fleet, ns, name, parseInput(resumeBody, body ?? undefined));
+  });
+
+  app.post<Named>(`${one}/trigger`, async ({ fleet, params: { ns, name }, query, body }) => {
+    parseInput(noQuery, query);
+    return triggerCronJob(fleet, ns, name, parseInput(triggerBody, body ?? undefined));
+  });
+
+  app.get<Named>(`${one}/decisions`, async ({ fleet, params: { ns, name }, query }) => {
+    return readDecisions(fleet, ns, name, parseInput(decisionsQuery, query));
+  });
+};

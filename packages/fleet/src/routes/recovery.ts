@@ -1,0 +1,99 @@
+import type { AttentionItem, AttentionView } from "@mesh/protocol";
+import { requireNamespace } from "../admission/manifests.ts";
+import { callsOf } from "../cronjobs/actions.ts";
+import { requireSchedule } from "../cronjobs/manage.ts";
+import { keyString, type Page, type PageQuery, pageInMemory, pager } from "../db/paging.ts";
+import type { Routes } from "../http/context.ts";
+import {
+  backfillBody,
+  backfillQuery,
+  listQuery,
+  noBody,
+  noQuery,
+  parseInput,
+  suspendAllBody,
+  whyQuery,
+} from "../http/schemas.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { listProblems } from "../problems/list.ts";
+
+interface Named {
+  Params: { ns: string; name: string };
+}
+
+/** Finding out what went wrong, pausing everything, and making up for lost runs. */
+export const recoveryRoutes: Routes = (app) => {
+  const job = "/v1/namespaces/:ns/jobs/:name";
+  const cronJob = "/v1/namespaces/:ns/cronjobs/:name";
+
+  app.get("/v1/attention", async ({ fleet, query }) =>
+    readAttention(fleet, parseInput(listQuery, query)),
+  );
+
+  app.get<Named>(`${cronJob}/why`, async ({ fleet, params: { ns, name }, query }) => {
+    const { at } = parseInput(whyQuery, query);
+    await requireSchedule(fleet, ns, name);
+    return { why: await callsOf(fleet).why(name, { namespace: ns, at }) };
+  });
+
+  app.get<Named>(`${cronJob}/backfill`, async ({ fleet, params: { ns, name }, query }) => {
+    await requireSchedule(fleet, ns, name);
+    const span = parseInput(backfillQuery, query);
+    const dates = await callsOf(fleet).withoutRun(name, { namespace: ns, ...span });
+    return { occurrences: dates.map((date) => date.getTime()) };
+  });
+
+  app.post<Named>(`${cronJob}/backfill`, async ({ fleet, params: { ns, name }, query, body }) => {
+    parseInput(noQuery, query);
+    await requireSchedule(fleet, ns, name);
+    const span = parseInput(backfillBody, body);
+    return { jobIds: await callsOf(fleet).backfill(name, { namespace: ns, ...span }) };
+  });
+
+  app.post<Named>(`${job}/rerun`, async ({ fleet, params: { ns, name }, query, body }) => {
+    parseInput(noQuery, query);
+    parseInput(noBody, body);
+    await requireNamespace(fleet, ns);
+    return { jobId: await callsOf(fleet).rerun(name, { namespace: ns }) };
+  });
+
+  app.post("/v1/suspend-all", async ({ fleet, query, body }) => {
+    parseInput(noQuery, query);
+    await callsOf(fleet).suspendAll(parseInput(suspendAllBody, body ?? undefined));
+    return {};
+  });
+
+  app.post("/v1/resume-all", async ({ fleet, query, body }) => {
+    parseInput(noQuery, query);
+    parseInput(noBody, body);
+    await callsOf(fleet).resumeAll();
+    return {};
+  });
+};
+
+const PROBLEMS = pager("problems", keyString);
+
+/**
+ * The dashboard's list of problems. Its order changes as problems recur, so pages are cut by what
+ * each problem is about; within a page the order is the dashboard's.
+ */
+async function readAttention(fleet: Fleet, query: PageQuery): Promise<Page<AttentionItem>> {
+  const problems = (await listProblems(fleet, { isFresh: true })) as readonly AttentionView[];
+  const counts = new Map<string, number>();
+  const rows = problems.map((problem, rank) => {
+    const { kind, namespace, schedule, work, module } = problem;
+    const subject = JSON.stringify([kind, namespace, schedule, work, module]);
+    const ordinal = counts.get(subject) ?? 0;
+    counts.set(subject, ordinal + 1);
+    return { problem, rank, key: subject + ordinal };
+  });
+  const page = pageInMemory(PROBLEMS, rows, query, ({ key }) => key);
+  const items = page.items
+    .toSorted((a, b) => a.rank - b.rank)
+    .map(({ problem }) => ({
+      ...problem,
+      firstAt: Date.parse(problem.firstAt),
+      lastAt: Date.parse(problem.lastAt),
+    }));
+  return { ...page, items };
+}

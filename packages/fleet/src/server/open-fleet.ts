@@ -1,0 +1,165 @@
+import type { ZoneSource } from "@mesh/cron";
+import type { Store } from "@mesh/scheduler";
+import { type Controller, createControlPlane } from "@mesh/scheduler/control-plane";
+import { ensureNamespace } from "../admission/manifests.ts";
+import { migrate } from "../db/migrations.ts";
+import type { Table } from "../db/tables.ts";
+import { createFeed, type Feed, type NewEvent, ofScheduler } from "../events/feed.ts";
+import { createWaits } from "../events/long-poll.ts";
+import type { Fleet } from "../model/fleet.ts";
+import type { FleetSettings } from "../model/settings.ts";
+import { createLeases } from "../nodes/leases.ts";
+import { createNotifier, type Notifier } from "../notifications/notifier.ts";
+import { noteProblems } from "../notifications/problems.ts";
+import { createHealth, type Disk } from "../observability/health.ts";
+import { createMetrics } from "../observability/metrics.ts";
+import { createOffers } from "../placement/offers.ts";
+import { waitingTeller } from "../placement/unschedulable.ts";
+import { pruner } from "./retention.ts";
+
+/** The namespace that always exists. */
+const DEFAULT_NAMESPACE = "default";
+
+export interface FleetOptions {
+  readonly store: Store;
+  readonly settings: FleetSettings;
+  readonly zones?: ZoneSource | undefined;
+  /** Milliseconds that pass whatever happens to the clock. */
+  readonly elapsed?: (() => number) | undefined;
+  /** The disk that the state is on. */
+  readonly disk?: Disk | undefined;
+  /** Hears of what failed in the background and is tried again. */
+  readonly onError?: ((error: unknown) => void) | undefined;
+  /** Hears of everything that happens here. */
+  readonly hear?: ((event: NewEvent) => void) | undefined;
+}
+
+export async function openFleet(options: FleetOptions): Promise<Fleet> {
+  const { store, settings, zones, elapsed = () => performance.now(), disk } = options;
+  const { onError = () => undefined } = options;
+  const scheduler = createControlPlane<Table>({
+    store,
+    zones,
+    keepDays: settings.keepDays,
+    onEvent: (event) => feed.tell(ofScheduler(event)),
+  });
+  const { connection: database } = scheduler;
+  await scheduler.open();
+  await migrate(database);
+  const metrics = createMetrics();
+  const feed: Feed = overheard(createFeed(database, scheduler.now, onError), (event) => {
+    options.hear?.(event);
+    metrics.hear(event);
+    if (/\.(failed|expired|skipped)$/.test(event.type)) notifier.wake();
+  });
+  const waits = createWaits(scheduler);
+  let loops: ReadonlyMap<string, Controller> = new Map();
+  const wake = (controller: string): void => {
+    for (const [name, loop] of loops) if (name.startsWith(controller)) loop.wake();
+  };
+  const health = createHealth({
+    database,
+    now: scheduler.now,
+    elapsed,
+    disk,
+    onPass: metrics.passed,
+  });
+  const fleet: Fleet = {
+    scheduler,
+    database,
+    settings,
+    feed,
+    waits,
+    health,
+    metrics,
+    namespaces: new Set(),
+    placed: new Map(),
+    get leases() {
+      return leases;
+    },
+    get offers() {
+      return offers;
+    },
+    async pass() {
+      const judged = await leases.judge();
+      await notifier.noteOverdue();
+      const decided = leases.awaitsReportsUntil() ?? (await scheduler.schedules.ticker()());
+      const nexts = [judged, decided, await scheduler.jobs.maintain()];
+      nexts.push(await offers.pass(), await tellWaiting());
+      await scanProblems(fleet, notifier);
+      nexts.push(await notifier.pass());
+      const next = nexts.filter((at) => at !== undefined);
+      return next.length === 0 ? undefined : Math.min(...next);
+    },
+    start() {
+      loops = startControllers(fleet, notifier);
+    },
+    async stop() {
+      unsubscribe();
+      waits.close();
+      notifier.stop();
+      await Promise.all(Array.from(loops.values(), (loop) => loop.stop()));
+      await feed.settled();
+      await scheduler.close();
+    },
+  };
+  const notifier = createNotifier(fleet, settings.notify ?? []);
+  const leases = createLeases(fleet, elapsed, () => wake("leases"));
+  const tellWaiting = waitingTeller(fleet);
+  const offers = createOffers(fleet, () => wake("placing"));
+  const unsubscribe = scheduler.subscribe((topic) => {
+    if (topic === "jobs") wake("placing");
+    if (topic === "schedules") wake("schedules");
+  });
+  await ensureNamespace(fleet, DEFAULT_NAMESPACE);
+  await notifier.open();
+  return fleet;
+}
+
+/** The same feed, with somebody who hears of each event at once. */
+function overheard(feed: Feed, hear: (event: NewEvent) => void): Feed {
+  return {
+    ...feed,
+    tell(event) {
+      feed.tell(event);
+      hear(event);
+    },
+  };
+}
+
+const PROBLEM_SCAN_MS = 5_000;
+
+/** Notifies receivers of new problems. Returns when to scan again. */
+async function scanProblems(fleet: Fleet, notifier: Notifier): Promise<number> {
+  if (fleet.settings.notify?.length && (await noteProblems(fleet))) notifier.wake();
+  return fleet.scheduler.now() + PROBLEM_SCAN_MS;
+}
+
+/** The controllers, by name. */
+function startControllers(fleet: Fleet, notifier: Notifier): ReadonlyMap<string, Controller> {
+  const { scheduler, leases, offers, health } = fleet;
+  const loops = new Map<string, Controller>();
+  const start = (name: string, pass: () => Promise<number | undefined>): Controller => {
+    const loop = scheduler.startController(health.watch(name, pass));
+    loops.set(name, loop);
+    return loop;
+  };
+  const judgeLeases = () => leases.judge({ isPeriodic: true });
+  start("placing", offers.pass);
+  for (let i = 0; i < scheduler.writers; i += 1) {
+    const decide = scheduler.schedules.ticker();
+    start(i === 0 ? "schedules" : `schedules-${i + 1}`, async () => {
+      // First, so that the run of a dead node neither skips nor holds what is due.
+      await judgeLeases();
+      await notifier.noteOverdue();
+      return leases.awaitsReportsUntil() ?? decide();
+    });
+  }
+  start("leases", judgeLeases);
+  start("deadlines", () => scheduler.jobs.maintain());
+  start("waiting", waitingTeller(fleet));
+  start("retention", pruner(fleet));
+  if (fleet.settings.notify?.length) start("problems", () => scanProblems(fleet, notifier));
+  notifier.start(start);
+  return loops;
+}

@@ -1,0 +1,167 @@
+import { existsSync, mkdirSync, renameSync, rmSync, statSync } from "node:fs";
+import { copyFile, open } from "node:fs/promises";
+import { isStoreError, type Store } from "@mesh/scheduler";
+import { createControlPlane } from "@mesh/scheduler/control-plane";
+import { lockSqlite, sqliteStore } from "@mesh/scheduler/sqlite";
+import { systemZones } from "@mesh/zones";
+import { DatabaseSync } from "@photostructure/sqlite";
+import { databaseFileOf, earlierCopyOf } from "../db/data-dir.ts";
+import { isStartError, StartError } from "../errors/start-error.ts";
+import { format1FileOf, lockFormat1 } from "../upgrade/format1-file.ts";
+import type { ServerConfig } from "./config.ts";
+import { openFleet } from "./open-fleet.ts";
+import { cannotOpen, openStore, SERVER_NAME } from "./start.ts";
+
+export interface Restored {
+  readonly schedules: number;
+  /** Where the state is that was there before. */
+  readonly before?: string | undefined;
+}
+
+/**
+ * Puts a backup in place of a stopped server's state. No schedule starts what came due between the
+ * backup and now, unless `catchUp` says so. PostgreSQL has programs of its own for backups: after
+ * those, this does the rest, without a `backup`.
+ */
+export async function restoreState(
+  config: Pick<ServerConfig, "dataDir" | "databaseUrl" | "now">,
+  { backup, catchUp = false }: { backup?: string | undefined; catchUp?: boolean | undefined },
+): Promise<Restored> {
+  const { dataDir, databaseUrl, now } = config;
+  if ((dataDir === undefined) === (databaseUrl === undefined)) {
+    const help = "set MESH_DATA_DIR for a file, or MESH_DATABASE_URL for PostgreSQL";
+    throw new StartError("config.invalid", "no storage is configured", help);
+  }
+  if (dataDir === undefined) {
+    if (backup !== undefined) {
+      const text = "the state is kept in PostgreSQL, and this restores files only";
+      const help = "restore it with pg_restore, and then run this without a file";
+      throw new StartError("config.invalid", text, help);
+    }
+    const { store, close } = await openStore({ databaseUrl, now }, "mesh-server restore");
+    try {
+      await store.open().catch((error: unknown) => {
+        throw cannotOpen(error, config);
+      });
+      await refuseWhileServersRun(store).finally(store.close);
+      return { schedules: await settle(store, catchUp, config) };
+    } finally {
+      await close();
+    }
+  }
+  if (backup === undefined) {
+    throw new StartError("config.invalid", "no backup file specified", "specify the backup file");
+  }
+  return restoreFile(dataDir, backup, { catchUp, now });
+}
+
+/** Servers on the database would go on with what they know of the state from before. */
+async function refuseWhileServersRun(store: Store): Promise<void> {
+  const { connection } = createControlPlane({ store });
+  const text = `select 1 as found from pg_stat_activity
+    where application_name = $1 and datname = current_database() limit 1`;
+  if ((await connection.run(text, [SERVER_NAME])).length === 0) return;
+  const said = "a server uses the database";
+  throw new StartError("database.in-use", said, "stop all servers, and run this again");
+}
+
+/** The backup takes the place of the state only when everything else is done. */
+async function restoreFile(
+  dataDir: string,
+  backup: string,
+  { catchUp, now }: { readonly catchUp: boolean; readonly now?: (() => number) | undefined },
+): Promise<Restored> {
+  const file = databaseFileOf(dataDir);
+  const lock = await lockFolder(dataDir);
+  const fresh = `${file}-restored`;
+  try {
+    await copyFile(backup, fresh).catch((error: Error) => {
+      const text = `cannot copy ${backup}: ${error.message}`;
+      throw new StartError("restore.unusable", text, "specify a backup file", error);
+    });
+    await check(fresh, backup);
+    const schedules = await settle(sqliteStore(fresh, { now }), catchUp, { dataDir });
+    const handle = await open(fresh, "r+");
+    await handle.chmod(0o600);
+    await handle.sync();
+    await handle.close();
+    const before = setAside(file, now?.() ?? Date.now());
+    renameSync(fresh, file);
+    return { schedules, before };
+  } finally {
+    for (const end of ["", "-wal", "-shm", "-lock"]) rmSync(fresh + end, { force: true });
+    lock.close();
+  }
+}
+
+async function lockFolder(dataDir: string) {
+  try {
+    mkdirSync(dataDir, { recursive: true, mode: 0o700 });
+    if (existsSync(format1FileOf(dataDir))) lockFormat1(dataDir).close();
+    return await lockSqlite(databaseFileOf(dataDir));
+  } catch (error) {
+    if (isStartError(error)) throw error;
+    if (isStoreError(error)) throw cannotOpen(error, { dataDir });
+    const text = `cannot write to the data folder ${dataDir}: ${(error as Error).message}`;
+    const help = "run this as the server's user";
+    throw new StartError("data-dir.not-writable", text, help, error);
+  }
+}
+
+/** Refuses a copy that is damaged, or not a server's. */
+async function check(copy: string, backup: string): Promise<void> {
+  const store = sqliteStore(copy);
+  const look = async (): Promise<string | undefined> => {
+    const { run } = createControlPlane({ store }).connection;
+    const [health] = await run("select quick_check as found from pragma_quick_check limit 1", []);
+    if (health?.found !== "ok") return `: ${health?.found}`;
+    const migrations = "select name from sqlite_master where name = 'kysely_migration'";
+    const steps = "select name from sqlite_master where name = 'mesh_fleet_steps'";
+    if ((await run(steps, [])).length > 0) return undefined;
+    if ((await run(migrations, [])).length === 0) return "";
+    return ": if it is from release 938587e, put it in an empty data folder as server.db";
+  };
+  const fault = await store
+    .open()
+    .then(() => look().finally(store.close))
+    .catch((error: Error) => `: ${isStoreError(error) ? error.reason : error.message}`);
+  if (fault === undefined) return;
+  const text = `${backup} is not a valid server backup${fault}`;
+  throw new StartError("restore.unusable", text, "use a file created by mesh backup");
+}
+
+/** Nothing is due any more that came due until now. */
+async function settle(
+  store: Store,
+  catchUp: boolean,
+  places: Parameters<typeof cannotOpen>[1],
+): Promise<number> {
+  const zones = systemZones();
+  const settings = { leaseSeconds: 30, ceilings: {} };
+  const fleet = await openFleet({ store, settings, zones }).catch((error: unknown) => {
+    throw cannotOpen(error, places);
+  });
+  try {
+    return catchUp ? 0 : await fleet.scheduler.schedules.skipToNow();
+  } finally {
+    await fleet.stop();
+  }
+}
+
+/** Keeps the state that was there, under another name. */
+function setAside(file: string, now: number): string | undefined {
+  if (!existsSync(file) || statSync(file).size === 0) return undefined;
+  try {
+    // The last commits of a killed server are beside the file: it has to be whole by itself.
+    const database = new DatabaseSync(file);
+    database.exec("pragma wal_checkpoint(truncate)");
+    database.close();
+  } catch {
+    // It is damaged, and kept as it is.
+  }
+  rmSync(`${file}-shm`, { force: true });
+  const before = earlierCopyOf(file, now);
+  if (existsSync(`${file}-wal`)) renameSync(`${file}-wal`, `${before}-wal`);
+  renameSync(file, before);
+  return before;
+}

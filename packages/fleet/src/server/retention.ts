@@ -1,0 +1,49 @@
+import type { Table } from "../db/tables.ts";
+import { pruneOutput } from "../jobs/logs.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { forgetReceivers } from "../notifications/notifier.ts";
+
+const HOUR = 3_600_000;
+
+/** How many rows are deleted at a time. */
+const PAGE = 5_000;
+
+/** How often all output is added up. */
+const OUTPUT_MS = 60_000;
+
+/** Removes what is too old, a part of it at a time. Answers when to go on. */
+export function pruner(fleet: Fleet): () => Promise<number> {
+  let isMoreOutput = true;
+  let lookedAt = 0;
+  return async () => {
+    if (isMoreOutput || Math.abs(fleet.scheduler.now() - lookedAt) >= OUTPUT_MS) {
+      lookedAt = fleet.scheduler.now();
+      isMoreOutput = await pruneOutput(fleet);
+    }
+    return isMoreOutput ? fleet.scheduler.now() : prune(fleet);
+  };
+}
+
+async function prune(fleet: Fleet): Promise<number> {
+  const { database, scheduler, feed } = fleet;
+  await forgetReceivers(fleet);
+  const now = scheduler.now();
+  const old = async (table: Table, key: string, before: number): Promise<boolean> => {
+    const name = database.table(table);
+    const removed = await database.run(
+      `delete from ${name} where (${key}) in
+        (select ${key} from ${name} where at < $1 order by at limit ${PAGE}) returning at`,
+      [before],
+    );
+    return removed.length === PAGE;
+  };
+  const isMore = [
+    await feed.prune(),
+    await old(
+      "container_runs",
+      "node, module, container, key",
+      now - fleet.scheduler.ledgerRetentionMs,
+    ),
+  ];
+  return isMore.includes(true) ? now : now + HOUR;
+}

@@ -1,0 +1,90 @@
+import { createHash } from "node:crypto";
+import * as v from "valibot";
+import { stringMap } from "../admission/string-map.ts";
+import { isSameJson } from "../db/json.ts";
+import { filters, type Wants } from "./filters.ts";
+import { FORMATS } from "./formats.ts";
+import { isSigningSecret } from "./signature.ts";
+
+/** `fetch` fails every request that sets one of these. */
+const TRANSPORT_HEADER = /^(content-length|transfer-encoding|keep-alive|upgrade|expect)$/i;
+const SIGNATURE_HEADER = /^webhook-(id|timestamp|signature)$/i;
+
+// Schemas that may see a secret have their own message, because the default one quotes the input.
+const headerValue = v.pipe(
+  v.string("must be a string"),
+  v.regex(/^[\x20-\x7e]+$/, "must be printable ASCII"),
+);
+const headerName = v.pipe(
+  v.string(),
+  v.regex(/^[A-Za-z0-9-]+$/, "must be a valid header name"),
+  v.check((name) => !TRANSPORT_HEADER.test(name), "is managed by the HTTP client: remove it"),
+);
+const secrets = v.custom<string | readonly string[]>((value) => {
+  const list = [value].flat();
+  return list.length > 0 && list.every(isSigningSecret);
+}, "must be whsec_ plus 24 to 64 bytes in base64 (openssl rand -base64 32), or a list of these");
+
+/** One entry of the `notify` setting. */
+export const receiver = v.pipe(
+  v.strictObject(
+    {
+      url: v.pipe(
+        v.string(),
+        v.check(isHttpUrl, "must be an http or https URL without credentials"),
+      ),
+      ...filters,
+      headers: v.optional(stringMap(headerName, headerValue), {}),
+      format: v.optional(v.picklist(FORMATS)),
+      secret: v.optional(secrets),
+    },
+    ({ expected, message }) => (expected === "Object" ? "must be an object with a url" : message),
+  ),
+  v.check(
+    ({ secret, headers }) =>
+      secret === undefined || !Object.keys(headers).some((name) => SIGNATURE_HEADER.test(name)),
+    "has a secret, which sets the signature headers: remove them from headers",
+  ),
+);
+
+export type Receiver = v.InferOutput<typeof receiver>;
+export type ReceiverConfig = v.InferInput<typeof receiver>;
+
+/** A receiver with names that are safe to store and to log, as its URL is often a credential. */
+export interface Endpoint {
+  readonly receiver: Receiver;
+  readonly wants: Wants;
+  /** The key of its queue, which survives a change of headers, format or secret. */
+  readonly name: string;
+  /** Identifies it in events, logs and health checks. */
+  readonly label: string;
+}
+
+/** One endpoint for each distinct receiver, with unique names and labels. */
+export function endpointsOf(receivers: readonly Receiver[]): readonly Endpoint[] {
+  const endpoints: Endpoint[] = [];
+  for (const [index, receiver] of receivers.entries()) {
+    if (endpoints.some((other) => isSameJson(other.receiver, receiver))) continue;
+    const { url, headers: _headers, format: _format, secret: _secret, ...wants } = receiver;
+    const hash = createHash("sha256")
+      .update(JSON.stringify([url, wants]))
+      .digest("hex");
+    const twins = endpoints.filter(({ name }) => name.startsWith(hash)).length;
+    const { host, pathname, search } = new URL(url);
+    // Without a path or query, the host is the whole URL.
+    const usesHost = pathname + search !== "/" && endpoints.every(({ label }) => label !== host);
+    endpoints.push({
+      receiver,
+      wants,
+      name: twins === 0 ? hash : `${hash}-${twins}`,
+      label: usesHost ? host : `notify.${index}`,
+    });
+  }
+  return endpoints;
+}
+
+function isHttpUrl(text: string): boolean {
+  if (!URL.canParse(text)) return false;
+  const { protocol, username, password } = new URL(text);
+  return /^https?:$/.test(protocol) && username + password === "";
+}

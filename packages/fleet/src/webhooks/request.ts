@@ -1,0 +1,108 @@
+import { serverVersion } from "../model/version.ts";
+import { type Message, renderBody } from "./formats.ts";
+import type { Receiver } from "./receivers.ts";
+import { signatureHeaders } from "./signature.ts";
+
+export interface RequestLimits {
+  /** Aborts when the server stops. */
+  readonly stopping: AbortSignal;
+  readonly timeoutMs: number;
+}
+
+/** Why an attempt failed. */
+export interface Failure {
+  /** Safe to log: it quotes neither the request nor the response, which may echo the request. */
+  readonly reason: string;
+  readonly status?: number;
+  readonly retryAfter?: string | undefined;
+}
+
+/** Makes one attempt within the timeout. Returns nothing if the receiver accepted the message. */
+export async function post(
+  receiver: Receiver,
+  message: Message,
+  sentAt: number,
+  { stopping, timeoutMs }: RequestLimits,
+): Promise<Failure | undefined> {
+  // On Node 20, a timeout signal that only `AbortSignal.any` refers to can be garbage collected
+  // before it fires. A timer holds this controller strongly.
+  const controller = new AbortController();
+  const abort = (): void => controller.abort();
+  const timer = setTimeout(abort, timeoutMs);
+  stopping.addEventListener("abort", abort);
+  try {
+    stopping.throwIfAborted();
+    const body = JSON.stringify(renderBody(receiver.format ?? "json", message));
+    const response = await fetch(receiver.url, {
+      method: "POST",
+      headers: headersOf(receiver, { id: message.notice.id, sentAt, body }),
+      body,
+      redirect: "manual",
+      signal: controller.signal,
+    });
+    const status = receiver.format === "teams" ? await teamsStatus(response) : response.status;
+    if (status >= 200 && status < 300) return undefined;
+    const retryAfter = response.headers.get("retry-after") ?? undefined;
+    return { reason: `it returned HTTP ${status}`, status, retryAfter };
+  } catch (error) {
+    if (controller.signal.aborted) return { reason: `it timed out after ${timeoutMs / 1000} s` };
+    return { reason: `the request failed (${errorCode(error as Error)})` };
+  } finally {
+    clearTimeout(timer);
+    stopping.removeEventListener("abort", abort);
+    // Closes the connection of a response that has not ended.
+    abort();
+  }
+}
+
+const MAX_RETRY_AFTER_MS = 3_600_000;
+const HTTP_DATE = /^[a-z]{3,9},? .+ \d\d:\d\d:\d\d /i;
+
+/** The delay in milliseconds that a `Retry-After` value asks for: 0 if invalid, at most an hour. */
+export function parseRetryAfter(value: string | undefined, now: number): number {
+  const text = value?.trim() ?? "";
+  let delayMs = 0;
+  if (/^\d+(\.\d+)?$/.test(text)) delayMs = Math.ceil(Number(text) * 1000);
+  // The asctime form ends with the year. It means GMT, but would be parsed as local time.
+  else if (HTTP_DATE.test(text)) delayMs = Date.parse(text.replace(/ \d{4}$/, "$& GMT")) - now;
+  return delayMs > 0 ? Math.min(delayMs, MAX_RETRY_AFTER_MS) : 0;
+}
+
+const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;[^,]*)?$/i;
+
+function headersOf(receiver: Receiver, attempt: Parameters<typeof signatureHeaders>[1]): Headers {
+  const { secret } = receiver;
+  const signed = secret === undefined ? {} : signatureHeaders([secret].flat(), attempt);
+  const headers = new Headers({ "user-agent": `mesh/${serverVersion}` });
+  // The constructor would join the values of names that differ only in case.
+  for (const [name, value] of Object.entries({ ...receiver.headers, ...signed })) {
+    headers.set(name, value);
+  }
+  if (!JSON_TYPE.test(headers.get("content-type") ?? "")) {
+    headers.set("content-type", "application/json");
+  }
+  return headers;
+}
+
+const TEAMS_RESPONSE_LENGTH = 1024;
+
+/** A Teams connector reports errors, throttling included, in the body of a 200 response. */
+async function teamsStatus({ status, body }: Response): Promise<number> {
+  if (status !== 200 || body === null) return status;
+  let text = "";
+  try {
+    for await (const chunk of body) {
+      text += Buffer.from(chunk).toString();
+      if (text.length >= TEAMS_RESPONSE_LENGTH) break;
+    }
+  } catch {
+    // The status has arrived, so a body that breaks off is no reason to send a duplicate.
+  }
+  return Number(/endpoint returned HTTP error (\d{3})/.exec(text)?.[1] ?? status);
+}
+
+/** Error messages can quote the URL or a header; codes cannot. */
+function errorCode(error: Error): string {
+  const { code, name, message } = (error.cause ?? error) as NodeJS.ErrnoException;
+  return message === "bad port" ? "fetch blocks this port: use another" : (code ?? name);
+}
