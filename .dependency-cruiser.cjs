@@ -82,7 +82,22 @@ const layers = {
     "model",
   ],
 
-  "packages/fleet": [],
+  "packages/fleet": [
+    ".",
+    "server",
+    "routes upgrade",
+    "http notifications observability",
+    "problems webhooks",
+    "cronjobs dispatch",
+    "jobs",
+    "placement",
+    "nodes resources",
+    "admission",
+    "model",
+    "events",
+    "db",
+    "errors",
+  ],
 
   "packages/host": [],
 

@@ -10,7 +10,7 @@ import {
   reportsAnswerSchema,
   reportsRequestSchema,
 } from "@mesh/protocol";
-import { firstPollRequest } from "../src/dispatch/legacy-poll.ts";
+import { firstPollRequest } from "../src/dispatch/poll.ts";
 import {
   applyJobQuery,
   applyQuery,

@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { createControlPlane } from "@mesh/scheduler/control-plane";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { expect, it, onTestFinished } from "vitest";
@@ -8,6 +9,12 @@ const SOURCE = new URL("../src/", import.meta.url);
 
 /** These migrations put indexes and triggers on the scheduler's tables, and cannot be edited. */
 const EXEMPT_MIGRATIONS = 4;
+
+function sourceFiles() {
+  return readdirSync(SOURCE, { recursive: true, encoding: "utf8" })
+    .filter((file) => file.endsWith(".ts"))
+    .map((file) => ({ file, text: readFileSync(new URL(file, SOURCE), "utf8") }));
+}
 
 /** The tables and views of a database that no fleet has opened, as a regular expression. */
 async function schedulerTables() {
@@ -27,14 +34,15 @@ it("the source names none of the scheduler's tables, and never takes a store's d
     `(table\\("|mesh_|mesh_server\\.)${tables}\\b|store\\.database`,
     "g",
   );
-  const files = readdirSync(SOURCE, { recursive: true, encoding: "utf8" });
-  const found = files
-    .filter((file) => file.endsWith(".ts"))
-    .flatMap((file) => {
-      const matches = readFileSync(new URL(file, SOURCE), "utf8").match(forbidden) ?? [];
-      return matches.map((match) => `${file}: ${match}`);
-    });
+  const found = sourceFiles().flatMap(({ file, text }) =>
+    (text.match(forbidden) ?? []).map((match) => `${file}: ${match}`),
+  );
   expect(found).toEqual([]);
+});
+
+it("only the dialect asks which database it is", () => {
+  const files = sourceFiles().filter(({ text }) => text.includes("isPostgres"));
+  expect(files.map(({ file }) => file)).toEqual([join("db", "dialect.ts")]);
 });
 
 it.each([false, true])("no new migration names one (PostgreSQL: %s)", async (isPostgres) => {

@@ -3,7 +3,7 @@ import type { CronJobManifest } from "@mesh/declaration";
 import { isTerminalJob, isTerminalTask } from "@mesh/jobs";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { jobIdOf } from "../src/jobs/lookup.ts";
+import { jobIdOf } from "../src/model/job-ids.ts";
 import { jobView } from "../src/model/job-views.ts";
 import {
   type Bench,

@@ -7,9 +7,7 @@ import {
   safeParseManifest,
 } from "@mesh/declaration";
 import { isLabel } from "@mesh/input";
-import { invalid, Refusal, refusal } from "../errors/api-error.ts";
-import type { Fleet } from "../model/fleet.ts";
-import { nearName } from "./not-found.ts";
+import { invalid, Refusal } from "../errors/api-error.ts";
 
 interface Kinds {
   readonly Job: JobManifest;
@@ -70,45 +68,4 @@ export function checkLabelName(name: string, what: string): void {
     help: "use a DNS label, such as team-a",
     diagnostics: [{ code: "name.invalid", severity: "error", message, found: name }],
   });
-}
-
-/** The namespace must exist. One that does stays, so it is looked up once. */
-export async function requireNamespace(fleet: Fleet, namespace: string): Promise<void> {
-  const { database, namespaces } = fleet;
-  if (namespaces.has(namespace)) return;
-  checkLabelName(namespace, "a namespace");
-  const table = database.table("namespaces");
-  const found = await database.run(`select name from ${table} where name = $1`, [namespace]);
-  if (found.length === 0) {
-    const near = await nearName(fleet, "namespace", namespace);
-    const create = `create it first: mesh namespace create ${namespace}`;
-    throw refusal(
-      404,
-      "namespace.unknown",
-      `there is no namespace ${namespace}`,
-      near === undefined ? create : `did you mean ${near}? If not, ${create}`,
-    );
-  }
-  namespaces.add(namespace);
-}
-
-/** Creates the namespace unless it exists. Returns whether it is new. */
-export async function ensureNamespace(
-  { database, scheduler }: Fleet,
-  name: string,
-): Promise<boolean> {
-  checkLabelName(name, "a namespace");
-  const text = `insert into ${database.table("namespaces")} (name, created_at) values ($1, $2)
-    on conflict do nothing returning name`;
-  return (await database.run(text, [name, scheduler.now()])).length > 0;
-}
-
-export async function listNamespaces(
-  { database }: Fleet,
-  limit: number,
-  after = "",
-): Promise<readonly string[]> {
-  const namespaces = database.table("namespaces");
-  const text = `select name from ${namespaces} where name > $1 order by name limit $2`;
-  return (await database.run(text, [after, limit])).map(({ name }) => name as string);
 }

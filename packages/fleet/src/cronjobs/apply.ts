@@ -5,11 +5,12 @@ import type { ApplyAnswer, CronJobView } from "@mesh/protocol";
 import type { CronJob, JobTemplate } from "@mesh/scheduler";
 import type { Edited } from "@mesh/scheduler/control-plane";
 import { staleZonesWarning } from "@mesh/zones";
-import { type Admitted, requireNamespace } from "../admission/manifests.ts";
+import type { Admitted } from "../admission/manifests.ts";
 import { readStored } from "../db/json.ts";
 import { invalid, refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { workOf } from "../model/job-spec.ts";
+import { requireNamespace } from "../resources/namespaces.ts";
 import { missingSecrets } from "../resources/secrets.ts";
 import { cronJobEvent, readCronJob, templateOf } from "./manage.ts";
 

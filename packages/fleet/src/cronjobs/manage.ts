@@ -19,14 +19,14 @@ import {
   type StoredJob,
 } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
-import { requireNamespace } from "../admission/manifests.ts";
 import { notFound } from "../admission/not-found.ts";
 import { readStored } from "../db/json.ts";
 import { keyNumber, keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { refusal } from "../errors/api-error.ts";
-import { jobIdOf } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { jobIdOf } from "../model/job-ids.ts";
 import { specOf } from "../model/job-spec.ts";
+import { requireNamespace } from "../resources/namespaces.ts";
 
 const CRONJOBS = pager("CronJobs", keyString);
 const DECISIONS = pager("decisions", v.object({ at: keyNumber, line: keyNumber }));

@@ -7,8 +7,8 @@ import { keyNumber, keyString, type Page, type PageQuery, pager } from "../db/pa
 import { fromRow, selectList } from "../db/rows.ts";
 import { CONTAINER_RUN } from "../db/tables.ts";
 import { runFailureReason } from "../jobs/failure-reasons.ts";
-import { jobIdOf } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { jobIdOf } from "../model/job-ids.ts";
 import { jobView } from "../model/job-views.ts";
 
 /** A run's instant, and the rest of its primary key in the table that it is from. */

@@ -6,8 +6,8 @@ import { dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { promisify } from "node:util";
 import { StoreError } from "@mesh/scheduler";
-import { refusal } from "../errors/api-error.ts";
-import type { Fleet } from "../model/fleet.ts";
+import { dialectOf } from "./dialect.ts";
+import type { Database } from "./tables.ts";
 
 /**
  * Copies a database as it is at one moment. It runs in a process of its own: a large copy takes
@@ -27,29 +27,25 @@ export function removeCopy(file: string): void {
   for (const end of ["", "-journal"]) rmSync(copyOf(file) + end, { force: true });
 }
 
-const last = new WeakMap<Fleet, Promise<unknown>>();
+const last = new WeakMap<Database, Promise<unknown>>();
 
 /** A copy of the whole state, secrets included; nobody who works has to wait for it. */
 export async function backUp(
-  fleet: Fleet,
+  database: Database,
 ): Promise<{ readonly bytes: number; readonly content: Readable }> {
-  const { database } = fleet;
-  if (database.isPostgres) {
-    const message = "this server keeps its state in PostgreSQL";
-    throw refusal(409, "backup.postgres", message, "back it up with pg_dump");
-  }
+  dialectOf(database).requireBackupSupport();
   // One after the other: the copy has one name, so that a crash leaves one file behind at most.
-  const copy = Promise.resolve(last.get(fleet))
+  const copy = Promise.resolve(last.get(database))
     .catch(() => undefined)
-    .then(() => makeCopy(fleet));
-  last.set(fleet, copy);
+    .then(() => makeCopy(database));
+  last.set(database, copy);
   return copy;
 }
 
 /** What a copy leaves free: a full disk would stop the server. */
 const LEFT_BYTES = 16 * 1024 ** 2;
 
-async function makeCopy({ database }: Fleet) {
+async function makeCopy(database: Database) {
   const text = `select file, (page_count - freelist_count) * page_size as bytes
     from pragma_database_list, pragma_page_count, pragma_freelist_count, pragma_page_size
     where seq = 0`;

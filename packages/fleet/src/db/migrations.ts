@@ -1,4 +1,5 @@
-import type { Migration } from "@mesh/scheduler/control-plane";
+import type { Migration, MigrationContext } from "@mesh/scheduler/control-plane";
+import { dialectOf } from "./dialect.ts";
 import { noticeTables } from "./notification-triggers.ts";
 import { problemTables } from "./problem-tables.ts";
 import type { Database } from "./tables.ts";
@@ -7,8 +8,38 @@ import type { Database } from "./tables.ts";
 
 /** A released migration never changes. A new one must not refer to the scheduler's tables. */
 export const MIGRATIONS: readonly Migration[] = [
-  ({ of, index, isPostgres }) => [
-    ...noticeTables({ of, index, isPostgres }),
+  initialTables,
+  // What went wrong with scheduled containers can be asked for by itself.
+  ({ of, index }) => [
+    `alter table ${of("container_runs")} add column outcome text`,
+    ...["failed", "missed"].map(
+      (one) => `update ${of("container_runs")} set outcome = '${one}'
+        where record like '%"outcome":"${one}"%'`,
+    ),
+    index("container_runs_trouble", "container_runs", "(at) where outcome in ('failed', 'missed')"),
+  ],
+  // A silent node is first unreachable, and lost only after its disconnect tolerance.
+  ({ of }) => [
+    `alter table ${of("nodes")} add column is_lost boolean not null default false`,
+    `alter table ${of("nodes")} add column silent_ms bigint not null default 0`,
+    `alter table ${of("nodes")} add column lease_ms bigint`,
+    `alter table ${of("nodes")} add column tolerance_ms bigint`,
+    `alter table ${of("nodes")} add column protocol int not null default 1`,
+    `update ${of("nodes")} set is_lost = not is_ready`,
+  ],
+  problemTables,
+];
+
+/** Brings the fleet's tables up to date. */
+export function migrate(database: Database): Promise<void> {
+  return database.migrate("fleet_steps", MIGRATIONS);
+}
+
+function initialTables(names: MigrationContext): readonly string[] {
+  const { of, index } = names;
+  const { generatedId, renamedJobIndexes } = dialectOf(names);
+  return [
+    ...noticeTables(names),
     `create table ${of("namespaces")} (name text primary key, created_at bigint not null)`,
     `create table ${of("secrets")} (
       namespace text not null, name text not null, key text not null, value text not null,
@@ -34,8 +65,8 @@ export const MIGRATIONS: readonly Migration[] = [
     index("container_runs_at", "container_runs", "(at)"),
     index("container_runs_module", "container_runs", "(module, at)"),
     `create table ${of("events")} (
-      id ${isPostgres ? "bigint generated always as identity" : "integer"} primary key
-        ${isPostgres ? "" : "autoincrement"},
+      id ${generatedId.type} primary key
+        ${generatedId.suffix},
       at bigint not null, type text not null, kind text not null, namespace text,
       name text not null, message text not null, data text)`,
     `create table ${of("output")} (
@@ -54,33 +85,6 @@ export const MIGRATIONS: readonly Migration[] = [
     index("jobs_worker", "jobs", "(worker) where worker is not null and due_at is not null"),
     index("jobs_created", "jobs", "(namespace, created_at, id)"),
     index("schedules_removed", "schedules", "(namespace, name) where deleted_at is not null"),
-    // The order of PostgreSQL's own texts may leave out characters such as dots.
-    ...(isPostgres
-      ? [index("jobs_renamed", "jobs", `(namespace, id collate "C") where id like '%.%'`)]
-      : []),
-  ],
-  // What went wrong with scheduled containers can be asked for by itself.
-  ({ of, index }) => [
-    `alter table ${of("container_runs")} add column outcome text`,
-    ...["failed", "missed"].map(
-      (one) => `update ${of("container_runs")} set outcome = '${one}'
-        where record like '%"outcome":"${one}"%'`,
-    ),
-    index("container_runs_trouble", "container_runs", "(at) where outcome in ('failed', 'missed')"),
-  ],
-  // A silent node is first unreachable, and lost only after its disconnect tolerance.
-  ({ of }) => [
-    `alter table ${of("nodes")} add column is_lost boolean not null default false`,
-    `alter table ${of("nodes")} add column silent_ms bigint not null default 0`,
-    `alter table ${of("nodes")} add column lease_ms bigint`,
-    `alter table ${of("nodes")} add column tolerance_ms bigint`,
-    `alter table ${of("nodes")} add column protocol int not null default 1`,
-    `update ${of("nodes")} set is_lost = not is_ready`,
-  ],
-  problemTables,
-];
-
-/** Brings the fleet's tables up to date. */
-export function migrate(database: Database): Promise<void> {
-  return database.migrate("fleet_steps", MIGRATIONS);
+    ...renamedJobIndexes(names),
+  ];
 }

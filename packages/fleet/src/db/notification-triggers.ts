@@ -1,11 +1,13 @@
 import type { MigrationContext } from "@mesh/scheduler/control-plane";
+import { dialectOf } from "./dialect.ts";
 
 /**
  * What happened is written by triggers, in the transaction in which it happens: so nothing is lost
  * when a server is killed, and nothing told that was not stored. Without receivers they do nothing.
  */
 export function noticeTables(names: MigrationContext): readonly string[] {
-  const { of, index, isPostgres } = names;
+  const { of, index } = names;
+  const { generatedId } = dialectOf(names);
   const [receivers, alerts, happenings] = [of("receivers"), of("alerts"), of("happenings")];
   const isHeard = `exists (select 1 from ${receivers})`;
   const ofRun = `insert into ${happenings} (schedule_uid, kind, job_id)`;
@@ -19,8 +21,8 @@ export function noticeTables(names: MigrationContext): readonly string[] {
     `create table ${alerts} (
       schedule_uid text not null, kind text not null, primary key (schedule_uid, kind))`,
     `create table ${happenings} (
-      id ${isPostgres ? "bigint generated always as identity" : "integer"} primary key
-        ${isPostgres ? "" : "autoincrement"},
+      id ${generatedId.type} primary key
+        ${generatedId.suffix},
       schedule_uid text not null, kind text not null, job_id text, first_at bigint,
       last_at bigint, count int, reason text)`,
     `create table ${of("messages")} (
@@ -56,18 +58,11 @@ export function noticeTables(names: MigrationContext): readonly string[] {
 }
 
 export function trigger(
-  { of, isPostgres }: MigrationContext,
+  names: MigrationContext,
   name: string,
   event: string,
   when: string,
   steps: readonly string[],
 ): readonly string[] {
-  const body = `begin ${steps.join("; ")};`;
-  if (!isPostgres) return [`create trigger ${of(name)} after ${event} when ${when} ${body} end`];
-  return [
-    `create function ${of(name)}() returns trigger language plpgsql
-      as $$ ${body} return null; end $$`,
-    `create trigger ${name} after ${event} for each row when (${when})
-      execute function ${of(name)}()`,
-  ];
+  return dialectOf(names).createTrigger(names, { name, event, when, body: steps.join("; ") });
 }

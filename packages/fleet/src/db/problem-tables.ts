@@ -1,4 +1,5 @@
 import type { MigrationContext } from "@mesh/scheduler/control-plane";
+import { dialectOf } from "./dialect.ts";
 import { trigger } from "./notification-triggers.ts";
 
 /** The migration step for notified problems, and for results that outlive a Job's record. */
@@ -47,15 +48,11 @@ export function problemTables(names: MigrationContext): readonly string[] {
   ];
 }
 
-// PostgreSQL reads a Job's history with patterns: its JSON parser rejects a NUL in a message.
-
 function lastSuccesses(names: MigrationContext): readonly string[] {
-  const { of, isPostgres } = names;
+  const { of } = names;
   const table = of("last_successes");
   const endOf = (job: string): string => {
-    const completedAt = isPostgres
-      ? `substring(${job}.history from '"completedAt":([0-9]+)')::bigint`
-      : sqliteField(job, "$.job.completedAt");
+    const completedAt = dialectOf(names).completedAt(job);
     return `coalesce(${job}.ended_at, ${completedAt}, ${job}.created_at)`;
   };
   const isSuccess = "new.status = 'succeeded' and new.schedule_uid is not null";
@@ -84,12 +81,10 @@ function lastSuccesses(names: MigrationContext): readonly string[] {
 
 /** The ledger keeps only a run's exit code, which is 1 for a timeout or a lost node. */
 function failureReasons(names: MigrationContext): readonly string[] {
-  const { of, isPostgres } = names;
+  const { of } = names;
   const table = of("failure_reasons");
   const reasonOf = (job: string): string => {
-    const ofLastTask = isPostgres
-      ? `substring(${job}.history from '"failureReason":"([A-Za-z]+)"(?!.*"jobId":)')`
-      : sqliteField(job, "$.tasks[#-1].failureReason");
+    const ofLastTask = dialectOf(names).lastFailureReason(job);
     return `case when ${job}.history like '%"reason":"deadlineExceeded"%'
       then 'deadlineExceeded' else ${ofLastTask} end`;
   };
@@ -114,6 +109,3 @@ function failureReasons(names: MigrationContext): readonly string[] {
     ),
   ];
 }
-
-const sqliteField = (job: string, path: string): string =>
-  `case when json_valid(${job}.history) then json_extract(${job}.history, '${path}') end`;

@@ -1,4 +1,5 @@
 import type { JobKey } from "@mesh/scheduler/control-plane";
+import { dialectOf } from "./dialect.ts";
 import type { Database } from "./tables.ts";
 
 // What stays different in a database that was upgraded from release 938587e.
@@ -7,10 +8,8 @@ import type { Database } from "./tables.ts";
 export const isFormat1Id = (id: string): boolean =>
   /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(id);
 
-export async function isUpgraded({ isPostgres, run }: Database): Promise<boolean> {
-  if (isPostgres) return false;
-  const tables = await run("select 1 from sqlite_master where name = 'mesh_format1_jobs'", []);
-  return tables.length > 0;
+export function isUpgraded(database: Database): Promise<boolean> {
+  return dialectOf(database).isUpgraded(database.run);
 }
 
 /** The key under which the upgrade stored the Job with this UUID. */

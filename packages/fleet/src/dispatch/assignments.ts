@@ -1,12 +1,12 @@
 import type { JobSpec } from "@mesh/jobs";
 import type { TaskAssignment } from "@mesh/protocol";
 import { factsOf, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";
-import { jobIdOf, taskIdOf } from "../jobs/lookup.ts";
+import type { NodeRecord } from "../db/tables.ts";
 import { fieldsNeedingCurrentAgent, limitsOf } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
 import { demandOf, nameOf, specOfRecord } from "../model/job-spec.ts";
 import { originOf } from "../model/job-views.ts";
-import type { NodeRecord } from "../nodes/record.ts";
 import { readSecrets } from "../resources/secrets.ts";
 
 /** Jobs as their nodes are told of them. One whose secret does not exist fails to start. */

@@ -17,8 +17,9 @@ import {
 import { insertRows, unqualified } from "../db/rows.ts";
 import { CONTAINER_RUN } from "../db/tables.ts";
 import { storeOutput } from "../jobs/logs.ts";
-import { jobIdOf, jobsOfTasks, parseTaskId } from "../jobs/lookup.ts";
+import { jobsOfTasks } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { jobIdOf, parseTaskId } from "../model/job-ids.ts";
 import { jobEvent } from "../model/job-views.ts";
 import { nodeEvent, requireNode } from "../nodes/registry.ts";
 

@@ -1,6 +1,7 @@
 import type { EventView } from "@mesh/protocol";
 import type { SchedulerEvent } from "@mesh/scheduler";
 import type { Row } from "@mesh/scheduler/control-plane";
+import { dialectOf } from "../db/dialect.ts";
 import { readStored } from "../db/json.ts";
 import { fromRow, insertRows, selectList } from "../db/rows.ts";
 import { type Database, EVENT } from "../db/tables.ts";
@@ -36,7 +37,7 @@ export function createFeed(
   now: () => number,
   onError: (error: unknown) => void,
 ): Feed {
-  const { run, transact, isPostgres, table } = database;
+  const { run, transact, table } = database;
   const events = table("events");
   const sql = {
     insert: insertRows(database, events, EVENT),
@@ -57,7 +58,7 @@ export function createFeed(
       try {
         await transact(async (own) => {
           // Numbers must become visible in their order, or a reader would pass over some.
-          if (isPostgres) await own("select pg_advisory_xact_lock(hashtext($1))", [events]);
+          await dialectOf(database).serializeInserts(own, events);
           await own(sql.insert, [{ columns: EVENT, items: batch.map(asRow) }]);
         });
         await database.notify("events");

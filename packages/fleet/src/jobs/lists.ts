@@ -1,7 +1,6 @@
 import type { JobView, TaskView } from "@mesh/protocol";
 import { isDue, type JobFilter, type StoredJob } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
-import { requireNamespace } from "../admission/manifests.ts";
 import {
   keyNumber,
   keyString,
@@ -15,6 +14,7 @@ import { nameOf } from "../model/job-spec.ts";
 import { jobView } from "../model/job-views.ts";
 import { requireNode } from "../nodes/registry.ts";
 import { whyWaiting } from "../placement/unschedulable.ts";
+import { requireNamespace } from "../resources/namespaces.ts";
 import { outputTails } from "./logs.ts";
 import { findJob } from "./lookup.ts";
 

@@ -6,8 +6,9 @@ import { OUTPUT, OUTPUT_SIZE } from "../db/tables.ts";
 import { format1KeyOf } from "../db/upgraded-database.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { parseTaskId } from "../model/job-ids.ts";
 import { OUTPUT_LIMITS, type OutputLimits } from "../model/settings.ts";
-import { jobsOfTasks, parseTaskId, stateOf } from "./lookup.ts";
+import { jobsOfTasks, stateOf } from "./lookup.ts";
 
 const limitsOf = ({ settings }: Fleet): OutputLimits => settings.output ?? OUTPUT_LIMITS;
 

@@ -9,14 +9,16 @@ import {
 } from "@mesh/jobs";
 import type { ApplyAnswer, JobView } from "@mesh/protocol";
 import { type JobTransition, readJob, type StoredJob } from "@mesh/scheduler/control-plane";
-import { type Admitted, requireNamespace } from "../admission/manifests.ts";
+import type { Admitted } from "../admission/manifests.ts";
 import { notFound } from "../admission/not-found.ts";
 import { invalid, type Refusal, refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { jobIdOf, retiredIdOf } from "../model/job-ids.ts";
 import { nameOf, newJob, specOfRecord } from "../model/job-spec.ts";
 import { jobEvent, jobView } from "../model/job-views.ts";
+import { requireNamespace } from "../resources/namespaces.ts";
 import { missingSecrets } from "../resources/secrets.ts";
-import { findJob, jobIdOf, retiredIdOf, stateOf } from "./lookup.ts";
+import { findJob, stateOf } from "./lookup.ts";
 
 async function requireJob(fleet: Fleet, namespace: string, nameOrId: string): Promise<StoredJob> {
   await requireNamespace(fleet, namespace);

@@ -1,9 +1,8 @@
+import type { HealthView } from "@mesh/protocol";
 import type { ControlPlane, StoredJob } from "@mesh/scheduler/control-plane";
-import type { Database, Table } from "../db/tables.ts";
+import type { Database, NodeRecord, Table } from "../db/tables.ts";
 import type { Feed, NewEvent } from "../events/feed.ts";
 import type { Waits } from "../events/long-poll.ts";
-import type { NodeRecord } from "../nodes/record.ts";
-import type { Health } from "../observability/health.ts";
 import type { FleetSettings } from "./settings.ts";
 
 /** A scheduler whose Jobs are done by nodes. All parts of the control plane share this. */
@@ -70,4 +69,17 @@ export interface Metrics {
     fleet: Fleet,
     about: { readonly version: string; readonly zoneData: string },
   ): Promise<string>;
+}
+
+type Pass = () => Promise<number | undefined>;
+
+/** What the server knows of how it does. */
+export type HealthFacts = Omit<HealthView, "version" | "zoneData" | "devMode">;
+
+/** Says whether a server does what it is there for. */
+export interface Health {
+  /** The same pass, watched: a controller that no longer finishes one has to be noticed. */
+  watch(controller: string, pass: Pass): Pass;
+  /** Writes to the database to see whether it takes that, at most once a second. */
+  read(): Promise<HealthFacts>;
 }

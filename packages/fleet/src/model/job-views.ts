@@ -2,7 +2,7 @@ import { scheduleOfRun } from "@mesh/concurrency";
 import type { JobState, JobStatus } from "@mesh/jobs";
 import type { JobView, RunOrigin } from "@mesh/protocol";
 import { factsOf, readJob, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";
-import { jobIdOf, taskIdOf } from "../jobs/lookup.ts";
+import { jobIdOf, taskIdOf } from "./job-ids.ts";
 import { nameOf, specOfRecord } from "./job-spec.ts";
 
 /** A Job as its users see it. One that cannot be read says why. */

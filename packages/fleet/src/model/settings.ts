@@ -1,5 +1,4 @@
 import type { SchedulerOptions } from "@mesh/scheduler";
-import type { Receiver } from "../webhooks/receivers.ts";
 
 export interface FleetSettings {
   /** How long a node may be silent before it gets no new tasks. */
@@ -8,7 +7,6 @@ export interface FleetSettings {
   readonly disconnectToleranceSeconds?: number | undefined;
   readonly keepDays?: SchedulerOptions["keepDays"];
   readonly ceilings: Ceilings;
-  readonly notify?: readonly Receiver[] | undefined;
   readonly output?: OutputLimits | undefined;
 }
 

@@ -2,13 +2,12 @@ import type { HeartbeatRequest, Lease, NodeStatus, RegisterRequest } from "@mesh
 import { notFound } from "../admission/not-found.ts";
 import { readStored } from "../db/json.ts";
 import { insertRows } from "../db/rows.ts";
-import { NODE } from "../db/tables.ts";
+import { NODE, type NodeRecord } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import type { FleetSettings } from "../model/settings.ts";
 import { serverVersion } from "../model/version.ts";
 import { declarationFor } from "./modules.ts";
-import type { NodeRecord } from "./record.ts";
 import { findNode, nodeEvent, requireNode, updateNode } from "./registry.ts";
 import { revoking } from "./tokens.ts";
 

@@ -5,10 +5,9 @@ import { notFound } from "../admission/not-found.ts";
 import { readStored } from "../db/json.ts";
 import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { fromRow, selectList } from "../db/rows.ts";
-import { NODE } from "../db/tables.ts";
+import { NODE, type NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { demandOf } from "../model/job-spec.ts";
-import type { NodeRecord } from "./record.ts";
 
 const nodeOf = (row: Row): NodeRecord => fromRow<NodeRecord>(NODE, row);
 

@@ -3,8 +3,13 @@ import type { Columns, Controller, Row } from "@mesh/scheduler/control-plane";
 import { insertRows, unqualified } from "../db/rows.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { clearResolvedAlerts, noteOverdue } from "../problems/overdue.ts";
-import { type Wants, wants } from "../webhooks/filters.ts";
-import { type Endpoint, endpointsOf, type Receiver } from "../webhooks/receivers.ts";
+import {
+  type Endpoint,
+  endpointsOf,
+  type Receiver,
+  type Wants,
+  wants,
+} from "../webhooks/receivers.ts";
 import { deliver, INTERVAL_MS } from "./delivery.ts";
 import { readHappenings, type Told } from "./outbox.ts";
 
@@ -24,6 +29,7 @@ const MESSAGE: Columns = [
 
 /** Tells receivers of what goes wrong, until they have taken it. */
 export interface Notifier {
+  readonly hasReceivers: boolean;
   /** Makes the receivers known to the database, which writes down what happens only for them. */
   open(): Promise<void>;
   /** Something has happened that may concern receivers. */
@@ -77,19 +83,20 @@ export function createNotifier(
     if (isNews) wake();
     return scheduler.now() + (isMore ? 0 : MINUTE);
   };
-  const isHeard = receivers.length > 0;
+  const hasReceivers = receivers.length > 0;
   return {
+    hasReceivers,
     open,
     wake,
     async pass() {
-      if (!isHeard) return undefined;
+      if (!hasReceivers) return undefined;
       const nexts = [await take()];
       for (const { pass } of posts) nexts.push((await pass()) ?? Infinity);
       return Math.min(...nexts);
     },
-    noteOverdue: async () => (isHeard ? noteOverdue(fleet) : undefined),
+    noteOverdue: async () => (hasReceivers ? noteOverdue(fleet) : undefined),
     start(startController) {
-      if (!isHeard) return;
+      if (!hasReceivers) return;
       loops = [
         startController("notices", take),
         ...posts.map(({ name, pass }) => startController(name, pass)),

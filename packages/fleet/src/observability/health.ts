@@ -10,22 +10,10 @@ import {
   statSync,
 } from "node:fs";
 import { basename, dirname } from "node:path";
-import type { HealthView } from "@mesh/protocol";
+import { dialectOf } from "../db/dialect.ts";
 import type { Database } from "../db/tables.ts";
 import { oneLine } from "../errors/one-line.ts";
-
-type Pass = () => Promise<number | undefined>;
-
-/** What the server knows of how it does. */
-export type HealthFacts = Omit<HealthView, "version" | "zoneData" | "devMode">;
-
-/** Says whether a server does what it is there for. */
-export interface Health {
-  /** The same pass, watched: a controller that no longer finishes one has to be noticed. */
-  watch(controller: string, pass: Pass): Pass;
-  /** Writes to the database to see whether it takes that, at most once a second. */
-  read(): Promise<HealthFacts>;
-}
+import type { Health } from "../model/fleet.ts";
 
 /** How long a controller may take for a pass; one that has nothing to do passes every 10 s. */
 const PASS_MS = 60_000;
@@ -50,6 +38,7 @@ export function createHealth(options: {
   readonly onPass?: ((controller: string, seconds: number, error?: unknown) => void) | undefined;
 }): Health {
   const { database, now, elapsed, disk, onPass } = options;
+  const { name: databaseName } = dialectOf(database);
   const watched: Watched[] = [];
   const probe = createProbe(options);
   return {
@@ -75,7 +64,7 @@ export function createHealth(options: {
       const { freeBytes, problems = [] } = disk?.look() ?? {};
       const all = [
         ...problems,
-        ...(problem === undefined ? [] : [`${nameOf(database)} is not writable: ${problem}`]),
+        ...(problem === undefined ? [] : [`${databaseName} is not writable: ${problem}`]),
         ...watched.flatMap((one) => lateness(one, elapsed()) ?? []),
       ];
       return {
@@ -91,8 +80,6 @@ export function createHealth(options: {
     },
   };
 }
-
-const nameOf = ({ isPostgres }: Database): string => (isPostgres ? "PostgreSQL" : "the database");
 
 function lateness({ name, since, error }: Watched, now: number): string | undefined {
   const late = now - since;

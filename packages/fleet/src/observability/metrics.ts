@@ -1,9 +1,9 @@
 import { isStoreError } from "@mesh/scheduler";
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
-import { listNamespaces } from "../admission/manifests.ts";
 import type { Fleet, Metrics } from "../model/fleet.ts";
 import { demandOf } from "../model/job-spec.ts";
 import { listProblems } from "../problems/list.ts";
+import { listNamespaces } from "../resources/namespaces.ts";
 
 export const METRICS_TYPE = Registry.PROMETHEUS_CONTENT_TYPE;
 

@@ -1,6 +1,6 @@
 import type { StoredJob } from "@mesh/scheduler/control-plane";
+import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet, Offers } from "../model/fleet.ts";
-import type { NodeRecord } from "../nodes/record.ts";
 import { createStartRate, giveJobs } from "./place.ts";
 
 interface Asking {

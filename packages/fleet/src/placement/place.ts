@@ -1,11 +1,11 @@
 import { type NodeState, placeTasks } from "@mesh/placement";
 import { keyText, type StoredJob } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
-import { jobIdOf } from "../jobs/lookup.ts";
+import type { NodeRecord } from "../db/tables.ts";
 import { agentLabel } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { jobIdOf } from "../model/job-ids.ts";
 import { type Demand, demandOf } from "../model/job-spec.ts";
-import type { NodeRecord } from "../nodes/record.ts";
 import { usedByNode } from "../nodes/registry.ts";
 
 /** How many tasks get a node in one transaction. */

@@ -3,8 +3,8 @@ import type { RunRecord } from "@mesh/protocol";
 import type { ContainerStrip, Mark } from "@mesh/views";
 import { containerRuns } from "../cronjobs/runs.ts";
 import { readStored } from "../db/json.ts";
+import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
-import type { NodeRecord } from "../nodes/record.ts";
 import { FAILURE_WINDOW_MS, GRACE_MS, type Problem, since } from "./problem.ts";
 import { containersOf, moduleValues, redact } from "./redact.ts";
 

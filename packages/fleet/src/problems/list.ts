@@ -1,20 +1,21 @@
+import { explainJobReason } from "@mesh/jobs";
 import type { NodeStatus } from "@mesh/protocol";
 import type { Naming } from "@mesh/scheduler/control-plane";
 import type { Attention } from "@mesh/views";
 import { readStored } from "../db/json.ts";
+import type { NodeRecord } from "../db/tables.ts";
+import { runFailureReason } from "../jobs/failure-reasons.ts";
 import { lastLine } from "../jobs/logs.ts";
-import { jobIdOf, taskIdOf } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
 import { specOfRecord } from "../model/job-spec.ts";
-import type { NodeRecord } from "../nodes/record.ts";
 import { listNodes } from "../nodes/registry.ts";
-import { waitingProblems } from "../placement/unschedulable.ts";
 import { blockedSchedules } from "./blocked.ts";
 import { containerProblems } from "./containers.ts";
-import { ledgerFailures } from "./ledger-failures.ts";
 import { overdueSchedules } from "./overdue.ts";
-import { type Problem, since } from "./problem.ts";
+import { FAILURE_WINDOW_MS, type Problem, since } from "./problem.ts";
 import { moduleValues, redact } from "./redact.ts";
+import { waitingProblems } from "./waiting.ts";
 
 const MAX_NODES = 10_000;
 
@@ -95,4 +96,34 @@ function moduleProblems(record: NodeRecord): readonly Problem[] {
       notice: { type: "module-failed", message: `Node ${node} has a problem. ${message}` },
     };
   });
+}
+
+const MAX_SCHEDULES = 1_000;
+
+/**
+ * Schedules whose last run failed, from the ledger, where the scheduler does not see its Job: a
+ * short TTL, a history limit or a flood of newer failures must hide none. Each was notified when it
+ * happened.
+ */
+export async function ledgerFailures(fleet: Fleet): Promise<readonly Problem[]> {
+  const rows = await fleet.scheduler.monitoring.unlistedFailures({
+    since: fleet.scheduler.now() - FAILURE_WINDOW_MS,
+    limit: MAX_SCHEDULES,
+    lastSuccessesSql: `select schedule_uid, at from ${fleet.database.table("last_successes")}`,
+  });
+  const problems: Problem[] = [];
+  for (const row of new Map(rows.map((one) => [one.scheduleUid, one])).values()) {
+    const { scheduleUid, namespace, schedule, at, exitCode } = row;
+    const [job] = await fleet.scheduler.jobs.load([{ namespace, id: row.jobId }]);
+    const reason = await runFailureReason(fleet, row, job);
+    const cause =
+      reason === undefined
+        ? { exitCode: exitCode ?? undefined, message: "" }
+        : { message: explainJobReason(reason) };
+    problems.push({
+      key: `failed:${scheduleUid}`,
+      attention: { kind: "failed", namespace, schedule, work: "", ...cause, ...since(at) },
+    });
+  }
+  return problems;
 }

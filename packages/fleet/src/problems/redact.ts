@@ -2,8 +2,8 @@ import { stripVTControlCharacters } from "node:util";
 import type { HostDeclaration, HostResource } from "@mesh/declaration";
 import type { JobState } from "@mesh/jobs";
 import { readStored } from "../db/json.ts";
+import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
-import type { NodeRecord } from "../nodes/record.ts";
 
 /** Shorter values, such as `1`, are removed only where they are a whole word. */
 const MIN_LENGTH = 4;

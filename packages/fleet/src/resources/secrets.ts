@@ -3,12 +3,12 @@ import type { JobSpec } from "@mesh/jobs";
 import type { SecretView } from "@mesh/protocol";
 import type { Columns } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
-import { requireNamespace } from "../admission/manifests.ts";
 import { notFound } from "../admission/not-found.ts";
 import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { NewEvent } from "../events/feed.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { requireNamespace } from "./namespaces.ts";
 
 type References = NonNullable<JobSpec["secrets"]>;
 

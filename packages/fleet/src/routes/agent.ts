@@ -7,8 +7,7 @@ import {
 } from "@mesh/protocol";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { checkLabelName } from "../admission/manifests.ts";
-import { answerFirstPoll, firstPollRequest } from "../dispatch/legacy-poll.ts";
-import { type Asker, answerPoll } from "../dispatch/poll.ts";
+import { type Asker, answerFirstPoll, answerPoll, firstPollRequest } from "../dispatch/poll.ts";
 import { acceptReports } from "../dispatch/reports.ts";
 import { requireOwnNode } from "../http/auth.ts";
 import { type Routes, signalOf } from "../http/context.ts";

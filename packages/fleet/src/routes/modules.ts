@@ -102,7 +102,7 @@ export const recordRoutes: Routes = (app, { devMode, zoneData }) => {
     { config: { revealsSecrets: true } },
     async ({ fleet, caller, query }, reply) => {
       parseInput(noQuery, query);
-      const { bytes, content } = await backUp(fleet);
+      const { bytes, content } = await backUp(fleet.database);
       actingAs(fleet, actorOf(caller)).feed.tell(serverEvent("backup.created", "Backup created"));
       return reply.type("application/vnd.sqlite3").header("content-length", bytes).send(content);
     },

@@ -1,5 +1,4 @@
 import type { AttentionItem, AttentionView } from "@mesh/protocol";
-import { requireNamespace } from "../admission/manifests.ts";
 import { callsOf } from "../cronjobs/actions.ts";
 import { requireSchedule } from "../cronjobs/manage.ts";
 import { keyString, type Page, type PageQuery, pageInMemory, pager } from "../db/paging.ts";
@@ -16,6 +15,7 @@ import {
 } from "../http/schemas.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { listProblems } from "../problems/list.ts";
+import { requireNamespace } from "../resources/namespaces.ts";
 
 interface Named {
   Params: { ns: string; name: string };

@@ -1,7 +1,6 @@
 import type { ZoneSource } from "@mesh/cron";
 import type { Store } from "@mesh/scheduler";
 import { type Controller, createControlPlane } from "@mesh/scheduler/control-plane";
-import { ensureNamespace } from "../admission/manifests.ts";
 import { migrate } from "../db/migrations.ts";
 import type { Table } from "../db/tables.ts";
 import { createFeed, type Feed, type NewEvent, ofScheduler } from "../events/feed.ts";
@@ -15,6 +14,8 @@ import { createHealth, type Disk } from "../observability/health.ts";
 import { createMetrics } from "../observability/metrics.ts";
 import { createOffers } from "../placement/offers.ts";
 import { waitingTeller } from "../placement/unschedulable.ts";
+import { ensureNamespace } from "../resources/namespaces.ts";
+import type { Receiver } from "../webhooks/receivers.ts";
 import { pruner } from "./retention.ts";
 
 /** The namespace that always exists. */
@@ -23,6 +24,7 @@ const DEFAULT_NAMESPACE = "default";
 export interface FleetOptions {
   readonly store: Store;
   readonly settings: FleetSettings;
+  readonly receivers?: readonly Receiver[] | undefined;
   readonly zones?: ZoneSource | undefined;
   /** Milliseconds that pass whatever happens to the clock. */
   readonly elapsed?: (() => number) | undefined;
@@ -103,7 +105,7 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
       await scheduler.close();
     },
   };
-  const notifier = createNotifier(fleet, settings.notify ?? []);
+  const notifier = createNotifier(fleet, options.receivers ?? []);
   const leases = createLeases(fleet, elapsed, () => wake("leases"));
   const tellWaiting = waitingTeller(fleet);
   const offers = createOffers(fleet, () => wake("placing"));
@@ -131,7 +133,7 @@ const PROBLEM_SCAN_MS = 5_000;
 
 /** Notifies receivers of new problems. Returns when to scan again. */
 async function scanProblems(fleet: Fleet, notifier: Notifier): Promise<number> {
-  if (fleet.settings.notify?.length && (await noteProblems(fleet))) notifier.wake();
+  if (notifier.hasReceivers && (await noteProblems(fleet))) notifier.wake();
   return fleet.scheduler.now() + PROBLEM_SCAN_MS;
 }
 
@@ -159,7 +161,7 @@ function startControllers(fleet: Fleet, notifier: Notifier): ReadonlyMap<string,
   start("deadlines", () => scheduler.jobs.maintain());
   start("waiting", waitingTeller(fleet));
   start("retention", pruner(fleet));
-  if (fleet.settings.notify?.length) start("problems", () => scanProblems(fleet, notifier));
+  if (notifier.hasReceivers) start("problems", () => scanProblems(fleet, notifier));
   notifier.start(start);
   return loops;
 }

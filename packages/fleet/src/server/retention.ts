@@ -1,7 +1,10 @@
 import type { Table } from "../db/tables.ts";
 import { pruneOutput } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
+import type { FleetSettings, OutputLimits } from "../model/settings.ts";
 import { forgetReceivers } from "../notifications/notifier.ts";
+import { UNLIMITED_DAYS } from "../upgrade/convert-jobs.ts";
+import type { ServerConfig } from "./config.ts";
 
 const HOUR = 3_600_000;
 
@@ -46,4 +49,14 @@ async function prune(fleet: Fleet): Promise<number> {
     ),
   ];
   return isMore.includes(true) ? now : now + HOUR;
+}
+
+/** Release 938587e deleted no history by age, so only limits that the operator has set apply. */
+export function upgradedRetention(
+  { keepDays = {}, output = {} }: ServerConfig,
+  limits: OutputLimits,
+): Pick<FleetSettings, "keepDays" | "output"> {
+  const { jobs = UNLIMITED_DAYS, ledger = UNLIMITED_DAYS, evidence = UNLIMITED_DAYS } = keepDays;
+  const { days = Math.max(jobs, limits.days) } = output;
+  return { keepDays: { jobs, ledger, evidence }, output: { ...limits, days } };
 }

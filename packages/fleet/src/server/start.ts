@@ -12,11 +12,11 @@ import { isUpgraded } from "../db/upgraded-database.ts";
 import { StartError } from "../errors/start-error.ts";
 import { type Disk, openDisk } from "../observability/health.ts";
 import { createLog, eventLogger, gatherLines, retryLogger } from "../observability/log.ts";
-import { upgradedRetention } from "../upgrade/retention.ts";
 import { upgradeDataFolder } from "../upgrade/upgrade-folder.ts";
 import { buildApp, stopServing } from "./app.ts";
 import { checkConfig, type ServerConfig } from "./config.ts";
 import { openFleet } from "./open-fleet.ts";
+import { upgradedRetention } from "./retention.ts";
 
 export interface RunningServer {
   readonly url: string;
@@ -56,6 +56,7 @@ export async function startServer(config: ServerConfig): Promise<RunningServer> 
     const fleet = await openFleet({
       store,
       settings: { ...settings, ...retention },
+      receivers: settings.notify,
       zones,
       disk,
       hear: eventLogger(log),

@@ -6,7 +6,9 @@ import type { ImportedJob, ImportOperations, RunFacts } from "@mesh/scheduler/co
 import type { DatabaseSyncInstance } from "@photostructure/sqlite";
 import { readStored } from "../db/json.ts";
 import { readBatches } from "./format1-file.ts";
-import { UNLIMITED_DAYS } from "./retention.ts";
+
+/** The longest retention that can be configured. */
+export const UNLIMITED_DAYS = 100_000;
 
 interface JobRow {
   readonly id: string;

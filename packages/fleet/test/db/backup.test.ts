@@ -1,10 +1,12 @@
+import { once } from "node:events";
 import { copyFileSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { backUp } from "../../src/db/backup.ts";
+import type { Database } from "../../src/db/tables.ts";
 import { isStartError, restoreState, startServer } from "../../src/index.ts";
-import type { Fleet } from "../../src/model/fleet.ts";
 import {
   type Bench,
   HOUR,
@@ -171,22 +173,26 @@ describe("backup and restore (S2)", () => {
   it("says what is missing", async () => {
     expect((await restoreFails({}, {}))[0]).toBe("config.invalid");
     expect((await restoreFails({ dataDir: "x" }, {}))[0]).toBe("config.invalid");
-    const postgres = { databaseUrl: "postgres://127.0.0.1:9/x" };
+    const notPostgres = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+    onTestFinished(() => void notPostgres.close());
+    await once(notPostgres, "listening");
+    const { port } = notPostgres.address() as AddressInfo;
+    const postgres = { databaseUrl: `postgres://127.0.0.1:${port}/x` };
     expect((await restoreFails(postgres, { backup: "x" }))[1]).toContain("PostgreSQL");
     expect((await restoreFails(postgres, {}))[0]).toBe("database.unusable");
   });
 });
 
 it("a server on PostgreSQL says that pg_dump makes its backups", async () => {
-  const fleet = { database: { isPostgres: true } } as Fleet;
-  await expect(backUp(fleet)).rejects.toMatchObject({ error: { code: "backup.postgres" } });
+  const database = { isPostgres: true } as Database;
+  await expect(backUp(database)).rejects.toMatchObject({ error: { code: "backup.postgres" } });
 });
 
 it("a copy that would fill the server's disk is not begun", async () => {
   const file = join(temporaryFolder(), "mesh.db");
   const run = async () => [{ file, bytes: 2 ** 60 }];
-  const fleet = { database: { isPostgres: false, run } } as unknown as Fleet;
-  await expect(backUp(fleet)).rejects.toThrow(
+  const database = { isPostgres: false, run } as unknown as Database;
+  await expect(backUp(database)).rejects.toThrow(
     /not enough disk space in the data folder\nhelp: free/,
   );
   expect(readdirSync(dirname(file))).toEqual([]);

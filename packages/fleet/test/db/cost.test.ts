@@ -11,6 +11,7 @@ import {
   startBench,
   temporaryFolder,
 } from "../support/harness.ts";
+import { openInbox } from "../support/receiver.ts";
 
 /** Counts what is asked of the store, and keeps the statements of the fleet's own tables. */
 function watched(store: Store, seen: { texts: Set<string>; asked: number }): Store {
@@ -89,7 +90,9 @@ describe("what it costs (counts, not seconds)", () => {
     const file = `${temporaryFolder()}/mesh.db`;
     const { bench, seen } = await startWatched({ file });
     await ordinaryDay(bench, DAY / 12);
-    const notify = [{ url: "http://127.0.0.1:9", headers: {} }];
+    const inbox = await openInbox();
+    inbox.respond = (response) => response.destroy();
+    const notify = [{ url: inbox.url, headers: {} }];
     const notifying = await startWatched({ notify });
     await ordinaryDay(notifying.bench, MINUTE);
     const database = new DatabaseSync(file);

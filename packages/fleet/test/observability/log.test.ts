@@ -13,6 +13,7 @@ import {
   startBench,
   withHost,
 } from "../support/harness.ts";
+import { openInbox } from "../support/receiver.ts";
 import { late, minutely } from "../support/schedules.ts";
 
 interface Line {
@@ -131,7 +132,10 @@ it("no token and no secret is ever in the log", async () => {
   const { log, texts } = openLog();
   const tokens = ["operator-token-0123456789", "node-a-token-0123456789ab", "wrong-token-0123456"];
   const [operatorToken = "", a = ""] = tokens;
-  const notify = [{ url: "http://127.0.0.1:9/hunter2", headers: { key: "hunter2" } }];
+  const inbox = await openInbox();
+  inbox.respond = (response) => response.destroy();
+  const url = new URL("/hunter2", inbox.url);
+  const notify = [{ url: url.href, headers: { key: "hunter2" } }];
   const bench = await startBench({
     log,
     notify,
@@ -163,7 +167,7 @@ it("no token and no secret is ever in the log", async () => {
   await send(operatorToken, "POST", "/v1/namespaces/default/cronjobs", minutely);
   await bench.settle();
   await late(bench, 5 * MINUTE);
-  expect(texts.join()).toContain("could not notify 127.0.0.1:9");
+  expect(texts.join()).toContain(`could not notify ${url.host}`);
   expect(texts.length).toBeGreaterThan(20);
   expect(texts.filter((text) => /hunter2|token-0123/.test(text))).toEqual([]);
 });

@@ -135,7 +135,8 @@ export async function startBench(
   const store = watch(openStore(file, clock.now));
   const fleet = await openFleet({
     store,
-    settings: { leaseSeconds: 30, ceilings, notify, output: options.output, ...options.settings },
+    settings: { leaseSeconds: 30, ceilings, output: options.output, ...options.settings },
+    receivers: notify,
     zones,
     elapsed: clock.elapsed,
     hear: eventLogger(log),
