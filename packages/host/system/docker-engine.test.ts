@@ -4,14 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Dockerode from "dockerode";
 import { afterAll, describe, expect, it } from "vitest";
+import { startAgent } from "../src/agent/start-agent.ts";
 import { taskEndOf } from "../src/containers/exit-status.ts";
-import { findEngine } from "../src/engine/detect.ts";
+import { findEngine } from "../src/engine/docker/detect.ts";
 import { dockerEngine } from "../src/engine/docker/engine.ts";
 import type { ContainerSpec, Engine, Printed } from "../src/engine/engine.ts";
 import { containerName, hostLabels, type Owner, writeLabels } from "../src/engine/labels.ts";
 import { systemClock } from "../src/runtime/clock.ts";
-import { startAgent } from "../src/start-agent.ts";
-import { isStartError } from "../src/start-error.ts";
+import { isStartError } from "../src/runtime/start-error.ts";
 import { engineContract } from "../test/contracts/engine.ts";
 import { shellCommand, untilPrinted } from "../test/support/shell-programs.ts";
 

@@ -3,7 +3,7 @@ import { EngineError, isEngineError } from "../engine/errors.ts";
 import { retry } from "../engine/retry.ts";
 import { type Clock, orAborted } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
-import type { HostSettings } from "../settings.ts";
+import type { HostSettings } from "../runtime/settings.ts";
 import { failure, type RunEnd, runEndOf, runEndOfError, TEXT_LIMIT } from "./exit-status.ts";
 import type { Outputs } from "./log-collector.ts";
 

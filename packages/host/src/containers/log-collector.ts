@@ -4,7 +4,7 @@ import type { Journal, OutputState } from "../journal/journal.ts";
 import type { Clock } from "../runtime/clock.ts";
 import { pause } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
-import type { HostSettings } from "../settings.ts";
+import type { HostSettings } from "../runtime/settings.ts";
 
 /** What containers print while they run, on its way to the journal and from there to the server. */
 export interface Outputs {

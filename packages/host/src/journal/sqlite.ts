@@ -4,7 +4,7 @@ import { isScheduleStateError, parseScheduleState } from "@mesh/concurrency";
 import type { AppliedResource, HostDeclaration } from "@mesh/declaration";
 import type { Report } from "@mesh/protocol";
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
-import { StartError } from "../start-error.ts";
+import { StartError } from "../runtime/start-error.ts";
 import type {
   HeldTask,
   InstalledSchedule,

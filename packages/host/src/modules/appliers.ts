@@ -9,7 +9,7 @@ import {
 import type { Accounts } from "../containers/accounts.ts";
 import { isSuccess, type RunEnd } from "../containers/exit-status.ts";
 import type { Journal, OpenRun } from "../journal/journal.ts";
-import type { HostSettings } from "../settings.ts";
+import type { HostSettings } from "../runtime/settings.ts";
 import type { ModuleContainer } from "./container-spec.ts";
 import type { ModuleFiles } from "./files.ts";
 import { type Runs, runIdOf } from "./runs.ts";

@@ -10,7 +10,7 @@ import type { Accounts } from "../containers/accounts.ts";
 import type { ContainerSpec, Mount } from "../engine/engine.ts";
 import { EngineError } from "../engine/errors.ts";
 import { containerName, type Owner, writeLabels } from "../engine/labels.ts";
-import type { ContainerLimits, HostSettings } from "../settings.ts";
+import type { ContainerLimits, HostSettings } from "../runtime/settings.ts";
 import type { ModuleFiles } from "./files.ts";
 
 /** A container of a module, with what it runs under. */

@@ -15,7 +15,7 @@ import { messageOf } from "../engine/errors.ts";
 import type { InstalledSchedule, Journal, OpenRun } from "../journal/journal.ts";
 import { type Clock, createAlarm } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
-import type { HostSettings } from "../settings.ts";
+import type { HostSettings } from "../runtime/settings.ts";
 import type { ModuleContainer } from "./container-spec.ts";
 import { type Runs, runIdOf } from "./runs.ts";
 

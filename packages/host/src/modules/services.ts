@@ -3,7 +3,7 @@ import { messageOf } from "../engine/errors.ts";
 import { containerLabels, readLabels, writeLabels } from "../engine/labels.ts";
 import { backoffMs, type Clock, orAborted, pause } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
-import type { HostSettings } from "../settings.ts";
+import type { HostSettings } from "../runtime/settings.ts";
 import type { ContainerSpecs, ModuleContainer } from "./container-spec.ts";
 
 /** Containers that stay up: started again when they end, with capped backoff. */

@@ -9,7 +9,7 @@ import { EngineError } from "../engine/errors.ts";
 import type { Owner } from "../engine/labels.ts";
 import type { ContainerSpecs } from "../modules/container-spec.ts";
 import type { Ownership } from "../modules/files.ts";
-import type { HostSettings } from "../settings.ts";
+import type { HostSettings } from "../runtime/settings.ts";
 import { isSecretName, SECRETS_TARGET, type Secrets } from "./secrets.ts";
 
 export interface TaskSpecContext {

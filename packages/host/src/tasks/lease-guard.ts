@@ -1,6 +1,6 @@
 import type { Grant, HeldTask, Journal } from "../journal/journal.ts";
 import type { Clock } from "../runtime/clock.ts";
-import type { HostSettings } from "../settings.ts";
+import type { HostSettings } from "../runtime/settings.ts";
 
 /** Stops the containers of tasks before the server gives their work to another node. */
 export interface LeaseGuard {

@@ -5,7 +5,7 @@ import { DatabaseSync } from "@photostructure/sqlite";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import type { Journal, NewReport, OpenRun } from "../../src/journal/journal.ts";
 import { sqliteJournal } from "../../src/journal/sqlite.ts";
-import { isStartError } from "../../src/start-error.ts";
+import { isStartError } from "../../src/runtime/start-error.ts";
 
 let folder: string;
 let file: string;

@@ -4,14 +4,14 @@ import {
   type ModuleResource,
   renderDeclaration,
 } from "@mesh/declaration";
-import { defaultBound } from "../../src/config.ts";
+import { defaultBound } from "../../src/agent/config.ts";
+import { type Host, startHost } from "../../src/agent/host.ts";
 import { mappedAccounts } from "../../src/containers/accounts.ts";
-import { type Host, startHost } from "../../src/host.ts";
 import type { Journal } from "../../src/journal/journal.ts";
 import { sqliteJournal } from "../../src/journal/sqlite.ts";
 import type { ModuleFiles } from "../../src/modules/files.ts";
 import { silentLog } from "../../src/runtime/log.ts";
-import type { HostSettings } from "../../src/settings.ts";
+import type { HostSettings } from "../../src/runtime/settings.ts";
 import type { Secrets } from "../../src/tasks/secrets.ts";
 import { createLife, type Life } from "./crash-injection.ts";
 import { type FakeServer, fakeServer } from "./fake-server.ts";

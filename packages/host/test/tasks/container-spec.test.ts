@@ -1,6 +1,6 @@
 import { tmpdir } from "node:os";
 import { expect, it } from "vitest";
-import { defaultBound, settingsOf } from "../../src/config.ts";
+import { defaultBound, settingsOf } from "../../src/agent/config.ts";
 import { assignment, told } from "../support/assignments.ts";
 import { createWorld } from "../support/world.ts";
 

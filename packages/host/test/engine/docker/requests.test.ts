@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { askVersion } from "../../../src/engine/detect.ts";
+import { askVersion } from "../../../src/engine/docker/detect.ts";
 import { dockerEngine } from "../../../src/engine/docker/engine.ts";
 import { virtualClock } from "../../support/virtual-clock.ts";
 

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { settingsOf } from "../src/config.ts";
-import { startAgent } from "../src/start-agent.ts";
+import { settingsOf } from "../../src/agent/config.ts";
+import { startAgent } from "../../src/agent/start-agent.ts";
 
 let folder: string;
 

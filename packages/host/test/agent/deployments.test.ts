@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { relative } from "node:path";
 import { expect, it } from "vitest";
-import { defaultBound, RUNTIME_FOLDER } from "../src/config.ts";
+import { defaultBound, RUNTIME_FOLDER } from "../../src/agent/config.ts";
 
 function linesOf(name: string) {
-  const text = readFileSync(new URL(`../../../docs/operate/${name}`, import.meta.url), "utf8");
+  const text = readFileSync(new URL(`../../../../docs/operate/${name}`, import.meta.url), "utf8");
   return text.split("\n").map((line) => line.trim());
 }
 

@@ -1,6 +1,6 @@
 import { BaseStartError } from "@mesh/protocol";
 import { expect, it } from "vitest";
-import { isStartError, StartError } from "../src/index.ts";
+import { isStartError, StartError } from "../../src/index.ts";
 
 it("a StartError keeps its cause, and serializes without it", () => {
   const cause = new Error("EACCES");

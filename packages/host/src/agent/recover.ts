@@ -1,4 +1,5 @@
 import { containerKind } from "@mesh/declaration";
+import { failure } from "../containers/exit-status.ts";
 import type { Engine } from "../engine/engine.ts";
 import { isEngineError, messageOf } from "../engine/errors.ts";
 import { hostLabels, type Owner, readLabels } from "../engine/labels.ts";
@@ -7,10 +8,9 @@ import type { Journal, OpenRun } from "../journal/journal.ts";
 import { ON_TIME_MS, type Runs } from "../modules/runs.ts";
 import type { Clock } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
-import type { HostSettings } from "../settings.ts";
+import type { HostSettings } from "../runtime/settings.ts";
 import type { Tasks } from "../tasks/runner.ts";
 import type { Secrets } from "../tasks/secrets.ts";
-import { failure } from "./exit-status.ts";
 
 export interface RecoverContext {
   readonly engine: Engine;

@@ -1,10 +1,10 @@
 import type { NodeStatus, PollAnswer } from "@mesh/protocol";
+import type { Problem, Reconciler } from "../modules/reconciler.ts";
+import type { Services } from "../modules/services.ts";
+import { validateDeclaration } from "../modules/validate.ts";
 import type { Log } from "../runtime/log.ts";
-import type { HostSettings } from "../settings.ts";
+import type { HostSettings } from "../runtime/settings.ts";
 import type { Tasks } from "../tasks/runner.ts";
-import type { Problem, Reconciler } from "./reconciler.ts";
-import type { Services } from "./services.ts";
-import { validateDeclaration } from "./validate.ts";
 
 /** Validates the server's desired state, passes it on, and reports the node's status. */
 export interface Intake {

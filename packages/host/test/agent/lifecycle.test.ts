@@ -8,7 +8,7 @@ import {
   scheduled,
   service,
   type World,
-} from "./support/world.ts";
+} from "../support/world.ts";
 
 async function busy(): Promise<World> {
   const world = createWorld({

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { socketClient } from "./docker/connection.ts";
+import { socketClient } from "./connection.ts";
 
 export interface FoundEngine {
   readonly kind: "docker" | "podman";

@@ -1,19 +1,19 @@
 import { join, resolve } from "node:path";
 import { pino } from "pino";
+import { mappedAccounts, ownAccount } from "../containers/accounts.ts";
+import { askVersion } from "../engine/docker/detect.ts";
+import { dockerEngine } from "../engine/docker/engine.ts";
+import type { Engine } from "../engine/engine.ts";
+import { rawExecEngine } from "../engine/raw-exec/engine.ts";
+import { sqliteJournal } from "../journal/sqlite.ts";
+import { moduleFiles } from "../modules/files.ts";
+import { type Clock, systemClock } from "../runtime/clock.ts";
+import { StartError } from "../runtime/start-error.ts";
+import { nodeClient } from "../server/client.ts";
+import { limitedFetch } from "../server/limited-fetch.ts";
+import { secretFiles } from "../tasks/secrets.ts";
 import { type AgentConfig, prefersRuntimeFolder, RUNTIME_FOLDER, settingsOf } from "./config.ts";
-import { mappedAccounts, ownAccount } from "./containers/accounts.ts";
-import { askVersion } from "./engine/detect.ts";
-import { dockerEngine } from "./engine/docker/engine.ts";
-import type { Engine } from "./engine/engine.ts";
-import { rawExecEngine } from "./engine/raw-exec/engine.ts";
 import { startHost } from "./host.ts";
-import { sqliteJournal } from "./journal/sqlite.ts";
-import { moduleFiles } from "./modules/files.ts";
-import { type Clock, systemClock } from "./runtime/clock.ts";
-import { nodeClient } from "./server/client.ts";
-import { limitedFetch } from "./server/limited-fetch.ts";
-import { StartError } from "./start-error.ts";
-import { secretFiles } from "./tasks/secrets.ts";
 
 export interface RunningAgent {
   readonly node: string;

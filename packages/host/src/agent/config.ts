@@ -5,11 +5,11 @@ import { dirname, join, resolve } from "node:path";
 import { engineZones } from "@mesh/cron";
 import type { HostBound } from "@mesh/declaration";
 import { isLabel } from "@mesh/input";
-import packageFile from "../package.json" with { type: "json" };
-import type { RegistryCredentials } from "./engine/docker/image-pull.ts";
-import type { Clock } from "./runtime/clock.ts";
-import type { HostSettings } from "./settings.ts";
-import { StartError } from "./start-error.ts";
+import packageFile from "../../package.json" with { type: "json" };
+import type { RegistryCredentials } from "../engine/docker/image-pull.ts";
+import type { Clock } from "../runtime/clock.ts";
+import type { HostSettings } from "../runtime/settings.ts";
+import { StartError } from "../runtime/start-error.ts";
 
 /** What runs containers: a container engine's socket, or the host's own processes. */
 export type EngineChoice =
