@@ -99,7 +99,16 @@ const layers = {
     "errors",
   ],
 
-  "packages/host": [],
+  "packages/host": [
+    ".",
+    "agent",
+    "server tasks",
+    "modules",
+    "containers",
+    "engine/docker engine/raw-exec",
+    "engine journal",
+    "runtime",
+  ],
 
   "packages/dashboard": [
     ".",

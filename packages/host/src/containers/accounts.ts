@@ -1,6 +1,10 @@
 import { createHash } from "node:crypto";
 import type { Journal } from "../journal/journal.ts";
-import type { Ownership } from "../modules/files.ts";
+
+export interface Ownership {
+  readonly uid: number;
+  readonly gid: number;
+}
 
 /** Which user of the host's an account is; asking again gives the same answer. */
 export type Accounts = (account: string) => Ownership;

@@ -15,11 +15,7 @@ import {
   writeSync,
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
-
-export interface Ownership {
-  readonly uid: number;
-  readonly gid: number;
-}
+import type { Ownership } from "../containers/accounts.ts";
 
 /** Writes what modules may have on the host's disk, and nothing else. */
 export interface ModuleFiles {

@@ -3,12 +3,11 @@ import { join } from "node:path";
 import { type HostBound, safeParseImageReference, safeParseManifest } from "@mesh/declaration";
 import { runEnvironment } from "@mesh/jobs";
 import type { TaskAssignment } from "@mesh/protocol";
-import { type Accounts, namespaceAccount } from "../containers/accounts.ts";
+import { type Accounts, namespaceAccount, type Ownership } from "../containers/accounts.ts";
 import { type ContainerSpec, type Mount, SECRETS_VARIABLE } from "../engine/engine.ts";
 import { EngineError } from "../engine/errors.ts";
 import type { Owner } from "../engine/labels.ts";
 import type { ContainerSpecs } from "../modules/container-spec.ts";
-import type { Ownership } from "../modules/files.ts";
 import type { HostSettings } from "../runtime/settings.ts";
 import { isSecretName, SECRETS_TARGET, type Secrets } from "./secrets.ts";
 

@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import type { Ownership } from "../modules/files.ts";
+import type { Ownership } from "../containers/accounts.ts";
 
 export const SECRETS_TARGET = "/run/secrets";
 

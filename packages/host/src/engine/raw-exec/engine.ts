@@ -1,14 +1,17 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import {
+  accessSync,
   closeSync,
+  constants,
   mkdirSync,
   openSync,
   readdirSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, isAbsolute, join } from "node:path";
 import { type Clock, pause } from "../../runtime/clock.ts";
 import {
   type ContainerSpec,
@@ -20,7 +23,6 @@ import {
 } from "../engine.ts";
 import { EngineError, messageOf } from "../errors.ts";
 import { lastCharacters } from "../output.ts";
-import { findCommand } from "./command.ts";
 import { followOutput, lastOutput } from "./logs.ts";
 import {
   bootId,
@@ -254,4 +256,46 @@ function listFolders(directory: string, labels: Labels): readonly OwnedContainer
 
 function carries(found: Labels, wanted: Labels): boolean {
   return Object.entries(wanted).every(([key, value]) => found[key] === value);
+}
+
+/**
+ * The command with its program's full path, or a `neverStarted` that says why there is none:
+ * a plain process has no image to take a default command from.
+ */
+function findCommand(
+  command: readonly string[] | undefined,
+  where: { readonly path: string; readonly work: string },
+): readonly string[] {
+  const [program, ...rest] = command ?? [];
+  if (program === undefined || program === "") {
+    throw new EngineError(
+      "neverStarted",
+      "no command is given, and raw-exec has no image to provide a default",
+    );
+  }
+  for (const candidate of candidates(program, where)) {
+    if (isProgram(candidate)) return [candidate, ...rest];
+  }
+  throw new EngineError("neverStarted", `the command ${program} is not found or not executable`);
+}
+
+function candidates(
+  program: string,
+  where: { readonly path: string; readonly work: string },
+): readonly string[] {
+  if (isAbsolute(program)) return [program];
+  if (program.includes("/")) return [join(where.work, program)];
+  return where.path
+    .split(":")
+    .filter((folder) => folder !== "")
+    .map((folder) => join(folder, program));
+}
+
+function isProgram(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
 }
