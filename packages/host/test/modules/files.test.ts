@@ -1,6 +1,5 @@
 import { execFileSync } from "node:child_process";
 import {
-  chmodSync,
   existsSync,
   linkSync,
   lstatSync,
@@ -71,10 +70,10 @@ describe("files and directories of a module (R1, R8)", () => {
       expect(modeOf(KOMETA)).toBe("751");
       expect(modeOf("/etc/mesh/kometa/config.yml")).toBe("644");
       expect(readFileSync(on("/etc/mesh/kometa/config.yml"), "utf8")).toBe("x\n");
-      if (!isRoot) return;
       const { uid } = statSync(on(KOMETA));
       expect(statSync(on("/etc/mesh/kometa/config.yml")).uid).toBe(uid);
-      expect(uid).toBeGreaterThanOrEqual(world.settings.bound.accountRange.first);
+      if (isRoot) expect(uid).toBeGreaterThanOrEqual(world.settings.bound.accountRange.first);
+      else expect(uid).toBe(process.getuid?.());
     } finally {
       process.umask(before);
     }
@@ -232,14 +231,23 @@ describe("what a container may have left in its volume (R7)", () => {
   });
 
   it("what cannot be written is a problem of its module alone, tried again until it can", async () => {
-    if (isRoot) return;
     const world = await applied(moduleOf("kometa", DIRECTORY));
-    chmodSync(on(KOMETA), 0o500);
-    await world.declare(moduleOf("kometa", DIRECTORY, file(`${KOMETA}/a`)));
+    // Permissions do not stop root, but nobody can unlink a directory at the temporary file's name.
+    const obstacle = on(`${KOMETA}/.a.mesh-new`);
+    mkdirSync(obstacle);
+    await world.declare(
+      moduleOf("kometa", DIRECTORY, file(`${KOMETA}/a`)),
+      moduleOf("other", file("/etc/mesh/other/b")),
+    );
     await world.clock.advance(100);
-    expect(problemOf(world)).toBe("apply.failed");
-    chmodSync(on(KOMETA), 0o700);
+    expect(world.host().status().problems).toMatchObject([
+      { module: "kometa", code: "apply.failed" },
+    ]);
+    expect(existsSync(on(`${KOMETA}/a`))).toBe(false);
+    expect(existsSync(on("/etc/mesh/other/b"))).toBe(true);
+    rmSync(obstacle, { recursive: true });
     await world.clock.advance(60_000);
     expect(world.host().status()).toMatchObject({ applied: true, current: true });
+    expect(readFileSync(on(`${KOMETA}/a`), "utf8")).toBe("x\n");
   });
 });
