@@ -28,7 +28,7 @@ export interface Dialect {
 
 interface Trigger {
   readonly name: string;
-  /** Such as `insert on mesh_ledger`. */
+  /** The SQL between `after` and `when`, such as `insert on` and a table. */
   readonly event: string;
   readonly when: string;
   /** Statements, separated by semicolons. */

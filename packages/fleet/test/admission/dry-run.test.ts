@@ -1,5 +1,6 @@
 import type { CronJobManifest, JobManifest, ModuleManifest } from "@mesh/declaration";
 import { describe, expect, it } from "vitest";
+import { newJob } from "../../src/model/job-spec.ts";
 import {
   eventTypes,
   HOUR,
@@ -133,11 +134,12 @@ describe("a name that is not there: what may be meant", () => {
   });
 
   it("a near name is found among the runs of a schedule that has its name", async () => {
-    const { mesh } = await startBench();
+    const { mesh, fleet } = await startBench();
     await mesh.applyJob("default", { ...job, name: "backup" });
-    for (let n = 0; n < 450; n += 1) {
-      await mesh.applyJob("default", { ...job, name: `backup-t${String(n).padStart(8, "0")}` });
-    }
+    const runs = Array.from({ length: 450 }, (_, n) => `backup-t${String(n).padStart(8, "0")}`);
+    await Promise.all(
+      runs.map((name) => fleet.scheduler.jobs.insert(newJob("default", { name, image: IMAGE }, 0))),
+    );
     expect(await helpOf(mesh.job("default", "bakup"))).toBe("did you mean backup?");
   });
 });

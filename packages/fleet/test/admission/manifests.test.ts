@@ -3,7 +3,16 @@ import type { CronJobManifest, JobManifest, ModuleManifest } from "@mesh/declara
 import type { JobSpec } from "@mesh/jobs";
 import type { MeshClient } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
-import { DIGEST, hostOf, IMAGE, MINUTE, NOON, refusalOf, startBench } from "../support/harness.ts";
+import {
+  DIGEST,
+  hostOf,
+  IMAGE,
+  MINUTE,
+  NOON,
+  refusalOf,
+  sharedBench,
+  startBench,
+} from "../support/harness.ts";
 
 const job: JobManifest = { kind: "Job", name: "atlas-report", image: IMAGE };
 const cronJob: CronJobManifest = {
@@ -42,9 +51,12 @@ async function told(call: Promise<unknown>): Promise<(string | undefined)[][]> {
   return (error.diagnostics ?? []).map(({ code, pointer }) => [code, pointer]);
 }
 
+/** For manifests that are refused, and so change nothing. */
+const shared = await sharedBench();
+
 describe("bad Jobs are refused and nothing is stored (S5)", () => {
   it("[C31-04] a Job without an image, or with a negative limit, is refused (J2)", async () => {
-    const { mesh } = await startBench();
+    const { mesh } = shared;
     expect(await told(mesh.createJob("default", without(job, "image")))).toEqual([
       ["shape.missing", "/image"],
     ]);
@@ -70,13 +82,13 @@ describe("bad Jobs are refused and nothing is stored (S5)", () => {
   });
 
   it("a name that belongs to a schedule's runs is refused at admission (J2, D10)", async () => {
-    const { mesh } = await startBench();
+    const { mesh } = shared;
     const call = mesh.createJob("default", { ...job, name: "report-202610130900" });
     expect(await told(call)).toEqual([["name.reserved", "/name"]]);
   });
 
   it("a manifest of another kind, or under another name, is refused", async () => {
-    const { mesh, app } = await startBench();
+    const { mesh, app } = shared;
     expect(await told(mesh.createJob("default", cronJob as never))).toEqual([
       ["manifest.kind", "/kind"],
     ]);
@@ -94,7 +106,7 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
   it.each(["allow", "Never"])(
     "[C31-63] the policy %s is refused with the allowed ones (D1)",
     async (policy) => {
-      const { mesh } = await startBench();
+      const { mesh } = shared;
       const call = mesh.createCronJob("default", wrong(cronJob, { concurrencyPolicy: policy }));
       const { status, error } = await refusalOf(call);
       expect(status).toBe(400);
@@ -117,7 +129,7 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
     ["path.relative", "/volumeClaims/0/target", { volumeClaims: [{ claim: "a", target: "a" }] }],
     ["shape.unknown-key", "/retries", { retries: 1 }],
   ])("[C31-64] the template is checked at creation: %s %s (D1)", async (code, pointer, fault) => {
-    const { mesh } = await startBench();
+    const { mesh } = shared;
     const bad = wrong(cronJob, { jobTemplate: { image: IMAGE, ...fault } });
     const expected = [[code, `/jobTemplate${pointer}`]];
     expect(await told(mesh.createCronJob("default", bad))).toEqual(expected);
@@ -130,7 +142,7 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
     ["* * * * * *", "cron.fields"],
     ["0 0 30 2 *", "cron.never"],
   ])("[C31-65] the expression %s is refused at creation: %s (D1)", async (schedule, code) => {
-    const { mesh } = await startBench();
+    const { mesh } = shared;
     const bad = { ...cronJob, schedule };
     expect(await told(mesh.createCronJob("default", bad))).toEqual([[code, "/schedule"]]);
     expect(await told(mesh.applyCronJob("default", bad))).toEqual([[code, "/schedule"]]);
@@ -138,7 +150,7 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
   });
 
   it("[C31-66] the zone is checked at creation, with the nearest known name (C7)", async () => {
-    const { mesh } = await startBench();
+    const { mesh } = shared;
     const belgrad = { ...cronJob, timezone: "Europe/Belgrad" };
     const { error } = await refusalOf(mesh.createCronJob("default", belgrad));
     expect(error.diagnostics?.map(({ code, pointer }) => [code, pointer])).toEqual([
@@ -153,7 +165,7 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
   });
 
   it("[C31-133] unknown fields are refused with the nearest name, never ignored (R4)", async () => {
-    const { mesh } = await startBench();
+    const { mesh } = shared;
     const typo = wrong(cronJob, { missedschedulelimit: 2 });
     const { status, error } = await refusalOf(mesh.createCronJob("default", typo));
     expect(status).toBe(400);

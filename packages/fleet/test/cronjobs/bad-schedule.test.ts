@@ -1,6 +1,7 @@
 import type { CronJobManifest } from "@mesh/declaration";
 import { describe, expect, it } from "vitest";
 import { type Bench, IMAGE, MINUTE, NOON, refusalOf, startBench } from "../support/harness.ts";
+import { late } from "../support/schedules.ts";
 
 const minutely = (name: string): CronJobManifest => ({
   kind: "CronJob",
@@ -76,7 +77,7 @@ describe("one bad schedule never stops another (D1)", () => {
       expect(shown).toHaveLength(11);
       expect(shown.filter(({ problem }) => problem !== undefined)).toHaveLength(1);
       // It is told once, and the others go on.
-      await advance(10 * MINUTE);
+      for (const _ of [1, 2]) await late(bench, 5 * MINUTE);
       expect(await mesh.jobs("default")).toHaveLength(110);
       const again = (await mesh.events({ after: problems[0]?.id ?? 0, limit: 1000 })).filter(
         ({ type }) => type === "cronjob.problem",

@@ -78,7 +78,7 @@ describe("edits are not retroactive (D2a)", () => {
     await bench.advance(MINUTE);
     const first = await mesh.cronJob("default", "report");
     await mesh.deleteCronJob("default", "report");
-    await bench.advance(60 * MINUTE);
+    await late(bench, 60 * MINUTE);
     await mesh.createCronJob("default", minutely);
     await bench.advance(MINUTE);
     const second = await mesh.cronJob("default", "report");

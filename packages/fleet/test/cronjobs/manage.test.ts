@@ -9,6 +9,7 @@ import {
   MINUTE,
   NOON,
   SECOND,
+  skipWith,
   startBench,
   temporaryFolder,
   withHost,
@@ -23,7 +24,8 @@ describe("what comes due is created (D2)", () => {
     await mesh.createCronJob("default", { ...minutely, schedule: "0 9 * * *", timezone });
     const due = Date.UTC(2026, 9, 13, 7);
     expect((await mesh.cronJob("default", "report")).nextAt).toBe(due);
-    await advance(HOUR);
+    await advance(MINUTE);
+    await late(bench, HOUR);
     expect(await created(bench)).toEqual([due]);
     expect((await mesh.cronJob("default", "report")).schedule.lastScheduleAt).toBe(due);
     expect((await mesh.jobs("default")).map(({ state }) => state.job.spec.name)).toEqual([
@@ -79,7 +81,8 @@ describe("what comes due is created (D2)", () => {
     await bench.advance(3 * MINUTE);
     // What the wrong clock had run is not run again, and what comes after it is.
     expect(await created(bench)).toEqual(early);
-    await bench.advance(58 * MINUTE);
+    await late(bench, 56 * MINUTE);
+    await bench.advance(2 * MINUTE);
     expect(await created(bench)).toEqual([...early, NOON + 61 * MINUTE]);
     expect(await eventTypes(bench)).toContain("cronjob.clockAhead");
   });
@@ -238,7 +241,7 @@ describe("the seed's three policies", () => {
     await mesh.createCronJob("default", { ...minutely, concurrencyPolicy: "Forbid" });
     await bench.advance(MINUTE);
     await host.beat();
-    await advanceWith(bench, host, 3 * MINUTE);
+    await skipWith(bench, host, 3 * MINUTE);
     expect(await created(bench)).toEqual([NOON + MINUTE]);
     const tasks = await host.tasks();
     expect(tasks.map(({ jobName }) => jobName)).toEqual(["report-202610131201"]);

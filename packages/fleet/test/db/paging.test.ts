@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
 import {
-  advanceWith,
   type Bench,
   hostOf,
   IMAGE,
   MINUTE,
   NOON,
+  skipWith,
   startBench,
   withHost,
 } from "../support/harness.ts";
@@ -78,7 +78,7 @@ describe("cursors", () => {
     });
     for (const { taskId } of tasks) await host.report(taskId, { status: "stopped", exitCode: 1 });
     for (const node of ["b", "c", "d"]) await hostOf(bench, node).join();
-    await advanceWith(bench, host, 3 * MINUTE);
+    await skipWith(bench, host, 3 * MINUTE);
     await host.tasks();
     await bench.settle();
     let lists = 0;

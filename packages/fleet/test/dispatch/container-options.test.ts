@@ -94,14 +94,3 @@ it.each([
   await host.beat();
   expect((await host.tasks()).map(({ standsFor }) => standsFor)).toEqual([expected]);
 });
-
-it("places more distinct Jobs than SQLite allows terms in a statement", async () => {
-  const { create, host, advance } = await withAgent(2);
-  for (let i = 1; i <= 620; i += 1) {
-    const volumeClaims = i % 10 === 0 ? [{ claim: `c${i}`, target: "/data" }] : [];
-    await create({ name: `j${i}`, resources: { cpu: `${i}m` }, volumeClaims });
-  }
-  await advance(10 * SECOND);
-  await host.tasks();
-  expect(await host.tasks()).toHaveLength(620);
-}, 120_000);

@@ -10,6 +10,7 @@ import {
   injecting,
   MINUTE,
   NOON,
+  sharedBench,
   startBench,
   temporaryFolder,
 } from "../support/harness.ts";
@@ -31,10 +32,10 @@ const moduleOf = (module: string) =>
   }) as const;
 
 /** A server with a ready node `a`, a running Job `once`, and one of everything else. */
-async function startWorld() {
+async function startWorld({ isOnDisk = false } = {}) {
   const lines: string[] = [];
   const bench = await startBench({
-    file: `${temporaryFolder()}/mesh.db`,
+    file: isOnDisk ? `${temporaryFolder()}/mesh.db` : ":memory:",
     log: createLog("info", { write: (line) => lines.push(line) }),
     auth: {
       devMode: true,
@@ -108,7 +109,7 @@ const INPUTS: Record<string, { names?: Record<string, string>; body?: object }> 
   "DELETE /v1/nodes/{}": { names: { nodes: "spare" } },
 };
 
-const routes = await routesOf(await startBench());
+const routes = await routesOf(await sharedBench());
 const reads = routes.filter((route) => route.startsWith("GET"));
 const writes = routes.filter((route) => !route.startsWith("GET"));
 
@@ -147,7 +148,7 @@ describe("the actor of an event", () => {
   if (!process.env.MESH_TEST_POSTGRES_URL) audited.push("GET /v1/backup");
 
   it.each(audited)("is the caller of %s", async (route) => {
-    const world = await startWorld();
+    const world = await startWorld({ isOnDisk: route === "GET /v1/backup" });
     const { names, body } = INPUTS[route] ?? {};
     const response = await send(world, requestOf(route, names), { token: DEPLOY, body });
     expect(response.statusCode, response.body).toBeLessThan(300);

@@ -6,6 +6,7 @@ import {
   injecting,
   nodeRequest,
   refusalOf,
+  sharedBench,
   startBench,
 } from "../support/harness.ts";
 
@@ -100,8 +101,8 @@ async function send(
 
 const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
 
-async function withNode(): Promise<Bench> {
-  const bench = await startBench({ auth });
+async function withNode(start = startBench): Promise<Bench> {
+  const bench = await start({ auth });
   const agent = createClient({
     baseUrl: "http://127.0.0.1",
     fetch: injecting(bench.app),
@@ -114,7 +115,9 @@ async function withNode(): Promise<Bench> {
 /** These hold no data. */
 const files = ["/", "/page.js", "/page.css", "/openapi.json"];
 
-describe("every route and every kind of caller (S5)", () => {
+describe("every route and every kind of caller (S5)", async () => {
+  const shared = await withNode(sharedBench);
+
   it("the table has every route that the server serves", async () => {
     const { app } = await startBench({ auth });
     await app.ready();
@@ -142,7 +145,6 @@ describe("every route and every kind of caller (S5)", () => {
   });
 
   it.each(routes)("%s %s: nobody without a known token", async (...route) => {
-    const bench = await withNode();
     const wrong: Record<string, string>[] = [
       {},
       bearer("wrong-token-0123456789"),
@@ -151,15 +153,14 @@ describe("every route and every kind of caller (S5)", () => {
       { authorization: "Bearer " },
       bearer(OPERATOR.slice(0, -1)),
     ];
-    for (const headers of wrong) expect(await send(bench, route, headers)).toBe(401);
+    for (const headers of wrong) expect(await send(shared, route, headers)).toBe(401);
   });
 
   it.each(routes)("%s %s: only for a caller of kind %s", async (...route) => {
-    const bench = await withNode();
     const [, , kind] = route;
-    const operator = await send(bench, route, bearer(OPERATOR));
-    const own = await send(bench, route, bearer(NODE_A));
-    const foreign = await send(bench, route, bearer(NODE_B));
+    const operator = await send(shared, route, bearer(OPERATOR));
+    const own = await send(shared, route, bearer(NODE_A));
+    const foreign = await send(shared, route, bearer(NODE_B));
     if (kind === "operator") {
       expect(operator).not.toBe(401);
       expect(operator).not.toBe(403);

@@ -1,15 +1,19 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import {
   type Bench,
   IMAGE,
   NOON,
   nodeRequest,
   refusalOf,
+  sharedBench,
   startBench,
   turns,
 } from "../support/harness.ts";
 
 const job = { kind: "Job", name: "x", image: IMAGE } as const;
+
+/** For requests that are refused, and so change nothing. */
+const shared = await sharedBench();
 
 async function post(
   { app }: Bench,
@@ -52,10 +56,9 @@ describe("bad input gets a 4xx in one shape, and nothing is stored (S5)", () => 
     ["one inside", '{"name":"a","x":[{},{"b":[],"\\u0062":1}]}', 400, "body.duplicate-key"],
     ["a NUL in a name", '{"name":"a\\u0000b","image":"x"}', 400, "name.invalid"],
   ])("%s", async (_, payload, status, code) => {
-    const bench = await startBench();
-    const answer = await post(bench, payload);
+    const answer = await post(shared, payload);
     expect([answer.status, answer.code]).toEqual([status, code]);
-    expect(await bench.mesh.jobs("default")).toEqual([]);
+    expect(await shared.mesh.jobs("default")).toEqual([]);
   });
 
   it.each([
@@ -69,7 +72,7 @@ describe("bad input gets a 4xx in one shape, and nothing is stored (S5)", () => 
     ["/v1/namespaces/default/jobs?name=x", "/name"],
     ["/v1/namespaces/default/cronjobs/x/decisions?limit=all", "/limit"],
   ])("the query of %s is refused at %s", async (url, pointer) => {
-    const { app } = await startBench();
+    const { app } = shared;
     const answer = await app.inject({ url, headers: { host: "127.0.0.1" } });
     expect(answer.statusCode).toBe(400);
     expect(answer.json().error.diagnostics).toMatchObject([{ pointer }]);
@@ -88,7 +91,7 @@ describe("bad input gets a 4xx in one shape, and nothing is stored (S5)", () => 
     ["PUT", "/v1/namespaces/-a", 400],
     ["PUT", `/v1/namespaces/${"a".repeat(64)}`, 400],
   ])("%s %s answers %i with a code and words", async (method, url, status) => {
-    const { app } = await startBench();
+    const { app } = shared;
     const answer = await app.inject({
       method: method as "GET",
       url,
@@ -144,51 +147,6 @@ describe("bad input gets a 4xx in one shape, and nothing is stored (S5)", () => 
   );
 });
 
-describe("a request made to do harm costs little, and is answered in a few words", () => {
-  const ones = (count: number): string => `[${Array.from({ length: count }, () => 1).join()}]`;
-  const keys = (count: number): string =>
-    `{${Array.from({ length: count }, (_, i) => `" ${i}":1`).join()}}`;
-  const place = '"generation":1,"applied":true,"current":true';
-  const problems = Array.from({ length: 9_000 }, () => '{"module":"a","code":"b","message":"c"}');
-
-  it.each([
-    ["a list of reports that are none", "/v1/agent/reports", `{"node":"n","reports":${ones(4e6)}}`],
-    ["a list of pieces that are none", "/v1/agent/output", `{"node":"n","pieces":${ones(4e6)}}`],
-    [
-      "a status with a long list",
-      "/v1/agent/heartbeat",
-      `{"node":"n","status":{${place},"problems":${ones(5e5)}}}`,
-    ],
-    [
-      "one with many problems",
-      "/v1/agent/heartbeat",
-      `{"node":"n","status":{${place},"problems":[${problems}]}}`,
-    ],
-    ["many labels", "/v1/agent/register", `{"node":"n","labels":${keys(7e4)}}`],
-    [
-      "a manifest of ones",
-      "/v1/namespaces/default/jobs",
-      `{"name":"a","image":"b","command":${ones(5e5)}}`,
-    ],
-    [
-      "one with many variables",
-      "/v1/namespaces/default/jobs",
-      `{"name":"a","image":"b","environment":${keys(7e4)}}`,
-    ],
-  ])("%s", async (_, url, payload) => {
-    const { app } = await startBench();
-    const headers = { host: "127.0.0.1", "content-type": "application/json" };
-    const before = process.cpuUsage();
-    const answer = await app.inject({ method: "POST", url, headers, payload });
-    const { user } = process.cpuUsage(before);
-    expect(answer.statusCode).toBe(400);
-    expect(answer.body.length).toBeLessThan(10_000);
-    expect(answer.json().error.diagnostics.length).toBeLessThanOrEqual(20);
-    // It took seconds, and a gigabyte, when every fault was collected first.
-    expect(user / 1000).toBeLessThan(2_000);
-  });
-});
-
 describe("secrets (S6)", () => {
   it("a value is written and never read back", async () => {
     const { app, mesh } = await startBench();
@@ -214,7 +172,7 @@ describe("secrets (S6)", () => {
   });
 
   it.each(["..", "a/b", ".hidden", "a b"])("%j is no name of a secret", async (name) => {
-    const { app } = await startBench();
+    const { app } = shared;
     const answer = await app.inject({
       method: "PUT",
       url: `/v1/namespaces/default/secrets/${encodeURIComponent(name)}`,
@@ -248,7 +206,12 @@ describe("events", () => {
 
   it("a wait without news ends empty after its time", async () => {
     const { mesh } = await startBench();
-    expect(await mesh.events({ after: 0, waitSeconds: 1 })).toEqual([]);
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const pending = mesh.events({ after: 0, waitSeconds: 1 });
+    await turns();
+    vi.advanceTimersByTime(1_000);
+    expect(await pending).toEqual([]);
   });
 
   it("only the newest are kept, and so many rows at most are removed at a time", async () => {

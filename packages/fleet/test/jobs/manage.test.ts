@@ -10,6 +10,7 @@ import {
   onlyTask,
   refusalOf,
   SECOND,
+  skipWith,
   startBench,
   turns,
   withHost,
@@ -124,12 +125,13 @@ describe("creating a Job (J2)", () => {
   });
 
   it("[C31-11] it stays pending, with no node, for as long as none is ready (S3)", async () => {
-    const { mesh, advance } = await withHost();
+    const { mesh, clock, advance, settle } = await withHost();
     // The one node there is has not been heard of since it joined.
     await advance(MINUTE);
     await mesh.createJob("default", report);
     for (const passed of [0, MINUTE, HOUR]) {
-      await advance(passed);
+      clock.pass(passed);
+      await settle();
       const { state } = await mesh.job("default", "atlas-report");
       expect(state.job.status).toBe("pending");
       expect(state.tasks.map(({ actualStatus }) => actualStatus)).toEqual(["pending"]);
@@ -154,7 +156,7 @@ describe("creating a Job (J2)", () => {
 
 describe("reports and retries (J3, J4)", () => {
   it("[C31-28] after it succeeded nothing more is started, for a day (J3, J10)", async () => {
-    const bench = await withHost();
+    const bench = await withHost({ settings: { leaseSeconds: (2 * DAY) / SECOND } });
     const { mesh, host } = bench;
     await mesh.createJob("default", { ...report, backoffLimit: 3 });
     await bench.settle();
@@ -163,7 +165,6 @@ describe("reports and retries (J3, J4)", () => {
     await host.report(taskId, { status: "stopped", exitCode: 0 });
     const ended = await mesh.job("default", "atlas-report");
     expect(ended.state.job.status).toBe("succeeded");
-    await advanceWith(bench, host, HOUR);
     await bench.advance(DAY);
     expect(await mesh.job("default", "atlas-report")).toEqual(ended);
     expect(await host.tasks()).toEqual([]);
@@ -173,7 +174,7 @@ describe("reports and retries (J3, J4)", () => {
     const bench = await withHost();
     const { mesh, host } = bench;
     await mesh.createJob("default", { ...report, backoffLimit: 1 });
-    await advanceWith(bench, host, 5 * MINUTE);
+    await skipWith(bench, host, 5 * MINUTE);
     await host.report(await onlyTask(host), { status: "stopped", exitCode: 1 });
     await onlyTask(host);
     const { state } = await mesh.job("default", "atlas-report");
@@ -193,7 +194,7 @@ describe("reports and retries (J3, J4)", () => {
       backoffLimit: 1,
       backoff: { kind: "Constant", delaySeconds: 30 },
     });
-    await advanceWith(bench, host, 5 * MINUTE);
+    await skipWith(bench, host, 5 * MINUTE);
     await host.report(await onlyTask(host), { status: "stopped", exitCode: 1 });
     const { state } = await mesh.job("default", "atlas-report");
     expect(state.tasks[1]?.notBefore).toBe(NOON + 5 * MINUTE + 30 * SECOND);

@@ -12,6 +12,7 @@ import {
   NOON,
   onlyTask,
   SECOND,
+  skipWith,
   startBench,
   temporaryFolder,
   turns,
@@ -65,7 +66,7 @@ describe("leases (S4)", () => {
 
   it("a heartbeat in time keeps the lease, for as long as it beats", async () => {
     const bench = await withHost();
-    await advanceWith(bench, bench.host, 10 * MINUTE);
+    await skipWith(bench, bench.host, 10 * MINUTE);
     expect((await bench.mesh.node("a")).ready).toBe(true);
     expect(await eventTypes(bench)).toEqual(["node.joined", "node.current"]);
   });

@@ -11,6 +11,7 @@ import {
   MINUTE,
   NOON,
   SECOND,
+  skipWith,
   startBench,
   temporaryFolder,
 } from "../support/harness.ts";
@@ -37,7 +38,7 @@ async function watched(
 
 /** Lets a minute pass, and ends the run that it brought. */
 async function runOnce({ host, ...bench }: Watched, exitCode: number): Promise<void> {
-  await advanceWith(bench, host, MINUTE);
+  await skipWith(bench, host, MINUTE);
   for (const { taskId } of await host.tasks()) {
     await host.report(taskId, { status: "stopped", exitCode }, "first\nlast line\n");
   }
@@ -107,9 +108,9 @@ describe("who is told of what (S9)", () => {
 
   it("three skipped in a row are told once, however many follow", async () => {
     const bench = await watched({}, { concurrencyPolicy: "Skip" });
-    await advanceWith(bench, bench.host, 3 * MINUTE);
+    await skipWith(bench, bench.host, 3 * MINUTE);
     expect(bench.inbox.got).toEqual([]);
-    await advanceWith(bench, bench.host, 5 * MINUTE);
+    await skipWith(bench, bench.host, 5 * MINUTE);
     expect(bench.inbox.got.map(({ message }) => message)).toEqual([
       "CronJob default/report was skipped three times in a row, the last time at 2026-10-13T12:04:00.000Z, because a run of this schedule is active",
     ]);
@@ -117,9 +118,9 @@ describe("who is told of what (S9)", () => {
 
   it("a schedule that waits for the end of a run for more than a minute is overdue", async () => {
     const bench = await watched({}, { concurrencyPolicy: "Forbid" });
-    await advanceWith(bench, bench.host, 3 * MINUTE - SECOND);
+    await skipWith(bench, bench.host, 3 * MINUTE - SECOND);
     expect(bench.inbox.got).toEqual([]);
-    await advanceWith(bench, bench.host, 10 * MINUTE);
+    await skipWith(bench, bench.host, 10 * MINUTE);
     expect(bench.inbox.got.map(({ message }) => message)).toEqual([
       "CronJob default/report is overdue since 2026-10-13T12:02:00.000Z: a run of this schedule is active",
     ]);
@@ -132,7 +133,7 @@ describe("who is told of what (S9)", () => {
       "CronJob default/report is overdue since 2026-10-13T12:01:00.000Z: no server has evaluated it",
     ]);
     bench.inbox.got.length = 0;
-    await advanceWith(bench, bench.host, 2 * MINUTE);
+    await skipWith(bench, bench.host, 2 * MINUTE);
     expect(bench.inbox.got).toEqual([]);
     await late(bench, 3 * MINUTE);
     expect(typesOf(bench.inbox)).toEqual(["overdue"]);
@@ -142,7 +143,7 @@ describe("who is told of what (S9)", () => {
     const bench = await watched();
     const { suspendAll } = bench.fleet.scheduler.dashboard.calls();
     await suspendAll({ until: NOON + 10 * MINUTE, because: "database upgrade" });
-    for (let i = 0; i < 12; i += 1) await advanceWith(bench, bench.host, MINUTE);
+    for (let i = 0; i < 12; i += 1) await skipWith(bench, bench.host, MINUTE);
     expect(typesOf(bench.inbox)).toEqual([]);
     const runs = await bench.store.listRuns({ limit: 100 });
     expect(runs.length).toBeGreaterThanOrEqual(10);
@@ -155,7 +156,7 @@ describe("who is told of what (S9)", () => {
     const [row] = await database.run(`select state from ${schedules}`, []);
     const state = String(row?.state).replace("Europe/Berlin", "Europe/Atlantis");
     await database.run(`update ${schedules} set state = $1`, [state]);
-    await advanceWith(bench, bench.host, MINUTE);
+    await skipWith(bench, bench.host, MINUTE);
     expect(bench.inbox.got.map(({ reason }) => reason)).toEqual([
       expect.stringContaining("Europe/Atlantis"),
     ]);
@@ -187,7 +188,7 @@ describe("a notification is sent until it is taken (S9)", () => {
       "cronjob.not-notified",
     ]);
     bench.inbox.answer = 204;
-    await advanceWith(bench, bench.host, 10 * MINUTE);
+    await skipWith(bench, bench.host, 10 * MINUTE);
     expect(bench.inbox.got).toHaveLength(6);
   });
 
@@ -217,7 +218,7 @@ describe("a notification is sent until it is taken (S9)", () => {
       await advanceWith(bench, bench.host, SECOND);
     }
     expect(bench.inbox.got.map(({ more }) => more)).toEqual([0]);
-    await advanceWith(bench, bench.host, 5 * MINUTE);
+    await skipWith(bench, bench.host, 5 * MINUTE);
     expect(bench.inbox.got.map(({ more }) => more)).toEqual([0, 11]);
     expect(bench.inbox.got[1]?.text).toMatch(/report-tt12, .* \(and 11 more\)$/);
   });

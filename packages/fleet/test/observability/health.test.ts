@@ -37,6 +37,7 @@ async function problemsOf({ mesh }: { readonly mesh: MeshClient }): Promise<read
 
 describe("the health of a server (S9)", () => {
   it("names each controller, with when it has last finished a pass", async () => {
+    const startedAt = Date.now();
     const { mesh } = await startOnDisk();
     const names = ["placing", "schedules", "leases", "deadlines", "waiting", "retention"];
     let health: HealthView;
@@ -46,7 +47,7 @@ describe("the health of a server (S9)", () => {
     expect(health).toMatchObject({ status: "ok", problems: [] });
     expect(health.freeBytes).toBeGreaterThan(0);
     for (const { lastPassAt = 0 } of health.controllers)
-      expect(Date.now() - lastPassAt).toBeLessThan(10 * SECOND);
+      expect(lastPassAt).toBeGreaterThanOrEqual(startedAt);
   });
 
   it("writes for it, but once a second at most, however often it is asked", async () => {

@@ -6,6 +6,7 @@ import {
   MINUTE,
   NOON,
   SECOND,
+  skipWith,
   startBench,
 } from "../support/harness.ts";
 import { minutely } from "../support/schedules.ts";
@@ -69,7 +70,7 @@ describe("what the page asks of a control plane", () => {
     const fail = async (name: string, backoffLimit: number, output?: string) => {
       await bench.mesh.createJob("default", { kind: "Job", name, image: IMAGE, backoffLimit });
       for (let attempt = 0; attempt <= backoffLimit; attempt += 1) {
-        await advanceWith(bench, host, MINUTE);
+        await skipWith(bench, host, MINUTE);
         const [task] = await host.tasks();
         await host.report(task?.taskId ?? "", { status: "running", containerId: "c" });
         await host.report(task?.taskId ?? "", { status: "stopped", exitCode: 1 }, output);
@@ -101,7 +102,7 @@ describe("what the page asks of a control plane", () => {
     await bench.mesh.createJob("default", { kind: "Job", name: "two", image: IMAGE, resources });
     await bench.mesh.createJob("default", { kind: "Job", name: "picky", image: IMAGE, placement });
     expect(await ask(bench, "attention")).toEqual([]);
-    await advanceWith(bench, host, 2 * MINUTE);
+    await skipWith(bench, host, 2 * MINUTE);
     const at = new Date(NOON).toISOString();
     const why = "every node is cordoned: a";
     const [both, picky, ...others] = await ask(bench, "attention");

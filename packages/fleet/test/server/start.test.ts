@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import { createClient } from "@mesh/protocol";
 import { systemZones } from "@mesh/zones";
 import { DatabaseSync } from "@photostructure/sqlite";
-import { afterEach, describe, expect, it, vi } from "vitest";
+import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import packageFile from "../../package.json" with { type: "json" };
 import {
   isStartError,
@@ -191,8 +191,9 @@ describe("starting", () => {
     await mesh.health();
     gone.abort();
     await expect(held).rejects.toThrow();
-    const before = performance.now();
-    await server.stop();
-    expect(performance.now() - before).toBeLessThan(5 * SECOND);
+    // A stop that waited for the request would give up only after a time that now never passes.
+    vi.useFakeTimers({ toFake: ["performance"] });
+    onTestFinished(() => void vi.useRealTimers());
+    await expect(server.stop()).resolves.toBeUndefined();
   });
 });

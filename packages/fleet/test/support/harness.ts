@@ -15,10 +15,9 @@ import {
 } from "@mesh/protocol";
 import type { Store } from "@mesh/scheduler";
 import { postgresStore } from "@mesh/scheduler/postgres";
-import { sqliteStore } from "@mesh/scheduler/sqlite";
 import type { FastifyInstance } from "fastify";
 import pg from "pg";
-import { afterAll, afterEach, expect } from "vitest";
+import { afterAll, expect, onTestFinished } from "vitest";
 import type { AuthOptions } from "../../src/http/auth.ts";
 import type { Fleet } from "../../src/model/fleet.ts";
 import type { Ceilings, FleetSettings, OutputLimits } from "../../src/model/settings.ts";
@@ -26,6 +25,7 @@ import { createLog, eventLogger } from "../../src/observability/log.ts";
 import { buildApp } from "../../src/server/app.ts";
 import { openFleet } from "../../src/server/open-fleet.ts";
 import type { Receiver } from "../../src/webhooks/receivers.ts";
+import { migratedSqliteStore } from "./migrated-store.ts";
 
 /** 2026-10-13T12:00:00Z, a Tuesday: where the cases begin unless they say otherwise. */
 export const NOON = Date.UTC(2026, 9, 13, 12);
@@ -34,15 +34,11 @@ export const MINUTE = 60_000;
 export const HOUR = 3_600_000;
 export const DAY = 86_400_000;
 
-const cleanups: (() => Promise<void> | void)[] = [];
-
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
+type Cleanup = () => Promise<void> | void;
 
 export function temporaryFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "mesh-server-"));
-  cleanups.push(() => rmSync(folder, { recursive: true, force: true }));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   return folder;
 }
 
@@ -80,20 +76,26 @@ export function createVirtualClock(start: number): VirtualClock {
 }
 
 const { MESH_TEST_POSTGRES_URL: postgresUrl } = process.env;
-const pool = postgresUrl && new pg.Pool({ connectionString: postgresUrl, max: 5 });
 const schemas = new Map<string, string>();
 
-afterAll(async () => {
-  if (pool) await pool.end();
-});
-
-/** The store of a file; with a PostgreSQL at hand, a schema there takes the file's place. */
-function openStore(file: string, now: () => number): Store {
-  if (!pool) return sqliteStore(file, { now });
-  const name = `fleet_${process.pid}_${schemas.size}`;
-  const schema = (file !== ":memory:" && schemas.get(file)) || name;
-  schemas.set(file === ":memory:" ? name : file, schema);
-  cleanups.unshift(async () => void (await pool.query(`drop schema if exists ${schema} cascade`)));
+/** The store of a file. With a PostgreSQL server, a schema there stands in for the file. */
+async function openStore(
+  file: string,
+  now: () => number,
+  defer: (cleanup: Cleanup) => void,
+): Promise<Store> {
+  if (!postgresUrl) return migratedSqliteStore(file, now);
+  const pool = new pg.Pool({ connectionString: postgresUrl, max: 5 });
+  defer(() => pool.end());
+  const known = file === ":memory:" ? undefined : schemas.get(file);
+  const schema = known ?? `fleet_${process.pid}_${nextId().slice(3)}`;
+  if (known === undefined) {
+    schemas.set(file, schema);
+    defer(async () => {
+      schemas.delete(file);
+      await pool.query(`drop schema if exists ${schema} cascade`);
+    });
+  }
   return postgresStore(pool, { schema, now });
 }
 
@@ -114,25 +116,39 @@ export interface Bench {
   stop(): Promise<void>;
 }
 
-export async function startBench(
-  options: {
-    now?: number;
-    file?: string;
-    clock?: VirtualClock;
-    auth?: AuthOptions;
-    settings?: Partial<FleetSettings>;
-    ceilings?: Ceilings;
-    notify?: readonly Receiver[];
-    output?: OutputLimits;
-    log?: ReturnType<typeof createLog>;
-    watch?: (store: Store) => Store;
-  } = {},
-): Promise<Bench> {
+interface BenchOptions {
+  now?: number;
+  file?: string;
+  clock?: VirtualClock;
+  auth?: AuthOptions;
+  settings?: Partial<FleetSettings>;
+  ceilings?: Ceilings;
+  notify?: readonly Receiver[];
+  output?: OutputLimits;
+  log?: ReturnType<typeof createLog>;
+  watch?: (store: Store) => Store;
+}
+
+/** Starts a server that stops when the current test ends. */
+export function startBench(options: BenchOptions = {}): Promise<Bench> {
+  return openBench(options, onTestFinished);
+}
+
+/** Starts one server for a whole file or suite, whose tests must not depend on each other's changes. */
+export function sharedBench(options: BenchOptions = {}): Promise<Bench> {
+  const cleanups: Cleanup[] = [];
+  afterAll(async () => {
+    for (const cleanup of cleanups.reverse()) await cleanup();
+  });
+  return openBench(options, (cleanup) => cleanups.push(cleanup));
+}
+
+async function openBench(options: BenchOptions, defer: (cleanup: Cleanup) => void): Promise<Bench> {
   const clock = options.clock ?? createVirtualClock(options.now ?? NOON);
   const zones = engineZones({ version: process.versions.tz });
   const { ceilings = {}, file = ":memory:", notify, watch = (store: Store) => store } = options;
   const { log = createLog(process.env.TEST_LOG ?? "silent", process.stdout) } = options;
-  const store = watch(openStore(file, clock.now));
+  const store = watch(await openStore(file, clock.now, defer));
   const fleet = await openFleet({
     store,
     settings: { leaseSeconds: 30, ceilings, output: options.output, ...options.settings },
@@ -151,7 +167,7 @@ export async function startBench(
     await app.close();
     await fleet.stop();
   };
-  cleanups.push(stop);
+  defer(stop);
   const untilIdle = async (): Promise<number | undefined> => {
     for (let passes = 0; passes < 10_000; passes += 1) {
       const next = await fleet.pass();
@@ -253,9 +269,7 @@ export function hostOf(bench: Bench, node = "a", labels: Record<string, string> 
 }
 
 /** A bench with one host on it. */
-export async function withHost(
-  options: Parameters<typeof startBench>[0] = {},
-): Promise<Bench & { host: Host }> {
+export async function withHost(options: BenchOptions = {}): Promise<Bench & { host: Host }> {
   const bench = await startBench(options);
   const host = hostOf(bench);
   await host.join();
@@ -270,6 +284,14 @@ export async function advanceWith(bench: Bench, host: Host, ms: number): Promise
     await bench.advance(piece);
     await host.beat();
     left -= piece;
+  }
+}
+
+/** Like `advanceWith`, but does due work only at each heartbeat, which is much cheaper. */
+export async function skipWith(bench: Bench, host: Host, ms: number): Promise<void> {
+  for (let left = ms; left > 0; left -= 20 * SECOND) {
+    bench.clock.pass(Math.min(left, 20 * SECOND));
+    await host.beat();
   }
 }
 

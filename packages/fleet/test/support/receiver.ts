@@ -1,10 +1,5 @@
-import {
-  createServer,
-  type IncomingHttpHeaders,
-  type Server,
-  type ServerResponse,
-} from "node:http";
-import { afterEach } from "vitest";
+import { createServer, type IncomingHttpHeaders, type ServerResponse } from "node:http";
+import { onTestFinished } from "vitest";
 import type { Notice } from "../../src/model/notice.ts";
 
 /** What a receiver of notifications got. */
@@ -26,15 +21,6 @@ export interface Inbox {
   respond?: ((response: ServerResponse, received: Received) => void) | undefined;
 }
 
-const servers: Server[] = [];
-
-afterEach(() => {
-  for (const server of servers.splice(0)) {
-    server.closeAllConnections();
-    server.close();
-  }
-});
-
 export async function openInbox(): Promise<Inbox> {
   const got: Received[] = [];
   const server = createServer(async (request, response) => {
@@ -47,7 +33,10 @@ export async function openInbox(): Promise<Inbox> {
     if (inbox.respond) inbox.respond(response, received);
     else if (inbox.answer !== 0) response.writeHead(inbox.answer).end("ok");
   });
-  servers.push(server);
+  onTestFinished(() => {
+    server.closeAllConnections();
+    server.close();
+  });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as { port: number };
   const inbox: Inbox = {

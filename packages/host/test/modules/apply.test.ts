@@ -14,7 +14,11 @@ import {
 const NIGHTLY = moduleOf("kometa", scheduled("0 3 * * *"));
 
 async function nightly(now: string, behave?: () => Behaviour): Promise<World> {
-  const world = createWorld({ now, ...(behave === undefined ? {} : { behave }) });
+  const world = createWorld({
+    now,
+    leaseSeconds: 3600,
+    ...(behave === undefined ? {} : { behave }),
+  });
   await world.start();
   await world.declare(NIGHTLY);
   return world;

@@ -16,11 +16,12 @@ const nameOf = ({ spec }: SimulatedContainer) => spec.environment.MESH_NAME;
 async function running(
   schedule: string,
   behave: (container: SimulatedContainer, run: number) => Behaviour,
-  now = "02:59:00",
+  { now = "02:59:00", leaseSeconds = 60 } = {},
 ): Promise<World> {
   let runs = 0;
   const world = createWorld({
     now,
+    leaseSeconds,
     behave: (container) => {
       if (nameOf(container) === "kometa-sync") runs += 1;
       return behave(container, runs);
@@ -139,7 +140,9 @@ describe("a run that fails", () => {
   });
 
   it("[A53-32] is not tried again before its next occurrence (A3)", async () => {
-    const world = await running("0 3 * * *", () => ({ afterMs: 5000, exitCode: 1 }));
+    const world = await running("0 3 * * *", () => ({ afterMs: 5000, exitCode: 1 }), {
+      leaseSeconds: 3600,
+    });
     await world.until("23:59:00");
     expect(world.startsOf("kometa-sync")).toHaveLength(1);
   });

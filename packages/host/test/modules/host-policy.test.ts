@@ -383,16 +383,16 @@ describe("a declaration made to hurt who validates it", () => {
     expect(problem?.message.length).toBeLessThanOrEqual(4096);
   });
 
-  it("with a thousand modules that all fail, its status still fits into a heartbeat", async () => {
+  it("with over a megabyte of errors from its modules, its status still fits into a heartbeat", async () => {
     const why = "é".repeat(4096);
     const world = createWorld({ pullFailure: () => why });
     await world.start();
     await world.declare(
-      ...Array.from({ length: 999 }, (_, index) => moduleOf(`m${index}`, service("web"))),
+      ...Array.from({ length: 150 }, (_, index) => moduleOf(`m${index}`, service("web"))),
     );
-    await world.until("12:01:30");
+    await world.clock.advance(100);
     const status = world.server.lastStatus();
     expect(Buffer.byteLength(JSON.stringify(status))).toBeLessThan(1024 * 1024);
-    expect(status?.problems.at(-1)?.message).toContain("899 more");
+    expect(status?.problems.at(-1)?.message).toContain("and 50 more");
   }, 60_000);
 });

@@ -139,7 +139,11 @@ it("[A53-11] beside `schedule` the host takes no word of a schedule's (R1, R2)",
 
 it("[A53-12] three modules each have their own cadence, account and image (R1, R3, A2)", async () => {
   const image = (digit: string) => `ghcr.io/acme/m${digit}@sha256:${digit.repeat(64)}`;
-  const world = createWorld({ now: "2026-10-13T00:00:00", behave: () => ({ afterMs: 10_000 }) });
+  const world = createWorld({
+    now: "2026-10-13T00:00:00",
+    leaseSeconds: 3600,
+    behave: () => ({ afterMs: 10_000 }),
+  });
   await world.start();
   const cadences = { nightly: "0 3 * * *", poll: "*/5 * * * *", hourly: "0 * * * *" };
   const modules = Object.entries(cadences).map(([name, schedule], index) =>

@@ -114,6 +114,7 @@ describe("each run is a run of its own", () => {
   it("[A53-47] goes to completion: a run of 25 hours is never stopped (A3)", async () => {
     const world = createWorld({
       now: "02:59:00",
+      leaseSeconds: 3600,
       behave: () => ({ afterMs: 25 * 3_600_000, exitCode: 4 }),
     });
     await world.start();

@@ -40,7 +40,7 @@ describe("the host's clock", () => {
     it(`[A53-60] every night at 3 is 03:00Z with the process in ${name} (R2, C7)`, async () => {
       process.env.TZ = name;
       expect(new Date(at("12:00")).getTimezoneOffset()).toBe(offset);
-      const world = await withSchedule("0 3 * * *", "00:00:00");
+      const world = await withSchedule("0 3 * * *", "00:00:00", { leaseSeconds: 3600 });
       await world.until("2026-10-14T12:00:00");
       expect(starts(world)).toEqual(["2026-10-13T03:00", "2026-10-14T03:00"]);
     });

@@ -186,8 +186,9 @@ function newsFor(
   { tasks, sent, kept, declaration, isUnsent }: ServerState,
   { generation, stopping = [] }: PollRequest,
 ): Partial<PollAnswer> | undefined {
+  const reports = tasks.length === 0 ? [] : [...kept.values()];
   const ended = new Set(
-    [...kept.values()].flatMap((one) =>
+    reports.flatMap((one) =>
       one.kind === "task" && !["running", "healthy"].includes(one.report.status)
         ? [one.taskId]
         : [],
@@ -211,7 +212,9 @@ async function changed(state: ServerState, signal: AbortSignal | undefined): Pro
       cancel();
       resolve();
     };
-    const cancel = state.clock.after(HELD_MS, done);
+    // Tests that pass whole days use a long lease, and then need few polls as well.
+    const timeoutMs = Math.max(HELD_MS, (state.lease.leaseSeconds * 1000) / 4);
+    const cancel = state.clock.after(timeoutMs, done);
     state.waiting.push(done);
     signal?.addEventListener("abort", done);
   });

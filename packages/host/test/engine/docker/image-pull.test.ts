@@ -46,8 +46,7 @@ const absent: RequestListener = (_, answer) => {
 it("a pull that is cut in the middle is a failed start", async () => {
   const { puller } = await engine((_, answer) => {
     answer.writeHead(200, { "content-type": "application/json" });
-    answer.write('{"status":"Pulling"}\n');
-    setTimeout(() => answer.destroy(), 20);
+    answer.write('{"status":"Pulling"}\n', () => answer.destroy());
   });
   await expect(puller.ensure(IMAGE)).rejects.toThrow(/cannot be pulled/);
 });

@@ -1,0 +1,45 @@
+import { existsSync, writeFileSync } from "node:fs";
+import type { Store } from "@mesh/scheduler";
+import { createControlPlane } from "@mesh/scheduler/control-plane";
+import { type SqliteDriver, sqliteStore } from "@mesh/scheduler/sqlite";
+import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import { migrate } from "../../src/db/migrations.ts";
+
+let emptyDatabase: Promise<Uint8Array> | undefined;
+
+/** A new database is a copy of a migrated one, because migrating costs more than most tests. */
+export async function migratedSqliteStore(file: string, now: () => number): Promise<Store> {
+  emptyDatabase ??= migrateEmptyDatabase();
+  const image = await emptyDatabase;
+  if (file === ":memory:") {
+    return sqliteStore(file, {
+      now,
+      driver: driverWith((database) => database.deserialize(image)),
+    });
+  }
+  if (!existsSync(file)) writeFileSync(file, image);
+  return sqliteStore(file, { now });
+}
+
+async function migrateEmptyDatabase(): Promise<Uint8Array> {
+  const opened: DatabaseSyncInstance[] = [];
+  const driver = driverWith((database) => opened.push(database));
+  const scheduler = createControlPlane({ store: sqliteStore(":memory:", { driver }) });
+  await scheduler.open();
+  await migrate(scheduler.connection);
+  // The store also opens scratch databases, and closes them at once.
+  const image = opened.find(({ isOpen }) => isOpen)?.serialize();
+  await scheduler.close();
+  if (image === undefined) throw new Error("the store has no open database");
+  return image;
+}
+
+function driverWith(onOpen: (database: DatabaseSyncInstance) => void): SqliteDriver {
+  return new Proxy(DatabaseSync, {
+    construct(Driver, [file]) {
+      const database = new Driver(file);
+      onOpen(database);
+      return database;
+    },
+  });
+}
