@@ -26,7 +26,7 @@ const memory = v.pipe(
   v.transform((value) => amount(value, "memory") ?? 0),
 );
 
-/** The host's own file: the only place that says what this host allows. */
+/** The host's own file: the only source of what this host allows. */
 const hostFileSchema = v.strictObject({
   node: text,
   server: v.pipe(v.string(), v.url()),
@@ -76,15 +76,15 @@ const hostFileSchema = v.strictObject({
   log: v.optional(v.picklist(["silent", "error", "warn", "info", "debug"])),
 });
 
-/** A config as far as the file and the environment say it; the engine may still be to be found. */
+/** The config from the file and the environment. The engine may still need to be detected. */
 export type HostFile = Omit<AgentConfig, "engine"> & Partial<Pick<AgentConfig, "engine">>;
 
 /** Module names never begin with a dot, so nothing that is sent can lie here. */
 const DEFAULT_DATA_DIR = "/var/lib/mesh/.state";
 
 /**
- * Reads the host's file (YAML or JSON) and the environment, which replaces what the file says.
- * Throws a `StartError` that names every wrong place at once.
+ * Reads the host's file (YAML or JSON) and the environment, which overrides the file. Throws a
+ * `StartError` that lists every invalid setting.
  */
 export function readHostConfig(
   file: string | undefined,
@@ -93,10 +93,10 @@ export function readHostConfig(
   const written = file === undefined ? {} : readYaml(file);
   const parsed = v.safeParse(hostFileSchema, withEnvironment(written, environment));
   if (!parsed.success) {
-    const faults = parsed.issues.map(describeIssue);
+    const errors = parsed.issues.map(describeIssue);
     throw new StartError(
       "config.invalid",
-      `invalid agent configuration: ${faults.join("; ")}`,
+      `invalid agent configuration: ${errors.join("; ")}`,
       "set at least MESH_NODE and MESH_SERVER; see docs/reference/configuration.md",
     );
   }
@@ -115,15 +115,15 @@ export function readHostConfig(
   };
 }
 
-/** Says what to do on a machine without a container engine; `file` is the host's file, if any. */
+/** The error for a machine without a container engine; `file` is the host's file, if any. */
 export function noEngine(file: string | undefined): StartError {
-  const place =
+  const target =
     file === undefined ? "a file host.yaml and start mesh-agent --config host.yaml" : file;
   return new StartError(
     "engine.unreachable",
     "no container engine found on the default sockets",
     "start Docker or Podman, or set MESH_ENGINE_SOCKET; to run Jobs as plain processes of this " +
-      `machine, write \`engine: {kind: raw-exec}\` into ${place}`,
+      `machine, write \`engine: {kind: raw-exec}\` into ${target}`,
   );
 }
 
@@ -155,18 +155,18 @@ function withEnvironment(
     hostPrefix: environment.MESH_HOST_PREFIX,
   };
   const socket = environment.MESH_ENGINE_SOCKET;
-  const said = Object.entries(set).filter(([, value]) => value !== undefined && value !== "");
+  const defined = Object.entries(set).filter(([, value]) => value !== undefined && value !== "");
   const engine = socket === undefined ? {} : { engine: { kind: "docker", socket } };
-  return { ...written, ...Object.fromEntries(said), ...engine };
+  return { ...written, ...Object.fromEntries(defined), ...engine };
 }
 
 function readYaml(file: string): Readonly<Record<string, unknown>> {
   const document = parseDocument(readFile(file), { uniqueKeys: true });
-  const [fault] = document.errors;
-  const value: unknown = fault === undefined ? document.toJS() : undefined;
+  const [error] = document.errors;
+  const value: unknown = error === undefined ? document.toJS() : undefined;
   if (typeof value === "object" && value !== null) return value as Record<string, unknown>;
   // The rest of the message quotes the file, which can hold credentials.
-  const reason = fault?.message.split(/:?\n/)[0];
+  const reason = error?.message.split(/:?\n/)[0];
   throw new StartError(
     "config.invalid",
     `the host file ${file} is invalid: ${reason ?? "expected a map"}`,

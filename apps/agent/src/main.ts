@@ -29,7 +29,7 @@ async function main(): Promise<void> {
   ]);
   // Containers go on: the next start adopts them.
   await agent.stop();
-  // What the engine has not answered yet, such as a pull, would keep the process for as long.
+  // A pending engine call, such as a pull, would keep the process alive.
   process.exit();
 }
 

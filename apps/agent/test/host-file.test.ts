@@ -19,7 +19,7 @@ function file(text: string): string {
   return path;
 }
 
-function faultOf(read: () => unknown): string {
+function errorOf(read: () => unknown): string {
   try {
     read();
     return "read";
@@ -32,7 +32,7 @@ function faultOf(read: () => unknown): string {
 const LEAST = "node: n1\nserver: http://127.0.0.1:7373\n";
 
 describe("the host's own file", () => {
-  it("as delivered says what its comments say", () => {
+  it("as shipped matches its comments", () => {
     const delivered = new URL("../host.example.yaml", import.meta.url).pathname;
     expect(readHostConfig(delivered, {})).toMatchObject({
       node: "atlas-1",
@@ -105,18 +105,18 @@ describe("the host's own file", () => {
     ["a list", "- 1\n", /invalid agent configuration|expected a map/],
   ];
   for (const [what, text, wanted] of bad) {
-    it(`with ${what} is refused with the place`, () => {
-      const fault = faultOf(() => readHostConfig(file(text), {}));
-      expect(fault).toMatch(/^config\.invalid/);
-      expect(fault).toMatch(wanted);
+    it(`with ${what} is refused with the setting's name`, () => {
+      const message = errorOf(() => readHostConfig(file(text), {}));
+      expect(message).toMatch(/^config\.invalid/);
+      expect(message).toMatch(wanted);
     });
   }
 
   it("that is not there is one clear line", () => {
-    expect(faultOf(() => readHostConfig(join(folder, "none.yaml"), {}))).toMatch(/cannot be read/);
+    expect(errorOf(() => readHostConfig(join(folder, "none.yaml"), {}))).toMatch(/cannot be read/);
   });
 
-  it("without a container engine, what to write is said and is right", () => {
+  it("without a container engine, the help gives a valid setting", () => {
     const { help } = noEngine("/etc/mesh/agent.yaml");
     const [, line = ""] = /write `(.+)` into \/etc\/mesh\/agent\.yaml$/.exec(help) ?? [];
     expect(readHostConfig(file(`${LEAST}${line}\n`), {}).engine).toEqual({ kind: "raw-exec" });
@@ -129,7 +129,7 @@ it.each([
   ["registryCredentials: {ghcr.io: 'me:918273'}", "registryCredentials.ghcr.io"],
   ["token: a918273\ntoken: b918273", "line 4"],
 ])("an error in %j does not quote the credential", (text, place) => {
-  const message = faultOf(() => readHostConfig(file(LEAST + text), {}));
+  const message = errorOf(() => readHostConfig(file(LEAST + text), {}));
   expect(message).toContain(place);
   expect(message).not.toContain("918273");
 });

@@ -49,7 +49,7 @@ function fail(text: string): void {
   process.exit(1);
 }
 
-/** What a person can mend in a line and its help; all else with where it happened. */
+/** Formats an expected error with its help, and any other with its stack. */
 function textOf(error: unknown): string {
   if (isStartError(error)) return `${error.message}\nhelp: ${error.help}`;
   if (!(error instanceof Error)) return String(error);

@@ -2,8 +2,8 @@ import { readFileSync } from "node:fs";
 import { type ServerConfig, StartError } from "@mesh/fleet";
 
 /**
- * Settings from a JSON file, if one is named; the environment replaces what the file says.
- * An empty variable counts as none, because `/etc/mesh/server.env` begins with one.
+ * Settings from a JSON file, if one is named; the environment overrides the file. An empty variable
+ * counts as none, because `/etc/mesh/server.env` begins with one.
  */
 export function readSettings(
   file: string | undefined,

@@ -25,7 +25,7 @@ interface Running {
   readonly mesh: MeshClient;
 }
 
-/** The built server as a process of its own, once it says where it listens. */
+/** The built server as a process of its own, once it has logged its address. */
 async function launch(dataDir: string): Promise<Running> {
   const child = spawn(process.execPath, [MAIN], {
     env: { ...process.env, MESH_DATA_DIR: dataDir, MESH_DEV: "1", MESH_PORT: "0" },
@@ -101,7 +101,7 @@ describe("a killed server (S1)", () => {
     } as const;
     await mesh.createCronJob("default", { ...yearly, name: "yearly" });
     await mesh.triggerCronJob("default", "yearly", { id: "t1" });
-    // Its retry waits, so that nothing moves by itself while the server is looked at.
+    // Its retry waits, so that nothing moves by itself while the test inspects the server.
     const backoff = { kind: "Constant", delaySeconds: 3600 } as const;
     const one = { kind: "Job", name: "one", image: IMAGE, backoffLimit: 1, backoff } as const;
     await mesh.createJob("default", one);
@@ -116,7 +116,7 @@ describe("a killed server (S1)", () => {
         taskId,
         report: { status: "stopped" as const, exitCode: 3 },
       }));
-    // What is acknowledged is on disk: the kill comes right after the answer.
+    // What is acknowledged is on disk: the kill comes right after the response.
     await mesh.report({ node: "a", reports });
     expect(await end(first, "SIGKILL")).toBe(null);
 
@@ -196,7 +196,7 @@ describe("a killed server (S1)", () => {
     expect(undecided.length).toBeGreaterThan(0);
   });
 
-  it("an error that a person can mend is one clear line, and exit code 1", async () => {
+  it("an error that the operator can fix is one clear line, and exit code 1", async () => {
     const dataDir = newFolder();
     const first = await launch(dataDir);
     const second = spawn(process.execPath, [MAIN], {

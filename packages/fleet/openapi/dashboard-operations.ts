@@ -29,10 +29,10 @@ const jobFilter = {
 };
 const needs = ["from", "to"];
 
-/** What the page can change. All options are in the query, so that the body is always `{}`. */
-const change = (does: string, answer: Schema, query: Operation["query"] = {}): Operation => ({
+/** What the dashboard can change. All options are in the query, so that the body is always `{}`. */
+const change = (does: string, response: Schema, query: Operation["query"] = {}): Operation => ({
   does,
-  answer,
+  response,
   query: { namespace, ...query },
   body: { type: "object" },
 });
@@ -47,12 +47,12 @@ const SCHEDULES: Operations = {
       after: { ...text, description: "The last `namespace/name` of the previous page." },
       limit,
     },
-    answer: list(ref("PageSchedule")),
+    response: list(ref("PageSchedule")),
   },
   "GET /api/schedules/{name}/why": {
     does: "Explains the outcome of an occurrence, or what the schedule would do now",
     query: { namespace, scheduleKey, at: instant },
-    answer: object({ why: text }),
+    response: object({ why: text }),
   },
   "GET /api/runs": {
     does: "Lists outcomes of occurrences, newest first, including those that did not run",
@@ -69,7 +69,7 @@ const SCHEDULES: Operations = {
       until: instant,
       limit,
     },
-    answer: list(ref("PageRun")),
+    response: list(ref("PageRun")),
   },
   "GET /api/strips": {
     does: "Returns the marks of schedules on a timeline",
@@ -85,11 +85,11 @@ const SCHEDULES: Operations = {
       },
     },
     needs,
-    answer: ref("Strips"),
+    response: ref("Strips"),
   },
   "GET /api/attention": {
     does: "Lists the problems that need attention",
-    answer: list(ref("Attention")),
+    response: list(ref("Attention")),
   },
   "POST /api/schedules/{name}/trigger": change("Starts a run now", object({ jobId: text }), {
     scheduleKey,
@@ -98,7 +98,7 @@ const SCHEDULES: Operations = {
     does: "Lists the occurrences between two instants, both included, that have no run",
     query: { namespace, ...gaps },
     needs,
-    answer: object({ occurrences: list(instant) }),
+    response: object({ occurrences: list(instant) }),
   },
   "POST /api/schedules/{name}/backfill": {
     ...change("Starts a run for each of those occurrences", object({ jobIds: list(text) }), gaps),
@@ -114,12 +114,12 @@ const SCHEDULES: Operations = {
     does: "Pauses every schedule, including those created during the pause",
     query: { until: instant, reason: text, because: text },
     body: { type: "object" },
-    answer: object({}),
+    response: object({}),
   },
   "POST /api/resume-all": {
     does: "Resumes all schedules, applying each one's `missed` policy",
     body: { type: "object" },
-    answer: object({}),
+    response: object({}),
   },
   "POST /api/schedules/{name}/remove": change("Deletes a schedule", object({}), { scheduleKey }),
 };
@@ -128,7 +128,7 @@ const JOBS: Operations = {
   "GET /api/jobs": {
     does: "Lists running, waiting and recent Jobs, or only failed ones",
     query: { namespace: anyNamespace, only: { enum: ["failed"] }, since: instant, limit },
-    answer: list(ref("JobRow")),
+    response: list(ref("JobRow")),
   },
   "GET /api/queue/jobs": {
     does: "Lists a page of matching Jobs, newest first",
@@ -141,29 +141,32 @@ const JOBS: Operations = {
       cursor: text,
       limit,
     },
-    answer: ref("JobList"),
+    response: ref("JobList"),
   },
   "GET /api/queue/totals": {
     does: "Counts matching Jobs by status",
     query: jobFilter,
-    answer: ref("JobTotals"),
+    response: ref("JobTotals"),
   },
   "GET /api/queue/failures": {
     does: "Groups the newest failed Jobs by error",
     query: { ...jobFilter, search: text },
-    answer: ref("FailureGroups"),
+    response: ref("FailureGroups"),
   },
   "GET /api/jobs/{id}": {
     does: "Returns a Job with its attempts, and why it ran and ended",
     query: { namespace },
-    answer: ref("JobPage"),
+    response: ref("JobPage"),
   },
   "POST /api/runs/{id}/rerun": change("Reruns a run or any other Job", object({ jobId: text })),
   "POST /api/jobs/{id}/cancel": change("Cancels a Job", object({ cancelled: { type: "boolean" } })),
 };
 
 const LINK: Operations = {
-  "GET /api/about": { does: "Returns server information for the dashboard", answer: ref("About") },
+  "GET /api/about": {
+    does: "Returns server information for the dashboard",
+    response: ref("About"),
+  },
   "GET /api/live": {
     does: "Sends `data: news` when something may have changed, and at least every 5 seconds",
     type: "text/event-stream",
@@ -174,14 +177,14 @@ const LINK: Operations = {
 export const OF_SCHEDULERS = { SCHEDULES, JOBS, LINK };
 
 export const OF_SERVERS: Operations = {
-  "GET /api/nodes": { does: "Lists nodes", answer: list(ref("NodeView")) },
+  "GET /api/nodes": { does: "Lists nodes", response: list(ref("NodeView")) },
   "GET /api/containers": {
     does: "Returns the last runs of each scheduled container as marks on a timeline",
-    answer: list(ref("ContainerStrip")),
+    response: list(ref("ContainerStrip")),
   },
   "GET /api/output/{run}": {
     does: "Returns the first 1000 chunks of a run's output",
-    answer: list(ref("OutputPiece")),
+    response: list(ref("OutputPiece")),
   },
 };
 

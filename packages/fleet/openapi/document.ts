@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { FILES, OF_SCHEDULERS, OF_SERVERS } from "./dashboard-operations.ts";
 import { type Operation, type Operations, object, ref, V1 } from "./operations.ts";
 import { RECOVERY } from "./recovery-operations.ts";
-import { answerSchemas, type Schema } from "./schemas.ts";
+import { responseSchemas, type Schema } from "./schemas.ts";
 
 /** The HTTP API of the server as OpenAPI has it. */
 export function openApiDocument(): Schema {
@@ -11,7 +11,7 @@ export function openApiDocument(): Schema {
     JobRequest: manifestSchema("job"),
     CronJobRequest: manifestSchema("cronjob"),
     ModuleRequest: manifestSchema("module"),
-    ...answerSchemas(),
+    ...responseSchemas(),
   };
   return {
     openapi: "3.1.1",
@@ -87,8 +87,8 @@ function pathsOf(groups: typeof GROUPS): Schema {
   return paths;
 }
 
-/** What stands in braces in a path. */
-const PLACES: Readonly<Record<string, string>> = {
+/** Descriptions of path parameters. */
+const PATH_PARAMETERS: Readonly<Record<string, string>> = {
   ns: "The namespace, such as `default`.",
   name: "The name; for a Job, also its id.",
   node: "The name of a node.",
@@ -98,11 +98,11 @@ const PLACES: Readonly<Record<string, string>> = {
 
 function operationOf(method: string, path: string, operation: Operation, tag: string): Schema {
   const { does, query = {}, needs = [], body, isOpen } = operation;
-  const places = [...path.matchAll(/\{(\w+)\}/g)].map(([, name = ""]) => ({
+  const pathParameters = [...path.matchAll(/\{(\w+)\}/g)].map(([, name = ""]) => ({
     name,
     in: "path",
     required: true,
-    description: PLACES[name],
+    description: PATH_PARAMETERS[name],
     schema: { type: "string" },
   }));
   const options = Object.entries(query).map(([name, { description, ...schema }]) => ({
@@ -112,7 +112,7 @@ function operationOf(method: string, path: string, operation: Operation, tag: st
     schema,
     ...(description === undefined ? {} : { description }),
   }));
-  const parameters = [...places, ...options];
+  const parameters = [...pathParameters, ...options];
   const words = `${method.toLowerCase()}${path}`.match(/\w+/g) ?? [];
   return {
     operationId: words.join("_"),
@@ -128,9 +128,9 @@ function operationOf(method: string, path: string, operation: Operation, tag: st
 const json = (schema: Schema): Schema => ({ content: { "application/json": { schema } } });
 const errorOf = (description: string, schema: Schema): Schema => ({ description, ...json(schema) });
 
-function responsesOf(path: string, { answer, type, status }: Operation): Schema {
-  const isEmpty = answer === undefined && type === undefined;
-  const content = type === undefined ? answer && json(answer) : { content: { [type]: {} } };
+function responsesOf(path: string, { response, type, status }: Operation): Schema {
+  const isEmpty = response === undefined && type === undefined;
+  const content = type === undefined ? response && json(response) : { content: { [type]: {} } };
   const refused = { $ref: `#/components/responses/${/^.api/.test(path) ? "Page" : ""}Refused` };
   const failing = errorOf("The server is unhealthy or unavailable", {
     anyOf: [ref("HealthView"), ref("ErrorAnswer")],

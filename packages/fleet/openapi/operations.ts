@@ -10,7 +10,7 @@ import {
   reportsAnswerSchema,
   reportsRequestSchema,
 } from "@mesh/protocol";
-import { firstPollRequest } from "../src/dispatch/poll.ts";
+import { legacyPollRequest } from "../src/dispatch/poll.ts";
 import {
   applyJobQuery,
   applyQuery,
@@ -31,21 +31,21 @@ import {
 } from "../src/http/schemas.ts";
 import { type QuerySchema, querySchemas, requestSchema, type Schema } from "./schemas.ts";
 
-/** One thing that can be asked of the server. */
+/** One operation of the API. */
 export interface Operation {
   /** What it does, as a short sentence. */
   readonly does: string;
   readonly query?: Readonly<Record<string, Schema>> | undefined;
-  /** What of the query cannot be absent. */
+  /** The required query parameters. */
   readonly needs?: readonly string[] | undefined;
   readonly body?: Schema | undefined;
-  /** What is answered, as JSON; nothing for an empty answer. */
-  readonly answer?: Schema | undefined;
-  /** What is answered, where it is no JSON. */
+  /** The schema of a JSON response; absent for an empty one. */
+  readonly response?: Schema | undefined;
+  /** The content type of a response that is not JSON. */
   readonly type?: string | undefined;
-  /** 200, or 202 for an empty answer, unless said otherwise. */
+  /** 200, or 202 for an empty response, by default. */
   readonly status?: number | undefined;
-  /** Nobody has to say who asks. */
+  /** It needs no token. */
   readonly isOpen?: true | undefined;
 }
 
@@ -73,109 +73,109 @@ const JOBS: Operations = {
   [`GET ${jobs}`]: {
     does: "Lists Jobs, newest first",
     query: limited(jobsQuery),
-    answer: items("JobView"),
+    response: items("JobView"),
   },
   [`POST ${jobs}`]: {
     does: "Creates a Job",
     status: 201,
     body: ref("JobRequest"),
-    answer: ref("JobView"),
+    response: ref("JobView"),
   },
   [`GET ${jobs}/{name}`]: {
     does: "Returns one Job, optionally waiting for an attempt to finish",
     query: limited(jobQuery),
-    answer: ref("JobView"),
+    response: ref("JobView"),
   },
   [`PUT ${jobs}/{name}`]: {
     does: "Applies a Job: creates it, or replaces one that has ended",
     query: limited(applyJobQuery),
     body: ref("JobRequest"),
-    answer: ref("ApplyAnswer"),
+    response: ref("ApplyAnswer"),
   },
   [`DELETE ${jobs}/{name}`]: { does: "Deletes a Job" },
-  [`POST ${jobs}/{name}/cancel`]: { does: "Cancels a Job", answer: ref("JobView") },
+  [`POST ${jobs}/{name}/cancel`]: { does: "Cancels a Job", response: ref("JobView") },
   "GET /v1/namespaces/{ns}/tasks": {
     does: "Lists the tasks of Jobs, or of one Job",
     query: limited(tasksQuery),
-    answer: items("TaskView"),
+    response: items("TaskView"),
   },
   "GET /v1/output/{run}": {
     does: "Returns the output of a task or scheduled container, from a given chunk",
     query: limited(outputQuery),
-    answer: items("OutputPiece"),
+    response: items("OutputPiece"),
   },
 };
 
 const crons = "/v1/namespaces/{ns}/cronjobs";
 const CRONJOBS: Operations = {
-  [`GET ${crons}`]: { does: "Lists CronJobs", query: limited(), answer: items("CronJobView") },
+  [`GET ${crons}`]: { does: "Lists CronJobs", query: limited(), response: items("CronJobView") },
   [`POST ${crons}`]: {
     does: "Creates a CronJob",
     status: 201,
     body: ref("CronJobRequest"),
-    answer: ref("CronJobView"),
+    response: ref("CronJobView"),
   },
-  [`GET ${crons}/{name}`]: { does: "Returns one CronJob", answer: ref("CronJobView") },
+  [`GET ${crons}/{name}`]: { does: "Returns one CronJob", response: ref("CronJobView") },
   [`PUT ${crons}/{name}`]: {
     does: "Applies a CronJob: creates or updates it",
     query: limited(applyQuery),
     body: ref("CronJobRequest"),
-    answer: ref("ApplyAnswer"),
+    response: ref("ApplyAnswer"),
   },
   [`DELETE ${crons}/{name}`]: { does: "Deletes a CronJob and keeps its run history" },
   [`POST ${crons}/{name}/suspend`]: {
     does: "Suspends a CronJob",
-    answer: ref("CronJobView"),
+    response: ref("CronJobView"),
   },
   [`POST ${crons}/{name}/resume`]: {
     does: "Resumes a CronJob; `catchUp` also runs missed occurrences",
     body: requestSchema(resumeBody),
-    answer: ref("CronJobView"),
+    response: ref("CronJobView"),
   },
   [`POST ${crons}/{name}/trigger`]: {
     does: "Starts a run now; the same `id` starts only one",
     body: requestSchema(triggerBody),
-    answer: ref("CronJobView"),
+    response: ref("CronJobView"),
   },
   [`GET ${crons}/{name}/decisions`]: {
     does: "Lists stored decisions with their evidence, newest first",
     query: limited(decisionsQuery),
-    answer: items("DecisionView"),
+    response: items("DecisionView"),
   },
   "GET /v1/runs": {
     does: "Lists runs of CronJobs and of scheduled containers",
     query: limited(runsQuery),
-    answer: items("RunView"),
+    response: items("RunView"),
   },
 };
 
 const MODULES: Operations = {
-  "GET /v1/modules": { does: "Lists modules", query: limited(), answer: items("ModuleView") },
-  "GET /v1/modules/{name}": { does: "Returns one module", answer: ref("ModuleView") },
+  "GET /v1/modules": { does: "Lists modules", query: limited(), response: items("ModuleView") },
+  "GET /v1/modules/{name}": { does: "Returns one module", response: ref("ModuleView") },
   "PUT /v1/modules/{name}": {
     does: "Applies a module: creates or updates it",
     query: limited(applyQuery),
     body: ref("ModuleRequest"),
-    answer: ref("ApplyAnswer"),
+    response: ref("ApplyAnswer"),
   },
   "DELETE /v1/modules/{name}": { does: "Deletes a module and removes it from its nodes" },
   "PUT /v1/modules/{name}/nodes/{node}": {
     does: "Assigns a module to a node",
-    answer: ref("ModuleView"),
+    response: ref("ModuleView"),
   },
   "DELETE /v1/modules/{name}/nodes/{node}": {
     does: "Unassigns a module from a node",
-    answer: ref("ModuleView"),
+    response: ref("ModuleView"),
   },
 };
 
 const NODES: Operations = {
-  "GET /v1/nodes": { does: "Lists nodes", query: limited(), answer: items("NodeView") },
-  "GET /v1/nodes/{name}": { does: "Returns one node", answer: ref("NodeView") },
+  "GET /v1/nodes": { does: "Lists nodes", query: limited(), response: items("NodeView") },
+  "GET /v1/nodes/{name}": { does: "Returns one node", response: ref("NodeView") },
   "PUT /v1/nodes/{name}": {
     does: "Cordons or uncordons a node",
     body: requestSchema(nodeBody),
-    answer: ref("NodeView"),
+    response: ref("NodeView"),
   },
   "DELETE /v1/nodes/{name}": {
     does: "Removes a node that is not ready, with its token, modules and volume claims",
@@ -183,7 +183,7 @@ const NODES: Operations = {
   "GET /v1/nodes/{name}/tasks": {
     does: "Lists a node's active tasks",
     query: limited(),
-    answer: items("TaskView"),
+    response: items("TaskView"),
   },
   "DELETE /v1/nodes/{name}/token": {
     does: "Revokes a node's token and the join token it used",
@@ -192,13 +192,13 @@ const NODES: Operations = {
     does: "Creates a join token",
     status: 201,
     body: requestSchema(joinTokenBody),
-    answer: ref("JoinToken"),
+    response: ref("JoinToken"),
   },
 };
 
 const namespace = "/v1/namespaces/{ns}";
 const SERVER: Operations = {
-  "GET /v1/health": { does: "Returns the server's health", answer: ref("HealthView") },
+  "GET /v1/health": { does: "Returns the server's health", response: ref("HealthView") },
   "GET /metrics": { does: "Returns Prometheus metrics", type: "text/plain" },
   "GET /v1/backup": {
     does: "Returns the whole state as a SQLite file, secrets included; not with PostgreSQL",
@@ -207,23 +207,23 @@ const SERVER: Operations = {
   "GET /v1/events": {
     does: "Lists events after an id, oldest first, and waits for the first",
     query: limited(eventsQuery),
-    answer: items("EventView"),
+    response: items("EventView"),
   },
   "GET /v1/namespaces": {
     does: "Lists namespaces",
     query: limited(),
-    answer: page(text),
+    response: page(text),
   },
-  [`PUT ${namespace}`]: { does: "Creates a namespace", answer: object({ name: text }) },
+  [`PUT ${namespace}`]: { does: "Creates a namespace", response: object({ name: text }) },
   [`GET ${namespace}/secrets`]: {
     does: "Lists the names and keys of secrets, never their values",
     query: limited(),
-    answer: items("SecretView"),
+    response: items("SecretView"),
   },
   [`PUT ${namespace}/secrets/{name}`]: {
     does: "Sets keys of a secret; other keys are removed unless keepOthers is true",
     body: requestSchema(secretBody),
-    answer: object({ name: text, keys: list(text) }),
+    response: object({ name: text, keys: list(text) }),
   },
   [`DELETE ${namespace}/secrets/{name}`]: {
     does: "Deletes a secret, or only the key in the query",
@@ -232,48 +232,50 @@ const SERVER: Operations = {
 };
 
 const lease = requestSchema(leaseSchema);
-const wholeAnswer = requestSchema(pollAnswerSchema);
-const { isWhole: _, ...firstAnswer } = wholeAnswer.properties as Readonly<Record<string, Schema>>;
+const fullResponse = requestSchema(pollAnswerSchema);
+const { isWhole: _, ...legacyResponse } = fullResponse.properties as Readonly<
+  Record<string, Schema>
+>;
 const AGENTS: Operations = {
   "POST /v1/agent/join": {
     does: "Exchanges a join token for a node token",
     isOpen: true,
     body: requestSchema(joinRequestSchema),
-    answer: requestSchema(joinAnswerSchema),
+    response: requestSchema(joinAnswerSchema),
   },
   "POST /v1/agent/register": {
     does: "Registers a node",
     body: requestSchema(registerRequestSchema),
-    answer: lease,
+    response: lease,
   },
   "POST /v1/agent/heartbeat": {
     does: "Renews the lease of a node",
     body: requestSchema(heartbeatRequestSchema),
-    answer: lease,
+    response: lease,
   },
   "POST /v1/agent/work": {
     does: "Long-polls up to 25 seconds for changes to the node's assignments",
     body: requestSchema(pollRequestSchema),
-    answer: wholeAnswer,
+    response: fullResponse,
   },
   "POST /v1/agent/poll": {
     does: "Long-polls for the node's full desired state (agents of the first release)",
-    body: requestSchema(firstPollRequest),
-    answer: {
+    body: requestSchema(legacyPollRequest),
+    response: {
       type: "object",
-      properties: { revision: text, ...firstAnswer },
+      properties: { revision: text, ...legacyResponse },
       required: ["revision", "tasks"],
     },
   },
   "POST /v1/agent/reports": {
     does: "Accepts status reports from a node",
     body: requestSchema(reportsRequestSchema),
-    answer: requestSchema(reportsAnswerSchema),
+    response: requestSchema(reportsAnswerSchema),
   },
   "POST /v1/agent/output": {
     does: "Accepts output of tasks and scheduled containers",
     body: requestSchema(outputRequestSchema),
-    answer: object({}),
+    response: object({}),
   },
 };
 

@@ -15,32 +15,32 @@ export const RECOVERY: Operations = {
   "GET /v1/attention": {
     does: "Lists the problems that need attention",
     query: querySchemas(listQuery),
-    answer: items("AttentionItem"),
+    response: items("AttentionItem"),
   },
   [`GET ${cronJob}/why`]: {
     does: "Explains an occurrence, or without `at` what the schedule would do now",
     query: querySchemas(whyQuery),
-    answer: object({ why: text }),
+    response: object({ why: text }),
   },
   [`GET ${cronJob}/backfill`]: {
     does: "Previews a backfill: the occurrences without a run, both ends included",
     query: querySchemas(backfillQuery),
     needs: ["from", "to"],
-    answer: object({ occurrences: list({ type: "integer" }) }),
+    response: object({ occurrences: list({ type: "integer" }) }),
   },
   [`POST ${cronJob}/backfill`]: {
     does: "Starts a run for each occurrence of the span that has none",
     body: requestSchema(backfillBody),
-    answer: object({ jobIds: list(text) }),
+    response: object({ jobIds: list(text) }),
   },
   "POST /v1/namespaces/{ns}/jobs/{name}/rerun": {
     does: "Repeats a run, or any other Job, as a new Job",
-    answer: object({ jobId: text }),
+    response: object({ jobId: text }),
   },
   "POST /v1/suspend-all": {
     does: "Pauses every schedule, including those created during the pause",
     body: requestSchema(suspendAllBody),
-    answer: object({}),
+    response: object({}),
   },
-  "POST /v1/resume-all": { does: "Ends the pause of all schedules", answer: object({}) },
+  "POST /v1/resume-all": { does: "Ends the pause of all schedules", response: object({}) },
 };

@@ -29,9 +29,9 @@ import type {
   Strips,
 } from "@mesh/views";
 
-// What the server answers with: the schemas of the OpenAPI document are made of these types.
+// The response types from which the schemas of the OpenAPI document are generated.
 
-export interface Answers {
+export interface Responses {
   readonly ApplyAnswer: ApplyAnswer;
   readonly AttentionItem: AttentionItem;
   readonly CronJobView: CronJobView;
@@ -49,8 +49,8 @@ export interface Answers {
   readonly TaskView: TaskView;
 }
 
-/** The answers of the page's API. */
-export interface PageAnswers {
+/** The responses of the dashboard's API. */
+export interface DashboardResponses {
   readonly About: About;
   readonly Attention: Attention;
   readonly ContainerStrip: ContainerStrip;

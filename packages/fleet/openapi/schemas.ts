@@ -31,7 +31,7 @@ const CONFIG: CompletedConfig = {
 };
 
 /** The types of `responses.ts` as schemas, by the names that the document gives them. */
-export function answerSchemas(): Readonly<Record<string, Schema>> {
+export function responseSchemas(): Readonly<Record<string, Schema>> {
   const program = createProgram(CONFIG);
   const read = (type: string, expose: "export" | "none") => {
     const config: CompletedConfig = { ...CONFIG, expose };
@@ -39,10 +39,10 @@ export function answerSchemas(): Readonly<Record<string, Schema>> {
     const generator = new SchemaGenerator(program, parser, createFormatter(config), config);
     return generator.createSchema(type).definitions as Readonly<Record<string, Schema>>;
   };
-  const { Answers: _, ...answers } = read("Answers", "export");
-  // The page has other types of the same names, so each of its answers is whole.
-  const [page] = Object.values(read("PageAnswers", "none"));
-  const all = { ...answers, ...(page?.properties as Readonly<Record<string, Schema>>) };
+  const { Responses: _, ...responses } = read("Responses", "export");
+  // The dashboard has different types with the same names, so its responses are inlined.
+  const [page] = Object.values(read("DashboardResponses", "none"));
+  const all = { ...responses, ...(page?.properties as Readonly<Record<string, Schema>>) };
   return Object.fromEntries(Object.entries(all).map(([name, one]) => [plain(name), moved(one)]));
 }
 
@@ -69,8 +69,8 @@ const inferred: SubNodeParser = {
 const plain = (name: string): string => name.replace(/(<|%3C).*/, "");
 
 /**
- * References lead to where OpenAPI has its schemas. More members are allowed, for a later release
- * may answer with them.
+ * References lead to where OpenAPI has its schemas. Additional fields are allowed, because a later
+ * release may add some.
  */
 function moved(schema: Schema): Schema {
   const text = JSON.stringify(schema).replace(
@@ -84,7 +84,7 @@ function moved(schema: Schema): Schema {
 const REQUESTS: ConversionConfig = {
   typeMode: "output",
   errorMode: "ignore",
-  // The one check of our own in requests: names to texts.
+  // The one check of our own in requests: a map of strings.
   overrideSchema: ({ valibotSchema }) =>
     (valibotSchema.type as string) === "custom"
       ? { type: "object", additionalProperties: { type: "string" } }
@@ -97,7 +97,7 @@ export function requestSchema(schema: GenericSchema): Schema {
   return converted;
 }
 
-/** The members of a query, each with its schema: numbers are texts there, which are read. */
+/** The parameters of a query with their schemas. Numbers arrive as strings and are parsed. */
 export function querySchemas(query: QuerySchema): Readonly<Record<string, Schema>> {
   const read = (entry: GenericSchema): Schema => {
     const { wrapped, default: absent } = entry as unknown as Optional;

@@ -58,7 +58,7 @@ async function untilGot(inbox: Inbox, count: number): Promise<void> {
 describe("notifications of servers that end at any moment (S9)", () => {
   it("one that was being sent when the server was killed is sent by the next", async () => {
     const inbox = await openInbox();
-    inbox.answer = 0;
+    inbox.status = 0;
     const settings = { dataDir: temporaryFolder(), notify: [{ url: inbox.url }] };
     const { child, mesh } = await launch(settings);
     await failRuns(mesh, ["report"]);
@@ -66,7 +66,7 @@ describe("notifications of servers that end at any moment (S9)", () => {
     const gone = once(child, "exit");
     child.kill("SIGKILL");
     await gone;
-    inbox.answer = 200;
+    inbox.status = 200;
     await launch(settings);
     await untilGot(inbox, 2);
     expect(inbox.got[1]).toEqual({ ...inbox.got[0], headers: inbox.got[1]?.headers });

@@ -81,7 +81,7 @@ function specOf(command: readonly string[], more: Partial<ContainerSpec> = {}): 
 async function cuttable(): Promise<{
   path: string;
   cut(): void;
-  mend(): Promise<void>;
+  restore(): Promise<void>;
   close(): void;
 }> {
   const path = join(tmpdir(), `mesh-cut-${process.pid}-${Date.now()}.sock`);
@@ -106,7 +106,7 @@ async function cuttable(): Promise<{
   return {
     path,
     cut,
-    mend: async () => {
+    restore: async () => {
       server = make();
       await listen();
     },
@@ -137,7 +137,7 @@ describe.runIf(isThere)("the Docker adapter", () => {
     expect(taskEndOf(exit)).toMatchObject({ status: "failed", reason: "outOfMemory" });
   });
 
-  it("[C31-31] the engine goes away during a wait: reconnected, and the code is told (A8)", async () => {
+  it("[C31-31] the engine goes away during a wait: reconnected, and the code is reported (A8)", async () => {
     const line = await cuttable();
     const far = connect(line.path);
     const id = await far.create(specOf(["sh", "-c", "sleep 2; exit 4"]));
@@ -147,7 +147,7 @@ describe.runIf(isThere)("the Docker adapter", () => {
     line.cut();
     await expect(far.inspect(id)).rejects.toMatchObject({ code: "unavailable" });
     await new Promise((resolve) => setTimeout(resolve, 2500));
-    await line.mend();
+    await line.restore();
     expect(await waiting).toMatchObject({ phase: "exited", exit: { kind: "code", exitCode: 4 } });
     line.close();
   });
@@ -221,7 +221,7 @@ describe.runIf(isThere)("the Docker adapter", () => {
     await engine.remove(id);
   }, 60_000);
 
-  /** Reads output until `isEnough`, and says where a later reading goes on. */
+  /** Reads output until `isEnough`, and returns the position at which a later read resumes. */
   const read = async (
     from: Engine,
     id: string,
@@ -243,7 +243,7 @@ describe.runIf(isThere)("the Docker adapter", () => {
   /** Prints so many lines of eight bytes. */
   const lines = (count: number): string => `seq 1000000 ${1_000_000 + count - 1}`;
 
-  it("megabytes of lines are read whole, also in two parts and over a line that breaks", async () => {
+  it("megabytes of lines are read whole, also in two parts and over a connection that breaks", async () => {
     const line = await cuttable();
     const far = connect(line.path);
     const id = await far.create(specOf(["sh", "-c", lines(150_000)]));
@@ -256,7 +256,7 @@ describe.runIf(isThere)("the Docker adapter", () => {
       return false;
     });
     await new Promise((resolve) => setTimeout(resolve, 3000));
-    await line.mend();
+    await line.restore();
     const second = await reading;
     expect(second.end).toMatch(/1149999\n$/);
     expect(first.length + second.length).toBe(150_000 * 8);
@@ -313,7 +313,7 @@ describe.runIf(isThere)("the Docker adapter", () => {
     expect(await findEngine({ socketPaths: ["/nowhere.sock"] })).toBeUndefined();
   });
 
-  it("an engine that does not answer is one clear line at the start", async () => {
+  it("an engine that does not respond is one clear line at the start", async () => {
     const error: unknown = await startAgent({
       node: "n1",
       serverUrl: "http://127.0.0.1:9",

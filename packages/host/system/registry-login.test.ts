@@ -52,9 +52,9 @@ function guardedRegistry(): Promise<Server> {
     const { authorization: _, ...headers } = incoming.headers;
     const forward = request(
       { host, port, method: incoming.method ?? "GET", path: incoming.url ?? "/", headers },
-      (answer) => {
-        outgoing.writeHead(answer.statusCode ?? 502, answer.headers);
-        answer.pipe(outgoing);
+      (response) => {
+        outgoing.writeHead(response.statusCode ?? 502, response.headers);
+        response.pipe(outgoing);
       },
     );
     incoming.pipe(forward);

@@ -15,13 +15,13 @@ interface Kinds {
   readonly Module: ModuleManifest;
 }
 
-/** A manifest that was checked whole, with what is worth a look. */
+/** A valid manifest, with its warnings. */
 export interface Admitted<K extends Manifest["kind"]> {
   readonly manifest: Kinds[K];
   readonly warnings: readonly Diagnostic[];
 }
 
-/** The body of a request as a manifest of this kind; refused with what is wrong, place by place. */
+/** Parses a request body as a manifest of this kind. Throws with a diagnostic for each error. */
 export function admit<K extends Manifest["kind"]>(kind: K, body: unknown): Admitted<K> {
   const parsed = safeParseManifest(body);
   if (!parsed.ok) throw invalid(parsed.diagnostics);
@@ -42,7 +42,7 @@ export function admit<K extends Manifest["kind"]>(kind: K, body: unknown): Admit
   return { manifest: value as Kinds[K], warnings };
 }
 
-/** A manifest that is put under a name must bear that name. */
+/** Throws unless the manifest has the name in the request's path. */
 export function checkPathName(pathName: string, name: string, pointer: string): void {
   if (pathName === name) return;
   throw invalid([
@@ -58,7 +58,7 @@ export function checkPathName(pathName: string, name: string, pointer: string): 
   ]);
 }
 
-/** A name that an operator makes up: a DNS-1123 label. */
+/** Throws unless the name is a DNS-1123 label. */
 export function checkLabelName(name: string, what: string): void {
   if (isLabel(name)) return;
   const message = `${what} may have lower-case letters, digits and inner hyphens only, at most 63`;

@@ -13,13 +13,13 @@ const TABLES = {
 type Kind = "Job" | "CronJob" | keyof typeof TABLES;
 
 interface Where {
-  /** Only for what is in a namespace. */
+  /** Only for namespaced kinds. */
   readonly namespace?: string | undefined;
   /** Needed within a transaction; only for kinds in the fleet's own tables. */
   readonly run?: Run | undefined;
 }
 
-/** The refusal of a name that is not there. Its help is what may be meant. */
+/** A 404 response for a name, whose help suggests a similar name or another namespace. */
 export async function notFound(
   fleet: Fleet,
   kind: Kind,
@@ -35,13 +35,12 @@ export async function notFound(
   return refusal(404, "not-found", message, help);
 }
 
-/** How many names are looked at in each direction, however many there are. */
+/** How many names each search reads at most. */
 const SEARCH_LIMIT = 200;
 
 /**
- * The name that is most likely meant. It is next to the given one in the order of names, begins
- * with the same two letters, or contains the given one: no others are looked at. There may be too
- * many Jobs to look into each name.
+ * Returns the name that was most likely meant. Candidates sort next to the given name, share its
+ * first two letters, or contain it. Jobs skip the last search, because there may be too many.
  */
 export async function nearName(
   fleet: Fleet,

@@ -1,14 +1,13 @@
 import * as v from "valibot";
 
-type Text = v.GenericSchema<string>;
+type StringSchema = v.GenericSchema<string>;
 
 const MAX_ERRORS = 20;
 
 /**
- * A validated map of strings. The library's own record leaves out names such as `constructor`,
- * and nothing is accepted with a part left out.
+ * A validated map of strings. Valibot's `record` would silently drop keys such as `constructor`.
  */
-export function stringMap(name: Text, text: Text) {
+export function stringMap(name: StringSchema, text: StringSchema) {
   return v.pipe(
     v.custom<Readonly<Record<string, string>>>(isMap, "must be a map of strings"),
     v.rawCheck(({ dataset, addIssue }) => {
@@ -19,14 +18,17 @@ export function stringMap(name: Text, text: Text) {
         const found = v.safeParse(name, key).issues ?? v.safeParse(text, value).issues;
         if (found === undefined) continue;
         errors += 1;
-        const place = {
+        const pathItem = {
           type: "object",
           origin: "value",
           input: dataset.value,
           key,
           value,
         } as const;
-        addIssue({ message: found[0].message, path: [{ ...place, input: { ...place.input } }] });
+        addIssue({
+          message: found[0].message,
+          path: [{ ...pathItem, input: { ...pathItem.input } }],
+        });
       }
     }),
   );

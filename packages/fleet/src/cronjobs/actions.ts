@@ -35,7 +35,7 @@ export function callsOf(fleet: Fleet): DashboardOptions["calls"] {
       const id = (await findJob(fleet, namespace, nameOrId))?.id ?? nameOrId;
       const jobId = await calls.rerun(id, options);
       const name = nameOf({ id: jobId });
-      fleet.feed.tell({
+      fleet.feed.emit({
         type: "job.rerun",
         subject: { kind: "job", namespace, name },
         message: `Job ${namespace}/${name} is created as a rerun of ${nameOrId}`,
@@ -49,7 +49,7 @@ export function callsOf(fleet: Fleet): DashboardOptions["calls"] {
       if (count === 0) return jobIds;
       const runs = count === 1 ? jobIds[0] : `${count} runs, ${jobIds[0]} to ${jobIds.at(-1)}`;
       const key = { namespace: namespaceOf(span), name };
-      fleet.feed.tell(cronJobEvent(key, "cronjob.backfilled", `is backfilled: ${runs}`, { count }));
+      fleet.feed.emit(cronJobEvent(key, "cronjob.backfilled", `is backfilled: ${runs}`, { count }));
       return jobIds;
     },
     async suspend(name, options) {

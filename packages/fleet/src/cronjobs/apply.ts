@@ -14,7 +14,7 @@ import { requireNamespace } from "../resources/namespaces.ts";
 import { missingSecrets } from "../resources/secrets.ts";
 import { cronJobEvent, readCronJob, templateOf } from "./manage.ts";
 
-/** A new schedule, which must not be there yet. */
+/** Creates a CronJob, and throws if the name is in use. */
 export async function createCronJob(
   fleet: Fleet,
   namespace: string,
@@ -27,11 +27,11 @@ export async function createCronJob(
     const text = `CronJob ${namespace}/${manifest.name} already exists`;
     throw refusal(409, "cronjob.name-in-use", text, "apply it to change it, or use another name");
   }
-  tell(fleet, namespace, manifest.name, "created");
+  emit(fleet, namespace, manifest.name, "created");
   return readCronJob(fleet, namespace, manifest.name);
 }
 
-/** The schedule as the manifest says; a change of its timing is not retroactive. */
+/** Creates or updates a CronJob. A change of its timing is not retroactive. */
 export async function applyCronJob(
   fleet: Fleet,
   namespace: string,
@@ -51,7 +51,7 @@ export async function applyCronJob(
   const { zones } = fleet.scheduler;
   const next = { after: nextOf(after, now, zones) };
   if (known === undefined) {
-    if (!dryRun) tell(fleet, namespace, manifest.name, "created");
+    if (!dryRun) emit(fleet, namespace, manifest.name, "created");
     return { outcome: "created", warnings, next };
   }
   const before = manifestOf(known);
@@ -59,7 +59,7 @@ export async function applyCronJob(
   if (compareManifests(before, manifest).changes.length === 0) {
     return { outcome: "unchanged", warnings };
   }
-  if (!dryRun) tell(fleet, namespace, manifest.name, "updated");
+  if (!dryRun) emit(fleet, namespace, manifest.name, "updated");
   const wasNext = nextOf(known.spec, now, zones);
   const isSame = wasNext.join() === next.after.join();
   return {
@@ -109,11 +109,11 @@ async function apply(
   }
 }
 
-function tell({ feed }: Fleet, namespace: string, name: string, outcome: string): void {
-  feed.tell(cronJobEvent({ namespace, name }, `cronjob.${outcome}`, `is ${outcome}`));
+function emit({ feed }: Fleet, namespace: string, name: string, outcome: string): void {
+  feed.emit(cronJobEvent({ namespace, name }, `cronjob.${outcome}`, `is ${outcome}`));
 }
 
-/** What the packages refuse is the caller's fault, or that of a row that a newer release wrote. */
+/** Maps a validation error to an API error. The cause is the request, or a newer release's row. */
 function refusedBy(error: unknown): unknown {
   if (isScheduleSpecError(error)) return invalid(error.diagnostics);
   const isOfRow = isScheduleStateError(error) || error instanceof SyntaxError;

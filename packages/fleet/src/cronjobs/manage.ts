@@ -46,7 +46,7 @@ export async function suspendCronJob(fleet: Fleet, namespace: string, name: stri
   const record = await requireSchedule(fleet, namespace, name);
   await fleet.scheduler.schedules.suspend(record);
   const text = "is suspended";
-  fleet.feed.tell(cronJobEvent(record, "cronjob.suspended", text));
+  fleet.feed.emit(cronJobEvent(record, "cronjob.suspended", text));
   return readCronJob(fleet, namespace, name);
 }
 
@@ -60,11 +60,11 @@ export async function resumeCronJob(
   const record = await requireSchedule(fleet, namespace, name);
   await fleet.scheduler.schedules.resume(record, catchUp);
   const text = catchUp ? "is resumed with catch-up" : "is resumed";
-  fleet.feed.tell(cronJobEvent(record, "cronjob.resumed", text));
+  fleet.feed.emit(cronJobEvent(record, "cronjob.resumed", text));
   return readCronJob(fleet, namespace, name);
 }
 
-/** A run at once, whatever the policy; the same id starts no second one. */
+/** Starts a run now, whatever the concurrency policy. Repeating an id starts no second run. */
 export async function triggerCronJob(
   fleet: Fleet,
   namespace: string,
@@ -83,7 +83,7 @@ export async function triggerCronJob(
   if (before === undefined) {
     await fleet.scheduler.schedules.trigger(record, id);
     const text = `is triggered: it creates ${runName}`;
-    fleet.feed.tell(cronJobEvent(record, "cronjob.triggered", text, { runName }));
+    fleet.feed.emit(cronJobEvent(record, "cronjob.triggered", text, { runName }));
   }
   return readCronJob(fleet, namespace, name);
 }
@@ -96,11 +96,11 @@ function triggered(name: string, id: string): string {
   }
 }
 
-/** Its runs are Jobs and go on; what became of its occurrences can be read for a while. */
+/** Deletes a CronJob. Its runs continue, and its ledger stays readable until retention ends. */
 export async function deleteCronJob(fleet: Fleet, namespace: string, name: string): Promise<void> {
   const record = await requireSchedule(fleet, namespace, name);
   await fleet.scheduler.schedules.remove(record);
-  fleet.feed.tell(cronJobEvent(record, "cronjob.deleted", "is deleted"));
+  fleet.feed.emit(cronJobEvent(record, "cronjob.deleted", "is deleted"));
 }
 
 export async function readCronJob(
@@ -147,7 +147,7 @@ async function viewsOf(
   });
 }
 
-/** What each run does, as a manifest has it. */
+/** The stored template in its manifest form. */
 export function templateOf(name: string, template: JobTemplate): CronJobView["jobTemplate"] {
   const { image, name: _, ...rest } = specOf(name, template);
   return { image, ...rest };
@@ -164,7 +164,7 @@ function activeOf(job: StoredJob | undefined): readonly ActiveRun[] {
   }
 }
 
-/** The state with the next occurrence; one that cannot be read is shown with what is wrong. */
+/** The state and the next occurrence, or a `problem` if the state is unreadable. */
 function scheduleOf(
   { scheduler }: Fleet,
   { state, uid, name, problem: known }: ScheduleRecord,
@@ -185,7 +185,7 @@ function scheduleOf(
   }
 }
 
-/** The newest decisions with what they were made on. */
+/** The newest decisions, with their evidence. */
 export async function readDecisions(
   fleet: Fleet,
   namespace: string,
@@ -195,7 +195,7 @@ export async function readDecisions(
   await requireNamespace(fleet, namespace);
   const { schedules } = fleet.scheduler;
   const [known] = await schedules.list({ namespace, name, limit: 1 });
-  // What a schedule has decided can be read after it was removed, too.
+  // Decisions stay readable after the schedule is deleted.
   const removed =
     known === undefined
       ? await schedules.list({ namespace, name, isRemoved: true, limit: 100 })

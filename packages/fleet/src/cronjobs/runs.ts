@@ -103,14 +103,14 @@ function scheduledRun({ row, namespace, schedule, job }: StoredRun): ScheduledRu
 
 export interface ContainerFilter {
   readonly module?: string | undefined;
-  /** Only what went wrong in one of these ways. */
+  /** Only runs with one of these outcomes. */
   readonly only?: readonly Trouble[] | undefined;
   /** Only occurrences since then. */
   readonly since?: number | undefined;
   readonly limit: number;
 }
 
-/** Runs of scheduled containers, as their hosts have told them; the newest first. */
+/** Runs of scheduled containers, as their hosts reported them, newest first. */
 export async function containerRuns(
   fleet: Fleet,
   filter: ContainerFilter,
@@ -145,10 +145,10 @@ async function containerRows(
   return rows.map((row) => {
     const { record, ...rest } = fromRow<ContainerRunRow>(CONTAINER_RUN, row);
     const { node, module: of, container, key, at } = rest;
-    const said = readStored<ContainerRunView["record"] | undefined>(record, undefined);
+    const parsed = readStored<ContainerRunView["record"] | undefined>(record, undefined);
     return {
       key: { at, container: [node, of, container, key] },
-      view: said && { kind: "container", node, module: of, container, at, record: said },
+      view: parsed && { kind: "container", node, module: of, container, at, record: parsed },
     };
   });
 }

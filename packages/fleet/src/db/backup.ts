@@ -10,8 +10,8 @@ import { dialectOf } from "./dialect.ts";
 import type { Database } from "./tables.ts";
 
 /**
- * Copies a database as it is at one moment. It runs in a process of its own: a large copy takes
- * long, and the server must not stand still meanwhile.
+ * Copies a snapshot of a database. It runs in a child process, because a large copy would block the
+ * event loop.
  */
 const COPY = `const [driver, from, to] = process.argv.slice(1);
 const { DatabaseSync } = require(driver);
@@ -22,19 +22,21 @@ database.close();`;
 
 const copyOf = (file: string): string => `${file}-copy`;
 
-/** Removes the copy, also one that a killed server has left. Only who has the file may do so. */
+/**
+ * Removes the copy, including one left by a killed server. The caller must hold the file's lock.
+ */
 export function removeCopy(file: string): void {
   for (const end of ["", "-journal"]) rmSync(copyOf(file) + end, { force: true });
 }
 
 const last = new WeakMap<Database, Promise<unknown>>();
 
-/** A copy of the whole state, secrets included; nobody who works has to wait for it. */
+/** Returns a copy of the whole database, secrets included, without blocking writers. */
 export async function backUp(
   database: Database,
 ): Promise<{ readonly bytes: number; readonly content: Readable }> {
   dialectOf(database).requireBackupSupport();
-  // One after the other: the copy has one name, so that a crash leaves one file behind at most.
+  // Backups run one at a time and share a file name, so a crash leaves at most one file behind.
   const copy = Promise.resolve(last.get(database))
     .catch(() => undefined)
     .then(() => makeCopy(database));
@@ -42,7 +44,7 @@ export async function backUp(
   return copy;
 }
 
-/** What a copy leaves free: a full disk would stop the server. */
+/** The disk space that a copy must leave free, because a full disk would stop the server. */
 const LEFT_BYTES = 16 * 1024 ** 2;
 
 async function makeCopy(database: Database) {
@@ -67,7 +69,7 @@ async function makeCopy(database: Database) {
     const { size } = await handle.stat();
     return { bytes: size, content: createReadStream(copy, { fd: handle }) };
   } finally {
-    // What is open can still be read.
+    // The open handle stays readable.
     removeCopy(file);
   }
 }

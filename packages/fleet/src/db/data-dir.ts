@@ -9,7 +9,7 @@ export const databaseFileOf = (dataDir: string): string => join(dataDir, "mesh.d
 export const earlierCopyOf = (file: string, now: number): string =>
   `${file}-before-${new Date(now).toISOString().replaceAll(/[-:]|\.\d+/g, "")}`;
 
-/** Says that the folder had a database, so that a lost one is noticed. */
+/** Marks a folder that had a database, so that a lost one is noticed. */
 const NOTE = "README.txt";
 const NOTE_TEXT = `This folder belongs to a Mesh server.
 mesh.db has all of its state, secrets included.
@@ -17,7 +17,7 @@ Back it up with: mesh backup FILE
 To reset the server, remove the whole folder.
 `;
 
-/** Makes the folder where it is missing, and looks whether what is in it is as it was left. */
+/** Creates the folder if needed, and checks that its database is not lost. Returns the file. */
 export function openDataFolder(dataDir: string): string {
   const file = databaseFileOf(dataDir);
   const note = join(dataDir, NOTE);
@@ -32,7 +32,7 @@ export function openDataFolder(dataDir: string): string {
     mkdirSync(dirname(resolve(dataDir)), { recursive: true });
     // Making it with its parents would never end where no folder can be made, as in /proc.
     if (!existsSync(dataDir)) mkdirSync(dataDir, { mode: 0o700 });
-    // Secrets lie in it: others may not read it even where they may enter the folder.
+    // The database holds secrets, so only its owner may read it.
     for (const one of [file, `${file}-lock`]) closeSync(openSync(one, "a", 0o600));
     writeFileSync(note, NOTE_TEXT);
   } catch (error) {

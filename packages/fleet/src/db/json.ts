@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 
-/** A stored text as what it holds, or the other value: one that is damaged hides no other. */
+/** Parses stored JSON, or returns the fallback, so that one damaged row does not fail a list. */
 export function readStored<T>(text: string | undefined, otherwise: T): T {
   try {
     return text === undefined ? otherwise : (JSON.parse(text) as T);

@@ -9,7 +9,7 @@ import type { Database } from "./tables.ts";
 /** A released migration never changes. A new one must not refer to the scheduler's tables. */
 export const MIGRATIONS: readonly Migration[] = [
   initialTables,
-  // What went wrong with scheduled containers can be asked for by itself.
+  // Failed and missed runs of scheduled containers can be queried separately.
   ({ of, index }) => [
     `alter table ${of("container_runs")} add column outcome text`,
     ...["failed", "missed"].map(
@@ -78,10 +78,10 @@ function initialTables(names: MigrationContext): readonly string[] {
     `create table ${of("tokens")} (
       digest text primary key, node text unique, joined_with text, created_at bigint not null,
       expires_at bigint)`,
-    // Kinds of work that wait for a node, and what was said of each.
+    // Kinds of work that wait for a node, and the reason last reported for each.
     `create table ${of("waiting")} (work text primary key, why text not null)`,
     `create table ${of("probes")} (id int primary key, at bigint not null)`,
-    // Tables of the scheduler, asked for in ways that only a control plane has.
+    // Indexes on the scheduler's tables, for queries that only the control plane makes.
     index("jobs_worker", "jobs", "(worker) where worker is not null and due_at is not null"),
     index("jobs_created", "jobs", "(namespace, created_at, id)"),
     index("schedules_removed", "schedules", "(namespace, name) where deleted_at is not null"),

@@ -2,14 +2,14 @@ import type { MigrationContext } from "@mesh/scheduler/control-plane";
 import { dialectOf } from "./dialect.ts";
 
 /**
- * What happened is written by triggers, in the transaction in which it happens: so nothing is lost
- * when a server is killed, and nothing told that was not stored. Without receivers they do nothing.
+ * Triggers write the outbox in the transaction that causes an entry, so a killed server loses no
+ * notification and sends none for a rollback. Without receivers they do nothing.
  */
 export function noticeTables(names: MigrationContext): readonly string[] {
   const { of, index } = names;
   const { generatedId } = dialectOf(names);
   const [receivers, alerts, happenings] = [of("receivers"), of("alerts"), of("happenings")];
-  const isHeard = `exists (select 1 from ${receivers})`;
+  const hasReceivers = `exists (select 1 from ${receivers})`;
   const ofRun = `insert into ${happenings} (schedule_uid, kind, job_id)`;
   const wasFailing = `schedule_uid = new.schedule_uid and kind = 'failed'`;
   const ends = (status: string): string =>
@@ -17,7 +17,7 @@ export function noticeTables(names: MigrationContext): readonly string[] {
   return [
     `create table ${receivers} (
       name text primary key, wants text not null, seen_at bigint not null)`,
-    // What is wrong with a schedule, and was told: its last run failed, or it is overdue.
+    // Conditions that have been notified: a schedule's last run failed, or it is overdue.
     `create table ${alerts} (
       schedule_uid text not null, kind text not null, primary key (schedule_uid, kind))`,
     `create table ${happenings} (
@@ -34,8 +34,8 @@ export function noticeTables(names: MigrationContext): readonly string[] {
     index("schedules_problem", "schedules", "(uid) where problem is not null"),
     index("schedules_held", "schedules", "(uid) where waits_for_run"),
     ...trigger(names, "run_failed", `update of status on ${of("jobs")}`, ends("failed"), [
-      `${ofRun} select new.schedule_uid, 'failed', new.id where ${isHeard}`,
-      `insert into ${alerts} select new.schedule_uid, 'failed' where ${isHeard}
+      `${ofRun} select new.schedule_uid, 'failed', new.id where ${hasReceivers}`,
+      `insert into ${alerts} select new.schedule_uid, 'failed' where ${hasReceivers}
         on conflict do nothing`,
     ]),
     ...trigger(names, "run_succeeded", `update of status on ${of("jobs")}`, ends("succeeded"), [
@@ -46,12 +46,12 @@ export function noticeTables(names: MigrationContext): readonly string[] {
       names,
       "occurrence_missed",
       `insert on ${of("ledger")}`,
-      // What a person has suspended or edited is no news to that person.
+      // Occurrences that an operator's suspension or edit passed over are not notified.
       `new.outcome = 'skip' or new.outcome = 'expire' and new.reason in ('missed', 'deadline')`,
       [
         `insert into ${happenings} (schedule_uid, kind, first_at, last_at, count, reason)
           select new.schedule_uid, new.outcome, new.first_at, new.last_at, new.count, new.reason
-          where ${isHeard}`,
+          where ${hasReceivers}`,
       ],
     ),
   ];

@@ -56,7 +56,7 @@ export const EVENT: Columns = [
   ["data", "data", "text"],
 ];
 
-/** What became of an occurrence of a scheduled container, as its host told it. */
+/** The outcome of a scheduled container's occurrence, as its host reported it. */
 export const CONTAINER_RUN: Columns = [
   ["node", "node", "text"],
   ["module", "module", "text"],
@@ -68,7 +68,7 @@ export const CONTAINER_RUN: Columns = [
   ["record", "record", "text"],
 ];
 
-/** A piece of what a task or a container has printed. */
+/** A chunk of a task's or container's output. */
 export const OUTPUT: Columns = [
   ["of", "of_run", "text"],
   ["number", "number", "int"],
@@ -77,7 +77,7 @@ export const OUTPUT: Columns = [
   ["cut", "cut", "bigint"],
 ];
 
-/** How much is kept of what a run has printed, and when it last printed something. */
+/** The size of a run's stored output, and when it last grew. */
 export const OUTPUT_SIZE: Columns = [
   ["of", "of_run", "text"],
   ["at", "at", "bigint"],
@@ -111,7 +111,7 @@ export interface NodeRecord {
   readonly isReady: boolean;
   /** True once its disconnect tolerance has passed, too. */
   readonly isLost: boolean;
-  /** For how long it has been silent while a server could have heard it. */
+  /** For how long it has been silent while a server could have received a heartbeat. */
   readonly silentMs: number;
   /** The lease and the disconnect tolerance that its last heartbeat was granted. */
   readonly leaseMs?: number | undefined;

@@ -9,7 +9,7 @@ import { demandOf, nameOf, specOfRecord } from "../model/job-spec.ts";
 import { originOf } from "../model/job-views.ts";
 import { readSecrets } from "../resources/secrets.ts";
 
-/** Jobs as their nodes are told of them. One whose secret does not exist fails to start. */
+/** Builds the assignments for these Jobs. A Job whose secret is missing fails to start. */
 export async function assignmentsOf(
   fleet: Fleet,
   { protocol }: NodeRecord,

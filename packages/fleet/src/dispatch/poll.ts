@@ -8,34 +8,34 @@ import { refreshDeclaration } from "../nodes/modules.ts";
 import { declarationOf, requireNode } from "../nodes/registry.ts";
 import { assignmentsOf } from "./assignments.ts";
 
-/** A poll is held at most this long. */
+/** The timeout of a long poll. */
 export const POLL_SECONDS = 25;
 
-/** No count of edits comes near it, and above it there is room for all that may follow. */
+/** Far above any real generation, and low enough that later increments stay exact. */
 const HIGHEST_GENERATION = 2 ** 52;
 
-/** Whoever polls. */
-export interface Asker {
+/** The caller of a poll. */
+export interface Poller {
   readonly gone: AbortSignal;
-  /** A poll can last longer than the right to have an answer. */
+  /** Checks the token again, because it may be revoked during a poll. */
   readonly isStillKnown?: (() => Promise<boolean>) | undefined;
 }
 
-/** What is new for a node, as soon as there is something; or everything, at once. */
-export async function answerPoll(
+/** Returns the node's changes as soon as there are some, or its full state at once. */
+export async function handlePoll(
   fleet: Fleet,
   request: PollRequest,
-  asker: Asker,
+  poller: Poller,
 ): Promise<PollAnswer> {
   const node = await checkedNode(fleet, request);
   if (!request.isCurrent) {
-    await fleet.offers.askNow(node);
-    return wholeAnswer(fleet, node, request);
+    await fleet.offers.assignNow(node);
+    return fullResponse(fleet, node, request);
   }
-  return waitForChanges(fleet, node, request, asker);
+  return waitForChanges(fleet, node, request, poller);
 }
 
-/** The node, whose declaration is newer than what it has taken up. */
+/** Returns the node, after raising its generation if the agent has seen a higher one. */
 export async function checkedNode(fleet: Fleet, request: PollRequest): Promise<NodeRecord> {
   const { node: name, generation = 0 } = request;
   const node = await requireNode(fleet, name);
@@ -49,7 +49,7 @@ export async function checkedNode(fleet: Fleet, request: PollRequest): Promise<N
   return requireNode(fleet, name);
 }
 
-export async function wholeAnswer(
+export async function fullResponse(
   fleet: Fleet,
   node: NodeRecord,
   { generation }: PollRequest,
@@ -65,7 +65,7 @@ export async function wholeAnswer(
   };
 }
 
-/** What the node has still to hear of: another declaration, and tasks that are to stop. */
+/** What the node has not received yet: a new declaration, and tasks to stop. */
 async function changesFor(
   fleet: Fleet,
   node: NodeRecord,
@@ -83,7 +83,7 @@ async function waitForChanges(
   fleet: Fleet,
   node: NodeRecord,
   request: PollRequest,
-  { gone, isStillKnown = async () => true }: Asker,
+  { gone, isStillKnown = async () => true }: Poller,
 ): Promise<PollAnswer> {
   const isOver = new AbortController();
   let known: NodeRecord | undefined = node;
@@ -94,7 +94,7 @@ async function waitForChanges(
       async read() {
         const now = known ?? (await requireNode(fleet, node.name));
         known = undefined;
-        // Work was asked for by the node as it was: now it has to ask again.
+        // Placement uses the node's state at the start of the poll, so a change ends the poll.
         const isSame = now.isCordoned === node.isCordoned && now.isReady === node.isReady;
         if (!isSame) isOver.abort();
         return changesFor(fleet, now, request);
@@ -102,13 +102,13 @@ async function waitForChanges(
       signal: AbortSignal.any([gone, isOver.signal]),
     })
     .finally(() => isOver.abort());
-  const jobs = await fleet.offers.ask(node, isOver.signal);
+  const jobs = await fleet.offers.waitForJobs(node, isOver.signal);
   isOver.abort();
   const none = { isWhole: false, tasks: [] };
   try {
-    const news = (await changed) ?? none;
+    const changes = (await changed) ?? none;
     if (!gone.aborted && (await isStillKnown())) {
-      return { ...news, tasks: [...news.tasks, ...(await assignmentsOf(fleet, node, jobs))] };
+      return { ...changes, tasks: [...changes.tasks, ...(await assignmentsOf(fleet, node, jobs))] };
     }
   } catch (error) {
     await fleet.scheduler.assignments.release(jobs);
@@ -118,33 +118,34 @@ async function waitForChanges(
   return none;
 }
 
-// Agents of the first release get all that their node should have, each time that this changes.
+// Agents of the first release receive their node's full state whenever it changes.
 
-/** `revision` is what the node got last. */
-export const firstPollRequest = v.strictObject({
+/** `revision` identifies the response that the node received last. */
+export const legacyPollRequest = v.strictObject({
   node: v.pipe(v.string(), v.maxLength(253)),
   revision: v.optional(v.pipe(v.string(), v.maxLength(100))),
   generation: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0))),
 });
 
-/** Looks once a second: such an agent is there only until it is upgraded. */
-export async function answerFirstPoll(
+/** Checks for changes once a second, which is enough until such an agent is upgraded. */
+export async function handleLegacyPoll(
   fleet: Fleet,
-  request: v.InferOutput<typeof firstPollRequest>,
-  { gone, isStillKnown = async () => true }: Asker,
+  request: v.InferOutput<typeof legacyPollRequest>,
+  { gone, isStillKnown = async () => true }: Poller,
 ) {
   for (let left = POLL_SECONDS; ; left -= 1) {
-    // An answer without tasks would make the agent stop those that it has.
+    // A response without tasks would make the agent stop those that it has.
     if (!(await isStillKnown())) {
       throw refusal(401, "auth.token", "the node's token is no longer valid", "join again");
     }
     const node = await checkedNode(fleet, request);
-    await fleet.offers.askNow(node);
-    const { isWhole: _, ...answer } = await wholeAnswer(fleet, node, request);
-    const tasks = answer.tasks.map(({ taskId, desiredStatus }) => `${taskId} ${desiredStatus}`);
+    await fleet.offers.assignNow(node);
+    const { isWhole: _, ...response } = await fullResponse(fleet, node, request);
+    const tasks = response.tasks.map(({ taskId, desiredStatus }) => `${taskId} ${desiredStatus}`);
     const content = [node.generation, ...tasks].join("\n");
     const revision = createHash("sha256").update(content).digest("hex");
-    if (revision !== request.revision || left <= 0 || gone.aborted) return { revision, ...answer };
+    if (revision !== request.revision || left <= 0 || gone.aborted)
+      return { revision, ...response };
     const nothing = async (): Promise<undefined> => undefined;
     await fleet.waits.until({ topic: "output", seconds: 1, read: nothing, signal: gone });
   }

@@ -27,8 +27,8 @@ type TaskReport = Extract<Report, { kind: "task" }>;
 type ContainerReport = Exclude<Report, TaskReport>;
 
 /**
- * Takes a batch of reports, and commits it as one. All are acknowledged: one that was here before,
- * or comes too late, changes nothing, and would not if it came again.
+ * Commits a batch of reports and acknowledges all of them. Duplicate and late reports change
+ * nothing, so resending them would not help.
  */
 export async function acceptReports(
   fleet: Fleet,
@@ -46,7 +46,7 @@ export async function acceptReports(
   return { acknowledged: reports.map(({ id }) => id) };
 }
 
-/** How often a Job is looked for anew that got another id since it was read. */
+/** How often a Job is read again if it was renamed after the previous read. */
 const TRIES = 3;
 
 async function acceptTaskReports(
@@ -62,14 +62,14 @@ async function acceptTaskReports(
       const done = sent[i];
       updateCache(fleet, transition.record, done?.record);
       if (done === undefined) return [report];
-      tellStop(fleet, node, transition, done);
+      emitStopped(fleet, node, transition, done);
       return [];
     });
   }
 }
 
-/** What still ran of a Job that was cancelled, or took too long, stops after the Job has ended. */
-function tellStop(
+/** Emits an event when the container of a cancelled or timed-out Job stops, after the Job ended. */
+function emitStopped(
   { feed }: Fleet,
   node: string,
   { record, event }: JobTransition,
@@ -79,7 +79,7 @@ function tellStop(
   const { status, reason } = sent.state.job;
   const hadEnded = status === "cancelled" || reason === "deadlineExceeded";
   if (!isStop || !hadEnded || sent.wasIgnored) return;
-  feed.tell(jobEvent(record, "attempt.stopped", `has stopped on node ${node}`, { node }));
+  feed.emit(jobEvent(record, "attempt.stopped", `has stopped on node ${node}`, { node }));
 }
 
 /** The reports as events of their Jobs. */
@@ -88,26 +88,26 @@ async function transitionsOf(fleet: Fleet, node: string, reports: readonly TaskR
   const taskIds = reports.map(({ taskId }) => taskId);
   const jobs = await jobsOfTasks(fleet, node, taskIds);
   return reports.flatMap((report): readonly { report: TaskReport; transition: JobTransition }[] => {
-    const { taskId, report: said } = report;
+    const { taskId, report: taskReport } = report;
     const { job, index } = parseTaskId(taskId);
     const record = jobs.get(keyText(job));
     if (record === undefined) return [];
     try {
       const state = readJob(record);
       const task = state.tasks[index];
-      // A node speaks for its own tasks only.
+      // A node may report only its own tasks.
       if (task?.nodeId !== node) return [];
-      if (said.status === "running" && task.startedAt === undefined) {
+      if (taskReport.status === "running" && task.startedAt === undefined) {
         const attempt = index + 1;
         const text = `runs on node ${node}${attempt === 1 ? "" : `, attempt ${attempt}`}`;
-        fleet.feed.tell(jobEvent(record, "attempt.started", text, { node, attempt }));
+        fleet.feed.emit(jobEvent(record, "attempt.started", text, { node, attempt }));
       }
-      const event = parseJobEvent({ type: "taskReported", taskId: task.id, at, ...said });
+      const event = parseJobEvent({ type: "taskReported", taskId: task.id, at, ...taskReport });
       return [{ report, transition: { record, state, event } }];
     } catch {
-      // It is acknowledged all the same: else it would come for ever, and hold up what follows it.
-      const text = `reports ${said.status} of task ${taskId}, whose Job cannot be read`;
-      fleet.feed.tell(nodeEvent(node, "node.report-unused", text));
+      // Acknowledge it anyway, or the agent would resend it forever and block later reports.
+      const text = `reports ${taskReport.status} of task ${taskId}, whose Job cannot be read`;
+      fleet.feed.emit(nodeEvent(node, "node.report-unused", text));
       return [];
     }
   });
@@ -119,7 +119,7 @@ function updateCache({ placed }: Fleet, before: StoredJob, now: StoredJob | unde
   else if (placed.has(key)) placed.set(key, now);
 }
 
-/** Stores what hosts say of their own containers: a run's end replaces its start. */
+/** Stores reports about modules' containers. A run's end replaces its start. */
 async function acceptContainerReports(
   { database, feed }: Fleet,
   node: string,
@@ -134,7 +134,7 @@ async function acceptContainerReports(
     where not ${name}.is_ended and excluded.is_ended returning key`;
   for (const report of reports) {
     const { module, container, record } = report;
-    const { output: _, ...told } = { output: undefined, ...record };
+    const { output: _, ...details } = { output: undefined, ...record };
     const row = {
       node,
       module,
@@ -147,12 +147,12 @@ async function acceptContainerReports(
     const changed = await database.run(text, [{ columns: CONTAINER_RUN, items: [row] }]);
     if (changed.length === 0) continue;
     const isStep = report.kind === "runOnce";
-    const words = isStep ? stepText(report.record) : runText(report.record);
-    feed.tell({
+    const predicate = isStep ? stepText(report.record) : runText(report.record);
+    feed.emit({
       type: `${isStep ? "step" : "container"}.${record.outcome}`,
       subject: { kind: "container", name: `${module}/${container}` },
-      message: `Container ${container} of module ${module} on node ${node} ${words}`,
-      data: { node, module, container, ...told },
+      message: `Container ${container} of module ${module} on node ${node} ${predicate}`,
+      data: { node, module, container, ...details },
     });
   }
 }

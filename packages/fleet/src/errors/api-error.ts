@@ -3,7 +3,7 @@ import type { ErrorAnswer } from "@mesh/protocol";
 
 const brand = Symbol.for("@mesh/fleet/Refusal");
 
-/** A request that is not done: nothing was stored, and the caller is told why. */
+/** A rejected request. Nothing was stored, and the response says why. */
 export class Refusal extends Error {
   readonly [brand] = true;
   readonly status: number;
@@ -30,13 +30,12 @@ export function refusal(
   return new Refusal(status, { code, message, ...(help === undefined ? {} : { help }) });
 }
 
-/** More faults than this help nobody. */
-const TOLD = 20;
+const MAX_DIAGNOSTICS = 20;
 
-/** 400 with what is wrong, place by place. */
+/** A 400 response with the diagnostics. */
 export function invalid(all: readonly Diagnostic[]): Refusal {
   const errors = all.filter(({ severity }) => severity === "error");
-  const diagnostics = all.slice(0, TOLD);
+  const diagnostics = all.slice(0, MAX_DIAGNOSTICS);
   const [first] = errors;
   const more = errors.length > 1 ? `, and ${errors.length - 1} more` : "";
   const where = first?.pointer ? `${first.pointer}: ` : "";

@@ -1,6 +1,6 @@
 import { isStoreError } from "@mesh/scheduler";
 
-/** What went wrong, and its help, as one line: for logs, and for people who watch. */
+/** An error and its help on one line, for logs and health checks. */
 export function oneLine(error: unknown): string {
   const { message = String(error) } = (error ?? {}) as { readonly message?: string };
   const text = isStoreError(error) ? `${error.reason}; ${error.help}` : message;

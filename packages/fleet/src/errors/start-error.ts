@@ -19,7 +19,7 @@ export type StartErrorCode =
   | "auth.missing"
   | "auth.dev-not-loopback";
 
-/** Why the server cannot start, in words that a person can act on. */
+/** Why the server cannot start, and how to fix it. */
 export class StartError extends BaseStartError<StartErrorCode> {
   readonly [brand] = true;
 }

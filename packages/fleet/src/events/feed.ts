@@ -7,30 +7,30 @@ import { fromRow, insertRows, selectList } from "../db/rows.ts";
 import { type Database, EVENT } from "../db/tables.ts";
 import { isFormat1Id } from "../db/upgraded-database.ts";
 
-/** Something to tell; it gets its number when it is stored. */
+/** An event before it is stored and gets its id. */
 export type NewEvent = Omit<EventView, "id" | "at"> & { readonly at?: number | undefined };
 
 /** An event of the scheduler, with the caller whose request caused it. */
 export type AttributedEvent = SchedulerEvent & Pick<EventView, "actor">;
 
-/** Everything that has happened, in order, for whoever asks. */
+/** The ordered log of events. */
 export interface Feed {
-  /** Stores an event soon, together with others. */
-  tell(event: NewEvent): void;
-  /** Settles when everything that was told is stored, or has waited for too long. */
+  /** Queues an event for the next batch insert. */
+  emit(event: NewEvent): void;
+  /** Resolves when all emitted events are stored, or after a timeout. */
   settled(): Promise<void>;
-  /** Events after a number, oldest first. */
+  /** Events after an id, oldest first. */
   read(options: { readonly after: number; readonly limit: number }): Promise<readonly EventView[]>;
   /** Removes some of the oldest, if there are too many; true while there may be more. */
   prune(): Promise<boolean>;
 }
 
-/** How many events are kept, and how many wait while the database is away. */
+/** How many events are kept, and how many wait while the database is unavailable. */
 const KEPT = 100_000;
 const WAITING = 20_000;
 const PRUNED = 5_000;
 const RETRY_MS = 1_000;
-const LATE_MS = 5_000;
+const SETTLE_TIMEOUT_MS = 5_000;
 
 export function createFeed(
   database: Database,
@@ -51,13 +51,13 @@ export function createFeed(
   let storing: Promise<void> | undefined;
 
   const store = async (): Promise<void> => {
-    // What is told in the same turn goes together.
+    // Batch the events of one event loop turn.
     await new Promise((resolve) => setImmediate(resolve));
     while (waiting.length > 0) {
       const batch = waiting.splice(0, 1000);
       try {
         await transact(async (own) => {
-          // Numbers must become visible in their order, or a reader would pass over some.
+          // Ids must become visible in order, or a reader would skip some.
           await dialectOf(database).serializeInserts(own, events);
           await own(sql.insert, [{ columns: EVENT, items: batch.map(asRow) }]);
         });
@@ -71,17 +71,17 @@ export function createFeed(
     storing = undefined;
   };
   return {
-    tell({ at = now(), ...event }) {
+    emit({ at = now(), ...event }) {
       waiting.push({ ...event, at });
       storing ??= store();
     },
     async settled() {
-      let late: NodeJS.Timeout | undefined;
+      let timer: NodeJS.Timeout | undefined;
       const limit = new Promise<void>((resolve) => {
-        late = setTimeout(resolve, LATE_MS);
+        timer = setTimeout(resolve, SETTLE_TIMEOUT_MS);
       });
       await Promise.race([storing, limit]);
-      clearTimeout(late);
+      clearTimeout(timer);
     },
     async read({ after, limit }) {
       return (await run(sql.read, [after, limit])).map(viewOf);
@@ -119,7 +119,7 @@ export function serverEvent(type: string, message: string): NewEvent {
   return { type, subject: { kind: "server", name: "mesh" }, message };
 }
 
-/** What the scheduler says, as an event of the feed. */
+/** Converts an event of the scheduler for the feed. */
 export function ofScheduler(event: AttributedEvent): NewEvent {
   const { type, at, namespace = "default", schedule, jobId, occurrences, message } = event;
   const { reason, attempt, exitCode, uid, actor } = event;

@@ -3,8 +3,8 @@ import type { ControlPlane, Topic } from "@mesh/scheduler/control-plane";
 /** Lets requests wait for notifications, and ends all waits when the server stops. */
 export interface Waits {
   /**
-   * The first answer that `read` has, read again after each notification; none once `seconds`
-   * have passed, the caller has gone, or the server stops.
+   * Returns the first result of `read`, which is called again after each notification. Returns
+   * `undefined` after `seconds`, on abort, or when the server stops.
    */
   until<T>(options: {
     readonly topic: Topic;
@@ -35,19 +35,19 @@ export function createWaits(scheduler: Pick<ControlPlane, "subscribe">): Waits {
         isOver = true;
         go();
       };
-      const late = setTimeout(end, Math.max(0, seconds) * 1000);
+      const timer = setTimeout(end, Math.max(0, seconds) * 1000);
       signal?.addEventListener("abort", end);
       waiting.set(wake, topic);
       try {
         for (;;) {
           isNotified = false;
-          const answer = await read();
-          if (answer !== undefined || isOver || isClosed) return answer;
+          const result = await read();
+          if (result !== undefined || isOver || isClosed) return result;
           // There may have been a notification while it read.
           if (!isNotified) await new Promise<void>((resolve) => (go = resolve));
         }
       } finally {
-        clearTimeout(late);
+        clearTimeout(timer);
         signal?.removeEventListener("abort", end);
         waiting.delete(wake);
       }

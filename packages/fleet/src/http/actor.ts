@@ -17,7 +17,7 @@ export function actingAs(fleet: Fleet, actor: string): Fleet {
     ...fleet,
     feed: {
       ...feed,
-      tell: (event) => feed.tell({ ...event, actor, message: event.message + suffix }),
+      emit: (event) => feed.emit({ ...event, actor, message: event.message + suffix }),
     },
     scheduler: scheduler.mapEvents(
       (event): AttributedEvent => ({ ...event, actor, message: event.message + suffix }),

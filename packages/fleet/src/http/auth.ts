@@ -11,7 +11,7 @@ export type Caller =
   | {
       readonly kind: "node";
       readonly node: string;
-      /** Looks whether a token that the settings do not have is still valid. */
+      /** Checks whether a token that the settings do not have is still valid. */
       readonly isStillKnown?: (() => Promise<boolean>) | undefined;
     };
 
@@ -28,19 +28,18 @@ declare module "fastify" {
     caller: Caller;
   }
   interface FastifyContextConfig {
-    /** The route itself looks who calls. */
+    /** The route needs no token, or authenticates the caller itself. */
     isOpen?: boolean;
     /** The response holds secret values, so a read-only token is refused. */
     revealsSecrets?: boolean;
-    /** The answer goes on until the server stops. */
+    /** The response is a stream that lasts until the server stops. */
     isEndless?: boolean;
   }
 }
 
 /**
- * Tells every request's caller before anything else is looked at. Without a token nothing is
- * served, unless in dev mode without an operator's token; there the address and the page that a
- * browser may have been sent from are checked, so that no web site can reach the server.
+ * Identifies the caller of each request first. A token is required, except in dev mode without an
+ * operator token. `Host` and `Origin` are checked, so that no website can reach the server.
  */
 export function authenticate(
   app: FastifyInstance,
@@ -117,7 +116,7 @@ function requireHarmless(request: FastifyRequest): void {
   throw refusal(403, "auth.read-only", message, "use a token with full access");
 }
 
-/** Compares with every token, each in constant time, so that timing tells nothing. */
+/** Compares with every token, each in constant time, to prevent timing attacks. */
 function callerOf(token: string, known: readonly KnownToken[]): Caller | undefined {
   const digest = digestOf(token);
   let found: Caller | undefined;
@@ -140,14 +139,14 @@ function unauthorized(message: string) {
 
 const LOOPBACK = /^(localhost|127(\.[0-9]{1,3}){3}|\[::1\])(:[0-9]{1,5})?$/i;
 
-/** A name that resolves to loopback, or a page of another site, is how a browser is abused. */
+/** Guards against DNS rebinding and cross-site requests. */
 function refuseForeignPages(request: FastifyRequest, devMode: boolean): void {
   const { host = "", origin, "sec-fetch-site": site } = request.headers;
   if (devMode && !LOOPBACK.test(host)) {
     const message = "in dev mode only loopback addresses are served";
     throw refusal(403, "auth.host", message, "use 127.0.0.1 or localhost");
   }
-  // People follow links to the page; it holds no data, and no other page can show it within itself.
+  // Allow links to the dashboard: its HTML holds no data, and cannot be framed.
   const isLink = request.method === "GET" && request.headers["sec-fetch-mode"] === "navigate";
   if (isLink && request.routeOptions.config.isOpen) return;
   const isForeign = origin !== undefined && origin.replace(/^https?:\/\//, "") !== host;

@@ -19,7 +19,7 @@ export interface HttpParts {
 /** Adds some routes to the server. */
 export type Routes = (app: FastifyInstance, parts: HttpParts) => void;
 
-/** Aborts when the caller has gone. */
+/** Aborts when the client disconnects. */
 export function signalOf(reply: FastifyReply): AbortSignal {
   const gone = new AbortController();
   reply.raw.once("close", () => gone.abort());

@@ -10,9 +10,8 @@ interface OpenList {
 }
 
 /**
- * The path of the first key that stands twice in one map, or none. `text` must be JSON that
- * was read without a fault: only then does a scan of strings and brackets say all. One pass, no
- * recursion, so neither size nor depth matters.
+ * Returns the path of the first duplicate key, if any. `text` must be valid JSON, because only
+ * strings and brackets are scanned. One pass without recursion, so depth does not matter.
  */
 export function duplicateKey(text: string): readonly (string | number)[] | undefined {
   const open: (OpenMap | OpenList)[] = [];

@@ -6,10 +6,10 @@ import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from
 import { isRefusal } from "../errors/api-error.ts";
 import { actorOf } from "./auth.ts";
 
-type Words = Readonly<Record<string, { code: string; message: string; help?: string }>>;
+type ErrorTable = Readonly<Record<string, { code: string; message: string; help?: string }>>;
 
-/** What the framework refuses by itself, in our words. */
-const framework: Words = {
+/** Our codes and messages for Fastify's own errors. */
+const framework: ErrorTable = {
   FST_ERR_CTP_INVALID_MEDIA_TYPE: {
     code: "body.content-type",
     message: "the body must be JSON",
@@ -37,11 +37,11 @@ const framework: Words = {
   },
 };
 
-/** Every refusal has one shape; what is our own fault is logged and tells nothing else. */
-export function answerErrors(app: FastifyInstance, onError: (error: unknown) => void): void {
+/** Gives every error response one shape. Internal errors are logged, and their details not sent. */
+export function handleErrors(app: FastifyInstance, onError: (error: unknown) => void): void {
   app.setErrorHandler((error: FastifyError, request, reply) => {
     onError(error);
-    return answerError(error, request, reply);
+    return sendError(error, request, reply);
   });
   app.setNotFoundHandler((request, reply) => {
     const message = `there is no route ${request.method} ${pathOf(request)}`;
@@ -52,7 +52,7 @@ export function answerErrors(app: FastifyInstance, onError: (error: unknown) => 
 
 const pathOf = ({ url }: FastifyRequest): string => url.split("?", 1)[0] as string;
 
-/** Answers and logs. What a request contains is not logged: there may be a secret in it. */
+/** Sends and logs an error. The request's content is not logged, because it may hold a secret. */
 function refuse(
   request: FastifyRequest,
   reply: FastifyReply,
@@ -65,21 +65,21 @@ function refuse(
   const line = { method, path: pathOf(request).slice(0, 200), status, code: error.code, actor };
   if (status < 500) log.warn(line, "request rejected");
   else log.error({ ...line, err }, "request failed");
-  const answer: ErrorAnswer = { error };
-  return reply.code(status).header(REQUEST_ID, id).send(answer);
+  const response: ErrorAnswer = { error };
+  return reply.code(status).header(REQUEST_ID, id).send(response);
 }
 
-/** The header by which an answer can be found in the log. */
+/** The header that links a response to its log line. */
 export const REQUEST_ID = "x-request-id";
 
-/** The caller's own id for a request, if it is one, or a new one. */
+/** Returns the caller's request id if it is valid, or else a new one. */
 export function requestIdOf({ headers }: { readonly headers: IncomingHttpHeaders }): string {
   const given = headers[REQUEST_ID];
   return typeof given === "string" && /^[\w.:/+=-]{1,100}$/.test(given) ? given : randomUUID();
 }
 
-/** Also for what fails before any route is found, such as a path that cannot be read. */
-export function answerError(
+/** Sends an error response, also for errors before routing, such as a malformed path. */
+export function sendError(
   error: FastifyError,
   request: FastifyRequest,
   reply: FastifyReply,

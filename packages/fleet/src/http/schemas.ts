@@ -4,7 +4,7 @@ import { stringMap } from "../admission/string-map.ts";
 import { invalid, type Refusal, refusal } from "../errors/api-error.ts";
 import { duplicateKey } from "./duplicate-key.ts";
 
-/** The value as the schema has it; refused with one diagnostic for each wrong place. */
+/** Parses a value, or throws a 400 error with a diagnostic for each problem. */
 export function parseInput<T>(schema: v.GenericSchema<unknown, T>, value: unknown): T {
   const result = v.safeParse(schema, value, { abortPipeEarly: true });
   if (result.success) return result.output;
@@ -18,12 +18,12 @@ export function checkUrl(url: string): void {
   throw refusal(status, code, "the URL contains a NUL character", "remove %00 from it");
 }
 
-/** The place in a body, as diagnostics name it (RFC 6901). */
+/** A JSON Pointer (RFC 6901) into a body. */
 function pointerTo(path: readonly unknown[]): string {
   return path.map((key) => `/${String(key).replaceAll("~", "~0").replaceAll("/", "~1")}`).join("");
 }
 
-/** The refusal of a body in which a key hides another of its map, or null. */
+/** The error for a body with a duplicate key, or null. */
 export function duplicateKeyRefusal(text: string): Refusal | null {
   const path = duplicateKey(text);
   if (path === undefined) return null;
@@ -59,7 +59,7 @@ const whole = (least: number, most: number) =>
     v.maxValue(most, `must be at most ${most}`),
   );
 
-/** How many rows one answer holds at most. */
+/** How many rows one response holds at most. */
 export const MAX_LIMIT = 1_000;
 
 const limit = (absent: number) => v.optional(whole(1, MAX_LIMIT), String(absent));
@@ -82,7 +82,7 @@ export const jobsQuery = v.strictObject({
 export const tasksQuery = v.strictObject({ limit: limit(500), cursor, job: v.optional(name) });
 export const decisionsQuery = v.strictObject({ limit: limit(20), cursor });
 const yesOrNo = v.optional(v.picklist(["true", "false"]), "false");
-/** With `dryRun` nothing is stored, and the answer is the same. */
+/** With `dryRun` nothing is stored, and the response is the same. */
 export const applyQuery = v.strictObject({ dryRun: yesOrNo });
 export const applyJobQuery = v.strictObject({ replace: yesOrNo, dryRun: yesOrNo });
 export const runsQuery = v.strictObject({
@@ -107,7 +107,7 @@ export const eventsQuery = v.strictObject({
   waitSeconds: v.optional(whole(0, 25), "0"),
 });
 
-/** `endOf` is an attempt of the Job; the answer waits until that has ended. */
+/** `endOf` is an attempt of the Job; the response waits until that has ended. */
 export const jobQuery = v.strictObject({
   endOf: v.optional(whole(1, 1_000_000)),
   waitSeconds: v.optional(whole(0, 25), "0"),
@@ -166,7 +166,7 @@ const fileName = v.pipe(
   ),
 );
 export const secretName = fileName;
-/** A text that reaches the process as it came: half a character would be stored as another. */
+/** A value that reaches the process unchanged. A lone surrogate could not be stored. */
 const secretValue = v.pipe(
   v.string(),
   v.maxLength(65_536),

@@ -12,19 +12,19 @@ import { jobsOfTasks, stateOf } from "./lookup.ts";
 
 const limitsOf = ({ settings }: Fleet): OutputLimits => settings.output ?? OUTPUT_LIMITS;
 
-/** What a piece takes besides its text, so that many small ones count as what they are. */
+/** The overhead of a chunk, so that many small ones count toward the limit. */
 const PIECE = 200;
 const RUN: Columns = [["of", "of_run", "text"]];
 const CONTAINER = /^[^.]+\.[^.]+\.[^.]+$/;
 
 /**
- * Stores what the runs of a node print; a piece that is there already stays as it is. What it says
- * of others' runs is left out: they would lose the pieces that it was faster with.
+ * Stores output chunks, ignoring duplicates. Chunks of other nodes' runs are dropped, because they
+ * could displace the real ones.
  */
 export async function storeOutput(fleet: Fleet, request: OutputRequest): Promise<void> {
   const { database, scheduler } = fleet;
   const isOwn = await ownRuns(fleet, request);
-  // No database keeps a NUL in a text.
+  // PostgreSQL cannot store NUL in a string.
   const items = request.pieces
     .filter(({ of }) => isOwn(of))
     .map((piece) => ({ ...piece, text: piece.text.replaceAll("\0", "\ufffd") }));
@@ -76,7 +76,9 @@ async function ownRuns(
   };
 }
 
-/** Leaves of a run's output its beginning, a quarter of what may be kept, and its last half. */
+/**
+ * Deletes the middle of a run's output, keeping a quarter of the limit before it and half after.
+ */
 async function cutMiddle(fleet: Fleet, run: Run, of: string): Promise<void> {
   const { database } = fleet;
   const { ofRun: most } = limitsOf(fleet);
@@ -109,9 +111,9 @@ async function cutMiddle(fleet: Fleet, run: Run, of: string): Promise<void> {
     first,
     next,
   ]);
-  const told = `update ${pieces} set cut = $3 where of_run = $1 and number = $2`;
+  const markCut = `update ${pieces} set cut = $3 where of_run = $1 and number = $2`;
   const all = Math.min(cut + Number(rows[to]?.cut ?? 0), Number.MAX_SAFE_INTEGER);
-  await run(told, [of, next, all]);
+  await run(markCut, [of, next, all]);
   await run(`update ${database.table("output_sizes")} set size = $2 where of_run = $1`, [of, size]);
 }
 
@@ -120,7 +122,7 @@ const pieceOf = (row: Row): OutputPiece => {
   return { number, at, text, ...(cut === undefined ? {} : { cut }) };
 };
 
-/** What a run has printed, from a piece on; waits so long for the first of them. */
+/** Returns a run's output from a chunk on, waiting up to `waitSeconds` for the first. */
 export async function readOutput(
   { database, waits }: Fleet,
   of: string,
@@ -196,10 +198,10 @@ export async function outputTails(
   return tails;
 }
 
-/** As much of a line as fits where several troubles are listed. */
+/** The maximum length of a line in a list of problems. */
 const LINE = 200;
 
-/** The last line with something on it that a run has printed, without colours and the like. */
+/** The last non-empty line of a run's output, without control sequences. */
 export async function lastLine(fleet: Fleet, run: string): Promise<string | undefined> {
   const tail = (await outputTails(fleet, [run])).get(run) ?? "";
   const lines = tail.split(/[\r\n]+/).map((line) => line.replace(CONTROL, "").trim());
@@ -214,7 +216,7 @@ const DAY = 86_400_000;
 /** How many runs lose their output in one transaction. */
 const RUNS = 500;
 
-/** Removes the output of the oldest runs while there is too much. Answers whether more is to go. */
+/** Removes the output of the oldest runs while there is too much. Returns whether more remains. */
 export async function pruneOutput(fleet: Fleet): Promise<boolean> {
   const { database, scheduler } = fleet;
   const { days, ofAll } = limitsOf(fleet);

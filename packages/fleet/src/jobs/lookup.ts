@@ -17,7 +17,7 @@ export async function loadJobs(
 ): Promise<ReadonlyMap<string, StoredJob>> {
   const wanted = new Map(ids.map((key) => [keyText(key), key]));
   const found = new Map<string, StoredJob>();
-  const look = async (keys: readonly JobKey[]): Promise<void> => {
+  const load = async (keys: readonly JobKey[]): Promise<void> => {
     for (const record of await fleet.scheduler.jobs.load(keys)) {
       const { namespace } = record;
       const key = keyText({ namespace, id: retiredIdOf(record) });
@@ -28,8 +28,8 @@ export async function loadJobs(
     namespace,
     id: nameOf({ id }),
   }));
-  await look([...new Map(names.map((key) => [keyText(key), key])).values()]);
-  await look([...wanted].flatMap(([text, key]) => (found.has(text) ? [] : [key])));
+  await load([...new Map(names.map((key) => [keyText(key), key])).values()]);
+  await load([...wanted].flatMap(([text, key]) => (found.has(text) ? [] : [key])));
   for (const [text, key] of wanted) {
     const record = found.get(text) ?? (await format1Job(fleet, key));
     if (record !== undefined) found.set(text, record);
@@ -49,8 +49,8 @@ async function format1Job(
 }
 
 /**
- * The Jobs of tasks that a node speaks of. What this server has at hand of a Job need not be read,
- * if it says that the node has the task: else another server may have changed the Job since.
+ * Loads the Jobs of the tasks that a node reports. A cached record is used only if it assigns the
+ * task to this node; otherwise another server may have changed the Job since.
  */
 export async function jobsOfTasks(
   fleet: Fleet,
@@ -97,7 +97,7 @@ async function earlierJob(
   return [...kept].sort((a, b) => b.createdAt - a.createdAt)[0];
 }
 
-/** The state of a Job; nothing where it cannot be read. */
+/** The state of a Job, or `undefined` if it is unreadable. */
 export function stateOf(record: StoredJob): WorkState | undefined {
   try {
     return readJob(record);

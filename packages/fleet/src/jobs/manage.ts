@@ -43,7 +43,9 @@ export async function readJobView(
   return jobView(record);
 }
 
-/** The Job once this attempt has ended, or has not been made; as it stands when time is up. */
+/**
+ * Returns the Job once this attempt has ended or if it does not exist, or else after the timeout.
+ */
 export async function waitForAttempt(
   fleet: Fleet,
   namespace: string,
@@ -64,7 +66,7 @@ export async function waitForAttempt(
   return ended ?? readJobView(fleet, namespace, nameOrId);
 }
 
-/** A new Job: refused where an active one has the name. */
+/** Creates a Job, and throws if an active one has the name. */
 export async function createJob(
   fleet: Fleet,
   namespace: string,
@@ -74,7 +76,9 @@ export async function createJob(
   return jobView(await insertJob(fleet, namespace, specOfManifest(manifest)));
 }
 
-/** The Job as the manifest says: the same content changes nothing, active or ended. */
+/**
+ * Creates or replaces a Job. Identical content changes nothing, whether it is active or finished.
+ */
 export async function applyJob(
   fleet: Fleet,
   namespace: string,
@@ -139,7 +143,7 @@ async function insertJob(
     const known = await findEnded();
     if (known && (await scheduler.jobs.replace(known, retiredIdOf(known), record))) break;
   }
-  feed.tell(jobEvent(record, "job.created", `is created: ${spec.image}`));
+  feed.emit(jobEvent(record, "job.created", `is created: ${spec.image}`));
   return record;
 }
 
@@ -152,7 +156,7 @@ function nameInUse(namespace: string, name: string): Refusal {
   );
 }
 
-/** What the packages refuse is the caller's fault. */
+/** Maps a validation error to a 400 response. */
 function refusing<T>(create: () => T): T {
   try {
     return create();
@@ -186,7 +190,7 @@ export async function deleteJob(fleet: Fleet, namespace: string, nameOrId: strin
   }
   await fleet.scheduler.jobs.purge(record);
   const text = "is removed: its stored state could not be read";
-  fleet.feed.tell(jobEvent(record, "job.removed", text));
+  fleet.feed.emit(jobEvent(record, "job.removed", text));
 }
 
 async function send(
@@ -204,7 +208,7 @@ async function send(
   const [sent] = await jobs.transition([transition]);
   // The scheduler reports only the end of a Job, which may be past or still to come.
   if (sent !== undefined && !sent.wasIgnored && !isRecorded) {
-    feed.tell(
+    feed.emit(
       type === "cancelRequested"
         ? jobEvent(record, "job.cancel-requested", "is being cancelled")
         : jobEvent(record, "job.delete-requested", "is being deleted"),

@@ -5,7 +5,7 @@ import type { Feed, NewEvent } from "../events/feed.ts";
 import type { Waits } from "../events/long-poll.ts";
 import type { FleetSettings } from "./settings.ts";
 
-/** A scheduler whose Jobs are done by nodes. All parts of the control plane share this. */
+/** A scheduler whose Jobs run on nodes. Every part of the control plane receives it. */
 export interface Fleet {
   readonly scheduler: ControlPlane<Table>;
   readonly database: Database;
@@ -16,16 +16,13 @@ export interface Fleet {
   readonly offers: Offers;
   readonly health: Health;
   readonly metrics: Metrics;
-  /** Namespaces that are known to exist; none ever goes. */
+  /** Namespaces that are known to exist; none is ever deleted. */
   readonly namespaces: Set<string>;
-  /** Jobs that this server has just given to nodes, by key: their reports come soon. */
+  /** A cache, by key, of the Jobs that this server has just placed, whose reports are expected. */
   readonly placed: Map<string, StoredJob>;
-  /**
-   * Does everything that is due, once: for tests, whose time is their own. Answers when something
-   * is due next.
-   */
+  /** Runs every controller once, for tests on a virtual clock. Returns when work is next due. */
   pass(): Promise<number | undefined>;
-  /** Does what is due from here on. */
+  /** Starts the controllers. */
   start(): void;
   stop(): Promise<void>;
 }
@@ -39,7 +36,7 @@ export interface Leases {
    * Returns when to check again. A loop that keeps to that time passes `isPeriodic`: a longer gap
    * then means that the server or its database was stalled, and is not counted.
    */
-  judge(options?: { readonly isPeriodic: boolean }): Promise<number | undefined>;
+  check(options?: { readonly isPeriodic: boolean }): Promise<number | undefined>;
   /**
    * Until when schedules should wait after an outage, if they should: a run that ended meanwhile
    * would otherwise count as active, and skip what is to be caught up.
@@ -47,24 +44,25 @@ export interface Leases {
   awaitsReportsUntil(): number | undefined;
 }
 
-/** Gives waiting Jobs to the nodes that ask for work. */
+/** Assigns waiting Jobs to polling nodes. */
 export interface Offers {
-  /** The Jobs that this node gets as soon as there are some; none once the signal aborts. */
-  ask(node: NodeRecord, signal: AbortSignal): Promise<readonly StoredJob[]>;
-  /** The Jobs that this node gets at once. */
-  askNow(node: NodeRecord): Promise<readonly StoredJob[]>;
-  /** Gives Jobs to nodes that ask. Answers when to look again. */
+  /**
+   * Resolves with the Jobs assigned to the node as soon as there are some, or with none on abort.
+   */
+  waitForJobs(node: NodeRecord, signal: AbortSignal): Promise<readonly StoredJob[]>;
+  /** Assigns what is due to the node without waiting. */
+  assignNow(node: NodeRecord): Promise<readonly StoredJob[]>;
+  /** Assigns Jobs to the nodes that are polling. Returns when to run again. */
   pass(): Promise<number | undefined>;
 }
 
-/** Figures about the server and its work, in the text format of Prometheus. */
+/** The server's metrics, in the Prometheus text format. */
 export interface Metrics {
-  /** Counts what has happened. */
-  hear(event: NewEvent): void;
-  passed(controller: string, seconds: number, error?: unknown): void;
-  answered(request: { method: string; route: string; status: number }): void;
-  /** Counts an error if it is one of the database. */
-  failed(error: unknown): void;
+  recordEvent(event: NewEvent): void;
+  recordPass(controller: string, seconds: number, error?: unknown): void;
+  recordRequest(request: { method: string; route: string; status: number }): void;
+  /** Counts the error if it comes from the database. */
+  recordError(error: unknown): void;
   read(
     fleet: Fleet,
     about: { readonly version: string; readonly zoneData: string },
@@ -73,13 +71,13 @@ export interface Metrics {
 
 type Pass = () => Promise<number | undefined>;
 
-/** What the server knows of how it does. */
+/** The part of the health view that the fleet supplies. */
 export type HealthFacts = Omit<HealthView, "version" | "zoneData" | "devMode">;
 
-/** Says whether a server does what it is there for. */
+/** Reports whether the controllers and the database work. */
 export interface Health {
-  /** The same pass, watched: a controller that no longer finishes one has to be noticed. */
+  /** Wraps a pass, so that a controller which stops finishing passes is reported. */
   watch(controller: string, pass: Pass): Pass;
-  /** Writes to the database to see whether it takes that, at most once a second. */
+  /** Returns the current health. Probes the database with a write, at most once a second. */
   read(): Promise<HealthFacts>;
 }

@@ -2,9 +2,9 @@ import { factsOf, type JobKey, type StoredJob } from "@mesh/scheduler/control-pl
 import { isFormat1Id } from "../db/upgraded-database.ts";
 
 /**
- * The id that users and nodes know. A Job is stored under its name until another one takes that, so
- * that no two active ones can have it; what tells them apart comes after the name. A Job from
- * release 938587e keeps its UUID.
+ * The id that users and nodes know. A Job is stored under its name until another Job takes it,
+ * which keeps active names unique; a suffix tells them apart. A Job of release 938587e keeps its
+ * UUID.
  */
 export function jobIdOf(record: StoredJob): string {
   const { uid } = factsOf(record);
@@ -27,7 +27,7 @@ export function taskIdOf(record: StoredJob, jobId: string, taskId: string): stri
   return jobId === factsOf(record).uid ? id : `${record.namespace}.${id}`;
 }
 
-/** The Job that a task belongs to, and its place among the Job's tasks. */
+/** The Job that a task belongs to, and its index among the Job's tasks. */
 export function parseTaskId(taskId: string): { readonly job: JobKey; readonly index: number } {
   const [, namespace = ANY_NAMESPACE, id = "", attempt = "1"] =
     /^(?:([^.]*)\.)?(.*)-(\d+)$/.exec(taskId) ?? [];

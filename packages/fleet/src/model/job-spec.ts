@@ -5,7 +5,7 @@ import type { JobTemplate } from "@mesh/scheduler";
 import { newStoredJob, type StoredJob, type WorkSpec } from "@mesh/scheduler/control-plane";
 import { CURRENT_AGENT, fieldsNeedingCurrentAgent, requestOf } from "./agent-features.ts";
 
-/** What a task asks of its node. Tasks that ask for the same are one kind of work. */
+/** What a task needs from its node. Tasks with equal demands are one kind of work. */
 export interface Demand {
   readonly namespace: string;
   readonly request: Capacity;
@@ -14,7 +14,7 @@ export interface Demand {
   readonly claims: readonly string[];
 }
 
-/** What of a Job's spec is for the node, and not for the scheduler. */
+/** The part of a Job's spec that is for the node. */
 type ContainerWork = Pick<
   JobSpec,
   | "image"
@@ -44,7 +44,7 @@ export function newJob(namespace: string, spec: JobSpec, now: number): StoredJob
   return newStoredJob({ ...created, state: { ...state, job } });
 }
 
-/** A complete spec in two parts: how the work is tried, and as its input what a node needs. */
+/** Splits a complete spec into the scheduler's policy and the node's input. */
 function splitSpec(namespace: string, spec: Omit<JobSpec, "name">): JobTemplate {
   const {
     image,
@@ -74,7 +74,7 @@ function splitSpec(namespace: string, spec: Omit<JobSpec, "name">): JobTemplate 
   return { ...policy, work: kindOf(namespace, input), input, countsLost: true };
 }
 
-/** The spec with what it leaves out, as the Job will have it. */
+/** The spec with its defaults filled in. */
 export function withDefaults(spec: JobSpec): JobSpec {
   return createJob(spec, { jobId: "x", namespace: "x", now: 0 }).state.job.spec;
 }
@@ -88,10 +88,10 @@ export function specOfRecord(record: StoredJob): JobSpec {
   return specOf(nameOf(record), JSON.parse(record.spec) as WorkSpec);
 }
 
-/** A Job keeps its name as its id; after the name it may have something that tells it apart. */
+/** A Job's id is its name, with an optional suffix after a dot. */
 export const nameOf = ({ id }: Pick<StoredJob, "id">): string => id.replace(/\..*$/, "");
 
-type Written = readonly [
+type EncodedDemand = readonly [
   namespace: string,
   cpuMillicores: number,
   memoryBytes: number,
@@ -99,12 +99,12 @@ type Written = readonly [
   claims?: readonly string[],
 ];
 
-/** The scheduler has an index of all kinds, which takes no longer texts. */
+/** The longest kind that the scheduler's index accepts. */
 const LONGEST_KIND = 500;
 
 /**
- * The kind of work as a text: the scheduler looks up each kind by itself, so that tasks which no
- * node can take hold up no others.
+ * Encodes the kind of work as a string. The scheduler looks up each kind separately, so tasks that
+ * no node can take do not block others.
  */
 function kindOf(namespace: string, work: ContainerWork): string {
   const { resources, placement = [], volumeClaims = [] } = work;
@@ -114,14 +114,14 @@ function kindOf(namespace: string, work: ContainerWork): string {
     ({ key, operator, value }) => [key, operator === "equals" ? "=" : "!=", value] as const,
   );
   const claims = [...new Set(volumeClaims.map(({ claim }) => claim))].sort();
-  const written: Written = [
+  const encoded: EncodedDemand = [
     namespace,
     cpuMillicores,
     memoryBytes,
     ...(constraints.length + claims.length > 0 ? [constraints] : []),
     ...(claims.length > 0 ? [claims] : []),
-  ] as unknown as Written;
-  const kind = JSON.stringify(written);
+  ] as unknown as EncodedDemand;
+  const kind = JSON.stringify(encoded);
   if (kind.length <= LONGEST_KIND) return kind;
   throw new RangeError(
     "placement and volumeClaims are too long: use fewer of them, or shorter names",
@@ -131,13 +131,13 @@ function kindOf(namespace: string, work: ContainerWork): string {
 const demands = new Map<string, Demand>();
 const KNOWN_DEMANDS = 10_000;
 
-/** What the tasks of a kind ask for. */
+/** Decodes a kind of work. */
 export function demandOf(kind: string): Demand {
   const known = demands.get(kind);
   if (known !== undefined) return known;
   const [namespace, cpuMillicores, memoryBytes, placement = [], claims = []] = JSON.parse(
     kind,
-  ) as Written;
+  ) as EncodedDemand;
   const demand: Demand = {
     namespace,
     request: { cpuMillicores, memoryBytes },

@@ -5,7 +5,7 @@ import { factsOf, readJob, type StoredJob, type WorkState } from "@mesh/schedule
 import { jobIdOf, taskIdOf } from "./job-ids.ts";
 import { nameOf, specOfRecord } from "./job-spec.ts";
 
-/** A Job as its users see it. One that cannot be read says why. */
+/** A Job as its users see it. An unreadable one has a `problem`. */
 export function jobView(record: StoredJob): JobView {
   const origin = originOf(record);
   const common = origin === undefined ? {} : { origin };

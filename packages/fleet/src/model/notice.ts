@@ -1,4 +1,4 @@
-/** What receivers can be told of. */
+/** The types of notification. */
 export const KINDS = [
   "failed",
   "recovered",
@@ -13,7 +13,7 @@ export const KINDS = [
   "container-blocked",
 ] as const;
 
-/** Something that a person should hear of, as a receiver gets it. */
+/** A notification, as a receiver gets it. */
 export interface Notice {
   /** The same however often it is sent. */
   readonly id: string;

@@ -20,9 +20,9 @@ export interface Ceilings {
 
 /** How much of what runs print is kept. */
 export interface OutputLimits {
-  /** Of each run, in characters. Its beginning and its end stay, and the middle goes. */
+  /** Of each run, in characters. The middle is deleted first. */
   readonly ofRun: number;
-  /** Of all runs. Those go first that have printed nothing for the longest time. */
+  /** Of all runs. The least recently written are deleted first. */
   readonly ofAll: number;
   /** For how many days after a run has last printed something. */
   readonly days: number;

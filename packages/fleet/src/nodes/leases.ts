@@ -8,7 +8,7 @@ interface WatchedNode {
   readonly seenAt: number;
   readonly silentMs: number;
   readonly hasTasks: boolean;
-  /** What its last heartbeat was granted. The agent goes by it, whatever is configured here. */
+  /** What its last heartbeat was granted. The agent uses that, whatever is configured here. */
   readonly leaseMs: number | null;
   readonly toleranceMs: number | null;
 }
@@ -36,7 +36,7 @@ export function createLeases(fleet: Fleet, elapsed: () => number, onNewNode: () 
   let hasFailed = false;
   let checkedAt = elapsed();
   let awaitsUntil = -Infinity;
-  const check = async (maxStepMs: number): Promise<number | undefined> => {
+  const measure = async (maxStepMs: number): Promise<number | undefined> => {
     const nodes = await watchedNodes(fleet);
     const gapMs = elapsed() - checkedAt;
     let waitMs = Infinity;
@@ -65,11 +65,11 @@ export function createLeases(fleet: Fleet, elapsed: () => number, onNewNode: () 
       const leftMs = Math.ceil(awaitsUntil - elapsed());
       return leftMs > 0 ? scheduler.now() + Math.min(leftMs, 500) : undefined;
     },
-    async judge({ isPeriodic } = { isPeriodic: false }) {
+    async check({ isPeriodic } = { isPeriodic: false }) {
       const longestWaitMs = isPeriodic ? intervalMs : leaseMs;
       const maxStepMs = isPeriodic ? 2 * intervalMs : Infinity;
       try {
-        const waitMs = await check(hasFailed ? 0 : maxStepMs);
+        const waitMs = await measure(hasFailed ? 0 : maxStepMs);
         hasFailed = false;
         return waitMs === undefined ? undefined : scheduler.now() + Math.min(waitMs, longestWaitMs);
       } catch (error) {
@@ -93,7 +93,10 @@ async function watchedNodes({ database, scheduler }: Fleet): Promise<readonly Wa
   });
 }
 
-/** Does what so much silence implies. Returns the milliseconds until the next threshold. */
+/**
+ * Marks the node and fails its tasks as the silence requires. Returns the milliseconds until the
+ * next threshold.
+ */
 async function applySilence(fleet: Fleet, node: WatchedNode, silentMs: number): Promise<number> {
   const { database, settings, feed } = fleet;
   const { name, seenAt } = node;
@@ -117,12 +120,12 @@ async function applySilence(fleet: Fleet, node: WatchedNode, silentMs: number): 
   if (await update("is_ready = false", "is_ready")) {
     await database.notify("changes");
     const text = "is unreachable: it gets no new tasks, and its current tasks are not retried yet";
-    if (!isLost) feed.tell(nodeEvent(name, "node.unreachable", text));
+    if (!isLost) feed.emit(nodeEvent(name, "node.unreachable", text));
   }
   const nextTaskMs = await failExpiredTasks(fleet, name, { silentMs, toleranceMs });
   if (isLost && (await update("is_lost = true", "not is_lost"))) {
     const text = `is lost: no heartbeat for ${toleranceMs / 1000} s`;
-    feed.tell(nodeEvent(name, "node.lost", text));
+    feed.emit(nodeEvent(name, "node.lost", text));
   }
   return Math.min(nextTaskMs, isLost ? Infinity : toleranceMs - silentMs);
 }

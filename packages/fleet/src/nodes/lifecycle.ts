@@ -11,9 +11,9 @@ import { declarationFor } from "./modules.ts";
 import { findNode, nodeEvent, requireNode, updateNode } from "./registry.ts";
 import { revoking } from "./tokens.ts";
 
-// How a node comes, stays, is lost and goes.
+// Registration, heartbeats and removal of nodes.
 
-/** The node makes itself known, or comes back; repeating it changes nothing. */
+/** Registers a new or returning node. It is idempotent. */
 export async function registerNode(fleet: Fleet, request: RegisterRequest): Promise<Lease> {
   const { database, scheduler, feed, leases } = fleet;
   const { node: name, labels, capacity, engine, agentVersion, zoneData, protocol = 1 } = request;
@@ -37,12 +37,12 @@ export async function registerNode(fleet: Fleet, request: RegisterRequest): Prom
   leases.seen(name, seenAt);
   if (!known?.isReady) {
     const how = known === undefined ? "joins" : "is back";
-    feed.tell(nodeEvent(name, "node.joined", `${how}, with ${engine.kind} ${engine.version}`));
+    feed.emit(nodeEvent(name, "node.joined", `${how}, with ${engine.kind} ${engine.version}`));
   }
   return leaseFor(fleet.settings, protocol);
 }
 
-/** Renews the lease, and takes the node's word on how it stands with its declaration. */
+/** Renews the lease, and stores the status that the node reports. */
 export async function acceptHeartbeat(
   fleet: Fleet,
   { node: name, status }: HeartbeatRequest,
@@ -56,9 +56,9 @@ export async function acceptHeartbeat(
   fleet.leases.seen(name, seenAt);
   if (!known.isReady) {
     await fleet.database.notify("changes");
-    fleet.feed.tell(nodeEvent(name, "node.joined", "is back"));
+    fleet.feed.emit(nodeEvent(name, "node.joined", "is back"));
   }
-  for (const event of statusEvents(name, known.status, status)) fleet.feed.tell(event);
+  for (const event of statusEvents(name, known.status, status)) fleet.feed.emit(event);
   return leaseFor(fleet.settings, known.protocol);
 }
 
@@ -76,14 +76,14 @@ function leaseFor(settings: FleetSettings, protocol: number): Lease {
   return { leaseSeconds, disconnectToleranceSeconds, serverVersion };
 }
 
-/** What changed in the node's own words: it became current, or says why it is not. */
+/** The events for a changed status: the node became current, or has new problems. */
 function statusEvents(node: string, before: string | undefined, status: NodeStatus) {
   const old = readStored<NodeStatus | undefined>(before, undefined);
   const { generation, applied, current, problems } = status;
-  const isNews = applied && current && !(old?.current && old.generation === generation);
+  const becameCurrent = applied && current && !(old?.current && old.generation === generation);
   const known = new Set(old?.problems.map((problem) => JSON.stringify(problem)));
   return [
-    ...(isNews
+    ...(becameCurrent
       ? [
           nodeEvent(node, "node.current", `is current with generation ${generation}`, {
             generation,
@@ -125,5 +125,5 @@ export async function removeNode(fleet: Fleet, name: string): Promise<void> {
     }
   });
   await database.notify("changes");
-  feed.tell(nodeEvent(name, "node.removed", "is removed"));
+  feed.emit(nodeEvent(name, "node.removed", "is removed"));
 }

@@ -46,7 +46,7 @@ function statements({ database }: Fleet) {
   };
 }
 
-/** What the node should have now, under this generation. */
+/** Renders the node's declaration with this generation. */
 export async function declarationFor(
   fleet: Fleet,
   node: string,
@@ -80,19 +80,19 @@ export async function refreshDeclaration(
   await run(sql.declare, [node, JSON.stringify(fresh), fresh.generation]);
 }
 
-/** Changes modules in one transaction, and what the nodes should have with them. */
+/** Changes modules and their nodes' declarations in one transaction. */
 async function change<T>(
   fleet: Fleet,
-  work: (run: Run) => Promise<{ readonly answer: T; readonly nodes: readonly string[] }>,
+  work: (run: Run) => Promise<{ readonly result: T; readonly nodes: readonly string[] }>,
 ): Promise<T> {
   const { database } = fleet;
-  const answer = await database.transact(async (run) => {
+  const result = await database.transact(async (run) => {
     const done = await work(run);
     for (const node of done.nodes) await refreshDeclaration(fleet, node, { run });
-    return done.answer;
+    return done.result;
   });
   await database.notify("changes");
-  return answer;
+  return result;
 }
 
 async function nodesOf(fleet: Fleet, name: string, run: Run = fleet.database.run) {
@@ -100,7 +100,7 @@ async function nodesOf(fleet: Fleet, name: string, run: Run = fleet.database.run
   return rows.flatMap(({ node, module }) => (module === name ? [node as string] : []));
 }
 
-/** The module as the manifest says, also on the nodes that have it. */
+/** Creates or updates a module, and the declarations of its nodes. */
 export async function applyModule(
   fleet: Fleet,
   { manifest, warnings }: Admitted<"Module">,
@@ -109,7 +109,7 @@ export async function applyModule(
   const sql = statements(fleet);
   const { module: name } = manifest;
   interface Done {
-    readonly answer: Omit<ApplyAnswer, "warnings"> & { readonly nodes: readonly string[] };
+    readonly result: Omit<ApplyAnswer, "warnings"> & { readonly nodes: readonly string[] };
     readonly nodes: readonly string[];
   }
   const work = async (run: Run): Promise<Done> => {
@@ -117,20 +117,20 @@ export async function applyModule(
     const nodes = await nodesOf(fleet, name, run);
     const before = known?.manifest;
     if (before !== undefined && compareManifests(before, manifest).changes.length === 0) {
-      return { answer: { outcome: "unchanged", nodes }, nodes: [] };
+      return { result: { outcome: "unchanged", nodes }, nodes: [] };
     }
     if (!dryRun) await run(sql.save, [name, JSON.stringify(manifest), fleet.scheduler.now()]);
     const own = before === undefined ? {} : { before };
     const outcome = before === undefined ? "created" : "updated";
-    return { answer: { outcome, nodes, ...own }, nodes };
+    return { result: { outcome, nodes, ...own }, nodes };
   };
-  const answer = dryRun ? (await work(fleet.database.run)).answer : await change(fleet, work);
-  const { outcome, nodes } = answer;
+  const result = dryRun ? (await work(fleet.database.run)).result : await change(fleet, work);
+  const { outcome, nodes } = result;
   if (outcome !== "unchanged" && !dryRun) {
     const where = nodes.length === 0 ? "not assigned to a node" : `sent to ${nodes.join(", ")}`;
-    fleet.feed.tell(moduleEvent(name, "module.applied", `is applied: ${where}`));
+    fleet.feed.emit(moduleEvent(name, "module.applied", `is applied: ${where}`));
   }
-  return { ...answer, warnings };
+  return { ...result, warnings };
 }
 
 /** Removes the module, also from the nodes that have it. */
@@ -141,10 +141,10 @@ export async function deleteModule(fleet: Fleet, name: string): Promise<void> {
     const nodes = await nodesOf(fleet, name, run);
     await run(sql.unassignAll, [name]);
     await run(sql.delete, [name]);
-    return { answer: nodes, nodes };
+    return { result: nodes, nodes };
   });
   const where = nodes.length === 0 ? "" : `, also from ${nodes.join(", ")}`;
-  fleet.feed.tell(moduleEvent(name, "module.deleted", `is deleted${where}`));
+  fleet.feed.emit(moduleEvent(name, "module.deleted", `is deleted${where}`));
 }
 
 /** Gives a module to a node, or takes it away. */
@@ -155,14 +155,14 @@ export async function assignModule(
 ): Promise<ModuleView> {
   const sql = statements(fleet);
   await requireNode(fleet, node);
-  const isNews = await change(fleet, async (run) => {
+  const isChanged = await change(fleet, async (run) => {
     await requireModule(fleet, name, run);
     const changed = await run(isWanted ? sql.assign : sql.unassign, [name, node]);
-    return { answer: changed.length > 0, nodes: changed.length > 0 ? [node] : [] };
+    return { result: changed.length > 0, nodes: changed.length > 0 ? [node] : [] };
   });
-  if (isNews) {
+  if (isChanged) {
     const [type, text] = isWanted ? ["assigned", "assigned to"] : ["unassigned", "unassigned from"];
-    fleet.feed.tell(moduleEvent(name, `module.${type}`, `is ${text} node ${node}`));
+    fleet.feed.emit(moduleEvent(name, `module.${type}`, `is ${text} node ${node}`));
   }
   return readModule(fleet, name);
 }

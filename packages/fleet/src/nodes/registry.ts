@@ -41,13 +41,13 @@ export async function readNodePage(fleet: Fleet, query: PageQuery): Promise<Page
   return { ...page, items: await readNodes(fleet, page.items) };
 }
 
-/** Changes some members of a node. */
+/** Updates some fields of a node. */
 export async function updateNode(
   { database }: Fleet,
   name: string,
   changed: Partial<NodeRecord>,
 ): Promise<void> {
-  const columns = NODE.filter(([member]) => member !== "name" && member in changed);
+  const columns = NODE.filter(([field]) => field !== "name" && field in changed);
   const own = [NODE[0] as (typeof NODE)[number], ...columns];
   const changes = columns.map(([field, column]) => `${column} = i."${field}"`);
   const text = `update ${database.table("nodes")} as n set ${changes.join(", ")}
@@ -65,7 +65,7 @@ export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
   );
   return nodes.map((node): NodeView => {
     const { name, labels, cpuMillicores, memoryBytes, engine, seenAt } = node;
-    const said = readStored<NodeStatus | undefined>(node.status, undefined);
+    const status = readStored<NodeStatus | undefined>(node.status, undefined);
     return {
       node: name,
       labels: readStored(labels, {}),
@@ -79,12 +79,12 @@ export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
       leaseExpiresAt: Math.min(seenAt, scheduler.now()) + settings.leaseSeconds * 1000,
       modules: modules.flatMap((row) => (row.node === name ? [row.module as string] : [])),
       generation: node.generation,
-      ...(said === undefined ? {} : { status: said }),
+      ...(status === undefined ? {} : { status: status }),
     };
   });
 }
 
-/** What the tasks of each node take from it. */
+/** The resources that the tasks of each node request. */
 export async function usedByNode({ scheduler }: Fleet, names: readonly string[]) {
   const used = new Map<string, { cpuMillicores: number; memoryBytes: number }>();
   for (const { worker, work, count } of await scheduler.assignments.count(names)) {
@@ -97,14 +97,14 @@ export async function usedByNode({ scheduler }: Fleet, names: readonly string[])
   return used;
 }
 
-/** A node that is cordoned gets no new tasks; what it has goes on. */
+/** A node that is cordoned gets no new tasks; its current tasks continue. */
 export async function cordonNode(fleet: Fleet, name: string, isCordoned: boolean): Promise<void> {
   const known = await requireNode(fleet, name);
   if (known.isCordoned === isCordoned) return;
   await updateNode(fleet, name, { isCordoned });
   await fleet.database.notify("changes");
   const text = isCordoned ? "is cordoned: it gets no new tasks" : "is uncordoned";
-  fleet.feed.tell(nodeEvent(name, isCordoned ? "node.cordoned" : "node.uncordoned", text));
+  fleet.feed.emit(nodeEvent(name, isCordoned ? "node.cordoned" : "node.uncordoned", text));
 }
 
 export function nodeEvent(

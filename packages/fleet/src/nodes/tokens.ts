@@ -33,13 +33,13 @@ export async function createJoinToken(
     expiresAt,
   ]);
   const message = `A join token is created, valid until ${new Date(expiresAt).toISOString()}`;
-  feed.tell(serverEvent("join-token.created", message));
+  feed.emit(serverEvent("join-token.created", message));
   return { token, expiresAt };
 }
 
 /**
  * Gives the node a token of its own. A node that has one keeps it, unless it was never used: then
- * the answer with that token was lost.
+ * the response with that token was lost.
  */
 export async function joinNode(
   { database, scheduler, feed }: Fleet,
@@ -68,7 +68,7 @@ export async function joinNode(
     );
   });
   if (stored.length === 0) throw hasToken(node, `run: mesh node revoke ${node}`);
-  feed.tell(nodeEvent(node, "node.token-issued", "has exchanged a join token for its own"));
+  feed.emit(nodeEvent(node, "node.token-issued", "has exchanged a join token for its own"));
   return { token };
 }
 
@@ -88,10 +88,10 @@ export async function revokeToken(fleet: Fleet, node: string): Promise<void> {
   const { database, feed } = fleet;
   const revoked = await database.run(revoking(database.table("tokens")), [node]);
   if (revoked.length === 0) throw await notFound(fleet, "node", node, { what: "token of node" });
-  feed.tell(nodeEvent(node, "node.revoked", "can no longer use its token"));
+  feed.emit(nodeEvent(node, "node.revoked", "can no longer use its token"));
 }
 
-/** Finds whose token it is, by its digest. The answer may be a few seconds old. */
+/** Finds whose token it is, by its digest. The result may be a few seconds old. */
 export type NodeOfToken = (digest: Buffer) => Promise<string | undefined>;
 
 export function tokenReader({ database, scheduler }: Fleet): NodeOfToken {
@@ -102,7 +102,7 @@ export function tokenReader({ database, scheduler }: Fleet): NodeOfToken {
     const key = digest.toString("hex");
     const at = scheduler.now();
     const found = known.get(key);
-    // A clock that was set back must not make an answer last.
+    // A clock that was set back must not extend a cache entry.
     if (found !== undefined && Math.abs(at - found.at) < KNOWN_MS) return found.node;
     known.delete(key);
     const [row] = await database.run(text, [key]);

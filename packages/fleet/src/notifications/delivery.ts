@@ -135,7 +135,7 @@ function report({ feed }: Fleet, notice: Notice, predicate: string): void {
   const subject = subjectOf(notice);
   const path = [subject.namespace, subject.name].filter(Boolean).join("/");
   const message = `${NOUNS[subject.kind]} ${path} ${predicate}`;
-  feed.tell({ type: `${subject.kind}.not-notified`, subject, message });
+  feed.emit({ type: `${subject.kind}.not-notified`, subject, message });
 }
 
 const NOUNS = { cronjob: "CronJob", job: "Job", module: "Module", node: "Node" };

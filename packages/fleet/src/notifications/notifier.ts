@@ -11,7 +11,7 @@ import {
   wants,
 } from "../webhooks/receivers.ts";
 import { deliver, INTERVAL_MS } from "./delivery.ts";
-import { readHappenings, type Told } from "./outbox.ts";
+import { type QueuedNotice, readHappenings } from "./outbox.ts";
 
 const RECEIVER: Columns = [
   ["name", "name", "text"],
@@ -27,14 +27,14 @@ const MESSAGE: Columns = [
   ["notice", "notice", "text"],
 ];
 
-/** Tells receivers of what goes wrong, until they have taken it. */
+/** Notifies receivers of problems, and retries until they accept. */
 export interface Notifier {
   readonly hasReceivers: boolean;
-  /** Makes the receivers known to the database, which writes down what happens only for them. */
+  /** Registers the receivers. Without any, the triggers write nothing to the outbox. */
   open(): Promise<void>;
   /** Something has happened that may concern receivers. */
   wake(): void;
-  /** Does all that is due, once. Answers when to go on. */
+  /** Does all that is due, once. Returns when to run again. */
   pass(): Promise<number | undefined>;
   /** To be called before schedules are decided. */
   noteOverdue(): Promise<void>;
@@ -45,7 +45,7 @@ export interface Notifier {
 }
 
 const MINUTE = 60_000;
-/** How long a receiver may take to answer. */
+/** How long a receiver may take to respond. */
 const TIMEOUT_MS = 10_000;
 
 export function createNotifier(
@@ -73,14 +73,14 @@ export function createNotifier(
   let tidiedAt = 0;
   const take = async (): Promise<number> => {
     if (scheduler.now() > announcedAt + SEEN_MS) await open();
-    // Many runs may fail in a second, and each of them is a reason to look here.
+    // Many runs may fail in a second, and each of them wakes this pass.
     if (Math.abs(scheduler.now() - tidiedAt) >= TIDY_MS) {
       tidiedAt = scheduler.now();
       await noteOverdue(fleet);
       await clearResolvedAlerts(fleet);
     }
-    const { isMore, isNews } = await takeNotices(fleet);
-    if (isNews) wake();
+    const { isMore, hasNotices } = await takeNotices(fleet);
+    if (hasNotices) wake();
     return scheduler.now() + (isMore ? 0 : MINUTE);
   };
   const hasReceivers = receivers.length > 0;
@@ -110,7 +110,7 @@ const TIDY_MS = 5_000;
 const SEEN_MS = 10 * MINUTE;
 const FORGOTTEN_MS = 24 * 60 * MINUTE;
 
-/** Once no server names any receiver, nothing is written down for them any more. */
+/** Deletes receivers that no server has announced for a day, and what is queued for them. */
 export async function forgetReceivers({ database, scheduler }: Fleet): Promise<void> {
   const { table } = database;
   const before = scheduler.now() - FORGOTTEN_MS;
@@ -138,11 +138,11 @@ async function announce(
   await database.run(text, [{ columns: RECEIVER, items }]);
 }
 
-/** Makes messages of what has happened; a second server that does the same finds it gone. */
+/** Turns outbox rows into messages. Rows are deleted first, so only one server queues each. */
 async function takeNotices(fleet: Fleet) {
   const { database, scheduler } = fleet;
   const { ids, isMore, notices } = await readHappenings(fleet);
-  if (ids.items.length === 0) return { isMore, isNews: false };
+  if (ids.items.length === 0) return { isMore, hasNotices: false };
   const found = await database.run(
     `select name, wants from ${database.table("receivers")} order by name`,
     [],
@@ -163,11 +163,11 @@ async function takeNotices(fleet: Fleet) {
         next_at = case when ${name}.next_at > ${latest} then ${latest} else ${name}.next_at end`;
     await run(text, [{ columns: MESSAGE, items }]);
   });
-  return { isMore, isNews: notices.length > 0 };
+  return { isMore, hasNotices: notices.length > 0 };
 }
 
 /** One message for each schedule, about the newest notice; the others are counted. */
-function messagesFor(row: Row, notices: readonly Told[], nextAt: number) {
+function messagesFor(row: Row, notices: readonly QueuedNotice[], nextAt: number) {
   const wanted = JSON.parse(row.wants as string) as Wants;
   const messages = new Map<string, { count: number; notice: string }>();
   for (const { scheduleUid, notice } of notices) {

@@ -13,7 +13,7 @@ import type { Notice } from "../model/notice.ts";
 import { blockedKey, NOTIFIED_SKIPS as SKIPS } from "../problems/blocked.ts";
 import { jobValues, redact } from "../problems/redact.ts";
 
-/** A row of what happened; a trigger of the database writes most of them. */
+/** A row of the outbox; most are written by triggers. */
 interface Happening {
   readonly id: number;
   /** What it is about: a schedule, the other Jobs of a namespace, or the key of a problem. */
@@ -39,7 +39,7 @@ const COLUMNS: Columns = [
 ];
 const PAGE = 200;
 
-/** What has happened since the last call, and how to take it off the list. */
+/** Reads the next page of the outbox, with the ids to delete. */
 export async function readHappenings(fleet: Fleet) {
   const { database, scheduler } = fleet;
   const text = `select ${selectList(COLUMNS)} from ${database.table("happenings")} h
@@ -70,13 +70,13 @@ export async function readHappenings(fleet: Fleet) {
 }
 
 /** A notice with the row that it was made of. */
-export interface Told {
+export interface QueuedNotice {
   readonly row: string;
   readonly scheduleUid: string;
   readonly notice: Notice;
 }
 
-function problemNotice({ id, scheduleUid: key, notice }: Happening): readonly Told[] {
+function problemNotice({ id, scheduleUid: key, notice }: Happening): readonly QueuedNotice[] {
   if (notice === undefined) return [];
   // The id is sent in a header, so it cannot hold the key, which may have any character.
   const digest = createHash("sha256").update(notice).digest("hex").slice(0, 16);
@@ -84,11 +84,11 @@ function problemNotice({ id, scheduleUid: key, notice }: Happening): readonly To
   return [{ row: String(id), scheduleUid: key, notice: { id: `${digest}-${id}`, ...stored } }];
 }
 
-/** Of runs that have ended. */
+/** Notices about finished runs. */
 async function runNotices(
   fleet: Fleet,
   happenings: readonly Happening[],
-): Promise<readonly Told[]> {
+): Promise<readonly QueuedNotice[]> {
   const ofRuns = happenings.filter(({ jobId }) => jobId !== undefined);
   const keys = ofRuns.map(({ namespace, jobId }) => ({ namespace, id: jobId as string }));
   const found = await fleet.scheduler.jobs.load(keys);
@@ -96,7 +96,7 @@ async function runNotices(
   const views = new Map(found.map((job) => [keyText(job), jobView(job).state]));
   const taskIds = [...views.values()].flatMap(({ tasks }) => tasks.at(-1)?.id ?? []);
   const tails = await outputTails(fleet, taskIds);
-  const notices: Told[] = [];
+  const notices: QueuedNotice[] = [];
   for (const one of ofRuns) {
     const { kind, namespace, jobId: run = "" } = one;
     const key = keyText({ namespace, id: run });
@@ -152,30 +152,30 @@ async function removedFailure(fleet: Fleet, run: Happening): Promise<Failure> {
 const LINES = 20;
 const lastLines = (output: string): string => output.trimEnd().split("\n").slice(-LINES).join("\n");
 
-/** Of occurrences that did not run, or not in time. */
+/** Notices about occurrences that were missed or are overdue. */
 async function otherNotices(
   fleet: Fleet,
   happenings: readonly Happening[],
-): Promise<readonly Told[]> {
-  const notices: Told[] = [];
+): Promise<readonly QueuedNotice[]> {
+  const notices: QueuedNotice[] = [];
   for (const one of happenings) {
     const { kind, lastAt = 0, reason, count = 1 } = one;
     const at = new Date(lastAt).toISOString();
     if (kind === "overdue") {
       const why = reason ?? "no server has evaluated it";
-      const said = `is overdue since ${at}: ${why}`;
-      notices.push(noticeOf(one, "overdue", said, { occurrence: at, reason: why }));
+      const predicate = `is overdue since ${at}: ${why}`;
+      notices.push(noticeOf(one, "overdue", predicate, { occurrence: at, reason: why }));
     }
     if ((kind !== "expire" && kind !== "skip") || reason === "excluded") continue;
     if (kind === "skip" && !(await isThirdSkip(fleet, one))) continue;
     if (kind === "skip" && (await wasNotifiedAsBlocked(fleet, one))) continue;
     const why = explainReason(reason as OutcomeReason, specOf(one));
     const what = count === 1 ? `its occurrence of ${at}` : `${count} occurrences up to ${at}`;
-    const said =
+    const predicate =
       kind === "expire"
         ? `did not run ${what}, because ${why}`
         : `was skipped three times in a row, the last time at ${at}, because ${why}`;
-    notices.push(noticeOf(one, "missed", said, { occurrence: at, reason: why }));
+    notices.push(noticeOf(one, "missed", predicate, { occurrence: at, reason: why }));
   }
   return notices;
 }
@@ -185,7 +185,7 @@ function noticeOf(
   type: Notice["type"],
   predicate: string,
   more: Partial<Notice>,
-): Told {
+): QueuedNotice {
   const subject = schedule ? `CronJob ${namespace}/${schedule}` : `Job ${namespace}/${jobId}`;
   const message = `${subject} ${predicate}`;
   const notice = { id: `${scheduleUid}-${id}`, type, message, namespace, schedule, ...more };

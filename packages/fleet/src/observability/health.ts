@@ -18,12 +18,12 @@ import type { Health } from "../model/fleet.ts";
 /** How long a controller may take for a pass; one that has nothing to do passes every 10 s. */
 const PASS_MS = 60_000;
 const PROBE_MS = 1_000;
-/** How long an answer waits for the probe's write. */
-const PATIENCE_MS = 5_000;
+/** How long a health check waits for the probe's write. */
+const PROBE_TIMEOUT_MS = 5_000;
 
 interface Watched {
   readonly name: string;
-  /** By the server's stopwatch: its last finished pass, or when it began. */
+  /** On the monotonic clock: its last finished pass, or when it started. */
   since: number;
   lastPassAt?: number;
   error?: string | undefined;
@@ -34,7 +34,7 @@ export function createHealth(options: {
   readonly now: () => number;
   readonly elapsed: () => number;
   readonly disk?: Disk | undefined;
-  /** Hears of each pass, and of its error if it failed. */
+  /** Called after each pass, with its error if it failed. */
   readonly onPass?: ((controller: string, seconds: number, error?: unknown) => void) | undefined;
 }): Health {
   const { database, now, elapsed, disk, onPass } = options;
@@ -61,7 +61,7 @@ export function createHealth(options: {
     },
     async read() {
       const { lastWriteAt, problem } = await probe();
-      const { freeBytes, problems = [] } = disk?.look() ?? {};
+      const { freeBytes, problems = [] } = disk?.inspect() ?? {};
       const all = [
         ...problems,
         ...(problem === undefined ? [] : [`${databaseName} is not writable: ${problem}`]),
@@ -89,7 +89,7 @@ function lateness({ name, since, error }: Watched, now: number): string | undefi
   return `the controller ${name} has finished no pass for ${Math.floor(late / 1000)} s; ${why}`;
 }
 
-/** A write of its own, of which there is never more than one under way. */
+/** Probes the database with a write. At most one is in flight. */
 function createProbe({ database, now, elapsed }: Parameters<typeof createHealth>[0]) {
   const text = `insert into ${database.table("probes")} (id, at) values (1, $1)
     on conflict (id) do update set at = excluded.at`;
@@ -114,7 +114,7 @@ function createProbe({ database, now, elapsed }: Parameters<typeof createHealth>
     if (writing === undefined) return state;
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise<boolean>((resolve) => {
-      timer = setTimeout(resolve, PATIENCE_MS, true);
+      timer = setTimeout(resolve, PROBE_TIMEOUT_MS, true);
     });
     const isLate = await Promise.race([writing, late]);
     clearTimeout(timer);
@@ -124,11 +124,11 @@ function createProbe({ database, now, elapsed }: Parameters<typeof createHealth>
 
 /** The file of the state, and the disk that it is on. */
 export interface Disk {
-  look(): { readonly freeBytes: number; readonly problems: readonly string[] };
+  inspect(): { readonly freeBytes: number; readonly problems: readonly string[] };
   close(): void;
 }
 
-/** With less room than this on the disk, the server is not well: 100 MiB. */
+/** With less free space than this, the server is unhealthy. */
 const LEAST_FREE_BYTES = 100 * 1024 ** 2;
 const HEADER = "SQLite format 3\0";
 
@@ -143,7 +143,7 @@ export function openDisk(file: string, leastFreeBytes = LEAST_FREE_BYTES): Disk 
     const header = Buffer.alloc(HEADER.length);
     return readSync(opened, header, 0, header.length, 0) > 0 && header.toString() === HEADER;
   };
-  const faultOf = (): string | undefined => {
+  const fileProblem = (): string | undefined => {
     const lost = "stop the server and restore it from a backup";
     const found = existsSync(file) ? statSync(file) : undefined;
     if (found === undefined) return `${file} was deleted; ${lost}`;
@@ -155,23 +155,25 @@ export function openDisk(file: string, leastFreeBytes = LEAST_FREE_BYTES): Disk 
     return undefined;
   };
   return {
-    look() {
+    inspect() {
       const { bavail, bsize } = statfsSync(dirname(file));
       const freeBytes = bavail * bsize;
-      const fault = faultOf();
+      const damage = fileProblem();
       const free = `${Math.floor(freeBytes / 1024 ** 2)} MiB`;
       const least = `${Math.floor(leastFreeBytes / 1024 ** 2)} MiB`;
       const full = `the disk of ${basename(file)} has ${free} left, less than ${least}; free space`;
       return {
         freeBytes,
-        problems: [...(fault ? [fault] : []), ...(freeBytes < leastFreeBytes ? [full] : [])],
+        problems: [...(damage ? [damage] : []), ...(freeBytes < leastFreeBytes ? [full] : [])],
       };
     },
     close: () => closeSync(opened),
   };
 }
 
-/** An open file can still be written after its rights have gone; the next start could not. */
+/**
+ * An open file can still be written after its permissions are removed; the next start could not.
+ */
 function mayWrite(file: string, mode: number): boolean {
   try {
     accessSync(file, constants.W_OK);

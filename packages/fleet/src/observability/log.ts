@@ -11,34 +11,34 @@ export function createLog(level: string, destination: DestinationStream): Logger
   return pino({ name: NAME, level, serializers: { err: errorOf } }, destination);
 }
 
-/** Where lines go together, and how to wait until they are there. */
+/** A buffered log destination. */
 export interface Lines extends DestinationStream {
-  /** Settles when everything is written, or whoever reads has been waited for long enough. */
+  /** Resolves when everything is written, or after a timeout. */
   settled(): Promise<void>;
 }
 
 const WAITING_BYTES = 8 * 1024 * 1024;
-const LATE_MS = 2_000;
+const SETTLE_TIMEOUT_MS = 2_000;
 
 /**
- * Writes the lines of one turn together. A slow reader of the log neither holds up the server nor
- * fills its memory: what does not fit any more is left out and counted.
+ * Batches the lines of one event loop turn. A slow consumer neither blocks the server nor fills its
+ * memory: excess lines are dropped and counted.
  */
-export function gatherLines(output: Writable): Lines {
+export function bufferLines(output: Writable): Lines {
   let lines = "";
-  let leftOut = 0;
+  let dropped = 0;
   const flush = (): void => {
-    if (leftOut > 0 && output.writableLength + lines.length < WAITING_BYTES / 2) {
-      const msg = `${leftOut} lines were dropped: the log consumer is too slow`;
+    if (dropped > 0 && output.writableLength + lines.length < WAITING_BYTES / 2) {
+      const msg = `${dropped} lines were dropped: the log consumer is too slow`;
       lines += `${JSON.stringify({ level: 40, time: Date.now(), name: NAME, msg })}\n`;
-      leftOut = 0;
+      dropped = 0;
     }
     if (lines !== "") output.write(lines);
     lines = "";
   };
   return {
     write(line) {
-      if (output.writableLength + lines.length + line.length > WAITING_BYTES) leftOut += 1;
+      if (output.writableLength + lines.length + line.length > WAITING_BYTES) dropped += 1;
       else {
         if (lines === "") setImmediate(flush);
         lines += line;
@@ -46,20 +46,17 @@ export function gatherLines(output: Writable): Lines {
     },
     async settled() {
       flush();
-      let late: NodeJS.Timeout | undefined;
+      let timer: NodeJS.Timeout | undefined;
       await new Promise<void>((resolve) => {
-        late = setTimeout(resolve, LATE_MS);
+        timer = setTimeout(resolve, SETTLE_TIMEOUT_MS);
         output.write("", () => resolve());
       });
-      clearTimeout(late);
+      clearTimeout(timer);
     },
   };
 }
 
-/**
- * An error without what drivers add to theirs: PostgreSQL names the values of a statement that
- * failed, and a secret may be among them.
- */
+/** Serializes an error without the driver's extra fields, which may hold a statement's secrets. */
 function errorOf(error: unknown): unknown {
   if (!(error instanceof Error)) return String(error);
   const { name: type, stack, cause } = error;
@@ -75,7 +72,7 @@ function errorOf(error: unknown): unknown {
 
 const REPEATED_MS = 60_000;
 
-/** Logs what fails in the background and is tried again each second: once a minute. */
+/** Returns a logger for a retried background error, which logs at most once a minute. */
 export function retryLogger(log: Logger, message: string): (err: unknown) => void {
   let last = Number.NEGATIVE_INFINITY;
   return (err) => {
@@ -85,8 +82,8 @@ export function retryLogger(log: Logger, message: string): (err: unknown) => voi
   };
 }
 
-const FAULT = /unreachable$/;
-/** How the types of events end that somebody may have to look at. */
+const ERROR = /unreachable$/;
+/** The suffixes of the event types that are logged as warnings. */
 const WARNING = new RegExp(
   `(${[
     "failed",
@@ -105,10 +102,10 @@ const WARNING = new RegExp(
   ].join("|")})$`,
 );
 
-/** Logs what happens to runs and nodes, so that the name of a run finds its whole story. */
+/** Logs what happens to runs and nodes, so that a run's history can be found by its name. */
 export function eventLogger(log: Logger): (event: NewEvent) => void {
   return ({ type, subject, message, actor, data = {} }) => {
-    const level = FAULT.test(type) ? "error" : WARNING.test(type) ? "warn" : "info";
+    const level = ERROR.test(type) ? "error" : WARNING.test(type) ? "warn" : "info";
     if (!log.isLevelEnabled(level)) return;
     const { kind, namespace, name } = subject;
     const { jobId, attempt, node = kind === "node" ? name : undefined } = data;

@@ -7,7 +7,7 @@ import { listNamespaces } from "../resources/namespaces.ts";
 
 export const METRICS_TYPE = Registry.PROMETHEUS_CONTENT_TYPE;
 
-/** What became of runs, by the events that say so. */
+/** The outcomes of runs, as event types name them. */
 const OUTCOMES = ["succeeded", "failed", "cancelled", "skipped", "superseded", "expired"];
 const OUTCOME = new RegExp(`^(?:job|run)\\.(${OUTCOMES.join("|")})$`);
 
@@ -15,7 +15,7 @@ export function createMetrics(): Metrics {
   const registry = new Registry();
   const counters = createCounters(registry);
   const gauges = createGauges(registry);
-  const failed = (error: unknown): void => {
+  const recordError = (error: unknown): void => {
     if (isStoreError(error)) counters.databaseErrors.inc();
   };
   const scrape: Metrics["read"] = async (fleet, { version, zoneData }) => {
@@ -25,8 +25,8 @@ export function createMetrics(): Metrics {
     gauges.problems.set(problems.length);
     // A database that takes no writes could let this wait for too long.
     if (fleet.scheduler.now() - lastWriteAt < FRESH_MS) {
-      const namespaces = await readWork(fleet, gauges).catch(failed);
-      // The first of its kind counts as an increase only if there was a zero before.
+      const namespaces = await readWork(fleet, gauges).catch(recordError);
+      // Prometheus sees the first increment only if the series was exported as zero before.
       for (const namespace of namespaces ?? []) {
         for (const outcome of OUTCOMES) counters.runs.inc({ namespace, outcome }, 0);
       }
@@ -35,7 +35,7 @@ export function createMetrics(): Metrics {
   };
   let scraping: Promise<string> | undefined;
   return {
-    hear({ type, at, subject, data }) {
+    recordEvent({ type, at, subject, data }) {
       const { namespace = "" } = subject;
       const [, outcome] = OUTCOME.exec(type) ?? [];
       const { count, firstAt } = (data ?? {}) as { count?: number; firstAt?: number };
@@ -44,14 +44,15 @@ export function createMetrics(): Metrics {
         counters.late.observe(Math.max(0, at - firstAt) / 1000);
       }
     },
-    passed(controller, seconds, error) {
+    recordPass(controller, seconds, error) {
       counters.passes.observe({ controller }, seconds);
       if (error === undefined) return;
       counters.failures.inc({ controller });
-      failed(error);
+      recordError(error);
     },
-    answered: ({ status, ...labels }) => counters.requests.inc({ ...labels, status: `${status}` }),
-    failed,
+    recordRequest: ({ status, ...labels }) =>
+      counters.requests.inc({ ...labels, status: `${status}` }),
+    recordError,
     read(fleet, about) {
       // Overlapping scrapes would reset and add to the same gauges.
       scraping ??= scrape(fleet, about).finally(() => {
@@ -64,7 +65,7 @@ export function createMetrics(): Metrics {
 
 const FRESH_MS = 10_000;
 
-/** Figures of the process itself: there is one, however many servers it has. */
+/** The process metrics, which all servers in one process share. */
 let ofProcess: Registry | undefined;
 function processRegistry(): Registry {
   if (ofProcess !== undefined) return ofProcess;
@@ -144,7 +145,7 @@ function createGauges(registry: Registry) {
 
 type Gauges = ReturnType<typeof createGauges>;
 
-/** Sets the figures that only the database knows. Answers which namespaces there are. */
+/** Sets the gauges that come from the database. Returns the namespaces. */
 async function readWork(fleet: Fleet, gauges: Gauges): Promise<readonly string[]> {
   const { database, scheduler } = fleet;
   const { run, table } = database;
@@ -199,7 +200,7 @@ async function readLastSuccesses({ database, scheduler }: Fleet, gauges: Gauges)
 
 const MOST_KINDS = 1000;
 
-/** Each kind of work is counted in the index, and only so far. */
+/** Each kind of work is counted in the index, up to a limit. */
 async function readWaiting(fleet: Fleet, gauges: Gauges): Promise<void> {
   const now = fleet.scheduler.now();
   const due = (await fleet.scheduler.assignments.backlog()).filter(({ since }) => since <= now);

@@ -1,40 +1,40 @@
 import type { StoredJob } from "@mesh/scheduler/control-plane";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet, Offers } from "../model/fleet.ts";
-import { createStartRate, giveJobs } from "./place.ts";
+import { createStartRate, placeJobs } from "./place.ts";
 
-interface Asking {
+interface PendingPoll {
   readonly node: NodeRecord;
-  readonly answer: (jobs: readonly StoredJob[]) => void;
+  readonly deliver: (jobs: readonly StoredJob[]) => void;
 }
 
 export function createOffers(fleet: Fleet, wake: () => void): Offers {
   const { scheduler, settings } = fleet;
   const rate = createStartRate(settings.ceilings.startsPerSecond ?? Infinity);
-  const asking = new Map<string, Asking>();
-  const give = (nodes: readonly NodeRecord[]) => giveJobs(fleet, nodes, rate);
+  const polling = new Map<string, PendingPoll>();
+  const place = (nodes: readonly NodeRecord[]) => placeJobs(fleet, nodes, rate);
   return {
-    ask(node, signal) {
+    waitForJobs(node, signal) {
       return new Promise((resolve) => {
-        const answer = (jobs: readonly StoredJob[]): void => {
-          if (asking.get(node.name)?.answer === answer) asking.delete(node.name);
+        const deliver = (jobs: readonly StoredJob[]): void => {
+          if (polling.get(node.name)?.deliver === deliver) polling.delete(node.name);
           signal.removeEventListener("abort", stop);
           resolve(jobs);
         };
-        const stop = (): void => answer([]);
-        // A node that asks anew has given up its earlier question.
-        asking.get(node.name)?.answer([]);
+        const stop = (): void => deliver([]);
+        // A new poll replaces the node's earlier one.
+        polling.get(node.name)?.deliver([]);
         if (signal.aborted) return resolve([]);
         signal.addEventListener("abort", stop);
-        asking.set(node.name, { node, answer });
+        polling.set(node.name, { node, deliver });
         wake();
       });
     },
-    askNow: async (node) => (await give([node])).jobs,
+    assignNow: async (node) => (await place([node])).jobs,
     async pass() {
-      const nodes = [...asking.values()].map(({ node }) => node);
+      const nodes = [...polling.values()].map(({ node }) => node);
       if (nodes.length === 0) return undefined;
-      const { jobs, nextAt } = await give(nodes);
+      const { jobs, nextAt } = await place(nodes);
       const byNode = new Map<string, StoredJob[]>();
       for (const job of jobs) {
         const { worker = "" } = job;
@@ -43,10 +43,10 @@ export function createOffers(fleet: Fleet, wake: () => void): Offers {
         byNode.set(worker, own);
       }
       for (const [name, own] of byNode) {
-        const one = asking.get(name);
-        // It has gone meanwhile: another node can have them.
+        const one = polling.get(name);
+        // The poll has ended meanwhile, so release its Jobs for other nodes.
         if (one === undefined) await fleet.scheduler.assignments.release(own);
-        else one.answer(own);
+        else one.deliver(own);
       }
       return jobs.length > 0 ? scheduler.now() : nextAt;
     },

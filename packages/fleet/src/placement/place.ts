@@ -10,17 +10,17 @@ import { usedByNode } from "../nodes/registry.ts";
 
 /** How many tasks get a node in one transaction. */
 const PAGE = 500;
-/** When to look again for Jobs that another server has just locked. */
+/** When to retry Jobs that another server has just locked. */
 const LOCKED_MS = 20;
 
-/** Lets each of the waiting kinds of work go to a node that can take it, the longest wait first. */
-export async function giveJobs(
+/** Assigns due Jobs to nodes that can take them, longest wait first. */
+export async function placeJobs(
   fleet: Fleet,
-  asking: readonly NodeRecord[],
+  polling: readonly NodeRecord[],
   rate: StartRate,
 ): Promise<{ readonly jobs: readonly StoredJob[]; readonly nextAt?: number | undefined }> {
   const { scheduler } = fleet;
-  const able = asking.filter(({ isReady, isCordoned }) => isReady && !isCordoned);
+  const able = polling.filter(({ isReady, isCordoned }) => isReady && !isCordoned);
   if (able.length === 0) return { jobs: [] };
   const now = scheduler.now();
   const waiting = await scheduler.assignments.backlog();
@@ -57,7 +57,7 @@ export async function giveJobs(
 
 const REMEMBERED = 10_000;
 
-/** Keeps the records at hand for the reports that follow soon. */
+/** Caches the records for the reports that follow. */
 function remember({ placed }: Fleet, jobs: readonly StoredJob[]): void {
   for (const job of jobs) placed.set(keyText({ ...job, id: jobIdOf(job) }), job);
   for (const key of placed.keys()) {
@@ -80,8 +80,8 @@ export const taskOf = ({
 });
 
 /**
- * The nodes as placement sees them. Volume claims that nobody has used yet are bound to a node
- * before a task gets them: were they bound afterwards, a crash could tear a volume apart.
+ * Returns the nodes as placement sees them. Unused volume claims are bound to a node before their
+ * task is assigned; otherwise a crash could split a volume across nodes.
  */
 export async function nodeStates(
   fleet: Fleet,
@@ -105,10 +105,10 @@ export async function nodeStates(
   const withClaims = demands.filter(({ claims }) => claims.length > 0);
   if (withClaims.length === 0) return states;
   const bound = await bindClaims(fleet, withClaims, states);
-  const asking = new Set(states.map(({ nodeId }) => nodeId));
-  const elsewhere = [...new Set(bound.values())].filter((node) => !asking.has(node));
+  const polling = new Set(states.map(({ nodeId }) => nodeId));
+  const elsewhere = [...new Set(bound.values())].filter((node) => !polling.has(node));
   const none = { cpuMillicores: 0, memoryBytes: 0 };
-  // A claim on a node that does not ask keeps its tasks waiting for that one.
+  // A claim on a node that is not polling keeps its tasks waiting for that node.
   const others = elsewhere.map((nodeId) => ({
     nodeId,
     isReady: false,
@@ -176,7 +176,7 @@ export async function roomOfNamespaces(fleet: Fleet): Promise<(namespace: string
   return (namespace) => ceiling - (running.get(namespace) ?? 0);
 }
 
-/** Lets so many starts through in a second: what is not used is kept for one second at most. */
+/** A token bucket for task starts, which holds at most one second's worth. */
 export interface StartRate {
   available(now: number): number;
   take(count: number, now: number): void;
@@ -189,15 +189,15 @@ export function createStartRate(startsPerSecond: number): StartRate {
   let tokens = most;
   let at: number | undefined;
   const refill = (now: number): void => {
-    // A clock that was set back gives nothing for the time that seems not to have passed.
-    const passed = at === undefined ? 0 : Math.max(0, now - at);
-    if (most < Infinity) tokens = Math.min(most, tokens + (passed / 1000) * startsPerSecond);
+    // A clock that was set back adds no tokens.
+    const elapsedMs = at === undefined ? 0 : Math.max(0, now - at);
+    if (most < Infinity) tokens = Math.min(most, tokens + (elapsedMs / 1000) * startsPerSecond);
     at = now;
   };
   return {
     available(now) {
       refill(now);
-      // A sum of fractions that should be whole may fall short of it by a rounding.
+      // Allow for rounding errors in a sum of fractions.
       return Math.floor(tokens + 1e-9);
     },
     take(count, now) {

@@ -7,7 +7,7 @@ import { listNodes } from "../nodes/registry.ts";
 import { nodeStates, roomOfNamespaces, taskOf } from "./place.ts";
 
 export interface Wait {
-  /** Why no node takes it now, in words. */
+  /** Why no node can take it now. */
   readonly why: string;
   /** A node that would take it, were it not cordoned. */
   readonly cordoned?: string | undefined;
@@ -50,7 +50,7 @@ export async function whyWaiting(
 }
 
 /**
- * The reasons in words. Placement counts cordoned nodes as not ready; here they are named instead,
+ * Formats the reasons. Placement counts cordoned nodes as not ready; here they are named instead,
  * the first five of them.
  */
 function reasonsText(reasons: readonly UnplacedReason[], cordoned: readonly string[]): string {
@@ -64,15 +64,15 @@ function reasonsText(reasons: readonly UnplacedReason[], cordoned: readonly stri
   return `${explainUnplaced(others)}; cordoned: ${names}`;
 }
 
-/** How long a Job may wait before somebody is told. */
+/** How long a Job may wait before an event reports it. */
 const REPORT_AFTER_MS = 5_000;
 
-/** A pass that tells of each kind of work that waits for a node, once for each reason. */
-export function waitingTeller(fleet: Fleet): () => Promise<number | undefined> {
+/** Returns a pass that emits an event for each kind of work without a node, once per reason. */
+export function unschedulableReporter(fleet: Fleet): () => Promise<number | undefined> {
   const { scheduler, feed, database } = fleet;
   const table = database.table("waiting");
   const name = unqualified(table);
-  // Of several servers, only the one that has changed the row tells of it.
+  // Of several servers, only the one that changes the row emits the event.
   const changed = `insert into ${table} (work, why) values ($1, $2) on conflict (work)
     do update set why = excluded.why where ${name}.why <> excluded.why returning work`;
   return async () => {
@@ -92,7 +92,7 @@ export function waitingTeller(fleet: Fleet): () => Promise<number | undefined> {
       const oldest = await scheduler.assignments.listDue(work, { until: now, limit: 1 });
       const [first] = await scheduler.jobs.load(oldest);
       if (first === undefined) continue;
-      feed.tell(jobEvent(first, "attempt.waiting", `waits for a node: ${why}`));
+      feed.emit(jobEvent(first, "attempt.waiting", `waits for a node: ${why}`));
     }
     return waiting.length === 0 ? undefined : now + REPORT_AFTER_MS;
   };

@@ -12,8 +12,8 @@ const ALERT: Columns = [
 ];
 
 /**
- * Writes down which schedules nobody has decided in time, or can decide. Whoever decides schedules
- * looks first, so that one that was late while no server ran is told of, too.
+ * Queues a notification for each schedule that is overdue or cannot be evaluated. It runs before
+ * schedules are decided, so that those delayed by an outage are notified too.
  */
 export async function noteOverdue(fleet: Fleet): Promise<void> {
   const { scheduler, database } = fleet;
@@ -58,7 +58,7 @@ async function note({ database }: Fleet, items: readonly Row[]): Promise<void> {
       `${insertRows(database, alerts, ALERT)} on conflict do nothing returning schedule_uid`,
       [{ columns: ALERT, items }],
     );
-    // Where rows are sent one by one, what was added is answered as it was given.
+    // SQLite runs the statement per item, and returns the items with their field names.
     const uids = new Set(added.map((row) => row.schedule_uid ?? row.scheduleUid));
     const fresh = items.filter(({ scheduleUid }) => uids.has(scheduleUid));
     if (fresh.length === 0) return;
@@ -80,6 +80,6 @@ export async function clearResolvedAlerts({ database, scheduler }: Fleet): Promi
   const text = `delete from ${table("alerts")}
     where (schedule_uid, kind) in (select i."scheduleUid", i."kind" from ${rows(ALERT)} i)`;
   if (resolved.length > 0) await run(text, [{ columns: ALERT, items: resolved }]);
-  // A message that was taken only says when the next one may be sent.
+  // A delivered message only records when the next may be sent.
   await run(`delete from ${table("messages")} where count = 0 and next_at < $1`, [scheduler.now()]);
 }

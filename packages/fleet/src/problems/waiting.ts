@@ -4,7 +4,7 @@ import { demandOf } from "../model/job-spec.ts";
 import { type Wait, whyWaiting } from "../placement/unschedulable.ts";
 import { GRACE_MS, type Problem, since as sinceInstant } from "./problem.ts";
 
-/** So many kinds of work are looked at, those that wait longest, and so many Jobs of each. */
+/** How many of the longest-waiting kinds of work are examined, and how many Jobs of each. */
 const KINDS = 100;
 const COUNTED = 1_000;
 

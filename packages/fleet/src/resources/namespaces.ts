@@ -9,7 +9,7 @@ const NAMESPACES = pager("namespaces", keyString);
 /** Creates a namespace on request. One that exists stays as it is, without an event. */
 export async function createNamespace(fleet: Fleet, name: string): Promise<void> {
   if (!(await ensureNamespace(fleet, name))) return;
-  fleet.feed.tell({
+  fleet.feed.emit({
     type: "namespace.created",
     subject: { kind: "namespace", name },
     message: `Namespace ${name} is created`,
@@ -21,7 +21,7 @@ export async function readNamespaces(fleet: Fleet, query: PageQuery): Promise<Pa
   return NAMESPACES.page(names, query, (name) => name);
 }
 
-/** The namespace must exist. One that does stays, so it is looked up once. */
+/** Throws unless the namespace exists. Namespaces are never deleted, so a hit is cached. */
 export async function requireNamespace(fleet: Fleet, namespace: string): Promise<void> {
   const { database, namespaces } = fleet;
   if (namespaces.has(namespace)) return;

@@ -31,7 +31,9 @@ const SECRET: Columns = [
   ["name", "name", "text"],
 ];
 
-/** Reads secrets. The answer gives the values of a Job's references, or says which is missing. */
+/**
+ * Loads secrets. Returns a function from a Job's references to their values, or what is missing.
+ */
 export async function readSecrets(
   { database }: Fleet,
   secrets: readonly { readonly namespace: string; readonly name: string }[],
@@ -73,12 +75,12 @@ function describeMissing(
   };
 }
 
-/** A warning for each secret that a Job would not find: it is taken, and cannot start. */
+/** A warning for each missing secret. The Job is accepted, but cannot start without it. */
 export async function missingSecrets(
   fleet: Fleet,
   namespace: string,
   references: References = [],
-  place = "",
+  pointer = "",
 ): Promise<readonly Diagnostic[]> {
   if (references.length === 0) return [];
   const names = references.map(({ name }) => ({ namespace, name }));
@@ -90,14 +92,14 @@ export async function missingSecrets(
       code: "secret.missing",
       severity: "warning",
       message: found.missing,
-      pointer: `${place}/secrets/${index}`,
+      pointer: `${pointer}/secrets/${index}`,
       help: `before the Job starts: ${found.help}`,
     };
     return [diagnostic];
   });
 }
 
-/** Sets keys of a secret, all at once. Those that are not given go, unless the others are kept. */
+/** Sets keys of a secret atomically. Other keys are deleted unless `keepOthers` is set. */
 export async function writeSecret(
   fleet: Fleet,
   namespace: string,
@@ -126,7 +128,7 @@ export async function writeSecret(
     }
   });
   const keys = Object.keys(values).sort().join(", ");
-  fleet.feed.tell(secretEvent({ namespace, name }, "secret.set", `is set, with keys: ${keys}`));
+  fleet.feed.emit(secretEvent({ namespace, name }, "secret.set", `is set, with keys: ${keys}`));
 }
 
 /** Deletes a secret, or only one key of it. */
@@ -143,7 +145,7 @@ export async function deleteSecret(
   );
   if (deleted.length > 0) {
     const predicate = key === undefined ? "is deleted" : `no longer has the key ${key}`;
-    fleet.feed.tell(secretEvent({ namespace, name }, "secret.deleted", predicate));
+    fleet.feed.emit(secretEvent({ namespace, name }, "secret.deleted", predicate));
     return;
   }
   if (key === undefined) throw await notFound(fleet, "secret", name, { namespace });

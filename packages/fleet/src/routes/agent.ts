@@ -7,7 +7,7 @@ import {
 } from "@mesh/protocol";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { checkLabelName } from "../admission/manifests.ts";
-import { type Asker, answerFirstPoll, answerPoll, firstPollRequest } from "../dispatch/poll.ts";
+import { handleLegacyPoll, handlePoll, legacyPollRequest, type Poller } from "../dispatch/poll.ts";
 import { acceptReports } from "../dispatch/reports.ts";
 import { requireOwnNode } from "../http/auth.ts";
 import { type Routes, signalOf } from "../http/context.ts";
@@ -34,7 +34,7 @@ export const agentRoutes: Routes = (app, { fleet }) => {
     return acceptHeartbeat(fleet, body);
   });
 
-  const askerOf = ({ caller }: FastifyRequest, reply: FastifyReply): Asker => ({
+  const pollerOf = ({ caller }: FastifyRequest, reply: FastifyReply): Poller => ({
     gone: signalOf(reply),
     isStillKnown: caller.kind === "node" ? caller.isStillKnown : undefined,
   });
@@ -42,13 +42,13 @@ export const agentRoutes: Routes = (app, { fleet }) => {
   app.post("/v1/agent/work", async (request, reply) => {
     const body = parseInput(pollRequestSchema, request.body);
     requireOwnNode(request, body.node);
-    return answerPoll(fleet, body, askerOf(request, reply));
+    return handlePoll(fleet, body, pollerOf(request, reply));
   });
 
   app.post("/v1/agent/poll", async (request, reply) => {
-    const body = parseInput(firstPollRequest, request.body);
+    const body = parseInput(legacyPollRequest, request.body);
     requireOwnNode(request, body.node);
-    return answerFirstPoll(fleet, body, askerOf(request, reply));
+    return handleLegacyPoll(fleet, body, pollerOf(request, reply));
   });
 
   app.post("/v1/agent/reports", { bodyLimit: REPORTS_BYTES }, async (request) => {

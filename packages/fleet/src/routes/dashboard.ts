@@ -10,12 +10,12 @@ import { listNodes, readNodes } from "../nodes/registry.ts";
 import { containerStrips } from "../problems/containers.ts";
 import { attentionOf, namingOf } from "../problems/list.ts";
 
-/** A page shows so many pieces of what a run has printed, and so many nodes. */
+/** How many output chunks and nodes the dashboard shows at most. */
 const PIECES = 1_000;
 const NODES = 1_000;
 
-/** What only the page of a control plane asks for. */
-export const pageRoutesOf = (fleet: Fleet): readonly DashboardRoute[] => [
+/** The dashboard routes that only a fleet has. */
+export const fleetRoutesOf = (fleet: Fleet): readonly DashboardRoute[] => [
   {
     method: "GET",
     path: /^nodes$/,
@@ -31,8 +31,8 @@ export const pageRoutesOf = (fleet: Fleet): readonly DashboardRoute[] => [
   },
 ];
 
-/** The page itself, which holds no data: whoever sees it still has to sign in. */
-export function pageRoutes(app: FastifyInstance, { fleet }: HttpParts): void {
+/** The dashboard's static files, which hold no data and need no token. */
+export function dashboardAssetRoutes(app: FastifyInstance, { fleet }: HttpParts): void {
   for (const path of ["/", "/page.js", "/page.css"]) {
     app.get(path, { config: { isOpen: true } }, () => fleet.scheduler.dashboard.asset(path));
   }
@@ -49,7 +49,7 @@ function dashboardOptions(fleet: Fleet): DashboardOptions {
     naming: namingOf(fleet),
     about: { title: "Mesh", parts: ["nodes", "output"] },
     attention: () => attentionOf(fleet),
-    routes: pageRoutesOf(fleet),
+    routes: fleetRoutesOf(fleet),
     errorResponse: (error) =>
       isRefusal(error)
         ? Response.json({ error: error.error }, { status: error.status })
@@ -57,12 +57,12 @@ function dashboardOptions(fleet: Fleet): DashboardOptions {
   };
 }
 
-/** What the page asks for, and what it can change: for operators. */
-export function pageApiRoutes(app: FastifyInstance, { fleet }: HttpParts): void {
+/** The dashboard's API, for operators. */
+export function dashboardApiRoutes(app: FastifyInstance, { fleet }: HttpParts): void {
   const live = fleet.scheduler.dashboard.liveStreams();
   app.addHook("preClose", async () => live.close());
   const options = dashboardOptions(fleet);
-  const answer = (request: FastifyRequest) => {
+  const handler = (request: FastifyRequest) => {
     const { method, url, body: parsed, caller } = request;
     const body = parsed ? Response.json(parsed).body : null;
     return fleet.scheduler.dashboard.respond(
@@ -72,6 +72,6 @@ export function pageApiRoutes(app: FastifyInstance, { fleet }: HttpParts): void 
     );
   };
   app.get("/api/live", { config: { isEndless: true } }, () => live.open());
-  app.get("/api/*", answer);
-  app.post("/api/*", answer);
+  app.get("/api/*", handler);
+  app.post("/api/*", handler);
 }

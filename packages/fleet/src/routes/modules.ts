@@ -103,7 +103,7 @@ export const recordRoutes: Routes = (app, { devMode, zoneData }) => {
     async ({ fleet, caller, query }, reply) => {
       parseInput(noQuery, query);
       const { bytes, content } = await backUp(fleet.database);
-      actingAs(fleet, actorOf(caller)).feed.tell(serverEvent("backup.created", "Backup created"));
+      actingAs(fleet, actorOf(caller)).feed.emit(serverEvent("backup.created", "Backup created"));
       return reply.type("application/vnd.sqlite3").header("content-length", bytes).send(content);
     },
   );

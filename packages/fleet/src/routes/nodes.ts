@@ -62,7 +62,7 @@ export const nodeRoutes: Routes = (app) => {
   });
 };
 
-/** The only route without a caller: the join token in the body says who may use it. */
+/** The only route without a caller: the join token in the body authenticates it. */
 export function joinRoute(
   app: FastifyInstance,
   fleet: Fleet,

@@ -3,11 +3,11 @@ import type { Logger } from "pino";
 import { actingAs } from "../http/actor.ts";
 import { type AuthOptions, actorOf, authenticate, isRead, requireOperator } from "../http/auth.ts";
 import type { HttpParts } from "../http/context.ts";
-import { answerError, answerErrors, REQUEST_ID, requestIdOf } from "../http/error-handler.ts";
+import { handleErrors, REQUEST_ID, requestIdOf, sendError } from "../http/error-handler.ts";
 import { checkUrl, duplicateKeyRefusal, noBody, parseInput } from "../http/schemas.ts";
 import { tokenReader } from "../nodes/tokens.ts";
 import { agentRoutes } from "../routes/agent.ts";
-import { pageApiRoutes, pageRoutes } from "../routes/dashboard.ts";
+import { dashboardApiRoutes, dashboardAssetRoutes } from "../routes/dashboard.ts";
 import { cronJobRoutes, jobRoutes } from "../routes/jobs.ts";
 import { moduleRoutes, namespaceRoutes, recordRoutes } from "../routes/modules.ts";
 import { joinRoute, nodeRoutes } from "../routes/nodes.ts";
@@ -35,7 +35,7 @@ export function buildApp(
 ): FastifyInstance {
   const app = Fastify({
     ...(tls === undefined ? {} : { https: tls }),
-    loggerInstance: quieter(log) as FastifyBaseLogger,
+    loggerInstance: warningsOnly(log) as FastifyBaseLogger,
     logController: new LogController({
       disableRequestLogging: true,
       requestIdLogLabel: "requestId",
@@ -44,12 +44,12 @@ export function buildApp(
     genReqId: requestIdOf,
     bodyLimit: BODY_BYTES,
     requestTimeout: 60_000,
-    frameworkErrors: answerError as never,
+    frameworkErrors: sendError as never,
     // A client's open connection that never sent a request would hold up a stop for a minute.
     forceCloseConnections: true,
     routerOptions: { maxParamLength: 253 },
   }) as unknown as FastifyInstance;
-  // Only JSON: what a form or a plain text of a foreign page could send is refused.
+  // Accept only JSON, which a cross-site form cannot send.
   app.removeAllContentTypeParsers();
   const parse = app.getDefaultJsonParser("error", "error");
   app.addContentTypeParser<string>(
@@ -64,7 +64,7 @@ export function buildApp(
   );
   const open = new Set<unknown>();
   requests.set(app.server, open);
-  // Hooks that wait for nothing call `done`: for each request a promise less.
+  // Synchronous hooks call `done`, which saves a promise per request.
   app.addHook("onRequest", ({ raw, id, routeOptions }, reply, done) => {
     reply.header(REQUEST_ID, id);
     if (!routeOptions.config.isEndless) {
@@ -74,10 +74,10 @@ export function buildApp(
     done();
   });
   app.addHook("onResponse", ({ method, routeOptions: { url } }, { statusCode: status }, done) => {
-    parts.fleet.metrics.answered({ method, route: url ?? "unknown", status });
+    parts.fleet.metrics.recordRequest({ method, route: url ?? "unknown", status });
     done();
   });
-  answerErrors(app, parts.fleet.metrics.failed);
+  handleErrors(app, parts.fleet.metrics.recordError);
   authenticate(app, auth, tokenReader(parts.fleet));
   app.addHook("onSend", (_, reply, payload, done) => {
     reply.header("cache-control", "no-store").header("x-content-type-options", "nosniff");
@@ -89,7 +89,7 @@ export function buildApp(
   });
   app.register(async (operators) => serveOperators(operators, parts));
   app.register(async (agents) => agentRoutes(agents, parts));
-  pageRoutes(app, parts);
+  dashboardAssetRoutes(app, parts);
   joinRoute(app, parts.fleet, auth.nodeTokens);
   return app;
 }
@@ -102,24 +102,24 @@ function serveOperators(app: FastifyInstance, parts: HttpParts): void {
     done();
   });
   for (const routes of operatorRoutes) routes(app, parts);
-  pageApiRoutes(app, parts);
+  dashboardApiRoutes(app, parts);
 }
 
-/** Requests are not logged one by one, and the address is told by whoever listens. */
-function quieter(log: Logger): Logger {
+/** Hides Fastify's info lines: requests are not logged, and `startServer` logs the address. */
+function warningsOnly(log: Logger): Logger {
   return log.isLevelEnabled("warn") ? log.child({}, { level: "warn" }) : log;
 }
 
-const LATE_MS = 5_000;
+const DRAIN_TIMEOUT_MS = 5_000;
 
-/** Answers what is asked already, and then closes every connection. */
+/** Waits for open requests, up to a timeout, and then closes every connection. */
 export async function stopServing(app: FastifyInstance): Promise<void> {
-  const late = performance.now() + LATE_MS;
-  while (requests.get(app.server)?.size && performance.now() < late) {
+  const deadline = performance.now() + DRAIN_TIMEOUT_MS;
+  while (requests.get(app.server)?.size && performance.now() < deadline) {
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
   await app.close();
 }
 
-/** The requests of each server that have no answer yet. */
+/** The open requests of each server. */
 const requests = new WeakMap<object, Set<unknown>>();

@@ -18,7 +18,7 @@ export interface ServerConfig {
   readonly host?: string | undefined;
   /** 7373 if absent; 0 takes any that is free. */
   readonly port?: number | undefined;
-  /** Files with the certificate, its chain included, and its key. Without them it speaks HTTP. */
+  /** Files with the certificate, its chain included, and its key. Without them it serves HTTP. */
   readonly tls?: { readonly certificate: string; readonly key: string } | undefined;
   /** Serves without a token, on loopback only. */
   readonly dev?: boolean | undefined;
@@ -37,7 +37,7 @@ export interface ServerConfig {
   readonly keepDays?: SchedulerOptions["keepDays"];
   /** None if absent. */
   readonly ceilings?: Ceilings | undefined;
-  /** Who is told by HTTP of runs that fail, and of schedules that do not run in time. */
+  /** Webhook receivers for failed runs, late schedules and other problems. */
   readonly notify?: readonly ReceiverConfig[] | undefined;
   /** How much is kept of what runs print. */
   readonly output?: Partial<OutputLimits> | undefined;
@@ -115,7 +115,7 @@ const schema = v.strictObject({
   log: v.optional(v.picklist(LEVELS), "info"),
 });
 
-/** The settings with their defaults; throws a `StartError` for what cannot be. */
+/** Returns the settings with their defaults, or throws a `StartError`. */
 export function checkConfig({ now, ...config }: ServerConfig) {
   const result = v.safeParse(schema, config);
   if (!result.success) throw invalidConfig(result.issues);

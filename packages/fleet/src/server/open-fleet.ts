@@ -13,7 +13,7 @@ import { noteProblems } from "../notifications/problems.ts";
 import { createHealth, type Disk } from "../observability/health.ts";
 import { createMetrics } from "../observability/metrics.ts";
 import { createOffers } from "../placement/offers.ts";
-import { waitingTeller } from "../placement/unschedulable.ts";
+import { unschedulableReporter } from "../placement/unschedulable.ts";
 import { ensureNamespace } from "../resources/namespaces.ts";
 import type { Receiver } from "../webhooks/receivers.ts";
 import { pruner } from "./retention.ts";
@@ -26,14 +26,14 @@ export interface FleetOptions {
   readonly settings: FleetSettings;
   readonly receivers?: readonly Receiver[] | undefined;
   readonly zones?: ZoneSource | undefined;
-  /** Milliseconds that pass whatever happens to the clock. */
+  /** A monotonic clock, in milliseconds. */
   readonly elapsed?: (() => number) | undefined;
   /** The disk that the state is on. */
   readonly disk?: Disk | undefined;
-  /** Hears of what failed in the background and is tried again. */
+  /** Called with each background error that is retried. */
   readonly onError?: ((error: unknown) => void) | undefined;
-  /** Hears of everything that happens here. */
-  readonly hear?: ((event: NewEvent) => void) | undefined;
+  /** Called with every event of this server. */
+  readonly onEvent?: ((event: NewEvent) => void) | undefined;
 }
 
 export async function openFleet(options: FleetOptions): Promise<Fleet> {
@@ -43,15 +43,15 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
     store,
     zones,
     keepDays: settings.keepDays,
-    onEvent: (event) => feed.tell(ofScheduler(event)),
+    onEvent: (event) => feed.emit(ofScheduler(event)),
   });
   const { connection: database } = scheduler;
   await scheduler.open();
   await migrate(database);
   const metrics = createMetrics();
-  const feed: Feed = overheard(createFeed(database, scheduler.now, onError), (event) => {
-    options.hear?.(event);
-    metrics.hear(event);
+  const feed: Feed = withListener(createFeed(database, scheduler.now, onError), (event) => {
+    options.onEvent?.(event);
+    metrics.recordEvent(event);
     if (/\.(failed|expired|skipped)$/.test(event.type)) notifier.wake();
   });
   const waits = createWaits(scheduler);
@@ -64,7 +64,7 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
     now: scheduler.now,
     elapsed,
     disk,
-    onPass: metrics.passed,
+    onPass: metrics.recordPass,
   });
   const fleet: Fleet = {
     scheduler,
@@ -83,11 +83,11 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
       return offers;
     },
     async pass() {
-      const judged = await leases.judge();
+      const leaseCheckAt = await leases.check();
       await notifier.noteOverdue();
       const decided = leases.awaitsReportsUntil() ?? (await scheduler.schedules.ticker()());
-      const nexts = [judged, decided, await scheduler.jobs.maintain()];
-      nexts.push(await offers.pass(), await tellWaiting());
+      const nexts = [leaseCheckAt, decided, await scheduler.jobs.maintain()];
+      nexts.push(await offers.pass(), await reportUnschedulable());
       await scanProblems(fleet, notifier);
       nexts.push(await notifier.pass());
       const next = nexts.filter((at) => at !== undefined);
@@ -107,7 +107,7 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
   };
   const notifier = createNotifier(fleet, options.receivers ?? []);
   const leases = createLeases(fleet, elapsed, () => wake("leases"));
-  const tellWaiting = waitingTeller(fleet);
+  const reportUnschedulable = unschedulableReporter(fleet);
   const offers = createOffers(fleet, () => wake("placing"));
   const unsubscribe = scheduler.subscribe((topic) => {
     if (topic === "jobs") wake("placing");
@@ -118,13 +118,13 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
   return fleet;
 }
 
-/** The same feed, with somebody who hears of each event at once. */
-function overheard(feed: Feed, hear: (event: NewEvent) => void): Feed {
+/** Wraps the feed, so that a listener receives each event synchronously. */
+function withListener(feed: Feed, onEvent: (event: NewEvent) => void): Feed {
   return {
     ...feed,
-    tell(event) {
-      feed.tell(event);
-      hear(event);
+    emit(event) {
+      feed.emit(event);
+      onEvent(event);
     },
   };
 }
@@ -146,20 +146,20 @@ function startControllers(fleet: Fleet, notifier: Notifier): ReadonlyMap<string,
     loops.set(name, loop);
     return loop;
   };
-  const judgeLeases = () => leases.judge({ isPeriodic: true });
+  const checkLeases = () => leases.check({ isPeriodic: true });
   start("placing", offers.pass);
   for (let i = 0; i < scheduler.writers; i += 1) {
     const decide = scheduler.schedules.ticker();
     start(i === 0 ? "schedules" : `schedules-${i + 1}`, async () => {
       // First, so that the run of a dead node neither skips nor holds what is due.
-      await judgeLeases();
+      await checkLeases();
       await notifier.noteOverdue();
       return leases.awaitsReportsUntil() ?? decide();
     });
   }
-  start("leases", judgeLeases);
+  start("leases", checkLeases);
   start("deadlines", () => scheduler.jobs.maintain());
-  start("waiting", waitingTeller(fleet));
+  start("waiting", unschedulableReporter(fleet));
   start("retention", pruner(fleet));
   if (notifier.hasReceivers) start("problems", () => scanProblems(fleet, notifier));
   notifier.start(start);

@@ -14,14 +14,13 @@ import { cannotOpen, openStore, SERVER_NAME } from "./start.ts";
 
 export interface Restored {
   readonly schedules: number;
-  /** Where the state is that was there before. */
+  /** The path to which the previous database was moved. */
   readonly before?: string | undefined;
 }
 
 /**
- * Puts a backup in place of a stopped server's state. No schedule starts what came due between the
- * backup and now, unless `catchUp` says so. PostgreSQL has programs of its own for backups: after
- * those, this does the rest, without a `backup`.
+ * Replaces a stopped server's database with a backup. Occurrences since the backup are skipped
+ * unless `catchUp` is set. After `pg_restore`, call it without `backup` for that last step.
  */
 export async function restoreState(
   config: Pick<ServerConfig, "dataDir" | "databaseUrl" | "now">,
@@ -55,17 +54,17 @@ export async function restoreState(
   return restoreFile(dataDir, backup, { catchUp, now });
 }
 
-/** Servers on the database would go on with what they know of the state from before. */
+/** A running server would keep using what it cached before the restore. */
 async function refuseWhileServersRun(store: Store): Promise<void> {
   const { connection } = createControlPlane({ store });
-  const text = `select 1 as found from pg_stat_activity
+  const query = `select 1 as found from pg_stat_activity
     where application_name = $1 and datname = current_database() limit 1`;
-  if ((await connection.run(text, [SERVER_NAME])).length === 0) return;
-  const said = "a server uses the database";
-  throw new StartError("database.in-use", said, "stop all servers, and run this again");
+  if ((await connection.run(query, [SERVER_NAME])).length === 0) return;
+  const text = "a server uses the database";
+  throw new StartError("database.in-use", text, "stop all servers, and run this again");
 }
 
-/** The backup takes the place of the state only when everything else is done. */
+/** The backup replaces the database only after every other step has succeeded. */
 async function restoreFile(
   dataDir: string,
   backup: string,
@@ -111,7 +110,7 @@ async function lockFolder(dataDir: string) {
 /** Refuses a copy that is damaged, or not a server's. */
 async function check(copy: string, backup: string): Promise<void> {
   const store = sqliteStore(copy);
-  const look = async (): Promise<string | undefined> => {
+  const findDamage = async (): Promise<string | undefined> => {
     const { run } = createControlPlane({ store }).connection;
     const [health] = await run("select quick_check as found from pragma_quick_check limit 1", []);
     if (health?.found !== "ok") return `: ${health?.found}`;
@@ -121,25 +120,25 @@ async function check(copy: string, backup: string): Promise<void> {
     if ((await run(migrations, [])).length === 0) return "";
     return ": if it is from release 938587e, put it in an empty data folder as server.db";
   };
-  const fault = await store
+  const damage = await store
     .open()
-    .then(() => look().finally(store.close))
+    .then(() => findDamage().finally(store.close))
     .catch((error: Error) => `: ${isStoreError(error) ? error.reason : error.message}`);
-  if (fault === undefined) return;
-  const text = `${backup} is not a valid server backup${fault}`;
+  if (damage === undefined) return;
+  const text = `${backup} is not a valid server backup${damage}`;
   throw new StartError("restore.unusable", text, "use a file created by mesh backup");
 }
 
-/** Nothing is due any more that came due until now. */
+/** Skips every occurrence up to now, unless `catchUp` is set. Returns the number of schedules. */
 async function settle(
   store: Store,
   catchUp: boolean,
-  places: Parameters<typeof cannotOpen>[1],
+  storage: Parameters<typeof cannotOpen>[1],
 ): Promise<number> {
   const zones = systemZones();
   const settings = { leaseSeconds: 30, ceilings: {} };
   const fleet = await openFleet({ store, settings, zones }).catch((error: unknown) => {
-    throw cannotOpen(error, places);
+    throw cannotOpen(error, storage);
   });
   try {
     return catchUp ? 0 : await fleet.scheduler.schedules.skipToNow();
@@ -148,16 +147,16 @@ async function settle(
   }
 }
 
-/** Keeps the state that was there, under another name. */
+/** Renames the previous database, and returns its new path. */
 function setAside(file: string, now: number): string | undefined {
   if (!existsSync(file) || statSync(file).size === 0) return undefined;
   try {
-    // The last commits of a killed server are beside the file: it has to be whole by itself.
+    // Merge the write-ahead log of a killed server, so that the file is complete by itself.
     const database = new DatabaseSync(file);
     database.exec("pragma wal_checkpoint(truncate)");
     database.close();
   } catch {
-    // It is damaged, and kept as it is.
+    // A damaged file is kept unchanged.
   }
   rmSync(`${file}-shm`, { force: true });
   const before = earlierCopyOf(file, now);

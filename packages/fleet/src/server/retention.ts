@@ -11,16 +11,16 @@ const HOUR = 3_600_000;
 /** How many rows are deleted at a time. */
 const PAGE = 5_000;
 
-/** How often all output is added up. */
+/** How often the total size of stored output is checked. */
 const OUTPUT_MS = 60_000;
 
-/** Removes what is too old, a part of it at a time. Answers when to go on. */
+/** Returns a pass that deletes expired data in batches, and returns when to run again. */
 export function pruner(fleet: Fleet): () => Promise<number> {
   let isMoreOutput = true;
-  let lookedAt = 0;
+  let checkedAt = 0;
   return async () => {
-    if (isMoreOutput || Math.abs(fleet.scheduler.now() - lookedAt) >= OUTPUT_MS) {
-      lookedAt = fleet.scheduler.now();
+    if (isMoreOutput || Math.abs(fleet.scheduler.now() - checkedAt) >= OUTPUT_MS) {
+      checkedAt = fleet.scheduler.now();
       isMoreOutput = await pruneOutput(fleet);
     }
     return isMoreOutput ? fleet.scheduler.now() : prune(fleet);

@@ -11,7 +11,7 @@ import { databaseFileOf, openDataFolder } from "../db/data-dir.ts";
 import { isUpgraded } from "../db/upgraded-database.ts";
 import { StartError } from "../errors/start-error.ts";
 import { type Disk, openDisk } from "../observability/health.ts";
-import { createLog, eventLogger, gatherLines, retryLogger } from "../observability/log.ts";
+import { bufferLines, createLog, eventLogger, retryLogger } from "../observability/log.ts";
 import { upgradeDataFolder } from "../upgrade/upgrade-folder.ts";
 import { buildApp, stopServing } from "./app.ts";
 import { checkConfig, type ServerConfig } from "./config.ts";
@@ -25,18 +25,18 @@ export interface RunningServer {
   readonly zoneData: string;
   /** What the operator should know about an upgrade of the data folder; also logged. */
   readonly upgradeMessages?: readonly string[];
-  /** Answers what is asked already, then ends; state is on disk at every moment. */
+  /** Finishes open requests and stops. Committed state is always on disk. */
   stop(): Promise<void>;
 }
 
 /**
  * Starts a server: state, schedules, placement and HTTP API. Any number of servers can share one
- * PostgreSQL. Throws a `StartError` for what a person can mend: settings, folder, database, port.
+ * PostgreSQL. Throws a `StartError` for a problem with the settings, folder, database or port.
  */
 export async function startServer(config: ServerConfig): Promise<RunningServer> {
   const settings = checkConfig(config);
   const { host, port, dev: devMode, tls, dataDir, now = Date.now } = settings;
-  const lines = gatherLines(process.stdout);
+  const lines = bufferLines(process.stdout);
   const log = createLog(settings.log, lines);
   const zones = systemZones();
   const stale = staleZonesWarning(zones, now());
@@ -59,7 +59,7 @@ export async function startServer(config: ServerConfig): Promise<RunningServer> 
       receivers: settings.notify,
       zones,
       disk,
-      hear: eventLogger(log),
+      onEvent: eventLogger(log),
       onError: retryLogger(log, "events cannot be stored"),
     }).catch((error: unknown) => {
       throw cannotOpen(error, settings);
@@ -86,25 +86,25 @@ export async function startServer(config: ServerConfig): Promise<RunningServer> 
   }
 }
 
-async function wasUpgraded(store: Store, places: Places): Promise<boolean> {
+async function wasUpgraded(store: Store, storage: StorageConfig): Promise<boolean> {
   try {
     await store.open();
     return await isUpgraded(createControlPlane({ store }).connection).finally(store.close);
   } catch (error) {
-    throw cannotOpen(error, places);
+    throw cannotOpen(error, storage);
   }
 }
 
 /** Where the state is kept. */
-type Places = Pick<ServerConfig, "dataDir" | "databaseUrl">;
+type StorageConfig = Pick<ServerConfig, "dataDir" | "databaseUrl">;
 
-/** Not the one that services have for schedules of their own: they may share the database. */
+/** Differs from the library's default schema, because a service may share the database. */
 const SCHEMA = "mesh_server";
-/** As which PostgreSQL knows the connections of servers. */
+/** The `application_name` of a server's connections. */
 export const SERVER_NAME = "mesh-server";
 
 export async function openStore(
-  { dataDir, databaseUrl, now }: Pick<ServerConfig, keyof Places | "now">,
+  { dataDir, databaseUrl, now }: Pick<ServerConfig, keyof StorageConfig | "now">,
   name = SERVER_NAME,
 ): Promise<{
   readonly store: Store;
@@ -120,15 +120,15 @@ export async function openStore(
   const pool = new pg.Pool({
     connectionString: databaseUrl,
     application_name: name,
-    // Otherwise a connection that never answers keeps its slot in the pool for good.
+    // Otherwise a connection that never responds keeps its slot in the pool for good.
     connectionTimeoutMillis: 5_000,
     keepAlive: true,
   });
   return { store: postgresStore(pool, { schema: SCHEMA }), close: () => pool.end() };
 }
 
-/** Why the state cannot be opened, as a person can mend it. */
-export function cannotOpen(error: unknown, { dataDir, databaseUrl }: Places): unknown {
+/** Converts an error from opening the store into a `StartError` with help. */
+export function cannotOpen(error: unknown, { dataDir, databaseUrl }: StorageConfig): unknown {
   if (!isStoreError(error)) {
     if (databaseUrl === undefined) return error;
     const { message } = error as Error;
@@ -136,19 +136,19 @@ export function cannotOpen(error: unknown, { dataDir, databaseUrl }: Places): un
   }
   const { code, reason, help } = error;
   if (code === "newer") {
-    const said = `${dataDir ?? "the database"} was written by a newer release of the server`;
-    return new StartError("data-dir.newer", said, "start that release, or a newer one", error);
+    const text = `${dataDir ?? "the database"} was written by a newer release of the server`;
+    return new StartError("data-dir.newer", text, "start that release, or a newer one", error);
   }
   if (databaseUrl !== undefined) return new StartError("database.unusable", reason, help, error);
   if (code === "inUse") {
-    const said = `another server uses the data folder ${dataDir}`;
+    const text = `another server uses the data folder ${dataDir}`;
     const other = "stop that server, or give this one a data folder of its own";
-    return new StartError("data-dir.locked", said, other, error);
+    return new StartError("data-dir.locked", text, other, error);
   }
-  const said = `${dataDir}: ${reason}`;
-  if (code === "full") return new StartError("data-dir.full", said, help, error);
-  if (code === "notWritable") return new StartError("data-dir.not-writable", said, help, error);
-  return new StartError("data-dir.damaged", said, help, error);
+  const text = `${dataDir}: ${reason}`;
+  if (code === "full") return new StartError("data-dir.full", text, help, error);
+  if (code === "notWritable") return new StartError("data-dir.not-writable", text, help, error);
+  return new StartError("data-dir.damaged", text, help, error);
 }
 
 function readTls(files: { readonly certificate: string; readonly key: string }) {

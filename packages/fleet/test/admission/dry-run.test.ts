@@ -17,18 +17,18 @@ const job: JobManifest = { kind: "Job", name: "once", image: IMAGE };
 const kometa: ModuleManifest = { kind: "Module", module: "kometa", version: 1, resources: [] };
 const hourly: CronJobManifest = { ...minutely, schedule: "0 * * * *" };
 
-describe("a dry run answers as an apply does, and changes nothing (S5, S6)", () => {
+describe("a dry run responds as an apply does, and changes nothing (S5, S6)", () => {
   it("of what is not there yet", async () => {
     const bench = await startBench();
     const { mesh } = bench;
     const known = await eventTypes(bench);
-    const answers = [
+    const results = [
       await mesh.applyJob("default", job, { dryRun }),
       await mesh.applyCronJob("default", hourly, { dryRun }),
       await mesh.applyModule(kometa, { dryRun }),
     ];
-    expect(answers.map(({ outcome }) => outcome)).toEqual(["created", "created", "created"]);
-    expect(answers[1]?.next).toEqual({ after: [1, 2, 3].map((n) => NOON + n * HOUR) });
+    expect(results.map(({ outcome }) => outcome)).toEqual(["created", "created", "created"]);
+    expect(results[1]?.next).toEqual({ after: [1, 2, 3].map((n) => NOON + n * HOUR) });
     expect(await mesh.jobs("default")).toEqual([]);
     expect(await mesh.cronJobs("default")).toEqual([]);
     expect(await mesh.modules()).toEqual([]);

@@ -36,16 +36,16 @@ const module: ModuleManifest = {
 };
 
 /** A manifest that no type would let through. */
-const wrong = <T>(manifest: T, members: object): T => ({ ...manifest, ...members }) as T;
-const without = <T extends object>(manifest: T, member: string): T =>
-  Object.fromEntries(Object.entries(manifest).filter(([key]) => key !== member)) as T;
+const wrong = <T>(manifest: T, fields: object): T => ({ ...manifest, ...fields }) as T;
+const without = <T extends object>(manifest: T, field: string): T =>
+  Object.fromEntries(Object.entries(manifest).filter(([key]) => key !== field)) as T;
 
 async function everything(mesh: MeshClient): Promise<unknown> {
   return [await mesh.jobs("default"), await mesh.cronJobs("default"), await mesh.modules()];
 }
 
-/** Each diagnostic as code and place. */
-async function told(call: Promise<unknown>): Promise<(string | undefined)[][]> {
+/** Each diagnostic as its code and pointer. */
+async function diagnosticsOf(call: Promise<unknown>): Promise<(string | undefined)[][]> {
   const { status, error } = await refusalOf(call);
   expect(status).toBe(400);
   return (error.diagnostics ?? []).map(({ code, pointer }) => [code, pointer]);
@@ -57,13 +57,13 @@ const shared = await sharedBench();
 describe("bad Jobs are refused and nothing is stored (S5)", () => {
   it("[C31-04] a Job without an image, or with a negative limit, is refused (J2)", async () => {
     const { mesh } = shared;
-    expect(await told(mesh.createJob("default", without(job, "image")))).toEqual([
+    expect(await diagnosticsOf(mesh.createJob("default", without(job, "image")))).toEqual([
       ["shape.missing", "/image"],
     ]);
-    expect(await told(mesh.createJob("default", { ...job, backoffLimit: -1 }))).toEqual([
+    expect(await diagnosticsOf(mesh.createJob("default", { ...job, backoffLimit: -1 }))).toEqual([
       ["limit.range", "/backoffLimit"],
     ]);
-    expect(await told(mesh.applyJob("default", { ...job, backoffLimit: -1 }))).toEqual([
+    expect(await diagnosticsOf(mesh.applyJob("default", { ...job, backoffLimit: -1 }))).toEqual([
       ["limit.range", "/backoffLimit"],
     ]);
     expect(await everything(mesh)).toEqual([[], [], []]);
@@ -84,12 +84,12 @@ describe("bad Jobs are refused and nothing is stored (S5)", () => {
   it("a name that belongs to a schedule's runs is refused at admission (J2, D10)", async () => {
     const { mesh } = shared;
     const call = mesh.createJob("default", { ...job, name: "report-202610130900" });
-    expect(await told(call)).toEqual([["name.reserved", "/name"]]);
+    expect(await diagnosticsOf(call)).toEqual([["name.reserved", "/name"]]);
   });
 
   it("a manifest of another kind, or under another name, is refused", async () => {
     const { mesh, app } = shared;
-    expect(await told(mesh.createJob("default", cronJob as never))).toEqual([
+    expect(await diagnosticsOf(mesh.createJob("default", cronJob as never))).toEqual([
       ["manifest.kind", "/kind"],
     ]);
     const put = await app.inject({
@@ -128,12 +128,12 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
     ["name.invalid", "/secrets/0/name", { secrets: [{ name: ".." }] }],
     ["path.relative", "/volumeClaims/0/target", { volumeClaims: [{ claim: "a", target: "a" }] }],
     ["shape.unknown-key", "/retries", { retries: 1 }],
-  ])("[C31-64] the template is checked at creation: %s %s (D1)", async (code, pointer, fault) => {
+  ])("[C31-64] the template is checked at creation: %s %s (D1)", async (code, pointer, change) => {
     const { mesh } = shared;
-    const bad = wrong(cronJob, { jobTemplate: { image: IMAGE, ...fault } });
+    const bad = wrong(cronJob, { jobTemplate: { image: IMAGE, ...change } });
     const expected = [[code, `/jobTemplate${pointer}`]];
-    expect(await told(mesh.createCronJob("default", bad))).toEqual(expected);
-    expect(await told(mesh.applyCronJob("default", bad))).toEqual(expected);
+    expect(await diagnosticsOf(mesh.createCronJob("default", bad))).toEqual(expected);
+    expect(await diagnosticsOf(mesh.applyCronJob("default", bad))).toEqual(expected);
     expect(await everything(mesh)).toEqual([[], [], []]);
   });
 
@@ -144,8 +144,8 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
   ])("[C31-65] the expression %s is refused at creation: %s (D1)", async (schedule, code) => {
     const { mesh } = shared;
     const bad = { ...cronJob, schedule };
-    expect(await told(mesh.createCronJob("default", bad))).toEqual([[code, "/schedule"]]);
-    expect(await told(mesh.applyCronJob("default", bad))).toEqual([[code, "/schedule"]]);
+    expect(await diagnosticsOf(mesh.createCronJob("default", bad))).toEqual([[code, "/schedule"]]);
+    expect(await diagnosticsOf(mesh.applyCronJob("default", bad))).toEqual([[code, "/schedule"]]);
     expect(await everything(mesh)).toEqual([[], [], []]);
   });
 
@@ -159,7 +159,7 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
     expect(error.diagnostics?.[0]?.help).toContain("Europe/Belgrade");
     for (const timezone of ["+02:00", "CEST"]) {
       const call = mesh.createCronJob("default", { ...cronJob, timezone });
-      expect(await told(call)).toEqual([["timezone.unknown", "/timezone"]]);
+      expect(await diagnosticsOf(call)).toEqual([["timezone.unknown", "/timezone"]]);
     }
     expect(await everything(mesh)).toEqual([[], [], []]);
   });
@@ -175,7 +175,7 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
       "/missedschedulelimit",
     ]);
     expect(diagnostic?.help).toContain("missedScheduleLimit");
-    expect(await told(mesh.createJob("default", wrong(job, { retries: 1 })))).toEqual([
+    expect(await diagnosticsOf(mesh.createJob("default", wrong(job, { retries: 1 })))).toEqual([
       ["shape.unknown-key", "/retries"],
     ]);
     expect(await everything(mesh)).toEqual([[], [], []]);

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { eventTypes, IMAGE, onlyTask, withHost } from "../support/harness.ts";
 
-// A text that was cut in the middle of an emoji, and one of a program that prints bytes.
+// A string cut in the middle of an emoji, and one from a program that prints binary data.
 const ODD = ["cut \ud83d", "\udc00 cut", "a\0b"];
 
-describe("a text that no database keeps as it is (S5)", () => {
+describe("a string that a database cannot store unchanged (S5)", () => {
   it.each(ODD)("in a node's problem stops no event after it: %j", async (message) => {
     const bench = await withHost();
     const problems = [{ module: "m", code: "c", message }];
@@ -32,16 +32,16 @@ describe("a text that no database keeps as it is (S5)", () => {
     const { mesh, host, clock } = await withHost();
     const at = clock.now();
     const record = { outcome: "failed", runId: "a.m.c", occurrenceAt: at, finishedAt: at } as const;
-    const told = { ...record, message: text, output: text };
-    await host.send({ kind: "run", id: "r", at, module: "m", container: "c", record: told });
+    const sent = { ...record, message: text, output: text };
+    await host.send({ kind: "run", id: "r", at, module: "m", container: "c", record: sent });
     expect(await mesh.runs({ module: "m" })).toHaveLength(1);
   });
 
   it("in a path is an unknown name", async () => {
     const { app } = await withHost();
     for (const path of ["nodes/a%00", "modules/%00", "namespaces/default/jobs/x%00y"]) {
-      const answer = await app.inject({ url: `/v1/${path}`, headers: { host: "127.0.0.1" } });
-      expect(answer.statusCode, path).toBe(404);
+      const response = await app.inject({ url: `/v1/${path}`, headers: { host: "127.0.0.1" } });
+      expect(response.statusCode, path).toBe(404);
     }
   });
 });

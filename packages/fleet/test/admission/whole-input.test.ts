@@ -72,8 +72,8 @@ describe("nothing is accepted with a part left out (R4, S5)", () => {
     ] as const) {
       const headers = { host: "127.0.0.1" };
       const sent = { method, headers, ...(body === undefined ? {} : { payload: body }) };
-      const answer = await app.inject({ ...sent, url: `${path}?dryRun=true` });
-      expect(answer.json().error?.code, `${method} ${path}`).toBe("shape.unknown-key");
+      const response = await app.inject({ ...sent, url: `${path}?dryRun=true` });
+      expect(response.json().error?.code, `${method} ${path}`).toBe("shape.unknown-key");
       if (method !== "DELETE") continue;
       const withBody = await app.inject({ ...sent, url: path, payload: { dryRun: true } });
       expect(withBody.json().error?.code, `${method} ${path}`).toBe("shape.unknown-key");
@@ -82,7 +82,7 @@ describe("nothing is accepted with a part left out (R4, S5)", () => {
   });
 });
 
-describe("an agent that says what cannot be harms nobody else (S5)", () => {
+describe("an agent that sends impossible values affects no other (S5)", () => {
   const record = { outcome: "started", runId: "r", startedAt: 0 } as const;
 
   it("an instant after the last date is refused, and the last date is taken", async () => {

@@ -30,7 +30,7 @@ async function spoil(
 }
 
 describe("one bad schedule never stops another (D1)", () => {
-  const faults: readonly [string, Parameters<typeof spoil>[2], RegExp][] = [
+  const damages: readonly [string, Parameters<typeof spoil>[2], RegExp][] = [
     [
       "an unknown zone",
       ({ schedule }) => ({ schedule: schedule.replace('"UTC"', '"Mars/Olympus"') }),
@@ -54,16 +54,16 @@ describe("one bad schedule never stops another (D1)", () => {
     ],
   ];
 
-  it.each(faults)(
+  it.each(damages)(
     "[C31-67] %s: the ten others fire, and an event says why",
-    async (_, fault, why) => {
+    async (_, damage, why) => {
       const bench = await startBench();
       const { mesh, advance } = bench;
       for (const name of [...good.slice(0, 5), "bad", ...good.slice(5)]) {
         await mesh.createCronJob("default", minutely(name));
       }
       await bench.settle();
-      await spoil(bench, "bad", fault);
+      await spoil(bench, "bad", damage);
       await advance(MINUTE);
       const made = (await mesh.jobs("default")).map(({ state }) => state.job.spec.name).sort();
       expect(made).toEqual(good.map((name) => `${name}-202610131201`).sort());
@@ -76,7 +76,7 @@ describe("one bad schedule never stops another (D1)", () => {
       const shown = await mesh.cronJobs("default");
       expect(shown).toHaveLength(11);
       expect(shown.filter(({ problem }) => problem !== undefined)).toHaveLength(1);
-      // It is told once, and the others go on.
+      // It is reported once, and the others go on.
       for (const _ of [1, 2]) await late(bench, 5 * MINUTE);
       expect(await mesh.jobs("default")).toHaveLength(110);
       const again = (await mesh.events({ after: problems[0]?.id ?? 0, limit: 1000 })).filter(
@@ -86,21 +86,24 @@ describe("one bad schedule never stops another (D1)", () => {
     },
   );
 
-  it.each(faults.slice(0, 4))("%s: an operator is told, and may delete it", async (_, fault) => {
-    const bench = await startBench();
-    const { mesh } = bench;
-    await mesh.createCronJob("default", minutely("bad"));
-    await bench.settle();
-    await spoil(bench, "bad", fault);
-    await bench.advance(MINUTE);
-    const hourly = { ...minutely("bad"), schedule: "0 * * * *" };
-    const { status, error } = await refusalOf(mesh.applyCronJob("default", hourly));
-    expect([status, error.code]).toEqual([409, "cronjob.unreadable"]);
-    await mesh.deleteCronJob("default", "bad");
-    expect((await mesh.applyCronJob("default", hourly)).outcome).toBe("created");
-  });
+  it.each(damages.slice(0, 4))(
+    "%s: it is listed with its problem, and can be deleted",
+    async (_, damage) => {
+      const bench = await startBench();
+      const { mesh } = bench;
+      await mesh.createCronJob("default", minutely("bad"));
+      await bench.settle();
+      await spoil(bench, "bad", damage);
+      await bench.advance(MINUTE);
+      const hourly = { ...minutely("bad"), schedule: "0 * * * *" };
+      const { status, error } = await refusalOf(mesh.applyCronJob("default", hourly));
+      expect([status, error.code]).toEqual([409, "cronjob.unreadable"]);
+      await mesh.deleteCronJob("default", "bad");
+      expect((await mesh.applyCronJob("default", hourly)).outcome).toBe("created");
+    },
+  );
 
-  it("once the row is mended it fires again, and nothing is lost", async () => {
+  it("once the row is fixed it fires again, and nothing is lost", async () => {
     const bench = await startBench();
     const { mesh } = bench;
     await mesh.createCronJob("default", minutely("bad"));

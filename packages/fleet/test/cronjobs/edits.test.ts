@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { HOUR, IMAGE, MINUTE, NOON, refusalOf, startBench } from "../support/harness.ts";
-import { created, minutely } from "../support/schedules.ts";
+import { created, late, minutely } from "../support/schedules.ts";
 
 describe("edits are not retroactive (D2a)", () => {
   it("a new expression passes over what had come due, as one recorded interval", async () => {

@@ -116,7 +116,7 @@ describe("the ledger (S2)", () => {
     expect(await runOf(bench, NOON + MINUTE)).toMatchObject({ jobStatus: "succeeded" });
   });
 
-  it("[C31-122] a name that another's active Job holds: held, told, created once free (D10)", async () => {
+  it("[C31-122] a name that another's active Job holds: held, reported, created once free (D10)", async () => {
     const bench = await startBench();
     const { mesh, fleet } = bench;
     await mesh.createCronJob("default", minutely);

@@ -224,7 +224,7 @@ describe("the seed's three policies", () => {
       );
       expect(first?.decision.stopRunIds ?? []).toHaveLength(wanted.deleted);
       expect(first?.decision.schedule.lastScheduleAt).toBe(wanted.checkpoint);
-      // What the decision says is what the store then holds.
+      // The store then matches the decision.
       const jobs = (await mesh.jobs("default")).map(({ state }) => state.job.spec.name);
       for (const at of wanted.created) {
         const stamp = new Date(at).toISOString().replace(/\D/g, "").slice(0, 12);

@@ -21,10 +21,10 @@ import { created, minutely } from "../support/schedules.ts";
 const SQLITE = "application/vnd.sqlite3";
 
 async function download({ app }: Bench, file: string): Promise<void> {
-  const answer = await app.inject({ url: "/v1/backup", headers: { host: "127.0.0.1" } });
-  expect([answer.statusCode, answer.headers["content-type"]]).toEqual([200, SQLITE]);
-  expect(answer.rawPayload).toHaveLength(Number(answer.headers["content-length"]));
-  writeFileSync(file, answer.rawPayload);
+  const response = await app.inject({ url: "/v1/backup", headers: { host: "127.0.0.1" } });
+  expect([response.statusCode, response.headers["content-type"]]).toEqual([200, SQLITE]);
+  expect(response.rawPayload).toHaveLength(Number(response.headers["content-length"]));
+  writeFileSync(file, response.rawPayload);
 }
 
 /** A server with a minutely schedule that ran once before its backup, and twice after it. */

@@ -86,7 +86,7 @@ describe("what it costs (counts, not seconds)", () => {
     expect(await costOf(200, 100)).toBe(one);
   });
 
-  it("every question about its own tables is answered by an index", async () => {
+  it("every query on its own tables uses an index", async () => {
     const file = `${temporaryFolder()}/mesh.db`;
     const { bench, seen } = await startWatched({ file });
     await ordinaryDay(bench, DAY / 12);

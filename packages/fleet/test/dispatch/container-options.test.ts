@@ -81,7 +81,7 @@ it.each([60, 900])("a Job with a tolerance of %i s is lost after that (S4)", asy
 it.each([
   [2, { firstAt: NOON + MINUTE, count: 4 }],
   [1, undefined],
-])("an agent of version %i is told of missed occurrences: %j", async (protocol, expected) => {
+])("an agent of version %i is sent missed occurrences: %j", async (protocol, expected) => {
   const { mesh, clock, host } = await withAgent(protocol);
   await mesh.applyCronJob("default", {
     kind: "CronJob",

@@ -17,9 +17,9 @@ it("an agent of the first release gets all that its node should have, when that 
   expect(Object.keys(first).sort()).toEqual(["declaration", "revision", "tasks"]);
   expect(first.tasks).toMatchObject([{ jobName: "one", desiredStatus: "running" }]);
   const known = { revision: first.revision, generation: first.declaration.generation };
-  const held = poll(known);
+  const pending = poll(known);
   await bench.mesh.createJob("default", job("two"));
-  const next = await held;
+  const next = await pending;
   expect(next.tasks.map(({ jobName }: { jobName: string }) => jobName)).toEqual(["one", "two"]);
   expect(next.revision).not.toBe(first.revision);
   expect(next).not.toHaveProperty("declaration");

@@ -27,7 +27,7 @@ function sourceFiles(): string[] {
   return names.filter((name) => name.endsWith(".ts")).map((name) => `../../src/${name}`);
 }
 
-describe("the page of errors", () => {
+describe("the error reference", () => {
   it("has a row for every code of the source, and no other", () => {
     const page = read("../../../../docs/reference/errors/server.md");
     const rows = new Set(Array.from(page.matchAll(/^\| `([a-z.-]+)`/gm), ([, code]) => code));

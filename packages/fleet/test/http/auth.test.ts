@@ -90,13 +90,13 @@ async function send(
   [method, url, , body]: readonly [string, string, string, object?],
   headers: Record<string, string>,
 ): Promise<number> {
-  const answer = await app.inject({
+  const response = await app.inject({
     method: method as "GET",
     url,
     headers: { host: "127.0.0.1", ...headers },
     ...(body === undefined ? {} : { payload: body }),
   });
-  return answer.statusCode;
+  return response.statusCode;
 }
 
 const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
@@ -172,7 +172,7 @@ describe("every route and every kind of caller (S5)", async () => {
     }
   });
 
-  it("the page and the document of the API need no token, the page's news do", async () => {
+  it("the dashboard and the OpenAPI document need no token, but live updates do", async () => {
     const bench = await withNode();
     for (const file of files) expect(await send(bench, ["GET", file, "operator"], {})).toBe(200);
     const live = ["GET", "/api/live", "operator"] as const;
@@ -193,10 +193,10 @@ describe("every route and every kind of caller (S5)", async () => {
     expect((await mesh.nodes()).map(({ node }) => node)).toEqual(["a"]);
   });
 
-  it("without a token even an unknown route tells nothing", async () => {
+  it("without a token even an unknown route reveals nothing", async () => {
     const { app } = await startBench({ auth });
-    const answer = await app.inject({ url: "/v1/nope", headers: { host: "127.0.0.1" } });
-    expect(answer.statusCode).toBe(401);
+    const response = await app.inject({ url: "/v1/nope", headers: { host: "127.0.0.1" } });
+    expect(response.statusCode).toBe(401);
   });
 });
 
@@ -205,12 +205,12 @@ describe("dev mode (S5)", () => {
     const bench = await startBench();
     await bench.mesh.register(nodeRequest("a"));
     for (const route of routes.filter(([, , kind]) => kind !== "join token")) {
-      const answer = await send(bench, route, {});
-      expect([401, 403]).not.toContain(answer);
+      const response = await send(bench, route, {});
+      expect([401, 403]).not.toContain(response);
     }
   });
 
-  it("a link of another site opens the page, and nothing that holds data", async () => {
+  it("a link of another site opens the dashboard, and nothing that holds data", async () => {
     const { app } = await startBench();
     const headers = { "sec-fetch-site": "cross-site", "sec-fetch-mode": "navigate" };
     const open = async (url: string) => (await app.inject({ url, headers })).statusCode;
@@ -251,13 +251,13 @@ describe("dev mode (S5)", () => {
     "a body of type %s, as a form of a foreign page could send it, is refused",
     async (type) => {
       const { app, mesh } = await startBench();
-      const answer = await app.inject({
+      const response = await app.inject({
         method: "POST",
         url: "/v1/namespaces/default/jobs",
         headers: { host: "127.0.0.1", "content-type": type },
         payload: JSON.stringify(job),
       });
-      expect([answer.statusCode, answer.json().error.code]).toEqual([415, "body.content-type"]);
+      expect([response.statusCode, response.json().error.code]).toEqual([415, "body.content-type"]);
       expect(await mesh.jobs("default")).toEqual([]);
     },
   );

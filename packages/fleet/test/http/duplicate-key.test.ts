@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { duplicateKey } from "../../src/http/duplicate-key.ts";
 
-describe("a key that stands twice in one map (R4)", () => {
+describe("a duplicate key (R4)", () => {
   it.each<[string, readonly (string | number)[] | undefined]>([
     ['{"a":1,"b":2}', undefined],
     ['{"a":1,"a":1}', ["a"]],

@@ -3,7 +3,7 @@ import { sharedBench } from "../support/harness.ts";
 
 const { app } = await sharedBench();
 
-describe("a request made to do harm costs little, and is answered in a few words", () => {
+describe("a huge invalid request is cheap, and gets a short response", () => {
   const ones = (count: number): string => `[${Array.from({ length: count }, () => 1).join()}]`;
   const keys = (count: number): string =>
     `{${Array.from({ length: count }, (_, i) => `" ${i}":1`).join()}}`;
@@ -37,12 +37,12 @@ describe("a request made to do harm costs little, and is answered in a few words
   ])("%s", async (_, url, payload) => {
     const headers = { host: "127.0.0.1", "content-type": "application/json" };
     const before = process.cpuUsage();
-    const answer = await app.inject({ method: "POST", url, headers, payload });
+    const response = await app.inject({ method: "POST", url, headers, payload });
     const { user } = process.cpuUsage(before);
-    expect(answer.statusCode).toBe(400);
-    expect(answer.body.length).toBeLessThan(10_000);
-    expect(answer.json().error.diagnostics.length).toBeLessThanOrEqual(20);
-    // It took seconds, and a gigabyte, when every fault was collected first.
+    expect(response.statusCode).toBe(400);
+    expect(response.body.length).toBeLessThan(10_000);
+    expect(response.json().error.diagnostics.length).toBeLessThanOrEqual(20);
+    // It took seconds, and a gigabyte, when every error was collected first.
     expect(user / 1000).toBeLessThan(2_000);
   });
 });

@@ -18,18 +18,18 @@ import { minutely } from "../support/schedules.ts";
 const FILE = new URL("../../../../docs/reference/openapi.json", import.meta.url);
 if (process.env.UPDATE_OPENAPI) writeFileSync(FILE, JSON.stringify(openApiDocument()));
 
-interface Answered {
+interface Operation {
   readonly responses: Readonly<Record<string, { readonly content?: Json }>>;
 }
 type Json = Readonly<Record<"application/json", { readonly schema: object }>>;
 
 const document = JSON.parse(readFileSync(FILE, "utf8")) as {
-  readonly paths: Readonly<Record<string, Readonly<Record<string, Answered>>>>;
+  readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
   readonly components: object;
 };
 
 describe("the OpenAPI document", () => {
-  it("is what the schemas of requests and the types of answers say", () => {
+  it("matches the request schemas and response types", () => {
     expect(document).toEqual(JSON.parse(JSON.stringify(openApiDocument())));
   }, 120_000);
 
@@ -48,21 +48,21 @@ describe("the OpenAPI document", () => {
     expect(documented.sort()).toEqual(served.sort());
   });
 
-  it("says what the server answers", async () => {
+  it("describes the server's actual responses", async () => {
     const { app, mesh, taskId } = await benchAtWork();
     const { uid } = (await mesh.cronJob("default", "report")).schedule;
     const validate = validator();
     const empty: string[] = [];
     for (const [path, { get }] of Object.entries(document.paths)) {
       if (get?.responses["200"]?.content?.["application/json"]?.schema === undefined) continue;
-      const answer = await app.inject({
+      const response = await app.inject({
         url: urlOf(path, { taskId, uid }),
         headers: { host: "127.0.0.1" },
       });
-      const faults = validate(path, answer.json());
-      const { statusCode: status } = answer;
-      expect({ path, status, faults }).toEqual({ path, status: 200, faults: [] });
-      if (/^(\[\]|{"items":\[\]}|{})$/.test(answer.body)) empty.push(path);
+      const errors = validate(path, response.json());
+      const { statusCode: status } = response;
+      expect({ path, status, errors }).toEqual({ path, status: 200, errors: [] });
+      if (/^(\[\]|{"items":\[\]}|{})$/.test(response.body)) empty.push(path);
     }
     // An empty list would show nothing.
     expect(empty).toEqual([]);
@@ -73,19 +73,22 @@ describe("the OpenAPI document", () => {
 function urlOf(path: string, { taskId, uid }: Readonly<Record<string, string>>): string {
   const names = { cronjobs: "report", schedules: "report", modules: "kometa", nodes: "a" };
   const kind = Object.entries(names).find(([part]) => path.includes(`/${part}/`));
-  const places = {
+  const parameters = {
     ns: "default",
     name: kind?.[1] ?? "once",
     run: taskId,
     id: "report-202610131201",
   };
-  const named = path.replaceAll(/\{(\w+)\}/g, (_, name: keyof typeof places) => places[name] ?? "");
+  const named = path.replaceAll(
+    /\{(\w+)\}/g,
+    (_, name: keyof typeof parameters) => parameters[name] ?? "",
+  );
   const span = "?from=2026-10-13T12:00Z&to=2026-10-13T13:00Z";
   if (path === "/api/strips") return `${named}${span}&uid=${uid}`;
   return path.endsWith("/backfill") ? `${named}${span}` : named;
 }
 
-/** Answers what is wrong with the answer of a path, also members that the document lacks. */
+/** Returns the schema errors of a path's response, including fields that the document lacks. */
 function validator(): (path: string, body: unknown) => readonly unknown[] {
   const closed = JSON.parse(JSON.stringify(document), (_, value) =>
     value?.type === "object" && value.properties !== undefined

@@ -20,13 +20,13 @@ async function post(
   payload: string,
   type = "application/json",
 ): Promise<{ status: number; code: string; text: string }> {
-  const answer = await app.inject({
+  const response = await app.inject({
     method: "POST",
     url: "/v1/namespaces/default/jobs",
     headers: { host: "127.0.0.1", "content-type": type },
     payload,
   });
-  return { status: answer.statusCode, code: answer.json().error?.code, text: answer.body };
+  return { status: response.statusCode, code: response.json().error?.code, text: response.body };
 }
 
 describe("bad input gets a 4xx in one shape, and nothing is stored (S5)", () => {
@@ -37,7 +37,7 @@ describe("bad input gets a 4xx in one shape, and nothing is stored (S5)", () => 
     ["an empty body", "", 400, "body.empty"],
     ["a list", "[]", 400, "shape.type"],
     ["null", "null", 400, "shape.type"],
-    ["a text", '"x"', 400, "shape.type"],
+    ["a string", '"x"', 400, "shape.type"],
     [
       "a body over 1 MiB",
       JSON.stringify({ ...job, x: "y".repeat(1024 * 1024) }),
@@ -56,8 +56,8 @@ describe("bad input gets a 4xx in one shape, and nothing is stored (S5)", () => 
     ["one inside", '{"name":"a","x":[{},{"b":[],"\\u0062":1}]}', 400, "body.duplicate-key"],
     ["a NUL in a name", '{"name":"a\\u0000b","image":"x"}', 400, "name.invalid"],
   ])("%s", async (_, payload, status, code) => {
-    const answer = await post(shared, payload);
-    expect([answer.status, answer.code]).toEqual([status, code]);
+    const response = await post(shared, payload);
+    expect([response.status, response.code]).toEqual([status, code]);
     expect(await shared.mesh.jobs("default")).toEqual([]);
   });
 
@@ -73,9 +73,9 @@ describe("bad input gets a 4xx in one shape, and nothing is stored (S5)", () => 
     ["/v1/namespaces/default/cronjobs/x/decisions?limit=all", "/limit"],
   ])("the query of %s is refused at %s", async (url, pointer) => {
     const { app } = shared;
-    const answer = await app.inject({ url, headers: { host: "127.0.0.1" } });
-    expect(answer.statusCode).toBe(400);
-    expect(answer.json().error.diagnostics).toMatchObject([{ pointer }]);
+    const response = await app.inject({ url, headers: { host: "127.0.0.1" } });
+    expect(response.statusCode).toBe(400);
+    expect(response.json().error.diagnostics).toMatchObject([{ pointer }]);
   });
 
   it.each([
@@ -90,15 +90,15 @@ describe("bad input gets a 4xx in one shape, and nothing is stored (S5)", () => 
     ["GET", "/v1/namespaces/%zz/jobs", 400],
     ["PUT", "/v1/namespaces/-a", 400],
     ["PUT", `/v1/namespaces/${"a".repeat(64)}`, 400],
-  ])("%s %s answers %i with a code and words", async (method, url, status) => {
+  ])("%s %s returns %i with a code and a message", async (method, url, status) => {
     const { app } = shared;
-    const answer = await app.inject({
+    const response = await app.inject({
       method: method as "GET",
       url,
       headers: { host: "127.0.0.1" },
     });
-    expect(answer.statusCode).toBe(status);
-    expect(answer.json().error).toMatchObject({
+    expect(response.statusCode).toBe(status);
+    expect(response.json().error).toMatchObject({
       code: expect.any(String),
       message: expect.any(String),
     });
@@ -129,8 +129,8 @@ describe("bad input gets a 4xx in one shape, and nothing is stored (S5)", () => 
       ["POST", "/v1/agent/work", { node: "a", all: true }],
     ] as const) {
       const headers = { host: "127.0.0.1" };
-      const answer = await app.inject({ method, url, headers, payload });
-      expect(answer.statusCode, url).toBe(400);
+      const response = await app.inject({ method, url, headers, payload });
+      expect(response.statusCode, url).toBe(400);
     }
   });
 
@@ -139,9 +139,9 @@ describe("bad input gets a 4xx in one shape, and nothing is stored (S5)", () => 
     async () => {
       const { app, fleet } = await startBench();
       await fleet.scheduler.close();
-      const answer = await app.inject({ url: "/v1/nodes", headers: { host: "127.0.0.1" } });
-      expect(answer.statusCode).toBe(503);
-      expect(answer.json().error).toMatchObject({ code: "database.unusable" });
+      const response = await app.inject({ url: "/v1/nodes", headers: { host: "127.0.0.1" } });
+      expect(response.statusCode).toBe(503);
+      expect(response.json().error).toMatchObject({ code: "database.unusable" });
       await fleet.scheduler.open();
     },
   );
@@ -173,23 +173,23 @@ describe("secrets (S6)", () => {
 
   it.each(["..", "a/b", ".hidden", "a b"])("%j is no name of a secret", async (name) => {
     const { app } = shared;
-    const answer = await app.inject({
+    const response = await app.inject({
       method: "PUT",
       url: `/v1/namespaces/default/secrets/${encodeURIComponent(name)}`,
       headers: { host: "127.0.0.1" },
       payload: { values: { value: "x" } },
     });
-    expect([400, 404]).toContain(answer.statusCode);
+    expect([400, 404]).toContain(response.statusCode);
   });
 });
 
 describe("events", () => {
   it("come in order, from any number on, and a wait ends with the first", async () => {
     const { mesh, fleet } = await startBench();
-    const held = mesh.events({ after: 0, waitSeconds: 20 });
+    const pending = mesh.events({ after: 0, waitSeconds: 20 });
     await turns();
     await mesh.createJob("default", job);
-    const [first] = await held;
+    const [first] = await pending;
     expect(first).toMatchObject({
       at: NOON,
       type: "job.created",
@@ -204,7 +204,7 @@ describe("events", () => {
     expect(all).toEqual([first]);
   });
 
-  it("a wait without news ends empty after its time", async () => {
+  it("a wait without events returns none at its timeout", async () => {
     const { mesh } = await startBench();
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());

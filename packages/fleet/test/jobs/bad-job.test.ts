@@ -12,7 +12,7 @@ async function spoil({ database }: Bench, name: string): Promise<void> {
 const job = (name: string, more = {}) => ({ kind: "Job", name, image: IMAGE, ...more }) as const;
 
 describe("one bad row stops no other Job (D1)", () => {
-  it("lists, placement, polls and new Jobs go on; the bad one is told as such", async () => {
+  it("lists, placement, polls and new Jobs go on; the bad one is marked", async () => {
     const bench = await withHost();
     const { mesh, host, settle } = bench;
     await mesh.createJob("default", job("bad"));
@@ -23,8 +23,11 @@ describe("one bad row stops no other Job (D1)", () => {
     await settle();
     expect((await host.tasks()).map(({ jobName }) => jobName)).toEqual(["good"]);
     const listed = await mesh.jobs("default");
-    const told = listed.map(({ state, problem }) => [state.job.spec.name, problem !== undefined]);
-    expect(told).toEqual([
+    const summaries = listed.map(({ state, problem }) => [
+      state.job.spec.name,
+      problem !== undefined,
+    ]);
+    expect(summaries).toEqual([
       ["good", false],
       ["bad", true],
     ]);

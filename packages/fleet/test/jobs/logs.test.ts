@@ -119,11 +119,11 @@ it("the end of an attempt can be waited for", async () => {
   await mesh.createJob("default", { kind: "Job", name: "report", image: IMAGE, backoffLimit: 1 });
   await settle();
   const asked = { endOf: 1, waitSeconds: 20 };
-  let answered = false;
-  const waiting = mesh.job("default", "report", asked).finally(() => (answered = true));
+  let isResolved = false;
+  const waiting = mesh.job("default", "report", asked).finally(() => (isResolved = true));
   const taskId = await onlyTask(host);
   await host.report(taskId, { status: "running" });
-  expect(answered).toBe(false);
+  expect(isResolved).toBe(false);
   await host.report(taskId, { status: "stopped", exitCode: 3 });
   expect((await waiting).state.tasks.map(({ exitCode }) => exitCode)).toEqual([3, undefined]);
   // Also of one that was cancelled, and stops later.

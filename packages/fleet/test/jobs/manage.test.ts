@@ -228,8 +228,8 @@ describe("reports and retries (J3, J4)", () => {
     const [t1, t2] = lost.state.tasks;
     expect(t1).toMatchObject({ nodeId: "a", containerId: "c1", failureReason: "nodeLost" });
     expect(t2).toMatchObject({ actualStatus: "pending", jobId: t1?.jobId });
-    for (const member of ["nodeId", "containerId", "exitCode", "startedAt", "finishedAt"]) {
-      expect(t2).not.toHaveProperty(member);
+    for (const field of ["nodeId", "containerId", "exitCode", "startedAt", "finishedAt"]) {
+      expect(t2).not.toHaveProperty(field);
     }
     await other.join();
     const [second] = await other.tasks();
@@ -318,18 +318,18 @@ describe("cancelling and deleting a Job (J8, J9)", () => {
     expect(await mesh.jobs("default")).toHaveLength(1);
   });
 
-  it("[C31-57] the node is told to remove the live task, and afterwards holds none", async () => {
+  it("[C31-57] the node is asked to remove the live task, and afterwards holds none", async () => {
     const { mesh, host, settle } = await withHost();
     await mesh.createJob("default", report);
     await settle();
     const taskId = await onlyTask(host);
     await host.report(taskId, { status: "running" });
-    const held = mesh.poll({ node: "a", generation: 1, isCurrent: true });
+    const pending = mesh.poll({ node: "a", generation: 1, isCurrent: true });
     await turns();
     await mesh.deleteJob("default", "atlas-report");
     // The long poll ends by itself.
-    const told = await held;
-    expect(told.tasks.map((task) => [task.taskId, task.desiredStatus])).toEqual([
+    const polled = await pending;
+    expect(polled.tasks.map((task) => [task.taskId, task.desiredStatus])).toEqual([
       [taskId, "removed"],
     ]);
     await host.report(taskId, { status: "removed" });

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { waitingTeller } from "../../src/placement/unschedulable.ts";
+import { unschedulableReporter } from "../../src/placement/unschedulable.ts";
 import {
   advanceWith,
   DAY,
@@ -37,7 +37,7 @@ describe("leases (S4)", () => {
     expect(state.job).toMatchObject({ status: "pending", attempts: 2 });
     const types = await eventTypes(bench);
     expect(types.indexOf("node.lost")).toBeGreaterThan(types.indexOf("job.retried"));
-    // Healed: the late report is ignored, and the node is told to hold only the new attempt.
+    // Healed: the late report is ignored, and the node is assigned only the new attempt.
     const lost = await mesh.job("default", "x");
     await host.report(task?.taskId as string, { status: "stopped", exitCode: 0 });
     expect((await mesh.job("default", "x")).state.tasks[0]).toEqual(lost.state.tasks[0]);
@@ -46,7 +46,7 @@ describe("leases (S4)", () => {
     expect((await host.tasks()).map(({ attempt }) => attempt)).toEqual([2]);
   });
 
-  it("leases are judged before schedules: a dead run does not skip what is to be caught up", async () => {
+  it("leases are checked before schedules: a dead run does not skip what is to be caught up", async () => {
     const file = join(temporaryFolder(), "state.db");
     const first = await withHost({ file });
     await first.mesh.createCronJob("default", {
@@ -87,7 +87,7 @@ describe("leases (S4)", () => {
 });
 
 describe("placement (S3)", () => {
-  it("a task without room waits, with the reason told once, and is placed when room is there", async () => {
+  it("a task without room waits, with the reason reported once, and is placed when room is there", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
     const big = { kind: "Job", image: IMAGE, resources: { cpu: "3" } } as const;
@@ -99,7 +99,7 @@ describe("placement (S3)", () => {
     expect(waiting?.message).toBe("1 node: 1 lacks cpu");
     await advanceWith(bench, host, MINUTE);
     // As another server on the same database does.
-    await waitingTeller(bench.fleet)();
+    await unschedulableReporter(bench.fleet)();
     const types = await eventTypes(bench);
     expect(types.filter((type) => type === "attempt.waiting")).toHaveLength(1);
     const [task] = await host.tasks();

@@ -70,7 +70,7 @@ describe("modules and declarations (R3)", () => {
     await mesh.assignModule("kometa", "a");
     expect(await generation()).toBe(2);
     expect((await mesh.applyModule({ ...kometa })).outcome).toBe("unchanged");
-    // The same said in other words: the account that it has anyway.
+    // An equivalent manifest: it names the default account.
     expect((await mesh.applyModule({ ...kometa, account: "kometa" })).outcome).toBe("unchanged");
     expect(await generation()).toBe(2);
     const [directory] = kometa.resources;
@@ -121,40 +121,40 @@ describe("modules and declarations (R3)", () => {
     const { mesh } = await withHost();
     await mesh.applyModule(kometa);
     await mesh.assignModule("kometa", "a");
-    const answer = await mesh.poll({ node: "a", generation: 41 });
-    expect(answer.declaration?.generation).toBe(42);
-    expect(answer.declaration?.modules).toHaveLength(1);
+    const response = await mesh.poll({ node: "a", generation: 41 });
+    expect(response.declaration?.generation).toBe(42);
+    expect(response.declaration?.modules).toHaveLength(1);
   });
 });
 
 describe("the link (A8)", () => {
   const current = { node: "a", generation: 1, isCurrent: true };
 
-  it("a poll is held until there is something new, and answers nothing old", async () => {
+  it("a poll waits for a change, and returns nothing old", async () => {
     const bench = await withHost();
     const { mesh } = bench;
     await mesh.createJob("default", { kind: "Job", name: "old", image: IMAGE });
     expect(await bench.host.tasks()).toHaveLength(1);
-    let answered = false;
-    const held = mesh.poll(current).then((answer) => {
-      answered = true;
-      return answer;
+    let isResolved = false;
+    const pending = mesh.poll(current).then((response) => {
+      isResolved = true;
+      return response;
     });
     await turns();
     await bench.settle();
-    expect(answered).toBe(false);
+    expect(isResolved).toBe(false);
     await mesh.createJob("default", { kind: "Job", name: "x", image: IMAGE });
     await bench.settle();
-    const answer = await held;
-    expect(answer.tasks.map(({ jobName }) => jobName)).toEqual(["x"]);
-    expect(answer.isWhole).toBe(false);
+    const response = await pending;
+    expect(response.tasks.map(({ jobName }) => jobName)).toEqual(["x"]);
+    expect(response.isWhole).toBe(false);
     // The declaration is the one it has.
-    expect(answer).not.toHaveProperty("declaration");
+    expect(response).not.toHaveProperty("declaration");
     // An agent that may have missed something asks for everything.
     expect((await bench.host.tasks()).map(({ jobName }) => jobName).sort()).toEqual(["old", "x"]);
   });
 
-  it("a task that is to stop is told until the node says that it is stopping it", async () => {
+  it("a task that is to stop is listed until the node reports that it is stopping it", async () => {
     const bench = await withHost();
     const { mesh } = bench;
     await mesh.createJob("default", { kind: "Job", name: "x", image: IMAGE });
@@ -163,19 +163,19 @@ describe("the link (A8)", () => {
     const removed = [{ taskId: task?.taskId, desiredStatus: "removed" }];
     expect((await mesh.poll(current)).tasks).toMatchObject(removed);
     expect((await mesh.poll(current)).tasks).toMatchObject(removed);
-    const held = mesh.poll({ ...current, stopping: [task?.taskId as string] });
+    const pending = mesh.poll({ ...current, stopping: [task?.taskId as string] });
     await turns();
     await mesh.createJob("default", { kind: "Job", name: "y", image: IMAGE });
     await bench.settle();
-    expect((await held).tasks.map(({ jobName }) => jobName)).toEqual(["y"]);
+    expect((await pending).tasks.map(({ jobName }) => jobName)).toEqual(["y"]);
   });
 
-  it("a task that was given to a node whose question had ended goes back at once", async () => {
+  it("a task that was given to a node whose poll had ended goes back at once", async () => {
     const bench = await withHost();
     const { mesh, fleet } = bench;
     const [node] = await listNodes(fleet, 1);
     const gone = new AbortController();
-    const asked = fleet.offers.ask(node as NonNullable<typeof node>, gone.signal);
+    const asked = fleet.offers.waitForJobs(node as NonNullable<typeof node>, gone.signal);
     await mesh.createJob("default", { kind: "Job", name: "x", image: IMAGE });
     const passed = fleet.pass();
     gone.abort();
@@ -185,20 +185,20 @@ describe("the link (A8)", () => {
     expect(await bench.host.tasks()).toHaveLength(1);
   });
 
-  it("after 25 s without news it is answered with none", async () => {
+  it("after 25 s without a change it returns no tasks", async () => {
     const { mesh } = await withHost();
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     try {
-      const held = mesh.poll(current);
+      const pending = mesh.poll(current);
       await turns();
       vi.advanceTimersByTime(25 * SECOND);
-      expect(await held).toEqual({ isWhole: false, tasks: [] });
+      expect(await pending).toEqual({ isWhole: false, tasks: [] });
     } finally {
       vi.useRealTimers();
     }
   });
 
-  it("a node reports only of its own tasks; what it says of others changes nothing", async () => {
+  it("a node reports only of its own tasks; a report about another's changes nothing", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
     const stranger = hostOf(bench, "b", { zone: "b" });
@@ -224,7 +224,7 @@ describe("the link (A8)", () => {
     for (const { status } of await Promise.all(calls)) expect(status).toBe(404);
   });
 
-  it("a node's own words are shown, and what changes in them is told", async () => {
+  it("a node's status is shown, and its changes become events", async () => {
     const { mesh, host } = await withHost();
     await host.beat();
     const problem = { module: "kometa", key: "container:web", code: "gate", message: "exit 1" };
@@ -232,8 +232,8 @@ describe("the link (A8)", () => {
     await mesh.heartbeat({ node: "a", status });
     await mesh.heartbeat({ node: "a", status });
     expect((await mesh.node("a")).status).toEqual(status);
-    const told = (await mesh.events({ after: 0 })).map(({ type, message }) => [type, message]);
-    expect(told).toEqual([
+    const events = (await mesh.events({ after: 0 })).map(({ type, message }) => [type, message]);
+    expect(events).toEqual([
       ["node.joined", "Node a joins, with simulated 1"],
       ["node.current", "Node a is current with generation 1"],
       ["node.problem", "Node a has a problem with kometa, container:web: exit 1"],
@@ -310,10 +310,10 @@ describe("runs of scheduled containers (A3, A4)", () => {
         (skip(minute) as Report & { kind: "run" }).record,
       ]),
     );
-    const told = (await mesh.events({ after: 0 })).filter(
+    const events = (await mesh.events({ after: 0 })).filter(
       ({ type }) => type === "container.skipped",
     );
-    expect(told.map(({ message }) => message)).toEqual([
+    expect(events.map(({ message }) => message)).toEqual([
       expect.stringContaining("skips 2026-10-13T12:10Z: the previous run is still active (r1"),
       expect.stringContaining("skips 2026-10-13T12:15Z"),
     ]);
@@ -348,7 +348,7 @@ describe("runs of scheduled containers (A3, A4)", () => {
     expect(await eventTypes({ mesh } as Bench)).toContain("container.missed");
   });
 
-  it("a run-once step's end is told", async () => {
+  it("a run-once step's end becomes an event", async () => {
     const { mesh, host } = await withHost();
     await host.send({
       kind: "runOnce",

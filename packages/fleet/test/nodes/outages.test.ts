@@ -84,7 +84,7 @@ describe("a silent node (S4)", () => {
     isFailing = true;
     for (let i = 0; i < 100; i += 1) {
       bench.clock.pass(5 * SECOND);
-      await bench.fleet.leases.judge().catch(() => undefined);
+      await bench.fleet.leases.check().catch(() => undefined);
     }
     isFailing = false;
     await expectLostAfter(bench, seconds);
@@ -112,7 +112,7 @@ describe("a silent node (S4)", () => {
   it("is charged a third of a lease at most for a frozen server", async () => {
     const bench = await running();
     bench.clock.pass(HOUR);
-    await bench.fleet.leases.judge({ isPeriodic: true });
+    await bench.fleet.leases.check({ isPeriodic: true });
     await expectLostAfter(bench, 290);
   });
 });

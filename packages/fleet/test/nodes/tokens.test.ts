@@ -97,7 +97,7 @@ describe("joining (S5)", () => {
     await a.register(nodeRequest("a"));
   });
 
-  it("a node whose answer was lost joins again, and its first token is void", async () => {
+  it("a node whose response was lost joins again, and its first token is void", async () => {
     const bench = await secured();
     const joinToken = await bench.invite();
     const lost = await bench.as().join({ node: "a", joinToken });
@@ -110,13 +110,13 @@ describe("joining (S5)", () => {
 
   it("pages of other sites cannot join", async () => {
     const bench = await secured();
-    const answer = await bench.app.inject({
+    const response = await bench.app.inject({
       method: "POST",
       url: "/v1/agent/join",
       headers: { host: "127.0.0.1", origin: "https://evil.example" },
       payload: { node: "a", joinToken: await bench.invite() },
     });
-    expect(answer.json().error.code).toBe("auth.origin");
+    expect(response.json().error.code).toBe("auth.origin");
   });
 
   it("the database has no token in clear text", async () => {
@@ -143,18 +143,18 @@ describe("revoking", () => {
     await bench.join("a", await bench.invite());
   });
 
-  it("a poll that was held meanwhile gets no work", async () => {
+  it("a poll that was open meanwhile gets no work", async () => {
     const bench = await secured();
     const a = await bench.join("a", await bench.invite());
     const whole = await a.poll({ node: "a" });
     const { generation } = whole.declaration ?? {};
-    const held = a.poll({ node: "a", generation, isCurrent: true });
+    const pending = a.poll({ node: "a", generation, isCurrent: true });
     await turns();
     await bench.mesh.revokeNode("a");
     bench.clock.pass(10 * SECOND);
     await bench.mesh.createJob("default", { kind: "Job", name: "x", image: IMAGE });
     await bench.settle();
-    expect((await held).tasks).toEqual([]);
+    expect((await pending).tasks).toEqual([]);
     expect((await bench.mesh.job("default", "x")).state.tasks[0]?.nodeId).toBeUndefined();
   });
 });

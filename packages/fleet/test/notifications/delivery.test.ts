@@ -44,7 +44,7 @@ describe("webhook delivery", () => {
   it.each([
     [429, "120"],
     [503, new Date(NOON + 2 * MINUTE).toUTCString()],
-  ])("%i with Retry-After %s holds every message on every server", async (status, value) => {
+  ])("%i with Retry-After %s delays every message on every server", async (status, value) => {
     const { inbox, otherServer, wait, fail } = await setUp();
     inbox.respond = (response) => response.writeHead(status, { "retry-after": value }).end();
     await fail("a");
@@ -59,7 +59,7 @@ describe("webhook delivery", () => {
 
   it("a retry keeps its id and is signed with a new timestamp", async () => {
     const { inbox, wait, fail } = await setUp();
-    inbox.answer = 500;
+    inbox.status = 500;
     await fail("a");
     await wait(5 * SECOND);
     const first = { id: inbox.got[0]?.id as string, body: inbox.bodies[0] as string };
@@ -87,7 +87,7 @@ describe("webhook delivery", () => {
     [{ namespace: "default", run: "j" }, "job", "Job default/j"],
   ])("a failure to send a notice about %j is a %s event", async (about, kind, name) => {
     const { bench, inbox } = await setUp();
-    inbox.answer = 500;
+    inbox.status = 500;
     const { run, table } = bench.fleet.database;
     const notice = { id: "1", type: "failed", message: "m", namespace: "", schedule: "", ...about };
     await run(
@@ -103,10 +103,10 @@ describe("webhook delivery", () => {
 
   it("a new notice does not inherit a long backoff", async () => {
     const { inbox, wait, fail } = await setUp();
-    inbox.answer = 403;
+    inbox.status = 403;
     await fail("a");
     await wait(3 * MINUTE);
-    inbox.answer = 200;
+    inbox.status = 200;
     await fail("a", "2");
     await wait(MINUTE);
     expect(inbox.got.at(-1)).toMatchObject({ run: "a-t2", more: 1 });
@@ -114,14 +114,14 @@ describe("webhook delivery", () => {
 
   it("a server that finishes after its claim expired loses no later notice", async () => {
     const { bench, inbox, otherServer, wait, fail } = await setUp();
-    inbox.answer = 500;
+    inbox.status = 500;
     await fail("a");
     bench.clock.pass(5 * SECOND);
-    const held = new Promise<ServerResponse>((resolve) => {
+    const pending = new Promise<ServerResponse>((resolve) => {
       inbox.respond = resolve;
     });
     const stalled = otherServer.pass();
-    const response = await held;
+    const response = await pending;
     inbox.respond = (next) => next.end();
     await wait(30 * SECOND);
     response.end();

@@ -46,8 +46,8 @@ async function runOnce({ host, ...bench }: Watched, exitCode: number): Promise<v
 
 const typesOf = ({ got }: Inbox) => got.map(({ type }) => type);
 
-describe("who is told of what (S9)", () => {
-  it("a run that failed is told with its reason and its last lines", async () => {
+describe("which notifications are sent (S9)", () => {
+  it("a run that failed is notified with its reason and its last lines", async () => {
     const bench = await watched();
     await runOnce(bench, 3);
     const [{ headers, id, ...notice } = {} as never, ...others] = bench.inbox.got;
@@ -75,7 +75,7 @@ describe("who is told of what (S9)", () => {
     expect(others).toEqual([]);
   });
 
-  it("an attempt that is followed by another is no news, nor is a success", async () => {
+  it("an attempt that is followed by another is not notified, nor is a success", async () => {
     const jobTemplate = { image: IMAGE, backoffLimit: 1 };
     const bench = await watched({}, { jobTemplate, concurrencyPolicy: "Forbid" });
     await runOnce(bench, 1);
@@ -85,7 +85,7 @@ describe("who is told of what (S9)", () => {
     expect(bench.inbox.got).toEqual([]);
   });
 
-  it("the first success after a failure is told, and no later one", async () => {
+  it("the first success after a failure is notified, and no later one", async () => {
     const bench = await watched();
     for (const exitCode of [1, 1, 0, 0, 0]) await runOnce(bench, exitCode);
     expect(typesOf(bench.inbox)).toEqual(["failed", "failed", "recovered"]);
@@ -94,7 +94,7 @@ describe("who is told of what (S9)", () => {
     );
   });
 
-  it("occurrences that expired are told, those that a person suspended are not", async () => {
+  it("occurrences that expired are notified, those that a person suspended are not", async () => {
     const bench = await watched({}, { startingDeadlineSeconds: 30, missed: "None" });
     await bench.mesh.suspendCronJob("default", "report");
     await bench.settle();
@@ -106,7 +106,7 @@ describe("who is told of what (S9)", () => {
     expect(typesOf(bench.inbox)).toContain("missed");
   });
 
-  it("three skipped in a row are told once, however many follow", async () => {
+  it("three skipped in a row are notified once, however many follow", async () => {
     const bench = await watched({}, { concurrencyPolicy: "Skip" });
     await skipWith(bench, bench.host, 3 * MINUTE);
     expect(bench.inbox.got).toEqual([]);
@@ -126,7 +126,7 @@ describe("who is told of what (S9)", () => {
     ]);
   });
 
-  it("a schedule that no server decided in time is told as overdue, once", async () => {
+  it("a schedule that no server decided in time is notified as overdue, once", async () => {
     const bench = await watched();
     await late(bench, 2 * MINUTE + SECOND);
     expect(bench.inbox.got.map(({ message }) => message)).toEqual([
@@ -139,7 +139,7 @@ describe("who is told of what (S9)", () => {
     expect(typesOf(bench.inbox)).toEqual(["overdue"]);
   });
 
-  it("what is held back for maintenance is not overdue, nor is it once that is over", async () => {
+  it("what is paused for maintenance is not overdue, nor is it once that is over", async () => {
     const bench = await watched();
     const { suspendAll } = bench.fleet.scheduler.dashboard.calls();
     await suspendAll({ until: NOON + 10 * MINUTE, because: "database upgrade" });
@@ -149,7 +149,7 @@ describe("who is told of what (S9)", () => {
     expect(runs.length).toBeGreaterThanOrEqual(10);
   });
 
-  it("a schedule that cannot be decided is told with what is wrong", async () => {
+  it("a schedule that cannot be decided is notified with its problem", async () => {
     const bench = await watched({}, { timezone: "Europe/Berlin" });
     const { database } = bench;
     const schedules = database.table("schedules");
@@ -175,10 +175,10 @@ describe("who is told of what (S9)", () => {
   });
 });
 
-describe("a notification is sent until it is taken (S9)", () => {
-  it("a receiver that answers 500 is asked again, with growing pauses, and then no more", async () => {
+describe("a notification is sent until it is accepted (S9)", () => {
+  it("a receiver that returns 500 is retried, with growing pauses, and then no more", async () => {
     const bench = await watched({}, { schedule: "1 12 * * *" });
-    bench.inbox.answer = 500;
+    bench.inbox.status = 500;
     await runOnce(bench, 1);
     await advanceWith(bench, bench.host, 80 * SECOND);
     // After 5, 10, 20 and 40 seconds.
@@ -187,20 +187,20 @@ describe("a notification is sent until it is taken (S9)", () => {
     expect((await eventTypes(bench)).filter((type) => type === "cronjob.not-notified")).toEqual([
       "cronjob.not-notified",
     ]);
-    bench.inbox.answer = 204;
+    bench.inbox.status = 204;
     await skipWith(bench, bench.host, 10 * MINUTE);
     expect(bench.inbox.got).toHaveLength(6);
   });
 
-  it("a receiver that does not answer is given up, and asked again", async () => {
+  it("a receiver that does not respond times out, and is retried", async () => {
     const bench = await watched({ notify: [] });
     const notifier = createNotifier(bench.fleet, [{ url: bench.inbox.url, headers: {} }], 50);
     await notifier.open();
-    bench.inbox.answer = 0;
+    bench.inbox.status = 0;
     await runOnce(bench, 1);
     const next = await notifier.pass();
     expect(next).toBe(bench.clock.now() + 5 * SECOND);
-    bench.inbox.answer = 200;
+    bench.inbox.status = 200;
     for (const more of [5, 5, 30]) {
       bench.clock.pass(more * SECOND);
       await notifier.pass();
@@ -208,7 +208,7 @@ describe("a notification is sent until it is taken (S9)", () => {
     expect(typesOf(bench.inbox)).toEqual(["failed", "failed"]);
   });
 
-  it("a schedule that fails each second is told once a minute, the rest counted", async () => {
+  it("a schedule that fails each second is notified once a minute, the rest counted", async () => {
     const bench = await watched({}, { schedule: "0 0 1 1 *" });
     for (let i = 0; i < 13; i += 1) {
       await bench.mesh.triggerCronJob("default", "report", { id: `t${i}` });
@@ -250,7 +250,7 @@ describe("a notification is sent until it is taken (S9)", () => {
     expect(typesOf(bench.inbox)).toEqual(["failed"]);
   });
 
-  it("nothing is written down while nobody wants to be told", async () => {
+  it("nothing is queued without receivers", async () => {
     const bench = await watched({ notify: [] });
     await runOnce(bench, 1);
     const { database } = bench;

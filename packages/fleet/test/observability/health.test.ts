@@ -127,7 +127,7 @@ describe("a state that is not as it should be (S9)", () => {
   it("a disk with less room than the bound is named before it is full", async () => {
     const { file } = await startOnDisk();
     const disk = openDisk(file, Number.MAX_SAFE_INTEGER);
-    const { problems, freeBytes } = disk.look();
+    const { problems, freeBytes } = disk.inspect();
     disk.close();
     const free = Math.floor(freeBytes / 1024 ** 2);
     expect(problems).toEqual([

@@ -1,7 +1,7 @@
 import { Writable } from "node:stream";
 import { describe, expect, it } from "vitest";
 import { ofScheduler } from "../../src/events/feed.ts";
-import { createLog, gatherLines } from "../../src/observability/log.ts";
+import { bufferLines, createLog } from "../../src/observability/log.ts";
 import {
   advanceWith,
   type Bench,
@@ -19,7 +19,7 @@ import { late, minutely } from "../support/schedules.ts";
 interface Line {
   readonly level: number;
   readonly msg: string;
-  readonly [member: string]: unknown;
+  readonly [field: string]: unknown;
 }
 
 /** A log whose lines can be read. */
@@ -34,11 +34,11 @@ const get = ({ app }: Bench, url: string, headers: Record<string, string> = {}) 
   app.inject({ url, headers: { host: "127.0.0.1", ...headers } });
 
 describe("what the log says of requests", () => {
-  it("a refused one has a line, found by the id that its answer has", async () => {
+  it("a refused one has a line, found by the id in its response", async () => {
     const { log, lines } = openLog();
     const bench = await startBench({ log });
-    const answer = await get(bench, "/v1/namespaces/default/jobs/nope?token=secret");
-    const requestId = answer.headers["x-request-id"];
+    const response = await get(bench, "/v1/namespaces/default/jobs/nope?token=secret");
+    const requestId = response.headers["x-request-id"];
     expect(requestId).toMatch(/^[0-9a-f-]{36}$/);
     const [line, ...others] = lines().filter((one) => one.requestId === requestId);
     expect(others).toEqual([]);
@@ -78,7 +78,7 @@ describe("what the log says of requests", () => {
 });
 
 describe("what the log says of runs and nodes", () => {
-  it("the name of a run finds its story, failures as warnings", async () => {
+  it("the name of a run finds its history, failures as warnings", async () => {
     const { log, texts } = openLog();
     const bench = await withHost({ log });
     const { mesh, host } = bench;
@@ -120,7 +120,7 @@ describe("what the log says of runs and nodes", () => {
     const { log, lines } = openLog();
     const bench = await startBench({ log });
     const message = "SQLite: database or disk is full\nhelp: free disk space: nothing was stored";
-    bench.fleet.feed.tell(ofScheduler({ type: "store.unreachable", at: 0, message }));
+    bench.fleet.feed.emit(ofScheduler({ type: "store.unreachable", at: 0, message }));
     expect(lines().at(-1)).toMatchObject({
       level: 50,
       msg: expect.stringContaining("database or disk is full; help: free disk space"),
@@ -177,17 +177,17 @@ describe("the lines of a log", () => {
   function openReader() {
     const taken: string[] = [];
     let goOn = (): void => undefined;
-    let isHeld = true;
+    let isBlocked = true;
     const output = new Writable({
       decodeStrings: false,
       write(text: string, _, done) {
         taken.push(text);
-        if (isHeld) goOn = done;
+        if (isBlocked) goOn = done;
         else done();
       },
     });
     const letGo = (): void => {
-      isHeld = false;
+      isBlocked = false;
       goOn();
     };
     return { output, letGo, lines: () => taken.join("").split("\n").slice(0, -1) };
@@ -197,16 +197,16 @@ describe("the lines of a log", () => {
   it("all that is written in one turn goes together, and settling waits for it", async () => {
     const { output, letGo, lines } = openReader();
     letGo();
-    const log = gatherLines(output);
+    const log = bufferLines(output);
     for (let i = 0; i < 3; i += 1) log.write(`${i}\n`);
     expect(lines()).toEqual([]);
     await log.settled();
     expect(lines()).toEqual(["0", "1", "2"]);
   });
 
-  it("a slow reader costs 8 MiB at most, and is told how many lines it has missed", async () => {
+  it("a slow reader costs 8 MiB at most, and dropped lines are counted", async () => {
     const { output, letGo, lines } = openReader();
-    const log = gatherLines(output);
+    const log = bufferLines(output);
     for (let i = 0; i < 10_000; i += 1) log.write(line);
     await new Promise((resolve) => setImmediate(resolve));
     expect(output.writableLength).toBeLessThanOrEqual(8 * 1024 * 1024);

@@ -14,10 +14,10 @@ import {
 import { minutely } from "../support/schedules.ts";
 
 async function scrape({ app }: Bench): Promise<string> {
-  const answer = await app.inject({ url: "/metrics", headers: { host: "127.0.0.1" } });
-  expect(answer.statusCode).toBe(200);
-  expect(answer.headers["content-type"]).toBe("text/plain; version=0.0.4; charset=utf-8");
-  return answer.body;
+  const response = await app.inject({ url: "/metrics", headers: { host: "127.0.0.1" } });
+  expect(response.statusCode).toBe(200);
+  expect(response.headers["content-type"]).toBe("text/plain; version=0.0.4; charset=utf-8");
+  return response.body;
 }
 
 /** A server on which something has happened. */
@@ -41,8 +41,8 @@ async function busy(): Promise<Bench> {
   return bench;
 }
 
-describe("figures for Prometheus (S9)", () => {
-  it("tell what runs did, what waits, and what nodes have", async () => {
+describe("Prometheus metrics (S9)", () => {
+  it("show what runs did, what waits, and what nodes have", async () => {
     const text = await scrape(await busy());
     for (const line of [
       'mesh_runs_total{namespace="default",outcome="succeeded"} 1',
@@ -66,14 +66,14 @@ describe("figures for Prometheus (S9)", () => {
     }
   });
 
-  it("what has gone is gone from the next answer", async () => {
+  it("what has gone is gone from the next scrape", async () => {
     const bench = await busy();
     await scrape(bench);
     await bench.mesh.deleteJob("default", "large");
     expect(await scrape(bench)).not.toContain('status="waiting"');
   });
 
-  it("a database that cannot be used leaves the figures that need none", async () => {
+  it("a database that cannot be used leaves the metrics that need none", async () => {
     const bench = await busy();
     await bench.fleet.database.run(`drop table ${bench.fleet.database.table("probes")}`, []);
     bench.clock.pass(MINUTE);
@@ -83,7 +83,7 @@ describe("figures for Prometheus (S9)", () => {
   });
 
   it.each(["prometheus-rules.yaml", "grafana-dashboard.json"])(
-    "docs/operate/%s asks only for figures and labels that there are",
+    "docs/operate/%s asks only for metrics and labels that exist",
     async (name) => {
       const page = readFileSync(
         new URL(`../../../../docs/operate/${name}`, import.meta.url),

@@ -41,7 +41,7 @@ describe("ceilings (S7)", () => {
     expect(placed).toEqual([2, 4, 6, 8, 10, 10]);
   });
 
-  it("a namespace has so many tasks on nodes at most, others are not held up, and it is told why", async () => {
+  it("a namespace has so many tasks on nodes at most, others are not held up, and the reason is reported", async () => {
     const bench = await startBench({ ceilings: { runningTasksPerNamespace: 2 } });
     const { mesh } = bench;
     const host = hostOf(bench);

@@ -22,14 +22,14 @@ const ask = async ({ app }: Bench, path: string) => {
 const post = async ({ app }: Bench, path: string) =>
   JSON.parse((await app.inject({ method: "POST", url: `/api/${path}`, headers, body: "{}" })).body);
 
-describe("what the page asks of a control plane", () => {
+describe("the dashboard API of a control plane", () => {
   it.each([
     ["schedules/nobody/trigger", "{}", 404, "not-found"],
     ["suspend-all", '{"because":"upgrade"}', 400, "invalidArgument"],
   ])("POST %s with %s is a %i", async (path, body, status, code) => {
     const { app } = await startBench();
-    const answer = await app.inject({ method: "POST", url: `/api/${path}`, headers, body });
-    expect([answer.statusCode, answer.json().error.code]).toEqual([status, code]);
+    const response = await app.inject({ method: "POST", url: `/api/${path}`, headers, body });
+    expect([response.statusCode, response.json().error.code]).toEqual([status, code]);
   });
 
   it("a failed run is shown with its image and output, and is done again with one call", async () => {
@@ -55,7 +55,7 @@ describe("what the page asks of a control plane", () => {
     expect(again?.scheduledAt).toBe(Date.parse(failed.lastAt));
   });
 
-  it("a machine that is away needs a person", async () => {
+  it("an unreachable node needs attention", async () => {
     const bench = await startBench();
     await hostOf(bench).join();
     expect(await ask(bench, "attention")).toEqual([]);
@@ -63,7 +63,7 @@ describe("what the page asks of a control plane", () => {
     expect(await ask(bench, "attention")).toMatchObject([{ kind: "node" }]);
   });
 
-  it("a failure is told in the last words of its work, and a retry limit only after retries", async () => {
+  it("a failure shows its last line of output, and a retry limit only after retries", async () => {
     const bench = await startBench();
     const host = hostOf(bench);
     await host.join();
@@ -90,7 +90,7 @@ describe("what the page asks of a control plane", () => {
     expect(await fail("tried", 1, "no route")).toBe("the retry limit was reached: no route");
   });
 
-  it("Jobs that no node takes need a person, who is told why and of the cordoned node", async () => {
+  it("Jobs that no node takes need attention, with the reason and the cordoned node", async () => {
     const bench = await startBench();
     const host = hostOf(bench);
     await host.join();
@@ -117,7 +117,7 @@ describe("what the page asks of a control plane", () => {
     expect(await ask(bench, "attention")).toMatchObject([{ jobId: "picky", count: 1 }]);
   });
 
-  it("everybody may have the page, and only operators what it shows", async () => {
+  it("the dashboard's files are public, and its data is for operators", async () => {
     const auth = {
       devMode: false,
       operatorToken: "operator-token",

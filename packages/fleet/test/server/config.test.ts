@@ -3,7 +3,7 @@ import { checkConfig } from "../../src/server/config.ts";
 
 const good = { dataDir: "/d", operatorToken: "0123456789abcdef" };
 
-describe("settings that cannot be are refused in plain words:", () => {
+describe("invalid settings are refused with a clear message:", () => {
   it.each([
     ["an unknown one", { nottify: [] }, "nottify: there is no such setting"],
     [

@@ -61,7 +61,7 @@ describe("starting", () => {
     }
   });
 
-  it("answers where it says it listens, with the zone data's release", async () => {
+  it("responds at its URL, with the zone data's release", async () => {
     const server = await start();
     const health = await createClient({ baseUrl: server.url, fetch }).health();
     expect(health).toMatchObject({
@@ -87,7 +87,7 @@ describe("starting", () => {
     await start({ dataDir });
   });
 
-  it("a port in use is told as such, and the folder is free again", async () => {
+  it("a port in use is reported as such, and the folder is free again", async () => {
     const taken = createServer().listen(0, "127.0.0.1");
     await new Promise((resolve) => taken.once("listening", resolve));
     const { port } = taken.address() as { port: number };
@@ -98,7 +98,7 @@ describe("starting", () => {
     await start({ dataDir });
   });
 
-  it("a data folder that cannot be made is told as such", async () => {
+  it("a data folder that cannot be made is reported as such", async () => {
     const file = `${temporaryFolder()}/file`;
     writeFileSync(file, "");
     const [code, message] = await startFails({ dataDir: `${file}/data` });
@@ -106,7 +106,7 @@ describe("starting", () => {
     expect(message).toContain(`${file}/data`);
   });
 
-  it("a state file that is no database is told as such, and left as it is", async () => {
+  it("a state file that is no database is reported as such, and left as it is", async () => {
     const dataDir = temporaryFolder();
     writeFileSync(`${dataDir}/mesh.db`, "no database at all, but text of some length");
     const [code, message] = await startFails({ dataDir });
@@ -115,7 +115,7 @@ describe("starting", () => {
     expect(readFileSync(`${dataDir}/mesh.db`, "utf8")).toMatch(/^no database/);
   });
 
-  it("a folder whose database is gone does not begin with nothing, without a word", async () => {
+  it("a folder whose database is gone does not silently start empty", async () => {
     const dataDir = temporaryFolder();
     await (await start({ dataDir })).stop();
     rmSync(`${dataDir}/mesh.db`);
@@ -126,7 +126,7 @@ describe("starting", () => {
     ]);
   });
 
-  it("state of a newer version is told as such, and left as it is", async () => {
+  it("state of a newer version is reported as such, and left as it is", async () => {
     const dataDir = temporaryFolder();
     await (await start({ dataDir })).stop();
     const db = new DatabaseSync(`${dataDir}/mesh.db`);
@@ -161,7 +161,7 @@ describe("starting", () => {
     ["an unknown setting", { tlss: true } as object, "config.invalid"],
     ["a receiver without an address", { notify: [{ url: "hooks.example" }] }, "config.invalid"],
     [
-      "a receiver of unknown news",
+      "a receiver of an unknown type",
       { notify: [{ url: "http://a", on: ["x" as never] }] },
       "config.invalid",
     ],
@@ -173,13 +173,13 @@ describe("starting", () => {
     expect(help.length).toBeGreaterThan(10);
   });
 
-  it("stopping answers what waits, and stopping again does nothing", async () => {
+  it("stopping completes open requests, and stopping again does nothing", async () => {
     const server = await start();
     const mesh = createClient({ baseUrl: server.url, fetch });
-    const held = mesh.events({ after: 0, waitSeconds: 20 });
+    const pending = mesh.events({ after: 0, waitSeconds: 20 });
     await mesh.health();
     await server.stop();
-    expect(await held).toEqual([]);
+    expect(await pending).toEqual([]);
     await server.stop();
   });
 
@@ -187,10 +187,10 @@ describe("starting", () => {
     const server = await start();
     const mesh = createClient({ baseUrl: server.url, fetch });
     const gone = new AbortController();
-    const held = mesh.events({ after: 0, waitSeconds: 20, signal: gone.signal });
+    const pending = mesh.events({ after: 0, waitSeconds: 20, signal: gone.signal });
     await mesh.health();
     gone.abort();
-    await expect(held).rejects.toThrow();
+    await expect(pending).rejects.toThrow();
     // A stop that waited for the request would give up only after a time that now never passes.
     vi.useFakeTimers({ toFake: ["performance"] });
     onTestFinished(() => void vi.useRealTimers());

@@ -40,7 +40,7 @@ it("with a certificate it speaks TLS, to whoever trusts its authority", async ()
 it.each([
   ["a file that is not there", { ...tls, key: "/nowhere" }, "cannot read /nowhere"],
   ["a key that is none", { ...tls, key: tls.certificate }, "cannot be used"],
-])("%s is told at the start", async (_, files, text) => {
+])("%s is reported at startup", async (_, files, text) => {
   const config = { dataDir: temporaryFolder(), dev: true, port: 0, log: "silent" } as const;
   const error = await startServer({ ...config, tls: files }).catch((caught: unknown) => caught);
   expect(isStartError(error)).toBe(true);

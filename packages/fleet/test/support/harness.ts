@@ -155,7 +155,7 @@ async function openBench(options: BenchOptions, defer: (cleanup: Cleanup) => voi
     receivers: notify,
     zones,
     elapsed: clock.elapsed,
-    hear: eventLogger(log),
+    onEvent: eventLogger(log),
   });
   const auth = options.auth ?? { devMode: true, nodeTokens: {} };
   const app = buildApp({ fleet, devMode: auth.devMode, zoneData: zones.version }, auth, log);
@@ -203,13 +203,13 @@ async function openBench(options: BenchOptions, defer: (cleanup: Cleanup) => voi
 /** The client's `fetch` over the server's own entry, without a socket. */
 export function injecting(app: FastifyInstance): Fetch {
   return async (url, { method, headers, body }) => {
-    const answer = await app.inject({
+    const response = await app.inject({
       method: method as "GET",
       url: url.replace("http://127.0.0.1", ""),
       headers: { host: "127.0.0.1", ...headers },
       ...(body === undefined ? {} : { payload: body }),
     });
-    return { status: answer.statusCode, text: async () => answer.body };
+    return { status: response.statusCode, text: async () => response.body };
   };
 }
 
@@ -301,7 +301,7 @@ export async function eventTypes(bench: Bench): Promise<string[]> {
 
 /** Lets requests that are under way go as far as they can. */
 export async function turns(): Promise<void> {
-  // PostgreSQL needs some time to answer.
+  // PostgreSQL needs some time to respond.
   const until = performance.now() + (process.env.MESH_TEST_POSTGRES_URL === undefined ? 0 : 300);
   for (let turn = 0; turn < 50 || performance.now() < until; turn += 1) {
     await new Promise(setImmediate);

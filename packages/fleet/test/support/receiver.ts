@@ -9,15 +9,15 @@ export interface Received extends Notice {
   readonly headers: IncomingHttpHeaders;
 }
 
-/** Somebody who is told of what goes wrong: a server on loopback that answers as `answer` says. */
+/** A webhook receiver on loopback, which responds with `status`. */
 export interface Inbox {
   readonly url: string;
   readonly got: Received[];
-  /** The status of the next answers; 0 gives none at all. */
-  answer: number;
+  /** The status of the next responses; with 0 it never responds. */
+  status: number;
   /** The request bodies as they were sent. */
   readonly bodies: string[];
-  /** Writes the response instead of `answer`. */
+  /** Writes the response instead of `status`. */
   respond?: ((response: ServerResponse, received: Received) => void) | undefined;
 }
 
@@ -31,7 +31,7 @@ export async function openInbox(): Promise<Inbox> {
     inbox.bodies.push(body);
     got.push(received);
     if (inbox.respond) inbox.respond(response, received);
-    else if (inbox.answer !== 0) response.writeHead(inbox.answer).end("ok");
+    else if (inbox.status !== 0) response.writeHead(inbox.status).end("ok");
   });
   onTestFinished(() => {
     server.closeAllConnections();
@@ -43,7 +43,7 @@ export async function openInbox(): Promise<Inbox> {
     url: `http://127.0.0.1:${port}/hook?key=secret`,
     got,
     bodies: [],
-    answer: 200,
+    status: 200,
   };
   return inbox;
 }

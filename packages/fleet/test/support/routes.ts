@@ -1,4 +1,4 @@
-import { pageRoutesOf } from "../../src/routes/dashboard.ts";
+import { fleetRoutesOf } from "../../src/routes/dashboard.ts";
 import type { Bench } from "./harness.ts";
 
 export const nameless = (path: string): string => path.replaceAll(/\{\w+\}|:\w+/g, "{}");
@@ -19,7 +19,7 @@ export async function routesOf({ app, fleet }: Bench): Promise<string[]> {
       return methods.split(", ").map((method) => `${method} ${nameless(path)}`);
     })
     .filter((route) => !/^HEAD|^ |\*/.test(route));
-  const ofDashboard = [...fleet.scheduler.dashboard.routes, ...pageRoutesOf(fleet)].map(
+  const ofDashboard = [...fleet.scheduler.dashboard.routes, ...fleetRoutesOf(fleet)].map(
     ({ method, path }) => {
       const text = path.source.replaceAll("([^/]+)", "{}").replaceAll(/[\^$\\]/g, "");
       return `${method} /api/${text}`;

@@ -28,7 +28,7 @@ export async function runOf(bench: Bench, at: number): Promise<ScheduledRunView>
   return runs.find(({ firstAt }) => firstAt === at) as ScheduledRunView;
 }
 
-/** Makes the schedule look again, as any wake does. */
+/** Makes the schedule be evaluated again, as any wake-up does. */
 export async function decideAgain({ database, settle }: Bench): Promise<void> {
   await database.run(`update ${database.table("schedules")} set wake_at = 0`, []);
   await settle();

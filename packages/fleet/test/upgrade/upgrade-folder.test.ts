@@ -102,10 +102,10 @@ describe("the upgrade of a data folder of release 938587e", () => {
 
   it("never overwrites a current database", async () => {
     const dataDir = unpackServer("e67ec33", oldFolder());
-    const said = await serve({ dataDir }, async (mesh) => {
+    const messages = await serve({ dataDir }, async (mesh) => {
       expect((await mesh.job("default", "running")).state.job.id).toMatch(/^running\./);
     });
-    expect(said).toContain("is not used");
+    expect(messages).toContain("is not used");
   });
 
   it("reports unreadable rows, and carries over unusual text", async () => {
@@ -117,14 +117,14 @@ describe("the upgrade of a data folder of release 938587e", () => {
       update tasks set output = 'a' || char(0) || 'b', message = '${"é".repeat(4096)}'
         where job_name = 'delayed' and attempt = 1`,
     );
-    const said = await serve({ dataDir }, async (mesh) => {
+    const messages = await serve({ dataDir }, async (mesh) => {
       expect((await mesh.jobs("default")).filter(({ problem }) => problem)).toHaveLength(1);
       expect((await mesh.cronJobs("default")).filter(({ problem }) => problem)).toHaveLength(1);
       const [, first] = await mesh.tasks("default", { job: "delayed" });
       expect(first).toMatchObject({ output: "a\ufffdb", message: "é".repeat(2048) });
       await mesh.deleteJob("default", "claiming");
     });
-    expect(said).toMatch(/claiming is unreadable.*skip is unreadable/s);
+    expect(messages).toMatch(/claiming is unreadable.*skip is unreadable/s);
   });
 
   it("keeps old history until the operator sets a retention", async () => {

@@ -69,7 +69,7 @@ const OUTPUT = { wholeCharacters: 256 * 1024, charactersPerSecond: 64 * 1024 };
 /** Far above what distributions give to people and services. */
 const ACCOUNT_RANGE = { first: 200_000, last: 265_535 };
 
-/** The bound of a host whose file says nothing else. */
+/** The default bound of a host. */
 export function defaultBound(node: string): HostBound {
   return {
     node,
@@ -133,11 +133,11 @@ export function settingsOf(config: AgentConfig): HostSettings {
 type Present<T> = { [K in keyof T]: NonNullable<T[K]> };
 
 function present<T extends object>(changes: T): Present<T> {
-  const said = Object.entries(changes).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(said) as Present<T>;
+  const defined = Object.entries(changes).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(defined) as Present<T>;
 }
 
-/** In memory where the agent may use the machine's place for that, else beside the rest. */
+/** The in-memory runtime folder if the agent may use it, or else one in the data folder. */
 function secretsFolder(config: AgentConfig, host: string, dataDir: string): string {
   const isInMemory =
     prefersRuntimeFolder(config) &&

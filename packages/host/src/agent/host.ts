@@ -26,7 +26,7 @@ import type { Secrets } from "../tasks/secrets.ts";
 import { createIntake } from "./intake.ts";
 import { recover } from "./recover.ts";
 
-/** Everything a host works with; the outside is all in here. */
+/** The settings and adapters of a host; it reaches the outside only through these. */
 export interface HostParts {
   readonly settings: HostSettings;
   readonly engine: Engine;
@@ -53,7 +53,7 @@ export interface Host {
 /** How long a stop waits for the server to take the last reports. */
 const FLUSH_MS = 2000;
 
-/** Starts a host: it goes on with what its journal holds, link or no link. */
+/** Starts a host. It resumes the work in its journal, whether or not the server is reachable. */
 export function startHost(outside: HostParts): Host {
   const { clock, log } = outside;
   const end = createEnd(log);
@@ -67,7 +67,7 @@ export function startHost(outside: HostParts): Host {
     failed: end.failed,
     stop: async ({ stopWorkloads = false } = {}) => {
       end.stopAccepting();
-      // One that has failed has let go of its work already.
+      // An agent that has failed has already detached from its work.
       if (stopWorkloads && !end.signal.aborted) {
         await begun;
         await services.idle();
@@ -87,11 +87,11 @@ export function startHost(outside: HostParts): Host {
   };
 }
 
-/** How a host ends: it first takes nothing new, and then lets go of what goes on. */
+/** A host stops in two steps: it accepts no new work, and then detaches from running work. */
 interface End {
   /** Aborts when nothing new is begun any more. */
   readonly accepting: AbortSignal;
-  /** Aborts when the agent lets go; containers go on. */
+  /** Aborts when the agent detaches; containers keep running. */
   readonly signal: AbortSignal;
   readonly failed: Promise<unknown>;
   stopAccepting(): void;
@@ -104,9 +104,9 @@ function createEnd(log: Log): End {
   const ending = new AbortController();
   // Everything that waits listens for the end, so there is no usual number of listeners.
   setMaxListeners(0, intake.signal, ending.signal);
-  let tell: (error: unknown) => void = () => undefined;
+  let onFailed: (error: unknown) => void = () => undefined;
   const failed = new Promise<unknown>((resolve) => {
-    tell = resolve;
+    onFailed = resolve;
   });
   const stop = (): void => {
     intake.abort();
@@ -124,12 +124,12 @@ function createEnd(log: Log): End {
       if (ending.signal.aborted) return;
       log.error({ reason: messageOf(error) }, "journal failure: the agent is exiting");
       stop();
-      tell(error);
+      onFailed(error);
     },
   };
 }
 
-/** Puts the host's rooms together; each knows only those that it is given here. */
+/** Connects the parts of the host. */
 function wire(parts: HostParts, end: End) {
   const { settings, journal, clock } = parts;
   const { signal, accepting, fail: onFatal } = end;

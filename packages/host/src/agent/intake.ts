@@ -8,10 +8,10 @@ import type { Tasks } from "../tasks/runner.ts";
 
 /** Validates the server's desired state, passes it on, and reports the node's status. */
 export interface Intake {
-  /** Takes a poll's answer. Returns whether all of it was taken over. */
-  take(answer: PollAnswer): boolean;
+  /** Applies a poll's response. Returns whether all of it was accepted. */
+  take(response: PollAnswer): boolean;
   /**
-   * The generation of the declaration that was sent last, taken up or refused: the server need not
+   * The generation of the declaration that was sent last, accepted or rejected: the server need not
    * send that one again.
    */
   generation(): number;
@@ -27,49 +27,54 @@ export interface IntakeContext {
   readonly onChange: () => void;
 }
 
-/** A heartbeat holds so many problems, each cut to so many characters: servers limit its size. */
-const TOLD_PROBLEMS = 100;
-const TOLD_LENGTH = 1024;
+/** Servers limit the size of a heartbeat, so problems are capped in number and length. */
+const MAX_PROBLEMS = 100;
+const MAX_MESSAGE_LENGTH = 1024;
 
 export function createIntake(context: IntakeContext): Intake {
   const { reconciler, services, tasks } = context;
   let refusal: Problem | undefined;
   let refused: number | undefined;
   return {
-    take: (answer) => {
-      if (answer.declaration !== undefined) {
-        refusal = takeDeclaration(context, answer.declaration);
-        refused = refusal === undefined ? undefined : generationOf(answer.declaration);
+    take: (response) => {
+      if (response.declaration !== undefined) {
+        refusal = takeDeclaration(context, response.declaration);
+        refused = refusal === undefined ? undefined : generationOf(response.declaration);
         if (refusal !== undefined) context.onChange();
       }
-      return tasks.take(answer);
+      return tasks.take(response);
     },
     generation: () => refused ?? reconciler.progress().generation,
     status: () => {
       const { generation, applied, problems } = reconciler.progress();
-      const troubles = services.troubles().map(({ module, container, message }) => ({
+      const crashLoops = services.crashLoops().map(({ module, container, message }) => ({
         module,
         key: `container:${container}`,
         code: "service.keeps-ending",
         message,
       }));
-      const all = [...problems, ...troubles, ...(refusal === undefined ? [] : [refusal])];
-      return { generation, applied, current: applied && all.length === 0, problems: told(all) };
+      const all = [...problems, ...crashLoops, ...(refusal === undefined ? [] : [refusal])];
+      return {
+        generation,
+        applied,
+        current: applied && all.length === 0,
+        problems: truncated(all),
+      };
     },
   };
 }
 
-function told(all: readonly Problem[]): Problem[] {
-  const problems = all.slice(0, TOLD_PROBLEMS).map((problem) => ({
+function truncated(all: readonly Problem[]): Problem[] {
+  const problems = all.slice(0, MAX_PROBLEMS).map((problem) => ({
     ...problem,
-    message: problem.message.slice(0, TOLD_LENGTH),
+    message: problem.message.slice(0, MAX_MESSAGE_LENGTH),
   }));
   const more = all.length - problems.length;
   if (more > 0) problems.push({ module: "*", code: "more", message: `and ${more} more` });
   return problems;
 }
 
-/** Hands a declaration on that the bound allows; what it refuses changes nothing. */
+/** Passes on a declaration that the bound allows. A rejected one changes nothing. */
 function takeDeclaration(
   { reconciler, settings, log }: IntakeContext,
   value: unknown,

@@ -30,8 +30,8 @@ interface Found {
 }
 
 /**
- * Puts journal and engine together after a start: each container of this host is adopted,
- * reported and removed, or stopped as an orphan, before anything new begins.
+ * Reconciles the journal with the engine at startup, before any new work: each container of this
+ * host is adopted, reported and removed, or stopped as an orphan.
  */
 export async function recover(context: RecoverContext): Promise<void> {
   const { engine, journal, clock, settings, signal, log } = context;
@@ -92,7 +92,8 @@ async function removeOrphan(context: RecoverContext, { id, owner }: Found): Prom
       await end();
     } catch (error) {
       if (!isEngineError(error) || error.code !== "refused") throw error;
-      // One that the engine cannot end must not hold up the whole host: it is tried on and on.
+      // One that the engine cannot end must not hold up the whole host: it is retried in the
+      // background.
       log.error({ containerId: id, reason: messageOf(error) }, "cannot stop orphaned container");
       void retry(clock, signal, end).catch(() => undefined);
     }
@@ -104,14 +105,14 @@ function recoverRun(context: RecoverContext, run: OpenRun, found: readonly Found
   const container = found.find(({ owner }) => isOf(run, owner));
   const onTime = clock.now() - (run.occurrenceAt ?? 0) < ON_TIME_MS;
   if (container !== undefined) {
-    void runs.carry(run, container.id).catch(() => undefined);
+    void runs.track(run, container.id).catch(() => undefined);
   } else if (run.phase === "running") {
     runs.close(run, failure("unknown", "the container is gone"));
   } else if (run.kind === "runOnce") {
     // Nothing of it has happened: the apply begins it anew.
     journal.removeRun(run.runId);
   } else if (onTime) {
-    void runs.carry(run).catch(() => undefined);
+    void runs.track(run).catch(() => undefined);
   } else {
     runs.close(run, failure("neverStarted", "the agent stopped before it could start it"));
   }
@@ -123,18 +124,18 @@ async function recoverTasks(context: RecoverContext, found: readonly Found[]): P
   for (const { id, owner } of found) {
     if (owner.kind !== "task") continue;
     seen.add(owner.taskId);
-    const held = journal.task(owner.taskId);
-    if (held?.phase === "ended") continue;
+    const stored = journal.task(owner.taskId);
+    if (stored?.phase === "ended") continue;
     const state = await retry(clock, signal, () => engine.inspect(id));
     if (state === undefined || state.phase === "created") {
       // It has not run: the server lists it again, with what it needs to be started.
       await retry(clock, signal, () => engine.remove(id)).catch((error: unknown) =>
         log.warn({ containerId: id, reason: messageOf(error) }, "remove failed"),
       );
-      if (held !== undefined) journal.putTask({ taskId: owner.taskId, phase: "starting" });
+      if (stored !== undefined) journal.putTask({ taskId: owner.taskId, phase: "starting" });
       continue;
     }
-    if (held === undefined) journal.putTask({ taskId: owner.taskId, phase: "starting" });
+    if (stored === undefined) journal.putTask({ taskId: owner.taskId, phase: "starting" });
     tasks.adopt(owner.taskId, id);
   }
   for (const { taskId, phase } of journal.tasks()) {

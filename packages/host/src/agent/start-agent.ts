@@ -1,7 +1,7 @@
 import { join, resolve } from "node:path";
 import { pino } from "pino";
 import { mappedAccounts, ownAccount } from "../containers/accounts.ts";
-import { askVersion } from "../engine/docker/detect.ts";
+import { queryVersion } from "../engine/docker/detect.ts";
 import { dockerEngine } from "../engine/docker/engine.ts";
 import type { Engine } from "../engine/engine.ts";
 import { rawExecEngine } from "../engine/raw-exec/engine.ts";
@@ -30,8 +30,8 @@ export interface RunningAgent {
 }
 
 /**
- * Starts a host's agent. It resolves as soon as engine and journal are there: the server may be
- * away, and is tried until it answers. Rejects with a `StartError` that a person can act on.
+ * Starts a host's agent. It resolves as soon as engine and journal are there: an unreachable server
+ * is retried. Rejects with a `StartError`.
  */
 export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   const { hostPrefix } = given;
@@ -95,7 +95,7 @@ async function openEngine(config: AgentConfig, clock: Clock): Promise<Engine> {
     return rawExecEngine({ directory: join(dataDir, "raw-exec"), clock });
   }
   const { kind, socketPath } = engine;
-  const { version } = await askVersion(socketPath).catch((error: unknown) => {
+  const { version } = await queryVersion(socketPath).catch((error: unknown) => {
     throw new StartError(
       "engine.unreachable",
       `cannot connect to a container engine on ${socketPath}`,

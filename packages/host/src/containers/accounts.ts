@@ -6,7 +6,7 @@ export interface Ownership {
   readonly gid: number;
 }
 
-/** Which user of the host's an account is; asking again gives the same answer. */
+/** Returns the host user of an account, always the same one. */
 export type Accounts = (account: string) => Ownership;
 
 /**
@@ -23,7 +23,7 @@ export function mappedAccounts(
   };
 }
 
-/** For an agent that may not act for others: everything is its own. */
+/** For an unprivileged agent: every account is its own user. */
 export function ownAccount(owner: Ownership): Accounts {
   return () => owner;
 }

@@ -14,11 +14,11 @@ export type RunEnd =
       readonly message?: string;
     };
 
-/** A message or output is at most this long on the link. */
+/** A message or output is at most this long in a report. */
 export const TEXT_LIMIT = 4096;
 
 /**
- * What an exit means. A container that ran out of memory failed whatever its code says, since the
+ * What an exit means. A container that ran out of memory failed whatever its exit code, since the
  * kernel may have killed only a child; an end that nobody saw is never read as success.
  */
 export function runEndOf(exit: Exit): RunEnd {
@@ -27,7 +27,7 @@ export function runEndOf(exit: Exit): RunEnd {
   return { ...failure("outOfMemory", "out of memory"), exitCode: exit.exitCode };
 }
 
-/** A start that did not come about, as the end of its run. */
+/** Converts a failed start into the end of its run. */
 export function runEndOfError(error: unknown): RunEnd {
   const away = isEngineError(error) && error.code === "unavailable";
   const reason = away ? "engineError" : "neverStarted";
@@ -41,7 +41,7 @@ export function failure(
   return { kind: "failure", reason, message: message.slice(0, TEXT_LIMIT) };
 }
 
-/** Whether the run did what it was to do. */
+/** Whether the run exited with code 0. */
 export function isSuccess(end: RunEnd): boolean {
   return end.kind === "code" && end.exitCode === 0;
 }

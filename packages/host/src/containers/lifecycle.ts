@@ -8,9 +8,9 @@ import { failure, type RunEnd, runEndOf, runEndOfError, TEXT_LIMIT } from "./exi
 import type { Outputs } from "./log-collector.ts";
 
 /** A container that ends by itself, from its creation to its end: a task's or a module's. */
-export interface ContainerLife {
+export interface SupervisedContainer {
   /** Rejects only when the agent ends before the container. */
-  readonly end: Promise<LifeEnd>;
+  readonly end: Promise<ContainerResult>;
   /** Asks the container to end. The first reason counts, and the shortest grace. */
   stop(reason: StopReason, graceSeconds?: number): Promise<void>;
   isStopping(): boolean;
@@ -26,7 +26,7 @@ export const STOP_TEXTS: Readonly<Record<StopReason, string>> = {
   agentStops: "stopped, because the host stops all its containers",
 };
 
-export interface LifeEnd {
+export interface ContainerResult {
   readonly end: RunEnd;
   /** Why it was asked to end, if it was. */
   readonly stopReason: StopReason | undefined;
@@ -41,7 +41,7 @@ export interface LifeEnd {
 export interface Work {
   /** The id of the task or run. */
   readonly id: string;
-  /** The container that was created before, or says what to create. */
+  /** The id of an existing container, or a function that returns the spec of a new one. */
   readonly container: string | (() => ContainerSpec);
   /** Throws if the container must not start any more. */
   readonly checkStart?: () => void;
@@ -50,7 +50,7 @@ export interface Work {
   readonly onStarted: (containerId: string, startedAt: number) => void;
 }
 
-export interface LifeContext {
+export interface SupervisorContext {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly settings: HostSettings;
@@ -61,20 +61,20 @@ export interface LifeContext {
 }
 
 /** Creates the container unless it is there, starts it unless it has run, and waits for its end. */
-export function beginLife(context: LifeContext, work: Work): ContainerLife {
+export function supervise(context: SupervisorContext, work: Work): SupervisedContainer {
   const { engine, clock, signal, outputs } = context;
   let containerId = typeof work.container === "string" ? work.container : undefined;
   let isStarted = false;
   let stopReason: StopReason | undefined;
   let grace = context.settings.stopGraceSeconds;
-  /** Aborts when the container is to end: then it does not wait for its image any longer. */
+  /** Aborts on a stop request, which ends the wait for the image. */
   const unwanted = new AbortController();
   const checkWanted = (): void => {
     if (stopReason !== undefined) throw new EngineError("neverStarted", STOP_TEXTS[stopReason]);
   };
-  const askToEnd = async (): Promise<void> => {
+  const requestStop = async (): Promise<void> => {
     const id = containerId;
-    // Before it has started, the start itself looks at the reason.
+    // Before it has started, the start itself checks the stop reason.
     if (id !== undefined && isStarted) await retry(clock, signal, () => engine.stop(id, grace));
   };
   const create = async (spec: ContainerSpec): Promise<string> => {
@@ -97,10 +97,10 @@ export function beginLife(context: LifeContext, work: Work): ContainerLife {
     });
     isStarted = true;
     work.onStarted(id, found?.startedAt ?? clock.now());
-    if (stopReason !== undefined) void askToEnd().catch(() => undefined);
+    if (stopReason !== undefined) void requestStop().catch(() => undefined);
     return id;
   };
-  const carry = async (): Promise<LifeEnd> => {
+  const track = async (): Promise<ContainerResult> => {
     let end: RunEnd;
     let finishedAt: number | undefined;
     try {
@@ -121,19 +121,19 @@ export function beginLife(context: LifeContext, work: Work): ContainerLife {
     return { end, stopReason: reason, finishedAt, output, containerId };
   };
   return {
-    end: carry(),
+    end: track(),
     stop: (reason, graceSeconds = grace) => {
       stopReason ??= reason;
       grace = Math.min(grace, graceSeconds);
       unwanted.abort();
-      return askToEnd();
+      return requestStop();
     },
     isStopping: () => stopReason !== undefined,
   };
 }
 
 function pullImage(
-  { engine, log }: LifeContext,
+  { engine, log }: SupervisorContext,
   { image, imagePullPolicy: policy }: ContainerSpec,
   signal: AbortSignal,
 ): Promise<void> {
@@ -149,21 +149,21 @@ function pullImage(
  * a container that had been started before.
  */
 async function ensureRunning(
-  { engine, clock, signal }: LifeContext,
+  { engine, clock, signal }: SupervisorContext,
   id: string,
   beforeStart: () => void,
 ): Promise<Exclude<ContainerState, { phase: "created" }> | undefined> {
-  const look = () => retry(clock, signal, () => engine.inspect(id));
-  const found = await look();
+  const inspect = () => retry(clock, signal, () => engine.inspect(id));
+  const found = await inspect();
   if (found?.phase !== "created") return found;
   beforeStart();
   try {
     await engine.start(id);
     return undefined;
   } catch (error) {
-    // No answer is no failure yet: the engine may have started it all the same.
+    // A missing response is not yet a failure: the engine may have started it anyway.
     if (!isEngineError(error) || error.code !== "unavailable") throw error;
-    const after = await look();
+    const after = await inspect();
     if (after === undefined || after.phase === "created") throw error;
     return after;
   }

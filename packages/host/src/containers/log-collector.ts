@@ -6,9 +6,11 @@ import { pause } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
 import type { HostSettings } from "../runtime/settings.ts";
 
-/** What containers print while they run, on its way to the journal and from there to the server. */
+/** Copies the output of running containers to the journal, from which it is sent to the server. */
 export interface Outputs {
-  /** Reads what a container prints, from where an earlier agent ended. `of` is its task or run. */
+  /**
+   * Reads what a container prints, from where an earlier agent stopped. `of` is its task or run.
+   */
   follow(of: string, containerId: string): void;
   /** Resolves when all output of a container that has ended is on disk, or after two seconds. */
   finish(of: string): Promise<void>;
@@ -27,8 +29,8 @@ export interface OutputsContext {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** How long output waits for more that can be sent with it. */
-const GATHER_MS = 250;
+/** How long output is buffered, so that it is sent in batches. */
+const BATCH_MS = 250;
 /** How long the end of a container may wait for the end of its output. */
 const FINISH_MS = 2000;
 /** A piece may hold twice as much, but a server limits the size of a request. */
@@ -41,7 +43,7 @@ const LAST_PART = 4096;
 interface Source {
   state: OutputState;
   readonly text: Text;
-  /** Until when of elapsed time it sends nothing more: it has printed too much. */
+  /** The elapsed time until which it is rate-limited. */
   quietUntil: number;
   readonly giveUp: AbortController;
   /** Settles when all was read. */
@@ -66,7 +68,7 @@ export function createOutputs(context: OutputsContext): Outputs {
   const saveSoon = (): void => {
     if (isSoon) return;
     isSoon = true;
-    clock.after(GATHER_MS, () => {
+    clock.after(BATCH_MS, () => {
       isSoon = false;
       if (signal.aborted) return;
       const filled = [...sources.values()].filter(({ text }) => !isEmpty(text));
@@ -108,7 +110,7 @@ export function createOutputs(context: OutputsContext): Outputs {
   };
 }
 
-/** Goes on where the last agent ended, or after the container of an earlier attempt. */
+/** Resumes at the stored position, or after the container of an earlier attempt. */
 function startOf(
   { journal, settings }: OutputsContext,
   of: string,
@@ -120,7 +122,7 @@ function startOf(
   return { of, number: known?.number ?? 0, containerId, position: "", rest: "", wholeLeft };
 }
 
-/** The beginning of a text, how many characters were left out after it, and its end. */
+/** The beginning of a string, how many characters were left out after it, and its end. */
 interface Text {
   start: string;
   end: string;
@@ -160,7 +162,9 @@ function isDue({ journal, clock }: OutputsContext, { state, quietUntil }: Source
   return clock.elapsed() >= quietUntil && !journal.hasPieces(state.of);
 }
 
-/** Puts all that was read into the journal, as pieces and with the place where reading goes on. */
+/**
+ * Puts all that was read into the journal, as pieces, with the position at which reading resumes.
+ */
 function put({ journal, clock, settings }: OutputsContext, source: Source): void {
   const { state, text } = source;
   const { start, end, cut } = journal.piecesLength() > MOST_WAITING ? lastPart(text) : text;
@@ -199,11 +203,11 @@ function split(text: string, orEmpty = false): readonly string[] {
   return parts.length === 0 && orEmpty ? [""] : parts;
 }
 
-/** The place nearest before `at` that is not within a surrogate pair. */
+/** The nearest index before `at` that is not within a surrogate pair. */
 function boundary(text: string, at: number): number {
-  const place = Math.trunc(at);
-  if (place >= text.length) return text.length;
-  return /[\uD800-\uDBFF]/.test(text.charAt(place - 1)) ? place - 1 : place;
+  const index = Math.trunc(at);
+  if (index >= text.length) return text.length;
+  return /[\uD800-\uDBFF]/.test(text.charAt(index - 1)) ? index - 1 : index;
 }
 
 /** How many bytes at the end begin a character that is not complete yet. */

@@ -50,7 +50,7 @@ export interface PullOptions {
 
 export interface Printed {
   readonly bytes: Buffer;
-  /** Where a later reading goes on after these bytes. */
+  /** The position at which a later read resumes after these bytes. */
   readonly next: string;
   /** How many bytes the engine has dropped before these, unread. */
   readonly missed?: number;
@@ -61,7 +61,7 @@ export type Labels = Readonly<Record<string, string>>;
 /** The variable with the folder of a task's secrets, wherever an engine puts it. */
 export const SECRETS_VARIABLE = "MESH_SECRETS";
 
-/** All that a container may be given: there is no word here for any further power. */
+/** All that a container may be given: no further privilege can be expressed. */
 export interface ContainerSpec {
   readonly name: string;
   readonly labels: Labels;
@@ -78,7 +78,7 @@ export interface ContainerSpec {
   readonly pids: number;
 }
 
-/** A directory of the host at a place in the container. */
+/** A directory of the host, mounted in the container. */
 export interface Mount {
   readonly source: string;
   readonly target: string;
@@ -100,7 +100,7 @@ export type ContainerState =
       readonly finishedAt?: number;
     };
 
-/** How a container ended: with a code, or in a way that nobody can tell any more. */
+/** How a container ended: with a code, or in an unknown way. */
 export type Exit =
   | { readonly kind: "code"; readonly exitCode: number; readonly outOfMemory: boolean }
   | { readonly kind: "unknown"; readonly message: string };

@@ -1,8 +1,8 @@
 const brand = Symbol.for("@mesh/host/EngineError");
 
 /**
- * `neverStarted`: this container cannot start. `unavailable`: the engine does not answer.
- * `refused`: it answers that it cannot do what must be done in the end, such as to stop or remove.
+ * `neverStarted`: this container cannot start. `unavailable`: the engine does not respond.
+ * `refused`: it rejected a call that must eventually succeed, such as a stop or removal.
  */
 export type EngineErrorCode = "neverStarted" | "unavailable" | "refused";
 

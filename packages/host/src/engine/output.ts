@@ -18,8 +18,8 @@ export function demultiplex(raw: Buffer): string {
 }
 
 /**
- * The last `limit` characters, without half of a surrogate pair at the front, and with a mark for
- * each NUL: a database that takes none in a text would never take the report of such a run.
+ * The last `limit` characters, without half of a surrogate pair at the front, and with each NUL
+ * replaced, because PostgreSQL could not store the report otherwise.
  */
 export function lastCharacters(text: string, limit: number): string {
   const tail = text.length > limit ? text.slice(text.length - limit) : text;

@@ -28,8 +28,10 @@ export interface OpenRun {
   readonly startedAt?: number;
 }
 
-/** A task that the node holds. What it is to do is the server's to say again, secrets included. */
-export interface HeldTask {
+/**
+ * A task assigned to the node. Its spec and secrets are not stored: the server sends them again.
+ */
+export interface TaskRecord {
   readonly taskId: string;
   readonly phase: "starting" | "running" | "ended";
   readonly containerId?: string;
@@ -82,7 +84,7 @@ export type NewReport = WithoutId<Report>;
  */
 export interface Journal {
   transaction<T>(work: () => T): T;
-  /** The declaration that was taken up: allowed by the bound, applied or being applied. */
+  /** The accepted declaration: allowed by the bound, applied or being applied. */
   declaration(): HostDeclaration | undefined;
   setDeclaration(declaration: HostDeclaration): void;
   /** The generation that was applied whole; 0 before the first. */
@@ -99,9 +101,9 @@ export interface Journal {
   runs(): readonly OpenRun[];
   putRun(run: OpenRun): void;
   removeRun(runId: string): void;
-  tasks(): readonly HeldTask[];
-  task(taskId: string): HeldTask | undefined;
-  putTask(task: HeldTask): void;
+  tasks(): readonly TaskRecord[];
+  task(taskId: string): TaskRecord | undefined;
+  putTask(task: TaskRecord): void;
   removeTask(taskId: string): void;
   /** Keeps a report until it is acknowledged, and some time after as a record. */
   addReport(report: NewReport): Report;
@@ -130,9 +132,9 @@ export interface Journal {
 }
 
 /**
- * The journal, with every failure of its own told to `onFailure` before it is thrown: whoever calls
- * may wait and try again, but an agent whose records fail must not go on. What the work inside a
- * transaction throws by itself is not the journal's.
+ * Wraps the journal, so that each storage error reaches `onFailure` before it is thrown: a caller
+ * may retry, but an agent that cannot write must stop. Errors of a transaction's own work are only
+ * thrown.
  */
 export function guardedJournal(journal: Journal, onFailure: (error: unknown) => void): Journal {
   const guarded = (key: keyof Journal) => {

@@ -6,18 +6,18 @@ import type { Report } from "@mesh/protocol";
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
 import { StartError } from "../runtime/start-error.ts";
 import type {
-  HeldTask,
   InstalledSchedule,
   Journal,
   LeaseDeadline,
   OpenRun,
   OutputPiece,
   OutputState,
+  TaskRecord,
 } from "./journal.ts";
 
 /** Raised by each change of the tables below. */
 const FORMAT = 1;
-/** Acknowledged reports that are kept for a look back. */
+/** Acknowledged reports that are kept for inspection. */
 const KEPT_REPORTS = 5000;
 
 const TABLES = `
@@ -70,8 +70,8 @@ export function sqliteJournal(file: string): Journal {
     runs: () => entries.all<OpenRun>("run").map(([, run]) => run),
     putRun: (run) => entries.put("run", run.runId, run),
     removeRun: (runId) => entries.remove("run", runId),
-    tasks: () => entries.all<HeldTask>("task").map(([, task]) => task),
-    task: (taskId) => entries.get<HeldTask>("task", taskId),
+    tasks: () => entries.all<TaskRecord>("task").map(([, task]) => task),
+    task: (taskId) => entries.get<TaskRecord>("task", taskId),
     putTask: (task) => entries.put("task", task.taskId, task),
     removeTask: (taskId) => entries.remove("task", taskId),
     ...reports,
@@ -79,7 +79,7 @@ export function sqliteJournal(file: string): Journal {
       const known = new Set(ids);
       transact(database, () => {
         reports.acknowledge(ids);
-        for (const [key, task] of entries.all<HeldTask>("task")) {
+        for (const [key, task] of entries.all<TaskRecord>("task")) {
           if (task.endReportId === undefined || !known.has(task.endReportId)) continue;
           entries.put("task", key, { ...task, endAcknowledged: true });
         }
@@ -103,9 +103,9 @@ function transact<T>(database: DatabaseSyncInstance, work: () => T): T {
   if (database.isTransaction) return work();
   database.exec("begin immediate");
   try {
-    const answer = work();
+    const result = work();
     database.exec("commit");
-    return answer;
+    return result;
   } catch (error) {
     if (database.isTransaction) database.exec("rollback");
     throw error;
@@ -165,7 +165,7 @@ function migrate(database: DatabaseSyncInstance): void {
 }
 
 function asStartError(file: string, error: unknown): unknown {
-  // SQLite's own number: what it says beyond the last eight bits is about the same fault.
+  // The low eight bits of SQLite's extended result code are the primary code.
   const { errcode } = error as { errcode?: number };
   if (errcode === undefined) return error;
   const number = errcode & 0xff;

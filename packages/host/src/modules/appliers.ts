@@ -119,12 +119,12 @@ async function applyContainer(
       return;
     }
     case "runOnce":
-      if (action !== "keep") await runGate(context, attempts, container);
+      if (action !== "keep") await runOnceStep(context, attempts, container);
   }
 }
 
 /** Runs the step to its end, or waits for the run of it that goes on already. */
-async function runGate(
+async function runOnceStep(
   { runs, journal, settings }: ApplierContext,
   attempts: Map<string, number>,
   container: ModuleContainer,
@@ -141,7 +141,7 @@ async function runGate(
   attempts.set(runId, attempt);
   const run: OpenRun = same ?? { runId, kind: "runOnce", ...container, attempt, phase: "starting" };
   if (same === undefined) journal.putRun(run);
-  const end = await runs.carry(run);
+  const end = await runs.track(run);
   if (isSuccess(end)) attempts.delete(runId);
   else throw new StepFailure(describeEnd(resource, end));
 }
@@ -162,8 +162,8 @@ async function removeKinds(
   if (kinds.includes("service")) await services.remove(module, name);
   if (kinds.includes("scheduled")) await schedules.remove(module, name);
   if (!kinds.includes("runOnce")) return;
-  const gates = runs
+  const steps = runs
     .active({ module, container: name })
     .filter(({ run }) => run.kind === "runOnce");
-  await Promise.all(gates.map(({ run }) => runs.stop(run.runId, "removed")));
+  await Promise.all(steps.map(({ run }) => runs.stop(run.runId, "removed")));
 }

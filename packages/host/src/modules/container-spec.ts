@@ -21,16 +21,13 @@ export interface ModuleContainer {
 }
 
 export interface ContainerSpecs {
-  /** Says what the engine is asked for; makes sure of the volumes' sources on the way. */
+  /** Returns the container's spec, and creates its volumes' source directories. */
   forModule(container: ModuleContainer, owner: Owner, run: RunFacts): ContainerSpec;
   forWork(owner: Owner, work: Omit<ContainerSpec, "name" | "labels" | "pids">): ContainerSpec;
   readonly limits: ContainerLimits;
 }
 
-/**
- * The one place where a container is put into the engine's words, for every kind alike, so that
- * none is made with more than the bound allows.
- */
+/** Builds the specs of all kinds of container, so that none exceeds the bound. */
 export function createContainerSpecs(
   settings: HostSettings,
   files: ModuleFiles,
@@ -67,8 +64,8 @@ export function createContainerSpecs(
 }
 
 /**
- * The bound of today holds for what was taken up under an earlier one: the host's owner may have
- * narrowed it between two starts of the agent.
+ * Checks the current bound, which the host's owner may have narrowed since the declaration was
+ * accepted.
  */
 function checkAllowed({ module, account, resource }: ModuleContainer, bound: HostBound): void {
   const paths = new Set(resource.volumes.map(({ source }) => source));
@@ -80,9 +77,9 @@ function checkAllowed({ module, account, resource }: ModuleContainer, bound: Hos
   });
   const resources = [...(around.modules[0]?.resources ?? []), resource];
   const alone = { ...around, modules: [{ module, account, resources }] };
-  const [fault] = checkBound(alone, bound);
-  if (fault === undefined) return;
-  throw new EngineError("neverStarted", `denied by host policy: ${fault.message}`);
+  const [violation] = checkBound(alone, bound);
+  if (violation === undefined) return;
+  throw new EngineError("neverStarted", `denied by host policy: ${violation.message}`);
 }
 
 function limitsOf(

@@ -20,11 +20,11 @@ export type Problem = NodeStatus["problems"][number];
 
 /** Brings the host to what is declared, module by module, and keeps trying. */
 export interface Reconciler {
-  /** Takes a declaration up, which the bound has allowed; it is on disk when this returns. */
+  /** Accepts a declaration that the bound has allowed; it is on disk when this returns. */
   take(declaration: HostDeclaration): void;
-  /** Goes on with the declaration that was taken up before the agent was stopped. */
+  /** Resumes the declaration that was accepted before the agent was stopped. */
   resume(): void;
-  /** How the apply of the declaration that was taken up stands. */
+  /** The progress of applying the accepted declaration. */
   progress(): {
     readonly generation: number;
     readonly applied: boolean;

@@ -10,7 +10,7 @@ export interface EndFacts {
   readonly output: string | undefined;
 }
 
-/** Puts a run's end on record and takes its row away; for one commit, with what follows from it. */
+/** Records a run's end and deletes its row. Call it in a transaction. */
 export function recordEnd(
   { journal, clock }: { readonly journal: Journal; readonly clock: Clock },
   run: OpenRun,
@@ -35,7 +35,7 @@ export function recordEnd(
   journal.setApplied(module, recordStep(applied, step, { at: facts.finishedAt }).resources);
 }
 
-/** Tells that a scheduled run goes on; a run-once step is told of by its end alone. */
+/** The report that a scheduled run has started. A run-once step reports only its end. */
 export function startedReport(run: OpenRun, at: number): NewReport | undefined {
   const { occurrenceAt, startedAt, containerId, runId } = run;
   if (occurrenceAt === undefined || startedAt === undefined) return undefined;
@@ -51,7 +51,7 @@ export function startedReport(run: OpenRun, at: number): NewReport | undefined {
 
 function endReport(run: OpenRun, end: RunEnd, facts: EndFacts, at: number): NewReport {
   const { runId, module, occurrenceAt, startedAt, resource } = run;
-  const place = { at, module, container: resource.name };
+  const fields = { at, module, container: resource.name };
   const { finishedAt } = facts;
   const output = facts.output === undefined ? {} : { output: facts.output };
   const started = startedAt === undefined ? {} : { startedAt };
@@ -60,14 +60,14 @@ function endReport(run: OpenRun, end: RunEnd, facts: EndFacts, at: number): NewR
     const record: RunOnceRecord = isSuccess(end)
       ? { outcome: "succeeded", runId, ...started, finishedAt, exitCode: 0, ...output }
       : { outcome: "failed", runId, ...started, finishedAt, ...failed, ...output };
-    return { kind: "runOnce", ...place, record };
+    return { kind: "runOnce", ...fields, record };
   }
   const common = { runId, occurrenceAt: occurrenceAt ?? 0 };
   const record: RunRecord =
     isSuccess(end) && startedAt !== undefined
       ? { outcome: "succeeded", ...common, startedAt, finishedAt, exitCode: 0, ...output }
       : { outcome: "failed", ...common, ...started, finishedAt, ...failed, ...output };
-  return { kind: "run", ...place, record };
+  return { kind: "run", ...fields, record };
 }
 
 function failedPart(end: RunEnd) {

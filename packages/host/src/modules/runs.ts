@@ -1,11 +1,11 @@
 import { failure, type RunEnd } from "../containers/exit-status.ts";
 import {
-  beginLife,
-  type ContainerLife,
-  type LifeContext,
-  type LifeEnd,
+  type ContainerResult,
   STOP_TEXTS,
   type StopReason,
+  type SupervisedContainer,
+  type SupervisorContext,
+  supervise,
 } from "../containers/lifecycle.ts";
 import { EngineError, messageOf } from "../engine/errors.ts";
 import { containerName, type Owner } from "../engine/labels.ts";
@@ -23,18 +23,18 @@ export function runIdOf(node: string, module: string, name: string): string {
 /** Runs of modules' containers that end by themselves: scheduled ones and run-once steps. */
 export interface Runs {
   /**
-   * Carries a run, whose row the journal holds, to its end and records it. Resolves with the end
-   * once it is on disk; rejects only when the agent stops meanwhile.
-   * `containerId` is the container that was found for it, if it was begun before.
+   * Supervises a run that is in the journal, and records its end. Resolves with the end once it is
+   * on disk; rejects only when the agent stops meanwhile. `containerId` is the container that was
+   * found for it, if it was begun before.
    */
-  carry(run: OpenRun, containerId?: string): Promise<RunEnd>;
+  track(run: OpenRun, containerId?: string): Promise<RunEnd>;
   /** Asks a run to end, with grace. Resolves when its end is recorded. */
   stop(runId: string, reason: StopReason): Promise<void>;
   /** Records the end of a run of which no container is left. */
   close(run: OpenRun, end: RunEnd): void;
-  /** What goes on at present, on the whole host or for a module or for one container of it. */
+  /** The active runs on the whole host or for a module or for one container of it. */
   active(of?: { readonly module: string; readonly container?: string }): readonly ActiveView[];
-  /** Resolves when everything that goes on has ended. */
+  /** Resolves when all active runs have ended. */
   idle(): Promise<void>;
 }
 
@@ -48,28 +48,28 @@ export const ON_TIME_MS = 60_000;
 
 interface Live {
   run: OpenRun;
-  readonly life: ContainerLife;
+  readonly supervised: SupervisedContainer;
   readonly ended: Promise<RunEnd>;
 }
 
-export interface RunsContext extends LifeContext {
+export interface RunsContext extends SupervisorContext {
   readonly journal: Journal;
   readonly specs: ContainerSpecs;
   readonly log: Log;
   /** Called after something new is to be reported. */
   readonly onReport: () => void;
-  /** The journal cannot be written: what happened could not be told any more. */
+  /** The journal cannot be written: results could no longer be reported. */
   readonly onFatal: (error: unknown) => void;
 }
 
 export function createRuns(context: RunsContext): Runs {
-  const lives = new Map<string, Live>();
+  const active = new Map<string, Live>();
   return {
-    carry: (run, containerId) => {
-      const known = lives.get(run.runId);
+    track: (run, containerId) => {
+      const known = active.get(run.runId);
       if (known !== undefined) return known.ended;
-      const live = begin(context, run, containerId, () => lives.delete(run.runId));
-      lives.set(run.runId, live);
+      const live = begin(context, run, containerId, () => active.delete(run.runId));
+      active.set(run.runId, live);
       // Nobody may be waiting. It rejects when the agent stops, or when its records fail it.
       live.ended.catch((error: unknown) => {
         if (!context.signal.aborted) context.onFatal(error);
@@ -77,9 +77,9 @@ export function createRuns(context: RunsContext): Runs {
       return live.ended;
     },
     stop: async (runId, reason) => {
-      const live = lives.get(runId);
+      const live = active.get(runId);
       if (live === undefined) return;
-      await live.life.stop(reason);
+      await live.supervised.stop(reason);
       await live.ended;
     },
     close: (run, end) => {
@@ -88,12 +88,12 @@ export function createRuns(context: RunsContext): Runs {
       context.onReport();
     },
     active: (of) =>
-      [...lives.values()]
+      [...active.values()]
         .filter(({ run }) => of === undefined || run.module === of.module)
         .filter(({ run }) => of?.container === undefined || run.resource.name === of.container)
-        .map((live) => ({ run: live.run, stopping: live.life.isStopping() })),
+        .map((live) => ({ run: live.run, stopping: live.supervised.isStopping() })),
     idle: async () => {
-      await Promise.allSettled([...lives.values()].map((live) => live.ended));
+      await Promise.allSettled([...active.values()].map((live) => live.ended));
     },
   };
 }
@@ -111,7 +111,7 @@ function ownerOf(run: OpenRun): Owner {
   };
 }
 
-/** Carries a run to its end and records it. */
+/** Supervises a run, and records its end. */
 function begin(
   context: RunsContext,
   run: OpenRun,
@@ -120,7 +120,7 @@ function begin(
 ): Live {
   const { clock } = context;
   let cancelLimit = (): void => undefined;
-  const life = beginLife(context, {
+  const supervised = supervise(context, {
     id: run.runId,
     container: containerId ?? (() => specOf(context, run)),
     checkStart: () => {
@@ -134,11 +134,11 @@ function begin(
       cancelLimit = limitTime(context, live);
     },
   });
-  const ended = life.end
+  const ended = supervised.end
     .finally(() => cancelLimit())
     .then((end) => finish(context, live.run, end))
     .finally(onEnd);
-  const live: Live = { run, life, ended };
+  const live: Live = { run, supervised, ended };
   return live;
 }
 
@@ -170,7 +170,7 @@ function recordStart({ journal, clock, onReport }: RunsContext, run: OpenRun): v
 }
 
 /** The host's own limit, if it has one; counted from the start, however often adopted. */
-function limitTime({ settings, clock, log }: RunsContext, { run, life }: Live): () => void {
+function limitTime({ settings, clock, log }: RunsContext, { run, supervised }: Live): () => void {
   const { kind, startedAt, runId } = run;
   if (settings.maxRunSeconds === undefined || kind !== "scheduled" || startedAt === undefined) {
     return () => undefined;
@@ -178,20 +178,20 @@ function limitTime({ settings, clock, log }: RunsContext, { run, life }: Live): 
   const limitMs = settings.maxRunSeconds * 1000;
   const ranMs = Math.min(Math.max(0, clock.now() - startedAt), limitMs);
   return clock.after(limitMs - ranMs, () => {
-    life.stop("deadlineExceeded").catch((error: unknown) => {
+    supervised.stop("deadlineExceeded").catch((error: unknown) => {
       log.warn({ runId, reason: messageOf(error) }, "stop failed");
     });
   });
 }
 
 /** Records the end, and removes the container in the end. */
-function finish(context: RunsContext, run: OpenRun, life: LifeEnd): RunEnd {
+function finish(context: RunsContext, run: OpenRun, supervised: ContainerResult): RunEnd {
   const { journal, clock, signal, engine, log, settings } = context;
-  const end = withStopReason(life.end, life.stopReason);
-  journal.transaction(() => recordEnd(context, run, end, life));
+  const end = withStopReason(supervised.end, supervised.stopReason);
+  journal.transaction(() => recordEnd(context, run, end, supervised));
   context.onReport();
-  // Where no answer came to its creation, the container goes by its name.
-  const containerId = life.containerId ?? containerName(settings.host, ownerOf(run));
+  // If the create call got no response, remove the container by its name.
+  const containerId = supervised.containerId ?? containerName(settings.host, ownerOf(run));
   retry(clock, signal, () => engine.remove(containerId)).catch((error: unknown) => {
     if (!signal.aborted) log.warn({ containerId, reason: messageOf(error) }, "remove failed");
   });

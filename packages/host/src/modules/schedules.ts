@@ -21,11 +21,11 @@ import { type Runs, runIdOf } from "./runs.ts";
 
 /** The installed schedules of this host and the clock that fires them. */
 export interface Schedules {
-  /** Puts a schedule in place, or its new content; runs nothing. */
+  /** Installs or updates a schedule; runs nothing. */
   install(container: ModuleContainer): void;
   /** Takes a schedule away and stops its run with grace; nothing to take away is no error. */
   remove(module: string, container: string): Promise<void>;
-  /** From here on what is due is fired. */
+  /** Starts firing due schedules. */
   start(): void;
 }
 
@@ -39,19 +39,19 @@ export interface SchedulesContext {
   readonly onReport: () => void;
 }
 
-/** A step of the wall clock of at least this is looked at; less is drift. */
+/** A wall clock change of at least this is a step; less is drift. */
 const STEP_MS = 1000;
-/** When a schedule is looked at again that could not be decided. */
-const LOOK_AGAIN_MS = 60_000;
+/** The delay before a schedule that could not be decided is retried. */
+const RETRY_MS = 60_000;
 
 export function createSchedules(context: SchedulesContext): Schedules {
   const { journal, runs, clock, signal, log } = context;
-  /** When each schedule is to be looked at; `undefined`: not before it is installed anew. */
+  /** When each schedule is next evaluated; `undefined`: not before it is installed anew. */
   const wakes = new Map<string, { module: string; container: string; at: number | undefined }>();
   let started = false;
   let offset = clock.now() - clock.elapsed();
 
-  const look = (): void => {
+  const evaluate = (): void => {
     const now = clock.now();
     const stepped = Math.abs(now - clock.elapsed() - offset) >= STEP_MS;
     offset = now - clock.elapsed();
@@ -63,13 +63,13 @@ export function createSchedules(context: SchedulesContext): Schedules {
       });
       context.onReport();
     }
-    for (const run of begun) void runs.carry(run).catch(() => undefined);
+    for (const run of begun) void runs.track(run).catch(() => undefined);
     arm();
   };
   const alarm = createAlarm(clock, () => {
     if (signal.aborted) return;
     try {
-      look();
+      evaluate();
     } catch (error) {
       log.error({ reason: messageOf(error) }, "schedules cannot be evaluated");
       alarm.set(clock.now() + 1000);
@@ -86,7 +86,7 @@ export function createSchedules(context: SchedulesContext): Schedules {
     else alarm.set(next);
   };
   const watch = ({ module, resource }: InstalledSchedule): void => {
-    // Looking once more than needed is free: the decision says when the next occurrence is.
+    // An extra evaluation is harmless: the decision says when the next occurrence is.
     const wake = { module, container: resource.name, at: clock.now() };
     wakes.set(keyOf(module, resource.name), wake);
     arm();
@@ -139,7 +139,7 @@ function install(context: SchedulesContext, container: ModuleContainer): Install
 
 /**
  * Decides what is due for one schedule and puts everything that follows into the journal: records,
- * the row of a run that is to begin, the checkpoint. Returns when to look again.
+ * the row of a run that is to begin, the checkpoint. Returns when to evaluate it again.
  */
 function decide(
   context: SchedulesContext,
@@ -150,7 +150,7 @@ function decide(
   const installed = context.journal.schedule(at.module, at.container);
   if (installed === undefined) return undefined;
   const decision = decisionOrProblem(context, installed, now);
-  if (decision === undefined) return now + LOOK_AGAIN_MS;
+  if (decision === undefined) return now + RETRY_MS;
   const { outcomes, evidence, schedule, wake } = decision;
   for (const outcome of outcomes) {
     if (outcome.outcome === "create") {
@@ -178,7 +178,7 @@ function decide(
   return wake.kind === "at" ? wake.at : undefined;
 }
 
-/** One schedule that cannot be decided stops no other; it is looked at again later. */
+/** One schedule that cannot be decided stops no other; it is retried later. */
 function decisionOrProblem(
   context: SchedulesContext,
   installed: InstalledSchedule,

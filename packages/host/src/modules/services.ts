@@ -8,7 +8,10 @@ import type { ContainerSpecs, ModuleContainer } from "./container-spec.ts";
 
 /** Containers that stay up: started again when they end, with capped backoff. */
 export interface Services {
-  /** Has the service run with this content; resolves once it runs, rejects if it cannot start. */
+  /**
+   * Ensures that the service runs with this content; resolves once it runs, rejects if it cannot
+   * start.
+   */
   ensure(container: ModuleContainer): Promise<void>;
   /** Stops with grace and removes every container of the service, whatever its content. */
   remove(module: string, container: string): Promise<void>;
@@ -16,11 +19,11 @@ export interface Services {
   supersede(module: string, wanted: ReadonlySet<string>): void;
   /** Resolves when no start is under way. */
   idle(): Promise<void>;
-  /** Services that keep ending: they are to be up and are not. */
-  troubles(): readonly ServiceTrouble[];
+  /** Services that keep exiting soon after they start. */
+  crashLoops(): readonly CrashLoop[];
 }
 
-export interface ServiceTrouble {
+export interface CrashLoop {
   readonly module: string;
   readonly container: string;
   readonly message: string;
@@ -28,8 +31,8 @@ export interface ServiceTrouble {
 
 /** A service that ran this long has recovered. */
 const STEADY_MS = 60_000;
-/** So many ends in a row, none after a steady time, are a trouble and no accident. */
-const TROUBLE_AFTER = 3;
+/** This many exits in a row, none after a steady period, are a crash loop. */
+const CRASH_LOOP_AFTER = 3;
 
 interface Watch {
   readonly container: ModuleContainer;
@@ -48,7 +51,7 @@ export interface ServicesContext {
   readonly settings: HostSettings;
   readonly log: Log;
   readonly signal: AbortSignal;
-  /** Called when a service gets into trouble or out of it. */
+  /** Called when a service enters or leaves a crash loop. */
   readonly onChange: () => void;
 }
 
@@ -59,7 +62,7 @@ export function createServices(context: ServicesContext): Services {
     const watch = watches.get(key);
     if (watch === undefined) return;
     watch.end.abort();
-    // A start that is under way would leave a container behind that nobody looks after.
+    // A start that is under way would leave a container behind that nothing supervises.
     await watch.done;
     if (watches.get(key) === watch) watches.delete(key);
   };
@@ -107,9 +110,9 @@ export function createServices(context: ServicesContext): Services {
       await forget(`${module} ${name}`);
       await removeOthers(module, name);
     },
-    troubles: () =>
+    crashLoops: () =>
       [...watches.values()]
-        .filter(({ failures }) => failures >= TROUBLE_AFTER)
+        .filter(({ failures }) => failures >= CRASH_LOOP_AFTER)
         .map(({ container, failures }) => ({
           module: container.module,
           container: container.resource.name,
@@ -154,7 +157,7 @@ async function start(
 async function keepUp(context: ServicesContext, watch: Watch, started: string): Promise<void> {
   const { clock, log } = context;
   const { module, resource } = watch.container;
-  const place = { module, container: resource.name };
+  const fields = { module, container: resource.name };
   const { signal } = watch.end;
   watch.isUp = true;
   try {
@@ -170,14 +173,14 @@ async function keepUp(context: ServicesContext, watch: Watch, started: string): 
         } catch (error) {
           signal.throwIfAborted();
           setFailures(context, watch, watch.failures + 1);
-          log.warn({ ...place, reason: messageOf(error) }, "service failed to start");
+          log.warn({ ...fields, reason: messageOf(error) }, "service failed to start");
         }
       }
     }
   } catch (error) {
     if (signal.aborted) return;
     watch.end.abort();
-    log.error({ ...place, reason: messageOf(error) }, "lost");
+    log.error({ ...fields, reason: messageOf(error) }, "lost");
   }
 }
 
@@ -188,12 +191,12 @@ async function untilEnd(context: ServicesContext, watch: Watch, id: string): Pro
   const state = await engine.wait(id, watch.end.signal).finally(cancel);
   setFailures(context, watch, watch.failures + 1);
   const end = state.phase === "exited" ? state.exit : state.phase;
-  const place = { module, container: resource.name };
-  log.warn({ ...place, end, failures: watch.failures }, "service ended");
+  const fields = { module, container: resource.name };
+  log.warn({ ...fields, end, failures: watch.failures }, "service ended");
 }
 
 function setFailures({ onChange }: ServicesContext, watch: Watch, failures: number): void {
-  const inTrouble = watch.failures >= TROUBLE_AFTER;
+  const wasCrashLooping = watch.failures >= CRASH_LOOP_AFTER;
   watch.failures = failures;
-  if (inTrouble !== failures >= TROUBLE_AFTER) onChange();
+  if (wasCrashLooping !== failures >= CRASH_LOOP_AFTER) onChange();
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 
-/** Wall time and elapsed time, which part when a clock is set or a machine sleeps. */
+/** Wall time and elapsed time, which diverge when a clock is set or a machine sleeps. */
 export interface Clock {
   /** Wall time, epoch milliseconds UTC. It may step either way. */
   now(): number;
@@ -39,7 +39,7 @@ function longTimer(delayMs: number, run: () => void): () => void {
   return () => clearTimeout(timer);
 }
 
-/** Time since boot with sleep counted, in steps of 10 ms; only Linux tells it. */
+/** Time since boot with sleep counted, in steps of 10 ms; only Linux provides it. */
 function uptimeMs(): number | undefined {
   const seconds = Number(readText("/proc/uptime")?.split(" ")[0]);
   return Number.isFinite(seconds) ? seconds * 1000 : undefined;

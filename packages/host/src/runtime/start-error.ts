@@ -10,7 +10,7 @@ export type StartErrorCode =
   | "data-dir.damaged"
   | "engine.unreachable";
 
-/** Why the agent cannot start, in words that a person can act on. */
+/** Why the agent cannot start, and how to fix it. */
 export class StartError extends BaseStartError<StartErrorCode> {
   readonly [brand] = true;
 }

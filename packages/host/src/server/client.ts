@@ -6,7 +6,7 @@ export interface NodeAccess {
   readonly node: string;
   readonly baseUrl: string;
   readonly fetch: Fetch;
-  /** From the host's settings; it goes before all others. */
+  /** From the host's settings; it takes precedence. */
   readonly token?: string | undefined;
   /** Lets the node get a token of its own. */
   readonly joinToken?: string | undefined;

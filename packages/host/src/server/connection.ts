@@ -6,11 +6,11 @@ import type { WakeSignal } from "../runtime/wake-signal.ts";
 import type { LinkContext } from "./context.ts";
 import { createOutbox, createOutputBox, type Outbox } from "./outbox.ts";
 
-/** The agent's side of the link: it asks, reports and repeats; nothing else waits for it. */
+/** The connection to the server, with retries. Nothing else on the host waits for it. */
 export interface Link {
   /** Runs until the signal aborts; never rejects. It asks for work once `begun` resolves. */
   run(begun: Promise<void>): Promise<void>;
-  /** Sends what is left, once; for a stop that everything else came to an end before. */
+  /** Sends what is left, once, as the last step of a shutdown. */
   flush(): Promise<void>;
 }
 
@@ -18,26 +18,26 @@ export interface Link {
 const LONGEST_PAUSE_MS = 30_000;
 /** The same for heartbeats, and in an outage: after it, schedules wait only briefly for reports. */
 const LONGEST_URGENT_PAUSE_MS = 2_000;
-/** When a trouble that goes on is told again. */
-const TOLD_AGAIN_MS = 600_000;
+/** How long before a persisting error is logged again. */
+const LOG_AGAIN_MS = 600_000;
 /** A lease below this could not be renewed in time; one above it would outlive any outage. */
 const LEAST_LEASE_SECONDS = 1;
 const MOST_LEASE_SECONDS = 86_400;
-/** How often the node asks for everything, in case that it or the server has missed something. */
+/** How often the node requests its full state, in case it or the server has missed something. */
 const WHOLE_EVERY_MS = 60_000;
 /** The protocol allows no more in one poll; the server names the others again. */
 const MOST_STOPPING = 1000;
-/** The pause before the server is asked again for what could not be taken over. */
+/** The pause before the server is asked again for what could not be accepted. */
 const NOT_TAKEN_MS = 1000;
-/** A server holds a poll until there is news; one that answers at once for ever is slowed down. */
+/** A poll normally waits for a change. If many in a row return at once, polling slows down. */
 const QUICK_MS = 1000;
-const QUICK_ANSWERS = 20;
+const MAX_QUICK_POLLS = 20;
 const SLOW_DOWN_MS = 100;
 
 export function createLink(context: LinkContext): Link {
   const { client, registration, heartbeats } = context;
   const { node } = registration;
-  const session: Session = { wholeAt: undefined, registered: false, quickAnswers: 0 };
+  const session: Session = { wholeAt: undefined, registered: false, quickPolls: 0 };
   const [outbox, outputBox] = [createOutbox(context), createOutputBox(context)];
   const empty = async (box: Outbox): Promise<void> => {
     if ((await box.send()) === 0) await box.wait();
@@ -71,13 +71,13 @@ export function createLink(context: LinkContext): Link {
 
 interface Session {
   /**
-   * When the last answer that had everything was asked for, in elapsed time. `undefined` if there
-   * was none, or if an answer since then was lost.
+   * The elapsed time at which the last full response was requested. `undefined` if there was none,
+   * or if a later response was lost.
    */
   wholeAt: number | undefined;
   registered: boolean;
-  /** Polls in a row that were answered at once. */
-  quickAnswers: number;
+  /** Polls in a row that returned at once. */
+  quickPolls: number;
 }
 
 async function register(context: LinkContext, session: Session): Promise<void> {
@@ -94,12 +94,12 @@ async function beat(context: LinkContext, session: Session, wake: WakeSignal): P
   if (!session.registered) await register(context, session);
   const request: HeartbeatRequest = { node: registration.node, status: context.status() };
   const sentAt = clock.elapsed();
-  const answer = await client.heartbeat(request).catch((error: unknown) => {
-    // A server that does not know the node any more is told again who it is.
+  const response = await client.heartbeat(request).catch((error: unknown) => {
+    // A server that does not know the node any more needs a new registration.
     if (isApiError(error) && error.status === 404) session.registered = false;
     throw error;
   });
-  const grant = grantOf(answer, sentAt);
+  const grant = grantOf(response, sentAt);
   onLease(grant);
   await wake.wait(signal, { clock, withinMs: (grant.leaseSeconds * 1000) / 4 });
 }
@@ -111,7 +111,7 @@ async function poll(context: LinkContext, session: Session): Promise<void> {
   const isCurrent = wholeAt !== undefined && askedAt - wholeAt < WHOLE_EVERY_MS;
   // Whatever goes wrong from here on, the next poll asks for everything.
   session.wholeAt = undefined;
-  const answer = await client.poll(
+  const response = await client.poll(
     {
       node: registration.node,
       generation: generation(),
@@ -121,10 +121,10 @@ async function poll(context: LinkContext, session: Session): Promise<void> {
     { signal },
   );
   if (signal.aborted) return;
-  if (!onPoll(answer)) return pause(clock, NOT_TAKEN_MS, signal);
-  session.wholeAt = answer.isWhole ? askedAt : wholeAt;
-  session.quickAnswers = clock.elapsed() - askedAt < QUICK_MS ? session.quickAnswers + 1 : 0;
-  if (session.quickAnswers > QUICK_ANSWERS) await pause(clock, SLOW_DOWN_MS, signal);
+  if (!onPoll(response)) return pause(clock, NOT_TAKEN_MS, signal);
+  session.wholeAt = response.isWhole ? askedAt : wholeAt;
+  session.quickPolls = clock.elapsed() - askedAt < QUICK_MS ? session.quickPolls + 1 : 0;
+  if (session.quickPolls > MAX_QUICK_POLLS) await pause(clock, SLOW_DOWN_MS, signal);
 }
 
 /** Throws for a lease that would never end, or never let work begin. */
@@ -135,8 +135,8 @@ function grantOf({ leaseSeconds, disconnectToleranceSeconds }: Lease, sentAt: nu
   throw new RangeError(`the server's lease of ${leaseSeconds} seconds is invalid`);
 }
 
-/** What is wrong with the server or the way to it, and what to change. */
-function trouble(error: unknown): { message: string; help?: { help: string | undefined } } {
+/** The message and help for a failed call. */
+function describeError(error: unknown): { message: string; help?: { help: string | undefined } } {
   if (isLinkError(error)) return { message: error.message, help: { help: error.help } };
   if (!isApiError(error)) return { message: messageOf(error) };
   const { code, message, help } = error.error;
@@ -160,7 +160,7 @@ async function repeat(
   const isForLease = what === "register" || what === "heartbeat";
   let failures = 0;
   let known = "";
-  let toldAt = 0;
+  let loggedAt = 0;
   while (!signal.aborted && !isDone()) {
     try {
       await action();
@@ -170,10 +170,10 @@ async function repeat(
     } catch (error) {
       if (signal.aborted) return;
       failures += 1;
-      const { message, help } = trouble(error);
-      if (message !== known || clock.elapsed() - toldAt >= TOLD_AGAIN_MS) {
+      const { message, help } = describeError(error);
+      if (message !== known || clock.elapsed() - loggedAt >= LOG_AGAIN_MS) {
         log.warn({ call: what, failures, ...help }, message);
-        toldAt = clock.elapsed();
+        loggedAt = clock.elapsed();
       }
       known = message;
       const isOutage = isLinkError(error) || (isApiError(error) && error.status >= 500);

@@ -29,7 +29,7 @@ export interface LinkContext {
   /** Tasks that the server has asked to stop, and whose end it does not know yet. */
   readonly stopping: () => readonly string[];
   readonly onLease: (grant: Grant) => void;
-  /** Returns whether all of the answer was taken over; otherwise everything is asked for again. */
-  readonly onPoll: (answer: PollAnswer) => boolean;
+  /** Returns whether the whole response was accepted; if not, the full state is requested again. */
+  readonly onPoll: (response: PollAnswer) => boolean;
   readonly onAcknowledged: () => void;
 }

@@ -1,19 +1,16 @@
 import type { Fetch } from "@mesh/protocol";
 import { TOO_LARGE } from "../modules/validate.ts";
 
-/** Room in an answer for everything but the declaration: tasks, their secrets, the envelope. */
+/** Room in a response for everything but the declaration: tasks, their secrets, the envelope. */
 const REST_BYTES = 8 * 1024 * 1024;
 /**
- * A poll is held by the server for 25 seconds. Everything else is answered soon: a connection that
- * something on the way has dropped without a word must not cost the node its lease.
+ * A poll lasts up to 25 seconds; other calls return soon. A silently dropped connection must time
+ * out before it costs the node its lease.
  */
 const POLL_MS = 40_000;
 const CALL_MS = 8_000;
 
-/**
- * The platform's `fetch`, with an answer read only up to what the host allows: a larger one is
- * given up before any of it is parsed.
- */
+/** A `fetch` with a timeout and a size limit. An oversized response is dropped before parsing. */
 export function limitedFetch(declarationBytes: number): Fetch {
   const limit = declarationBytes + REST_BYTES;
   return async (url, { method, headers, body, signal: given }) => {
@@ -32,7 +29,7 @@ export function limitedFetch(declarationBytes: number): Fetch {
         headers,
         ...(body === undefined ? {} : { body }),
         signal: call.signal,
-        // Whoever speaks for the server must not have this host ask others in its place.
+        // A redirect could make this host send requests to other addresses.
         redirect: "manual",
       } as const;
       const response = await fetch(url, init);

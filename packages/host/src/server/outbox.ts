@@ -1,7 +1,7 @@
 import { type ApiError, isApiError, type Report } from "@mesh/protocol";
 import type { LinkContext } from "./context.ts";
 
-/** What the server does not have yet, on its way to it. */
+/** A queue of items to send to the server. */
 export interface Outbox {
   /** Sends the oldest that are due; resolves with how many the server took or refused. */
   send(): Promise<number>;
@@ -24,7 +24,7 @@ const OUTPUT_MS = 2000;
 export function createOutbox(context: LinkContext): Outbox {
   const { client, registration, journal, clock, log, signal } = context;
   const { node } = registration;
-  /** Until when of elapsed time each refused report is left aside. */
+  /** For each rejected report, the elapsed time before which it is not resent. */
   const aside = new Map<string, number>();
   /** Whether some wait for the output of their runs. */
   let isWaiting = false;
@@ -94,7 +94,7 @@ export function createOutputBox(context: LinkContext): Outbox {
     // The report of an end may have waited for this.
     context.reports.notify();
   };
-  /** If the server takes none of them, its trouble is not what they contain. */
+  /** If the server fails on every piece, the cause is not their content, so they are kept. */
   const deliverEach = async (batch: readonly Piece[], error: ApiError): Promise<void> => {
     const refused: Piece[] = [];
     for (const one of batch) {
@@ -128,7 +128,7 @@ function isRefusal(error: unknown): error is ApiError {
   return isApiError(error) && REFUSALS.includes(error.status);
 }
 
-/** The task or run whose end this report tells. */
+/** The task or run whose end this is the report of. */
 function endedRun(report: Report): string | undefined {
   if (report.kind === "task") {
     const isEnd = report.report.status !== "running" && report.report.status !== "healthy";

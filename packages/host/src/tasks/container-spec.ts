@@ -21,8 +21,8 @@ export interface TaskSpecContext {
 const NAME = /^[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?$/;
 
 /**
- * What the engine is asked for to run a task. The assignment comes from the link, so the bound
- * holds for it as for a declaration: what it may not have is a failed start that says why.
+ * Returns the container spec of a task. The assignment comes from the server, so the bound applies
+ * as to a declaration: a violation is a failed start with its reason.
  */
 export function taskSpec(context: TaskSpecContext, assignment: TaskAssignment): ContainerSpec {
   const { specs, accounts, settings } = context;
@@ -81,13 +81,13 @@ function checkWork({ namespace, jobName, work }: TaskAssignment, bound: HostBoun
   if (work.cpuMillicores > maximum.cpu)
     refuse(`this host allows ${maximum.cpu} millicores at most`);
   // The same rules as where the Job was written: names, targets, what no process can be given.
-  const said = { entrypoint, command, environment, volumeClaims };
-  const validated = safeParseManifest({ kind: "Job", name: jobName, image, ...present(said) });
+  const fields = { entrypoint, command, environment, volumeClaims };
+  const validated = safeParseManifest({ kind: "Job", name: jobName, image, ...present(fields) });
   // Names that no manifest may have are those that schedules give to their runs.
-  const fault = (validated.ok ? [] : validated.diagnostics).find(
+  const violation = (validated.ok ? [] : validated.diagnostics).find(
     ({ severity, code }) => severity === "error" && code !== "name.reserved",
   );
-  if (fault !== undefined) refuse(fault.message);
+  if (violation !== undefined) refuse(violation.message);
   const registry = registryOf(canonicalImage(image));
   if (registries !== undefined && !registries.includes(registry)) {
     refuse(`this host does not allow images from ${registry}`);
@@ -102,8 +102,8 @@ function checkWork({ namespace, jobName, work }: TaskAssignment, bound: HostBoun
   }
 }
 
-function present(said: object): object {
-  return Object.fromEntries(Object.entries(said).filter(([, value]) => value !== undefined));
+function present(fields: object): object {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
 function refuse(why: string): never {
@@ -128,7 +128,7 @@ function claimMounts(
   return (work.volumeClaims ?? []).map(({ claim, target, readOnly = false }) => {
     const source = join(volumesFolder, namespace, claim);
     mkdirSync(source, { recursive: true, mode: 0o711 });
-    // Told by the owner and not by who made it: an agent may have been killed in between.
+    // Check the owner even if the folder existed: an agent may have been killed after creating it.
     const isRoot = process.getuid?.() === 0;
     if (isRoot && statSync(source).uid !== owner.uid) {
       chmodSync(source, 0o700);

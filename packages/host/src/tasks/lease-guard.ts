@@ -1,4 +1,4 @@
-import type { Grant, HeldTask, Journal } from "../journal/journal.ts";
+import type { Grant, Journal, TaskRecord } from "../journal/journal.ts";
 import type { Clock } from "../runtime/clock.ts";
 import type { HostSettings } from "../runtime/settings.ts";
 
@@ -32,7 +32,7 @@ export function createLeaseGuard(context: {
   // A grace as long as the lease would leave no time to work in.
   const graceOf = (grant: Grant | undefined): number =>
     Math.min(settings.stopGraceSeconds, (grant?.leaseSeconds ?? Infinity) / 3);
-  const deadlineOf = (task: HeldTask): number => {
+  const deadlineOf = (task: TaskRecord): number => {
     if (lease?.grant === undefined) return leaseEnd();
     const { leaseSeconds, disconnectToleranceSeconds = leaseSeconds } = lease.grant;
     const toleranceSeconds = task.disconnectToleranceSeconds ?? disconnectToleranceSeconds;

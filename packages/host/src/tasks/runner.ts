@@ -1,28 +1,28 @@
 import type { PollAnswer, TaskAssignment, TaskReport } from "@mesh/protocol";
 import { failure, taskReportOf } from "../containers/exit-status.ts";
 import {
-  beginLife,
-  type ContainerLife,
-  type LifeContext,
-  type LifeEnd,
+  type ContainerResult,
   STOP_TEXTS,
   type StopReason,
+  type SupervisedContainer,
+  type SupervisorContext,
+  supervise,
   type Work,
 } from "../containers/lifecycle.ts";
 import { messageOf } from "../engine/errors.ts";
 import { containerName } from "../engine/labels.ts";
 import { retry } from "../engine/retry.ts";
-import type { HeldTask, Journal } from "../journal/journal.ts";
+import type { Journal, TaskRecord } from "../journal/journal.ts";
 import type { Log } from "../runtime/log.ts";
 import { type TaskSpecContext, taskSpec } from "./container-spec.ts";
 
 /** The tasks that the server has given to this node. */
 export interface Tasks {
   /**
-   * Starts and stops what an answer lists; one that is whole ends all other tasks too. Returns
-   * whether all of it was taken over: without a lease no task begins.
+   * Starts and stops the tasks in a response; a full response also ends all others. Returns whether
+   * all were accepted: without a lease no task starts.
    */
-  take(answer: Pick<PollAnswer, "isWhole" | "tasks">): boolean;
+  take(response: Pick<PollAnswer, "isWhole" | "tasks">): boolean;
   /** Tasks that the server has asked to stop, and whose end it does not know yet. */
   stopping(): readonly string[];
   /** Goes on with a task whose container was found after a restart. */
@@ -39,7 +39,7 @@ export interface Tasks {
   afterAcknowledgement(): void;
 }
 
-export interface TasksContext extends TaskSpecContext, LifeContext {
+export interface TasksContext extends TaskSpecContext, SupervisorContext {
   readonly journal: Journal;
   readonly log: Log;
   /** Whether the lease allows work to go on. */
@@ -50,13 +50,13 @@ export interface TasksContext extends TaskSpecContext, LifeContext {
 
 export function createTasks(context: TasksContext): Tasks {
   const { journal } = context;
-  const lives = createLives(context);
+  const active = createActiveTasks(context);
   const acknowledged = createAcknowledged(context);
   const unwanted = new Set<string>();
   const isFresh = (taskId: string): boolean => {
-    if (lives.has(taskId)) return false;
-    const held = journal.task(taskId);
-    return held === undefined || held.phase === "starting";
+    if (active.has(taskId)) return false;
+    const stored = journal.task(taskId);
+    return stored === undefined || stored.phase === "starting";
   };
   /** Returns whether the task has begun, now or before. */
   const start = (assignment: TaskAssignment): boolean => {
@@ -65,7 +65,7 @@ export function createTasks(context: TasksContext): Tasks {
     if (!isFresh(taskId)) return true;
     if (!context.holdsLease()) return false;
     journal.putTask({ taskId, phase: "starting", disconnectToleranceSeconds });
-    lives.carry(taskId, () => {
+    active.track(taskId, () => {
       context.log.info({ taskId, job: assignment.jobName }, "task");
       return taskSpec(context, assignment);
     });
@@ -73,14 +73,14 @@ export function createTasks(context: TasksContext): Tasks {
   };
   const remove = (taskId: string): void => {
     unwanted.add(taskId);
-    lives.stop(taskId, "removed");
+    active.stop(taskId, "removed");
     if (!isFresh(taskId)) return;
     recordEnd(context, { taskId, phase: "starting" }, { status: "removed" });
   };
   /** Ends a task that the server does not have any more. */
   const drop = (taskId: string): void => {
-    lives.stop(taskId, "removed");
-    if (lives.has(taskId) || journal.task(taskId)?.phase !== "starting") return;
+    active.stop(taskId, "removed");
+    if (active.has(taskId) || journal.task(taskId)?.phase !== "starting") return;
     journal.removeTask(taskId);
     context.secrets.remove(taskId);
   };
@@ -93,7 +93,7 @@ export function createTasks(context: TasksContext): Tasks {
       }
       if (isWhole) {
         const listed = new Set(tasks.map(({ taskId }) => taskId));
-        const known = new Set([...lives.ids(), ...journal.tasks().map(({ taskId }) => taskId)]);
+        const known = new Set([...active.ids(), ...journal.tasks().map(({ taskId }) => taskId)]);
         for (const taskId of known) if (!listed.has(taskId)) drop(taskId);
       }
       acknowledged.forget();
@@ -101,18 +101,18 @@ export function createTasks(context: TasksContext): Tasks {
     },
     stopping: () => {
       for (const taskId of unwanted) {
-        const held = journal.task(taskId);
-        if (held === undefined || held.endAcknowledged === true) unwanted.delete(taskId);
+        const stored = journal.task(taskId);
+        if (stored === undefined || stored.endAcknowledged === true) unwanted.delete(taskId);
       }
       return [...unwanted];
     },
-    adopt: lives.carry,
+    adopt: active.track,
     lost: (taskId) => {
-      const held = journal.task(taskId);
-      if (held === undefined) return;
-      recordEnd(context, held, taskReportOf(failure("unknown", "the container is gone")));
+      const stored = journal.task(taskId);
+      if (stored === undefined) return;
+      recordEnd(context, stored, taskReportOf(failure("unknown", "the container is gone")));
     },
-    stopAll: lives.stopAll,
+    stopAll: active.stopAll,
     afterAcknowledgement: acknowledged.removeContainers,
   };
 }
@@ -122,57 +122,61 @@ function noteTolerance(
   journal: Journal,
   { taskId, disconnectToleranceSeconds }: TaskAssignment,
 ): void {
-  const held = journal.task(taskId);
-  if (held === undefined || held.disconnectToleranceSeconds === disconnectToleranceSeconds) return;
-  journal.putTask({ ...held, disconnectToleranceSeconds });
+  const stored = journal.task(taskId);
+  if (stored === undefined || stored.disconnectToleranceSeconds === disconnectToleranceSeconds)
+    return;
+  journal.putTask({ ...stored, disconnectToleranceSeconds });
 }
 
 /** The tasks that have not ended. */
-function createLives(context: TasksContext) {
+function createActiveTasks(context: TasksContext) {
   const { signal, log } = context;
-  const lives = new Map<string, { readonly life: ContainerLife; readonly ended: Promise<void> }>();
+  const active = new Map<
+    string,
+    { readonly supervised: SupervisedContainer; readonly ended: Promise<void> }
+  >();
   return {
-    has: (taskId: string) => lives.has(taskId),
-    ids: () => lives.keys(),
-    carry: (taskId: string, container: Work["container"]): void => {
-      const life = beginLife(context, {
+    has: (taskId: string) => active.has(taskId),
+    ids: () => active.keys(),
+    track: (taskId: string, container: Work["container"]): void => {
+      const supervised = supervise(context, {
         id: taskId,
         container,
         onCreated: (containerId) => {
-          const held = context.journal.task(taskId);
-          context.journal.putTask({ ...held, taskId, phase: "starting", containerId });
+          const stored = context.journal.task(taskId);
+          context.journal.putTask({ ...stored, taskId, phase: "starting", containerId });
         },
         onStarted: (containerId, startedAt) => {
           recordStart(context, { taskId, phase: "running", containerId, startedAt });
         },
       });
-      const ended = life.end
+      const ended = supervised.end
         .then((end) => {
-          const held = context.journal.task(taskId) ?? { taskId, phase: "starting" };
-          recordEnd(context, held, reportOf(end), end.output);
+          const stored = context.journal.task(taskId) ?? { taskId, phase: "starting" };
+          recordEnd(context, stored, reportOf(end), end.output);
         })
         .catch((error: unknown) => {
           if (!signal.aborted) context.onFatal(error);
         })
-        .finally(() => lives.delete(taskId));
-      lives.set(taskId, { life, ended });
+        .finally(() => active.delete(taskId));
+      active.set(taskId, { supervised, ended });
     },
     stop: (taskId: string, reason: StopReason): void => {
-      lives
+      active
         .get(taskId)
-        ?.life.stop(reason)
+        ?.supervised.stop(reason)
         .catch(() => undefined);
     },
     stopAll: async (
       reason: StopReason,
       graceSeconds: number,
-      taskIds: Iterable<string> = lives.keys(),
+      taskIds: Iterable<string> = active.keys(),
     ): Promise<void> => {
-      const all = [...taskIds].flatMap((taskId) => lives.get(taskId) ?? []);
+      const all = [...taskIds].flatMap((taskId) => active.get(taskId) ?? []);
       if (all.length > 0) log.warn({ reason, tasks: all.length }, "stopping tasks");
       await Promise.all(
-        all.map(async ({ life, ended }) => {
-          await life.stop(reason, graceSeconds);
+        all.map(async ({ supervised, ended }) => {
+          await supervised.stop(reason, graceSeconds);
           await ended;
         }),
       );
@@ -181,14 +185,14 @@ function createLives(context: TasksContext) {
 }
 
 /** A container that was stopped is reported as that, whatever code its end left behind. */
-function reportOf({ end, stopReason }: LifeEnd): TaskReport {
+function reportOf({ end, stopReason }: ContainerResult): TaskReport {
   if (stopReason === undefined) return taskReportOf(end);
   if (stopReason === "removed") return { status: "removed" };
   const reason = stopReason === "nodeLost" ? "nodeLost" : "unknown";
   return taskReportOf(failure(reason, STOP_TEXTS[stopReason]));
 }
 
-function recordStart(context: TasksContext, task: HeldTask): void {
+function recordStart(context: TasksContext, task: TaskRecord): void {
   const { journal } = context;
   const { taskId, containerId } = task;
   if (journal.task(taskId)?.phase === "running") return;
@@ -199,18 +203,18 @@ function recordStart(context: TasksContext, task: HeldTask): void {
   context.onReport();
 }
 
-/** Puts a task's end on record; its container stays until the server knows. */
+/** Records a task's end; its container stays until the server knows. */
 function recordEnd(
   context: TasksContext,
-  held: HeldTask,
+  stored: TaskRecord,
   report: TaskReport,
   output?: string | undefined,
 ): void {
   const { journal } = context;
   journal.transaction(() => {
-    const { id } = addReport(context, held.taskId, report, output);
-    journal.putTask({ ...held, phase: "ended", endReportId: id });
-    journal.removeOutput(held.taskId);
+    const { id } = addReport(context, stored.taskId, report, output);
+    journal.putTask({ ...stored, phase: "ended", endReportId: id });
+    journal.removeOutput(stored.taskId);
   });
   context.onReport();
 }
@@ -221,14 +225,14 @@ function addReport(
   report: TaskReport,
   output?: string | undefined,
 ) {
-  const said = output === undefined ? {} : { output };
-  return journal.addReport({ kind: "task", at: clock.now(), taskId, report, ...said });
+  const withOutput = output === undefined ? {} : { output };
+  return journal.addReport({ kind: "task", at: clock.now(), taskId, report, ...withOutput });
 }
 
 /**
- * The tasks whose end the server knows. The answer to a poll that was asked before may still list
- * them as running, and without a record they would start again. So their records are kept until
- * that poll is answered; every later one is asked after the end was known.
+ * Cleans up the tasks whose end the server has acknowledged. The response to an earlier poll may
+ * still list them as running, and without a record they would start again. So their records are
+ * kept until that poll returns.
  */
 function createAcknowledged({
   journal,
@@ -257,7 +261,7 @@ function createAcknowledged({
         );
       }
     },
-    /** Forgets them; to be called after an answer to a poll was taken over. */
+    /** Forgets them; call it after applying a poll's response. */
     forget: (): void => {
       for (const taskId of removed) {
         journal.removeTask(taskId);

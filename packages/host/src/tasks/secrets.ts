@@ -39,19 +39,19 @@ export function secretFiles(folder: string): Secrets {
   const isRoot = process.getuid?.() === 0;
   return {
     put: (taskId, secrets, owner) => {
-      const place = folderOf(taskId);
-      rmSync(place, { recursive: true, force: true });
+      const taskFolder = folderOf(taskId);
+      rmSync(taskFolder, { recursive: true, force: true });
       // Others pass through to the folders of their own, and list nothing.
       mkdirSync(folder, { recursive: true, mode: 0o711 });
-      mkdirSync(place, { mode: 0o700 });
+      mkdirSync(taskFolder, { mode: 0o700 });
       for (const { name, value } of secrets) {
-        const file = join(place, name);
+        const file = join(taskFolder, name);
         writeFileSync(file, value, { mode: 0o400, flag: "wx" });
         if (isRoot) chownSync(file, owner.uid, owner.gid);
       }
-      if (isRoot) chownSync(place, owner.uid, owner.gid);
-      chmodSync(place, isRoot ? 0o500 : 0o700);
-      return place;
+      if (isRoot) chownSync(taskFolder, owner.uid, owner.gid);
+      chmodSync(taskFolder, isRoot ? 0o500 : 0o700);
+      return taskFolder;
     },
     retain: (taskIds) => {
       const kept = new Set(taskIds.map(nameOf));

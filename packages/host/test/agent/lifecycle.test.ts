@@ -33,14 +33,14 @@ describe("the end of an agent", () => {
     expect(world.host().status()).toMatchObject({ applied: true, current: true });
   });
 
-  it("with stopWorkloads stops and removes everything, and tells what became of it", async () => {
+  it("with stopWorkloads stops and removes everything, and reports the results", async () => {
     const world = await busy();
     const stopping = world.host().stop({ stopWorkloads: true });
     await world.clock.advance(5000);
     await stopping;
     expect(world.engine.containers.size).toBe(0);
-    const told = world.server.reports().filter((one) => one.kind === "run");
-    expect(told.at(-1)).toMatchObject({ record: { outcome: "failed", exitCode: 3 } });
+    const reported = world.server.reports().filter((one) => one.kind === "run");
+    expect(reported.at(-1)).toMatchObject({ record: { outcome: "failed", exitCode: 3 } });
   });
 
   it("a container that nobody declared is stopped as an orphan; another host's is not (A7)", async () => {
@@ -157,7 +157,7 @@ describe("a journal that fails", () => {
 });
 
 describe("a service", () => {
-  it("that keeps ending is told in the node's status, until it is steady again", async () => {
+  it("that keeps ending is reported in the node's status, until it is steady again", async () => {
     let ends = 0;
     const world = createWorld({
       behave: () => {
@@ -198,7 +198,7 @@ describe("a service", () => {
     });
   });
 
-  it("a gate that is declared no more while it runs is stopped, and what follows goes on", async () => {
+  it("a run-once step that is no longer declared while it runs is stopped, and what follows goes on", async () => {
     const world = createWorld({ behave: () => ({}) });
     await world.start();
     await world.declare(moduleOf("kometa", runOnce(), service()));

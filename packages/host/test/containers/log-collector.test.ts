@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { createOutputs } from "../../src/containers/log-collector.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { silentLog } from "../../src/runtime/log.ts";
-import { assignment, told } from "../support/assignments.ts";
+import { assignment, reportsOf } from "../support/assignments.ts";
 import type { Behaviour } from "../support/simulated-engine.ts";
 import { createWorld, moduleOf, runOnce, scheduled, type World } from "../support/world.ts";
 
@@ -32,7 +32,7 @@ describe("the output of a task", () => {
     const world = await worldWith({ prints: [{ afterMs: 5000, text: "half way" }] });
     await world.until("09:00:05.500");
     expect(world.server.printed("t1")).toBe("half way");
-    expect(told(world).at(-1)).toMatchObject({ status: "running" });
+    expect(reportsOf(world).at(-1)).toMatchObject({ status: "running" });
   });
 
   it("that prints nothing costs no request and no timer", async () => {
@@ -43,7 +43,7 @@ describe("the output of a task", () => {
     expect(world.clock.waiting).toBe(waiting);
     await world.until("09:01:30");
     expect(world.server.pieces).toEqual([]);
-    expect(told(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
+    expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
   });
 
   it("is sent in few pieces when much is printed", async () => {
@@ -55,7 +55,7 @@ describe("the output of a task", () => {
   });
 
   it("is whole at the server before the end of the task is known there", async () => {
-    const world = await worldWith({ afterMs: 1000, output: "first", lastWords: "" });
+    const world = await worldWith({ afterMs: 1000, output: "first", outputOnStop: "" });
     const { client } = world.server;
     const { sendOutput, report } = client;
     const order: string[] = [];
@@ -79,9 +79,9 @@ describe("the output of a task", () => {
     const refuse = () => Promise.reject(new ApiError(500, { code: "no", message: "no" }));
     Object.assign(world.server.client, { sendOutput: refuse });
     await world.until("09:00:02.500");
-    expect(told(world).at(-1)).toMatchObject({ status: "running" });
+    expect(reportsOf(world).at(-1)).toMatchObject({ status: "running" });
     await world.until("09:00:03.500");
-    expect(told(world).at(-1)).toMatchObject({ status: "stopped" });
+    expect(reportsOf(world).at(-1)).toMatchObject({ status: "stopped" });
   });
 
   it("is neither lost nor doubled while the server is away for a while", async () => {
@@ -101,19 +101,19 @@ describe("the output of a task", () => {
 
   it("is neither lost nor doubled wherever the agent is killed", async () => {
     const all = [...prints(40), { afterMs: 4100, text: "€ and 😀" }];
-    for (let deed = 1; deed < 60; deed += 1) {
+    for (let effect = 1; effect < 60; effect += 1) {
       const world = createWorld({
         now: "09:00:00",
         behave: () => ({ prints: all, afterMs: 5000, exitCode: 5 }),
       });
       world.server.setTasks([assignment()]);
-      await world.start({ killAt: deed });
+      await world.start({ killAt: effect });
       await world.until("09:00:06");
       world.kill();
       await world.start();
       await world.until("09:01:00");
-      expect(world.server.printed("t1"), `killed at deed ${deed}`).toBe(textOf(all));
-      expect(told(world).at(-1)).toEqual({ status: "stopped", exitCode: 5 });
+      expect(world.server.printed("t1"), `killed at deed ${effect}`).toBe(textOf(all));
+      expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 5 });
       expect(world.journal.output("t1")).toBeUndefined();
     }
   });

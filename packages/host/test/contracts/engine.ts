@@ -10,10 +10,10 @@ import type {
 import { isEngineError } from "../../src/engine/errors.ts";
 import { containerName, hostLabels, type Owner, writeLabels } from "../../src/engine/labels.ts";
 
-/** What a container of the suite does; each harness says it in its engine's words. */
+/** What a container of the suite does; each harness translates it for its engine. */
 export type Program =
   | { readonly does: "exit"; readonly code: number; readonly print?: string }
-  | { readonly does: "runUntilAsked"; readonly code: number; readonly lastWords?: string }
+  | { readonly does: "runUntilAsked"; readonly code: number; readonly outputOnStop?: string }
   | { readonly does: "ignoreAsking" }
   | { readonly does: "beUnknown" };
 
@@ -81,7 +81,7 @@ export function engineContract(name: string, open: () => Promise<EngineHarness>)
     };
 
     for (const code of [0, 3]) {
-      it(`[C31-31] a container that ends with ${code} is told with that code (A8)`, async () => {
+      it(`[C31-31] a container that ends with ${code} is reported with that code (A8)`, async () => {
         const id = await launch({ does: "exit", code });
         const exit = await endOf(engine.wait(id, forever));
         expect(exit).toEqual({ kind: "code", exitCode: code, outOfMemory: false });
@@ -126,7 +126,7 @@ export function engineContract(name: string, open: () => Promise<EngineHarness>)
       expect(await endOf(engine.wait(id, forever))).toMatchObject({ kind: "code", exitCode: 3 });
     });
 
-    it("stop asks first, and the container's own code is told", async () => {
+    it("stop asks first, and the container's own code is reported", async () => {
       const id = await launch({ does: "runUntilAsked", code: 7 });
       await harness.ready(engine, id);
       const stopping = engine.stop(id, 20);
@@ -188,7 +188,7 @@ export function engineContract(name: string, open: () => Promise<EngineHarness>)
       await stopping;
     });
 
-    it("the end of what was printed is told, from both streams", async () => {
+    it("the end of what was printed is returned, from both streams", async () => {
       const id = await launch({ does: "exit", code: 1, print: "atlas report" });
       await endOf(engine.wait(id, forever));
       expect((await engine.outputTail(id, 4096)).trim()).toBe("atlas report");
@@ -219,7 +219,7 @@ export function engineContract(name: string, open: () => Promise<EngineHarness>)
     });
 
     it("a new adapter reads on where another one ended (A7)", async () => {
-      const id = await launch({ does: "runUntilAsked", code: 0, lastWords: "and the end" });
+      const id = await launch({ does: "runUntilAsked", code: 0, outputOnStop: "and the end" });
       await harness.ready(engine, id);
       const first = await follow(engine, id);
       while (first.text === "") await new Promise((resolve) => setTimeout(resolve, 10));

@@ -40,7 +40,7 @@ const pair = fc.tuple(owner, owner, fc.nat()).map(([one, other, pick]): [Owner, 
   return [one, { ...other, ...Object.fromEntries(shared) }];
 });
 
-const carries = (labels: object, wanted: object): boolean =>
+const hasLabels = (labels: object, wanted: object): boolean =>
   Object.entries(wanted).every(([key, value]) => labels[key as keyof object] === value);
 
 describe("labels", () => {
@@ -48,7 +48,7 @@ describe("labels", () => {
     fc.assert(
       fc.property(label, owner, (host, one) => {
         expect(readLabels(host, writeLabels(host, one))).toEqual(one);
-        expect(carries(writeLabels(host, one), hostLabels(host))).toBe(true);
+        expect(hasLabels(writeLabels(host, one), hostLabels(host))).toBe(true);
       }),
     );
   });
@@ -58,16 +58,16 @@ describe("labels", () => {
       fc.property(label, label, pair, (host, other, [one, two]) => {
         fc.pre(host !== other);
         expect(readLabels(other, writeLabels(host, one))).toBeUndefined();
-        expect(carries(writeLabels(host, one), hostLabels(other))).toBe(false);
+        expect(hasLabels(writeLabels(host, one), hostLabels(other))).toBe(false);
         const same = JSON.stringify(one) === JSON.stringify(two);
-        expect(carries(writeLabels(host, one), writeLabels(host, two))).toBe(same);
+        expect(hasLabels(writeLabels(host, one), writeLabels(host, two))).toBe(same);
         expect(containerName(host, one) === containerName(host, two)).toBe(same);
         expect(containerName(host, one)).not.toBe(containerName(other, one));
         if (two.kind === "task") return;
         const wanted = containerLabels(host, two.kind, two);
         const isOfTwo =
           one.kind === two.kind && one.module === two.module && one.container === two.container;
-        expect(carries(writeLabels(host, one), wanted)).toBe(isOfTwo);
+        expect(hasLabels(writeLabels(host, one), wanted)).toBe(isOfTwo);
       }),
     );
   });

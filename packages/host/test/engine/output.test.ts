@@ -8,7 +8,7 @@ const frame = (stream: number, text: string): Buffer => {
   return Buffer.concat([head, Buffer.from(text)]);
 };
 
-it("what a container printed loses its NULs, which databases keep in no text (A8)", () => {
+it("what a container printed loses its NULs, which PostgreSQL cannot store (A8)", () => {
   const raw = Buffer.concat([frame(1, "a\0b"), frame(2, "\0\0")]);
   expect(lastCharacters(demultiplex(raw), 100)).toBe("a\uFFFDb\uFFFD\uFFFD");
 });

@@ -9,7 +9,11 @@ function behaviourOf(program: Program): Behaviour {
     case "exit":
       return { afterMs: 10, exitCode: program.code, output: program.print ?? "" };
     case "runUntilAsked":
-      return { stopCode: program.code, output: "ready\n", lastWords: program.lastWords ?? "" };
+      return {
+        stopCode: program.code,
+        output: "ready\n",
+        outputOnStop: program.outputOnStop ?? "",
+      };
     case "ignoreAsking":
       return { ignoresStop: true };
     case "beUnknown":

@@ -119,7 +119,7 @@ describe("the journal", () => {
     expect(journal.pendingReports(1)[0]?.id).toBe(first.id);
   });
 
-  it("that is damaged, at its beginning or in the middle, is told in words one can act on", () => {
+  it("that is damaged, at its beginning or in the middle, is reported with help", () => {
     for (let index = 0; index < 200; index += 1) journal.addReport(report(`t${index}`));
     journal.close();
     const whole = readFileSync(file);

@@ -110,7 +110,7 @@ describe("applying installs and runs nothing", () => {
     expect(world.startsOf("kometa-sync").map(({ startedAt }) => startedAt)).toEqual(TWELVE);
   });
 
-  it("[A53-21] on the host's own clock, with the link cut, and each told once after (A2, A8)", async () => {
+  it("[A53-21] on the host's own clock, with the link cut, and each reported once afterwards (A2, A8)", async () => {
     const world = createWorld({ now: "12:00:30", behave: () => ({ afterMs: 10_000 }) });
     await world.start();
     await world.declare(moduleOf("kometa", scheduled("*/5 * * * *")));
@@ -120,12 +120,12 @@ describe("applying installs and runs nothing", () => {
     expect(world.server.received).toEqual([]);
     world.server.cut(false);
     await world.until("13:02:00");
-    const told = world.server.received.flatMap((report) =>
+    const reported = world.server.received.flatMap((report) =>
       report.kind === "run" && report.record.outcome === "succeeded"
         ? [report.record.occurrenceAt]
         : [],
     );
-    expect(told).toEqual(TWELVE);
+    expect(reported).toEqual(TWELVE);
   });
 });
 
@@ -204,7 +204,7 @@ describe("what stands before and behind a schedule", () => {
 
   it("[A53-24] the same again at the very minute does not take its run away (A1)", async () => {
     const world = await nightly("02:59:58");
-    // The clock jumps over the minute, and the schedule is applied again before it is looked at.
+    // The clock jumps over the minute, and the schedule is applied again before it is evaluated.
     world.clock.step(4000);
     await world.declare(NIGHTLY);
     await world.until("03:01:00");
@@ -233,15 +233,15 @@ describe("what stands before and behind a schedule", () => {
   });
 
   it("[A53-25] killed between install and record, the next apply installs it: one run each (A1, A7)", async () => {
-    for (let deed = 1; deed < 30; deed += 1) {
+    for (let effect = 1; effect < 30; effect += 1) {
       const world = createWorld({ behave: () => ({ afterMs: 1000 }) });
-      await world.start({ killAt: deed });
+      await world.start({ killAt: effect });
       await world.declare(moduleOf("kometa", scheduled("* * * * *")));
       await world.until("12:00:40");
       world.kill();
       await world.start();
       await world.until("12:03:30");
-      expect(outcomes(world, "kometa-sync"), `killed at deed ${deed}`).toEqual([
+      expect(outcomes(world, "kometa-sync"), `killed at deed ${effect}`).toEqual([
         "12:01 succeeded 0",
         "12:02 succeeded 0",
         "12:03 succeeded 0",

@@ -47,8 +47,8 @@ describe("a run that fails", () => {
       output: "no library",
     }));
     await world.until("03:01:00");
-    const told = world.server.reports().filter((one) => one.kind === "run");
-    expect(told.at(-1)).toMatchObject({
+    const reported = world.server.reports().filter((one) => one.kind === "run");
+    expect(reported.at(-1)).toMatchObject({
       module: "kometa",
       container: "kometa-sync",
       record: { outcome: "failed", occurrenceAt: at("03:00"), exitCode: 17, output: "no library" },
@@ -83,9 +83,10 @@ describe("a run that fails", () => {
     await world.start();
     await world.declare(moduleOf("kometa", scheduled("0 3 * * *")));
     await world.until("03:10:00");
-    const told = world.server.statuses.filter((one) => one.at >= at("02:59"));
-    expect(told.length).toBeGreaterThan(100);
-    for (const { status } of told) expect(status).toMatchObject({ applied: true, current: true });
+    const reported = world.server.statuses.filter((one) => one.at >= at("02:59"));
+    expect(reported.length).toBeGreaterThan(100);
+    for (const { status } of reported)
+      expect(status).toMatchObject({ applied: true, current: true });
     expect(outcomes(world, "kometa-sync")).toEqual(["03:00 failed 17"]);
   });
 

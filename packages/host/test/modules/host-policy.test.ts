@@ -189,7 +189,7 @@ describe("the declaration as a whole", () => {
     }
   });
 
-  it("an answer over the byte limit is given up before it is parsed", async () => {
+  it("a response over the byte limit is given up before it is parsed", async () => {
     const endless = new ReadableStream({
       pull: (controller) => controller.enqueue(new Uint8Array(1024 * 1024)),
     });
@@ -327,7 +327,7 @@ describe("no host command, by any way", () => {
 });
 
 describe("a bound that its owner narrows between two starts (R7)", () => {
-  it("holds at once for what was taken up before: nothing outside of it is started", async () => {
+  it("holds at once for what was accepted before: nothing outside of it is started", async () => {
     const world = createWorld({
       behave: ({ spec }) => (spec.environment.MESH_NAME === "kometa-web" ? {} : { afterMs: 1000 }),
     });
@@ -377,7 +377,7 @@ describe("a declaration made to hurt who validates it", () => {
     },
   );
 
-  it("with a key of a megabyte is refused in words that a heartbeat can carry", async () => {
+  it("with a key of a megabyte is refused with a message that fits into a heartbeat", async () => {
     const world = await send({ ...good(), ["x".repeat(1_000_000)]: 1 });
     const [problem] = world.server.lastStatus()?.problems ?? [];
     expect(problem?.message.length).toBeLessThanOrEqual(4096);

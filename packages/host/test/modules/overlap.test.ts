@@ -74,7 +74,7 @@ describe("due while the last run goes on", () => {
     expect(world.startsOf("kometa-sync")[0]).toMatchObject({ endedAt: at("12:17"), exitCode: 3 });
   });
 
-  it("[A53-41] a skip is no fault of the machine: applied and current after each (A3, A4)", async () => {
+  it("[A53-41] a skip is not a problem of the node: applied and current after each (A3, A4)", async () => {
     const world = await overrun(8);
     for (const when of ["12:10", "12:15"]) {
       const after = world.server.statuses.find((one) => one.at > at(when));

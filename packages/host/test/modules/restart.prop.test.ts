@@ -5,7 +5,7 @@ import { createWorld, moduleOf, scheduled, type World } from "../support/world.t
 /** What happens to the host between two stretches of time. */
 type Turn =
   | { readonly kind: "killNow" }
-  | { readonly kind: "killAt"; readonly deed: number }
+  | { readonly kind: "killAt"; readonly effect: number }
   | { readonly kind: "step"; readonly ms: number }
   | { readonly kind: "engineAway"; readonly ms: number }
   | { readonly kind: "engineRestart" }
@@ -14,7 +14,7 @@ type Turn =
 
 const turn: fc.Arbitrary<Turn> = fc.oneof(
   fc.constant<Turn>({ kind: "killNow" }),
-  fc.integer({ min: 1, max: 30 }).map((deed): Turn => ({ kind: "killAt", deed })),
+  fc.integer({ min: 1, max: 30 }).map((effect): Turn => ({ kind: "killAt", effect })),
   fc
     .constantFrom(-86_400_000, -3_600_000, -61_000, -1500, 1500, 61_000, 3_600_000, 86_400_000)
     .map((ms): Turn => ({ kind: "step", ms })),
@@ -52,7 +52,7 @@ async function live(world: World, { schedule, turns }: Story): Promise<void> {
         await world.start();
         break;
       case "killAt":
-        world.life().killAt(one.deed);
+        world.life().killAt(one.effect);
         await world.clock.advance(downMs + 60_000);
         world.kill();
         await world.start();
@@ -92,18 +92,18 @@ function expectNeverTwo(world: World): void {
 
 it("[A53-40] never two at once: kills anywhere, clock steps, engine away (A4, A7, D11)", async () => {
   await fc.assert(
-    fc.asyncProperty(story, async (told) => {
+    fc.asyncProperty(story, async (reported) => {
       let nth = 0;
       const world = createWorld({
         behave: () => {
           nth += 1;
           return {
-            afterMs: told.durations[nth % told.durations.length] ?? 500,
-            exitCode: told.codes[nth % told.codes.length] ?? 0,
+            afterMs: reported.durations[nth % reported.durations.length] ?? 500,
+            exitCode: reported.codes[nth % reported.codes.length] ?? 0,
           };
         },
       });
-      await live(world, told);
+      await live(world, reported);
       expectNeverTwo(world);
 
       const stretches = world.startsOf("kometa-sync");

@@ -87,7 +87,7 @@ describe("each run is a run of its own", () => {
     expect(found).toEqual([[], ["half"]]);
   });
 
-  it("[A53-46] a run is told an id of its own and its occurrence, also if it starts late (J12)", async () => {
+  it("[A53-46] a run gets an id of its own and its occurrence, also if it starts late (J12)", async () => {
     const world = createWorld();
     await world.start();
     await world.declare(

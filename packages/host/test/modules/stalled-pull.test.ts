@@ -22,10 +22,10 @@ function stuckWorld() {
   Object.assign(world.engine, {
     ensureImage: (image: string) => (isStuck ? stuck : pull(image)),
   });
-  const mend = (): void => {
+  const restore = (): void => {
     isStuck = false;
   };
-  return { world, letGo, mend };
+  return { world, letGo, restore };
 }
 
 describe("an image whose pull never ends", () => {
@@ -33,11 +33,11 @@ describe("an image whose pull never ends", () => {
     ["a service", service()],
     ["a run-once step", runOnce()],
   ])("holds up no new declaration: %s", async (_, resource) => {
-    const { world, mend } = stuckWorld();
+    const { world, restore } = stuckWorld();
     await world.start();
     await world.declare(moduleOf("kometa", resource, scheduled("* * * * *")));
     await world.until("12:01:30");
-    mend();
+    restore();
     await world.declare(moduleOf("kometa", service("fixed")));
     await world.until("12:02:30");
     expect(world.startsOf("fixed")).toHaveLength(1);

@@ -30,8 +30,8 @@ interface Call {
   readonly at: number;
 }
 
-/** A link to a server whose answers the test gives; a call that it gives none is held for ever. */
-function linked(answers: Partial<AgentClient>, log: Log = silentLog) {
+/** A connection to a server whose responses the test supplies. Any other call never returns. */
+function linked(responses: Partial<AgentClient>, log: Log = silentLog) {
   const clock = virtualClock(0);
   const journal = sqliteJournal(":memory:");
   const calls: Call[] = [];
@@ -44,10 +44,12 @@ function linked(answers: Partial<AgentClient>, log: Log = silentLog) {
   const leases: { sentAt: number }[] = [];
   const client = (what: Call["what"]) => (request: never, options: never) => {
     calls.push({ what, at: clock.elapsed() });
-    const answer = answers[what] as
+    const response = responses[what] as
       | ((request: never, options: never) => Promise<never>)
       | undefined;
-    return answer === undefined ? new Promise<never>(() => undefined) : answer(request, options);
+    return response === undefined
+      ? new Promise<never>(() => undefined)
+      : response(request, options);
   };
   const link = createLink({
     client: {
@@ -128,7 +130,7 @@ describe("the agent's side of the link", () => {
     world.stop();
   });
 
-  it("tells a server that lost the node who it is", async () => {
+  it("registers again with a server that lost the node", async () => {
     let known = true;
     const world = linked({
       register: async () => {
@@ -215,7 +217,7 @@ describe("the agent's side of the link", () => {
   });
 });
 
-describe("what the log says of a server that does not answer", () => {
+describe("what the log says of a server that does not respond", () => {
   const HOW_TO_JOIN =
     "set MESH_JOIN_TOKEN to a token that `mesh node token` prints, and leave out MESH_TOKEN";
 
@@ -233,14 +235,14 @@ describe("what the log says of a server that does not answer", () => {
     await clock.advance(30_000);
     error = new ApiError(403, { code: "auth.node", message: "this is an operator's", help: "no" });
     await clock.advance(60_000);
-    error = new ApiError(400, { code: "shape.value", message: "a fault", help: "mend it" });
+    error = new ApiError(400, { code: "shape.value", message: "an error", help: "fix it" });
     await clock.advance(60_000);
     stop();
     expect(lines).toMatchObject([
       { text: "connection refused at http://server", help: expect.stringContaining("MESH_SERVER") },
       { text: "the server rejected a request: no such token", help: HOW_TO_JOIN },
       { text: "the server rejected a request: this is an operator's", help: HOW_TO_JOIN },
-      { text: "the server rejected a request: a fault", help: "mend it" },
+      { text: "the server rejected a request: an error", help: "fix it" },
     ]);
   });
 });
@@ -263,14 +265,14 @@ describe("a server that has been taken over", () => {
     },
   );
 
-  it("that answers every poll at once is asked ten times a second at most", async () => {
-    let answers = 0;
+  it("that returns every poll at once is polled ten times a second at most", async () => {
+    let responses = 0;
     const { clock, times, stop } = linked({
       register: async () => LEASE,
       poll: async () => {
-        answers += 1;
+        responses += 1;
         // The test's own end, should nothing slow the agent down.
-        if (answers > 500) return new Promise(() => undefined);
+        if (responses > 500) return new Promise(() => undefined);
         return { isWhole: false, tasks: [] };
       },
     });
@@ -280,12 +282,12 @@ describe("a server that has been taken over", () => {
   });
 
   it("that acknowledges what was never sent gets the reports at the pace of failures", async () => {
-    let answers = 0;
+    let responses = 0;
     const { clock, journal, times } = linked({
       register: async () => LEASE,
       report: async () => {
-        answers += 1;
-        if (answers > 500) return new Promise(() => undefined);
+        responses += 1;
+        if (responses > 500) return new Promise(() => undefined);
         return { acknowledged: ["other-1"] };
       },
     });

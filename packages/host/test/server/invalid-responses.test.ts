@@ -25,18 +25,18 @@ const clientOf = (baseUrl: string, declarationBytes = 1000) =>
 
 const poll = (baseUrl: string) => clientOf(baseUrl).poll({ node: "n1" });
 
-describe("an answer that is not the protocol's", () => {
+describe("a response that violates the protocol", () => {
   it.each([301, 302, 303, 307, 308])(
     "a redirect (%i) sends the host nowhere (R7)",
     async (status) => {
       const reached: string[] = [];
-      const inside = await serve((request, answer) => {
+      const inside = await serve((request, response) => {
         reached.push(`${request.method} ${request.url}`);
-        answer.end("{}");
+        response.end("{}");
       });
-      const server = await serve((request, answer) => {
+      const server = await serve((request, response) => {
         request.resume();
-        answer.writeHead(status, { location: `${inside}/containers/x/start` }).end();
+        response.writeHead(status, { location: `${inside}/containers/x/start` }).end();
       });
       await expect(poll(server)).rejects.toMatchObject({ status });
       expect(reached).toEqual([]);
@@ -44,12 +44,12 @@ describe("an answer that is not the protocol's", () => {
   );
 
   it("more than the host allows is given up, packed or not", async () => {
-    const server = await serve((request, answer) => {
+    const server = await serve((request, response) => {
       request.resume();
-      answer.writeHead(200);
+      response.writeHead(200);
       const piece = Buffer.alloc(1024 * 1024, " ");
       const more = (): void => {
-        if (!answer.destroyed) answer.write(piece, () => setImmediate(more));
+        if (!response.destroyed) response.write(piece, () => setImmediate(more));
       };
       more();
     });
@@ -57,17 +57,17 @@ describe("an answer that is not the protocol's", () => {
   });
 
   it("half of one is an error, and so is none of this protocol", async () => {
-    const half = await serve((request, answer) => {
+    const half = await serve((request, response) => {
       request.resume();
-      answer.writeHead(200, { "content-length": "100" });
-      answer.write('{"isWhole"');
-      setImmediate(() => answer.destroy());
+      response.writeHead(200, { "content-length": "100" });
+      response.write('{"isWhole"');
+      setImmediate(() => response.destroy());
     });
     await expect(poll(half)).rejects.toThrow();
     for (const text of ["", "[]", "null", '{"isWhole":1,"tasks":[]}', '{"isWhole":true}']) {
-      const server = await serve((request, answer) => {
+      const server = await serve((request, response) => {
         request.resume();
-        answer.end(text);
+        response.end(text);
       });
       await expect(poll(server)).rejects.toThrow();
     }

@@ -20,20 +20,20 @@ function server() {
   const tokens = new Set<string>();
   const joins: unknown[] = [];
   const fetch: Fetch = async (url, { headers, body }) => {
-    const answer = (status: number, value: unknown) => ({
+    const response = (status: number, value: unknown) => ({
       status,
       text: async () => JSON.stringify(value),
     });
-    const refused = answer(401, { error: { code: "auth.token", message: "not known" } });
+    const refused = response(401, { error: { code: "auth.token", message: "not known" } });
     if (url.endsWith("/agent/join")) {
       const request = JSON.parse(body ?? "") as { joinToken: string };
       joins.push(request);
       if (request.joinToken !== "for new nodes") return refused;
       tokens.add(`own-${joins.length}`);
-      return answer(200, { token: `own-${joins.length}` });
+      return response(200, { token: `own-${joins.length}` });
     }
     const token = headers.authorization?.replace("Bearer ", "") ?? "";
-    return tokens.has(token) ? answer(200, { leaseSeconds: 30, serverVersion: "1" }) : refused;
+    return tokens.has(token) ? response(200, { leaseSeconds: 30, serverVersion: "1" }) : refused;
   };
   const agent = (more: Partial<NodeAccess> = {}) =>
     nodeClient({

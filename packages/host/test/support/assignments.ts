@@ -21,8 +21,8 @@ export function assignment(more: Partial<TaskAssignment> = {}, work: object = {}
   };
 }
 
-/** What the server was told of tasks, in order, each report once. */
-export function told(world: World, taskId = "t1") {
+/** The reports of a task that the server received, in order, each once. */
+export function reportsOf(world: World, taskId = "t1") {
   return world.server
     .reports()
     .flatMap((one) => (one.kind === "task" && one.taskId === taskId ? [one.report] : []));

@@ -1,12 +1,12 @@
-/** A life that can be ended between any two of its deeds, as a killed process ends. */
+/** A life that can be ended between any two of its side effects, as a killed process ends. */
 export interface Life {
   readonly isDead: () => boolean;
   kill(): void;
-  /** Ends the life just before its nth deed from now. */
-  killAt(deeds: number): void;
-  readonly deeds: () => number;
+  /** Ends the life just before its nth side effect from now. */
+  killAt(effects: number): void;
+  readonly effects: () => number;
   /** Wraps something of the outside: once dead, nothing reaches it and nothing comes back. */
-  mortal<T extends object>(target: T): T;
+  killable<T extends object>(target: T): T;
 }
 
 type Callback = (...args: unknown[]) => unknown;
@@ -15,28 +15,28 @@ class Dead extends Error {}
 
 export function createLife(): Life {
   let isDead = false;
-  let deeds = 0;
+  let effects = 0;
   let last = Number.POSITIVE_INFINITY;
-  const deed = (): void => {
-    deeds += 1;
-    if (deeds >= last) isDead = true;
+  const effect = (): void => {
+    effects += 1;
+    if (effects >= last) isDead = true;
   };
   const life: Life = {
     isDead: () => isDead,
-    deeds: () => deeds,
+    effects: () => effects,
     kill: () => {
       isDead = true;
     },
     killAt: (from) => {
-      last = deeds + from;
+      last = effects + from;
     },
-    mortal: (target) =>
+    killable: (target) =>
       new Proxy(target, {
         get(object, key) {
           const value: unknown = Reflect.get(object, key);
           if (typeof value !== "function") return value;
           return (...args: unknown[]) => {
-            if (isDeed(key)) deed();
+            if (isEffect(key)) effect();
             if (isDead) return die(key);
             const given = args.map((one) =>
               typeof one === "function" ? guarded(one as Callback) : one,
@@ -64,7 +64,7 @@ export function createLife(): Life {
 }
 
 /** Only what changes something outside is a point to die at. */
-function isDeed(key: string | symbol): boolean {
+function isEffect(key: string | symbol): boolean {
   return (
     typeof key === "string" &&
     /^(set|put|remove|add|acknowledge|transaction|create|start|stop|ensure|register|heartbeat|report|send)/.test(
@@ -73,7 +73,7 @@ function isDeed(key: string | symbol): boolean {
   );
 }
 
-/** What the dead get: promises for ever, and from what answers at once, an end. */
+/** After the kill, asynchronous calls never settle and synchronous ones throw. */
 function die(key: string | symbol): unknown {
   if (key === "after") return () => undefined;
   if (key === "now" || key === "elapsed") return 0;

@@ -12,19 +12,19 @@ import type { OutputPiece } from "../../src/journal/journal.ts";
 import type { Clock } from "../../src/runtime/clock.ts";
 import type { AgentClient } from "../../src/server/context.ts";
 
-/** A server in memory: it says what a node should hold and keeps what the node tells. */
+/** An in-memory server, which sends a node its desired state and keeps its reports. */
 export interface FakeServer {
   readonly client: AgentClient;
   declare(declaration: unknown): void;
   setTasks(tasks: readonly TaskAssignment[]): void;
-  /** While cut, nobody answers. */
+  /** While cut, every call fails. */
   cut(isCut: boolean): void;
   /** Takes reports without acknowledging them. */
   deafen(isDeaf: boolean): void;
-  /** Lets a test change, delay or lose the next answer to a poll on its way to the agent. */
-  onNextAnswer(travel: (answer: PollAnswer) => Promise<PollAnswer>): void;
-  /** What was answered to polls, in order; lost answers too. */
-  readonly answers: readonly PollAnswer[];
+  /** Lets a test change, delay or lose the next response to a poll on its way to the agent. */
+  onNextResponse(travel: (response: PollAnswer) => Promise<PollAnswer>): void;
+  /** The responses to polls, in order, including lost ones. */
+  readonly responses: readonly PollAnswer[];
   /** Every report as received, repetitions included. */
   readonly received: readonly Report[];
   /** What a task or run has printed; `<n>` stands for n characters that were left out. */
@@ -38,8 +38,8 @@ export interface FakeServer {
   lastStatus(): NodeStatus | undefined;
 }
 
-/** A poll is answered after this long at the latest, as the server does it. */
-const HELD_MS = 25_000;
+/** The timeout of a poll, as on the real server. */
+const POLL_TIMEOUT_MS = 25_000;
 
 export function fakeServer(options: {
   clock: Clock;
@@ -58,7 +58,7 @@ export function fakeServer(options: {
     tasks: [],
     sent: new Set(),
     travel: undefined,
-    answers: [],
+    responses: [],
     isCut: false,
     isDeaf: false,
     received: [],
@@ -83,10 +83,10 @@ export function fakeServer(options: {
       state.isCut = value;
       wakeAll(state);
     },
-    onNextAnswer: (travel) => {
+    onNextResponse: (travel) => {
       state.travel = travel;
     },
-    answers: state.answers,
+    responses: state.responses,
     deafen: (value) => {
       state.isDeaf = value;
     },
@@ -107,10 +107,10 @@ interface ServerState {
   /** A declaration is sent once whatever its generation, and again while the node has another. */
   isUnsent: boolean;
   tasks: readonly TaskAssignment[];
-  /** Tasks that were sent since the last answer that had everything, this included. */
+  /** Tasks that were sent since the last full response, this included. */
   readonly sent: Set<string>;
-  travel: ((answer: PollAnswer) => Promise<PollAnswer>) | undefined;
-  readonly answers: PollAnswer[];
+  travel: ((response: PollAnswer) => Promise<PollAnswer>) | undefined;
+  readonly responses: PollAnswer[];
   isCut: boolean;
   isDeaf: boolean;
   readonly received: Report[];
@@ -145,15 +145,15 @@ function clientOf(state: ServerState): AgentClient {
       const signal = call?.signal as AbortSignal | undefined;
       const isWhole = request.isCurrent !== true;
       if (isWhole) state.sent.clear();
-      else if (newsFor(state, request) === undefined) await changed(state, signal);
+      else if (changesFor(state, request) === undefined) await changed(state, signal);
       check();
-      const answer = { isWhole, tasks: [], ...newsFor(state, request) };
-      for (const { taskId } of answer.tasks) state.sent.add(taskId);
+      const response = { isWhole, tasks: [], ...changesFor(state, request) };
+      for (const { taskId } of response.tasks) state.sent.add(taskId);
       state.isUnsent = false;
-      state.answers.push(answer);
+      state.responses.push(response);
       const { travel } = state;
       state.travel = undefined;
-      return travel === undefined ? answer : travel(answer);
+      return travel === undefined ? response : travel(response);
     },
     sendOutput: async ({ pieces }) => {
       check();
@@ -182,7 +182,7 @@ function printed(pieces: readonly OutputPiece[], of: string): string {
 }
 
 /** What the node has to learn: tasks that it does not have or is to stop, a declaration. */
-function newsFor(
+function changesFor(
   { tasks, sent, kept, declaration, isUnsent }: ServerState,
   { generation, stopping = [] }: PollRequest,
 ): Partial<PollAnswer> | undefined {
@@ -194,15 +194,15 @@ function newsFor(
         : [],
     ),
   );
-  const news = tasks
+  const changed = tasks
     .filter(({ taskId }) => !ended.has(taskId))
     .filter(({ taskId, desiredStatus }) =>
       desiredStatus === "removed" ? !stopping.includes(taskId) : !sent.has(taskId),
     );
   const found = (declaration as HostDeclaration | undefined)?.generation;
   const isNewer = isUnsent || (found !== undefined && found !== generation);
-  if (news.length === 0 && !isNewer) return undefined;
-  return { tasks: news, ...(isNewer ? { declaration: declaration as HostDeclaration } : {}) };
+  if (changed.length === 0 && !isNewer) return undefined;
+  return { tasks: changed, ...(isNewer ? { declaration: declaration as HostDeclaration } : {}) };
 }
 
 async function changed(state: ServerState, signal: AbortSignal | undefined): Promise<void> {
@@ -213,7 +213,7 @@ async function changed(state: ServerState, signal: AbortSignal | undefined): Pro
       resolve();
     };
     // Tests that pass whole days use a long lease, and then need few polls as well.
-    const timeoutMs = Math.max(HELD_MS, (state.lease.leaseSeconds * 1000) / 4);
+    const timeoutMs = Math.max(POLL_TIMEOUT_MS, (state.lease.leaseSeconds * 1000) / 4);
     const cancel = state.clock.after(timeoutMs, done);
     state.waiting.push(done);
     signal?.addEventListener("abort", done);

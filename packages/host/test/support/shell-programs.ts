@@ -11,7 +11,7 @@ export function shellCommand(program: Program): readonly string[] {
         "sh",
         "-c",
         `trap 'echo "$0"; exit ${program.code}' TERM; echo ready; ${FOREVER}`,
-        program.lastWords ?? "",
+        program.outputOnStop ?? "",
       ];
     case "ignoreAsking":
       return ["sh", "-c", `trap '' TERM; echo ready; ${FOREVER}`];

@@ -27,7 +27,7 @@ export interface Behaviour {
   /** What it prints later, so long after its start. */
   readonly prints?: readonly { readonly afterMs: number; readonly text: string }[];
   /** What it prints when it is asked to end. */
-  readonly lastWords?: string;
+  readonly outputOnStop?: string;
 }
 
 export interface SimulatedContainer {
@@ -67,7 +67,7 @@ export interface SimulatedEngine extends Engine {
   setAvailable(available: boolean): void;
   /** Ends everything that runs, as an engine does that restarts: code 137. */
   restart(): void;
-  /** Ends one container from outside, with a code or in a way that nobody can tell. */
+  /** Ends one container from outside, with a code or in an unknown way. */
   end(id: string, exit: Exit): void;
 }
 
@@ -81,7 +81,7 @@ export interface SimulatedEngineOptions {
 
 export function simulatedEngine(options: SimulatedEngineOptions): SimulatedEngine {
   const world = emptyWorld(options);
-  const answer = <T>(value: () => T): Promise<T> => {
+  const response = <T>(value: () => T): Promise<T> => {
     check(world);
     return Promise.resolve(value());
   };
@@ -99,7 +99,7 @@ export function simulatedEngine(options: SimulatedEngineOptions): SimulatedEngin
       for (const id of world.containers.keys()) endContainer(world, id, code(137));
     },
     end: (id, exit) => endContainer(world, id, exit),
-    hasImage: async (image) => answer(() => world.images.has(image)),
+    hasImage: async (image) => response(() => world.images.has(image)),
     ensureImage: async (image) => {
       check(world);
       if (world.images.has(image)) return;
@@ -113,12 +113,14 @@ export function simulatedEngine(options: SimulatedEngineOptions): SimulatedEngin
     create: async (spec) => createContainer(world, spec),
     start: async (id) => startContainer(world, id),
     wait: (id, signal) => waitForEnd(world, id, signal),
-    inspect: async (id) => answer(() => world.containers.get(id)?.state),
+    inspect: async (id) => response(() => world.containers.get(id)?.state),
     stop: (id, graceSeconds) => stopContainer(world, id, graceSeconds),
     remove: (idOrName) => removeContainer(world, idOrName),
     list: async (labels) => {
       check(world);
-      return [...world.containers.values()].filter(({ spec }) => carries(spec, labels)).map(owned);
+      return [...world.containers.values()]
+        .filter(({ spec }) => hasLabels(spec, labels))
+        .map(owned);
     },
     follow: (id, take, options) => followOutput(world, id, take, options),
     outputTail: async (id, limit) => {
@@ -165,7 +167,7 @@ function emptyWorld({ clock, behave }: SimulatedEngineOptions): SimulatedWorld {
 }
 
 function check(world: SimulatedWorld): void {
-  if (!world.available) throw new EngineError("unavailable", "the engine does not answer");
+  if (!world.available) throw new EngineError("unavailable", "the engine does not respond");
 }
 
 function record(world: SimulatedWorld, kind: EngineCall["kind"], name: string): void {
@@ -225,7 +227,7 @@ function createContainer(world: SimulatedWorld, spec: ContainerSpec): string {
   record(world, "create", spec.name);
   for (const one of world.containers.values()) {
     if (one.spec.name !== spec.name) continue;
-    if (carries(one.spec, spec.labels)) return one.id;
+    if (hasLabels(one.spec, spec.labels)) return one.id;
     throw new EngineError("neverStarted", `the name ${spec.name} is taken`);
   }
   world.created += 1;
@@ -296,8 +298,8 @@ async function stopContainer(
   const container = world.containers.get(id);
   if (container?.state.phase !== "running") return;
   record(world, "stop", container.spec.name);
-  const { ignoresStop, stopCode, lastWords } = container.behaviour;
-  print(world, container, lastWords);
+  const { ignoresStop, stopCode, outputOnStop } = container.behaviour;
+  print(world, container, outputOnStop);
   if (ignoresStop !== true) return endContainer(world, id, code(stopCode ?? 143));
   const end = waitForEnd(world, id, new AbortController().signal);
   const cancel = world.clock.after(graceSeconds * 1000, () => endContainer(world, id, code(137)));
@@ -324,7 +326,7 @@ function code(exitCode: number, outOfMemory = false): Exit {
   return { kind: "code", exitCode, outOfMemory };
 }
 
-function carries(spec: ContainerSpec, labels: Labels): boolean {
+function hasLabels(spec: ContainerSpec, labels: Labels): boolean {
   return Object.entries(labels).every(([key, value]) => spec.labels[key] === value);
 }
 

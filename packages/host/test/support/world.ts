@@ -56,7 +56,7 @@ export interface World {
   declare(...modules: readonly ModuleManifest[]): Promise<HostDeclaration>;
   /** Goes on until the wall clock shows this instant. */
   until(text: string): Promise<void>;
-  /** Starts of a container, in the words of the engine's own record. */
+  /** Starts of a container, as the engine recorded them. */
   startsOf(container: string): readonly Stretch[];
   records(container?: string): readonly RunReport[];
 }
@@ -160,17 +160,17 @@ function startLife(
   },
 ): Host | undefined {
   const { settings, files } = parts;
-  const journal = life.mortal(parts.journal);
+  const journal = life.killable(parts.journal);
   try {
     return startHost({
       settings,
       files,
       journal,
-      clock: life.mortal<VirtualClock>(parts.clock),
-      engine: life.mortal<SimulatedEngine>(parts.engine),
+      clock: life.killable<VirtualClock>(parts.clock),
+      engine: life.killable<SimulatedEngine>(parts.engine),
       accounts: mappedAccounts(journal, settings.bound.accountRange),
       secrets: parts.secrets,
-      client: life.mortal(parts.server.client),
+      client: life.killable(parts.server.client),
       log: silentLog,
     });
   } catch (error) {

@@ -1,7 +1,7 @@
 import { tmpdir } from "node:os";
 import { expect, it } from "vitest";
 import { defaultBound, settingsOf } from "../../src/agent/config.ts";
-import { assignment, told } from "../support/assignments.ts";
+import { assignment, reportsOf } from "../support/assignments.ts";
 import { createWorld } from "../support/world.ts";
 
 const GiB = 2 ** 30;
@@ -19,7 +19,7 @@ async function run(task: ReturnType<typeof assignment>, maximum = {}) {
   await world.start();
   world.server.setTasks([task]);
   await world.until("09:00:10");
-  return { spec: world.engine.stretches[0]?.spec, report: told(world).at(-1) };
+  return { spec: world.engine.stretches[0]?.spec, report: reportsOf(world).at(-1) };
 }
 
 const limited = ([cpuMillicores, memoryBytes]: readonly unknown[]) =>

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { assignment, told } from "../support/assignments.ts";
+import { assignment, reportsOf } from "../support/assignments.ts";
 import type { Behaviour } from "../support/simulated-engine.ts";
 import { createWorld } from "../support/world.ts";
 
@@ -22,7 +22,7 @@ it("a task that ends during an outage is reported as it ended (S4)", async () =>
   await world.until("09:04:00");
   world.server.cut(false);
   await world.until("09:04:03");
-  expect(told(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
+  expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
 });
 
 it.each([false, true])(

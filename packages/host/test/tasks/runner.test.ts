@@ -4,7 +4,7 @@ import { basename, join } from "node:path";
 import type { TaskAssignment } from "@mesh/protocol";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { secretFiles } from "../../src/tasks/secrets.ts";
-import { assignment, told } from "../support/assignments.ts";
+import { assignment, reportsOf } from "../support/assignments.ts";
 import type { Behaviour } from "../support/simulated-engine.ts";
 import { at, createWorld, moduleOf, scheduled, service, type World } from "../support/world.ts";
 
@@ -29,13 +29,13 @@ describe("a task", () => {
     const world = await worldWith({ afterMs: 5000, exitCode: 3, output: "half a report" });
     world.server.setTasks([assignment()]);
     await world.until("09:00:04");
-    expect(told(world)).toEqual([{ status: "running", containerId: "c1" }]);
+    expect(reportsOf(world)).toEqual([{ status: "running", containerId: "c1" }]);
     world.server.deafen(true);
     await world.until("09:00:30");
     expect(world.engine.containers.size).toBe(1);
     world.server.deafen(false);
     await world.until("09:01:30");
-    expect(told(world).at(-1)).toEqual({ status: "stopped", exitCode: 3 });
+    expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 3 });
     const ended = world.server
       .reports()
       .find((one) => one.kind === "task" && one.report.status === "stopped");
@@ -109,7 +109,7 @@ describe("a task", () => {
     const world = await worldWith({ refused: "no such command" });
     world.server.setTasks([assignment()]);
     await world.until("09:00:10");
-    expect(told(world)).toEqual([
+    expect(reportsOf(world)).toEqual([
       { status: "failed", reason: "neverStarted", message: "no such command" },
     ]);
   });
@@ -120,11 +120,11 @@ describe("a task", () => {
     await gone.until("09:00:01");
     gone.engine.end("c1", { kind: "unknown", message: "the container is gone" });
     await gone.until("09:00:02");
-    expect(told(gone).at(-1)).toMatchObject({ status: "failed", reason: "unknown" });
+    expect(reportsOf(gone).at(-1)).toMatchObject({ status: "failed", reason: "unknown" });
     const full = await worldWith({ afterMs: 100, exitCode: 0, outOfMemory: true });
     full.server.setTasks([assignment()]);
     await full.until("09:00:02");
-    expect(told(full).at(-1)).toMatchObject({ status: "failed", reason: "outOfMemory" });
+    expect(reportsOf(full).at(-1)).toMatchObject({ status: "failed", reason: "outOfMemory" });
   });
 
   it("[C31-31] ended by a restart of the engine is reported with the code it left (A8)", async () => {
@@ -133,7 +133,7 @@ describe("a task", () => {
     await world.until("09:00:01");
     world.engine.restart();
     await world.until("09:00:02");
-    expect(told(world).at(-1)).toEqual({ status: "stopped", exitCode: 137 });
+    expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 137 });
   });
 
   for (const ask of ["marked removed", "listed no more"] as const) {
@@ -149,7 +149,7 @@ describe("a task", () => {
       await world.clock.advanceTo(askedAt + 9000);
       expect(world.engine.containers.size).toBe(1);
       await world.clock.advanceTo(askedAt + 20_000);
-      expect(told(world).at(-1)).toEqual({ status: "removed" });
+      expect(reportsOf(world).at(-1)).toEqual({ status: "removed" });
       world.server.setTasks([]);
       await world.clock.advanceTo(askedAt + 60_000);
       expect(world.engine.containers.size).toBe(0);
@@ -170,7 +170,7 @@ describe("a task", () => {
     const world = await worldWith({ afterMs: 1000 });
     world.server.setTasks([assignment({ desiredStatus: "removed" })]);
     await world.until("09:00:10");
-    expect(told(world)).toEqual([{ status: "removed" }]);
+    expect(reportsOf(world)).toEqual([{ status: "removed" }]);
     expect(world.engine.calls).toEqual([]);
   });
 
@@ -179,7 +179,7 @@ describe("a task", () => {
     world.server.setTasks([assignment({ jobName: "report-202610130900" })]);
     await world.until("09:00:10");
     expect(world.engine.stretches[0]?.spec.environment.MESH_NAME).toBe("report-202610130900");
-    expect(told(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
+    expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
   });
 
   const refusals: [string, Partial<TaskAssignment>, object][] = [
@@ -227,7 +227,7 @@ describe("a task", () => {
       const world = await worldWith({});
       world.server.setTasks([assignment(more, work)]);
       await world.until("09:00:10");
-      expect(told(world)).toMatchObject([{ status: "failed", reason: "neverStarted" }]);
+      expect(reportsOf(world)).toMatchObject([{ status: "failed", reason: "neverStarted" }]);
       expect(world.engine.calls).toEqual([]);
     });
   }
@@ -235,7 +235,7 @@ describe("a task", () => {
 
 describe("the secrets of a task", () => {
   it("are gone once it is, wherever the agent was killed meanwhile (S6)", async () => {
-    for (let deed = 1; deed < 25; deed += 1) {
+    for (let effect = 1; effect < 25; effect += 1) {
       const folder = emptyFolder();
       const world = createWorld({
         now: "09:00:00",
@@ -243,13 +243,13 @@ describe("the secrets of a task", () => {
         secrets: secretFiles(folder),
       });
       world.server.setTasks([assignment({}, { secrets: [{ name: "token", value: "s3cret" }] })]);
-      await world.start({ killAt: deed });
+      await world.start({ killAt: effect });
       await world.until("09:00:03");
       world.kill();
       world.server.setTasks([]);
       await world.start();
       await world.until("09:01:00");
-      expect(readdirSync(folder), `killed at deed ${deed}`).toEqual([]);
+      expect(readdirSync(folder), `killed at deed ${effect}`).toEqual([]);
     }
   });
 
@@ -265,7 +265,7 @@ describe("the secrets of a task", () => {
 });
 
 describe("a task and a restart", () => {
-  it("[C31-55] killed agent, container ends with 5 meanwhile: one container, 5 told once, removed (A7, A8)", async () => {
+  it("[C31-55] killed agent, container ends with 5 meanwhile: one container, 5 reported once, removed (A7, A8)", async () => {
     const world = await worldWith({ afterMs: 60_000, exitCode: 5 });
     world.server.setTasks([assignment()]);
     await world.until("09:00:55");
@@ -283,7 +283,7 @@ describe("a task and a restart", () => {
     expect(world.engine.containers.size).toBe(0);
   });
 
-  it("[C31-55] likewise while it still runs: adopted, and its end told once (A7)", async () => {
+  it("[C31-55] likewise while it still runs: adopted, and its end reported once (A7)", async () => {
     const world = await worldWith({ afterMs: 60_000, exitCode: 5 });
     world.server.setTasks([assignment()]);
     await world.until("09:00:20");
@@ -292,27 +292,27 @@ describe("a task and a restart", () => {
     await world.start();
     await world.until("09:02:00");
     expect(world.engine.stretches).toMatchObject([{ endedAt: at("09:01:00"), exitCode: 5 }]);
-    expect(told(world)).toEqual([
+    expect(reportsOf(world)).toEqual([
       { status: "running", containerId: "c1" },
       { status: "stopped", exitCode: 5 },
     ]);
     expect(world.engine.containers.size).toBe(0);
   });
 
-  it("killed at any point: one container in all, its end told with its code (A7, A8)", async () => {
-    for (let deed = 1; deed < 40; deed += 1) {
+  it("killed at any point: one container in all, its end reported with its code (A7, A8)", async () => {
+    for (let effect = 1; effect < 40; effect += 1) {
       const world = createWorld({
         now: "09:00:00",
         behave: () => ({ afterMs: 4000, exitCode: 5 }),
       });
       world.server.setTasks([assignment()]);
-      await world.start({ killAt: deed });
+      await world.start({ killAt: effect });
       await world.until("09:00:06");
       world.kill();
       await world.start();
       await world.until("09:01:00");
-      expect(world.engine.stretches, `killed at deed ${deed}`).toHaveLength(1);
-      expect(told(world).at(-1), `killed at deed ${deed}`).toEqual({
+      expect(world.engine.stretches, `killed at deed ${effect}`).toHaveLength(1);
+      expect(reportsOf(world).at(-1), `killed at deed ${effect}`).toEqual({
         status: "stopped",
         exitCode: 5,
       });
@@ -345,14 +345,14 @@ describe("a lease that cannot be renewed (S4)", () => {
     expect(world.startsOf("kometa-sync").length).toBeGreaterThan(0);
     world.server.cut(false);
     await world.until("09:03:00");
-    expect(told(world).at(-1)).toMatchObject({ status: "failed", reason: "nodeLost" });
+    expect(reportsOf(world).at(-1)).toMatchObject({ status: "failed", reason: "nodeLost" });
   });
 
   it("is counted in elapsed time: a step of the wall clock neither ends nor saves a task (S4)", async () => {
     const world = await cutWorld();
     world.clock.step(3_600_000);
     await world.clock.advance(60_000);
-    expect(told(world)).toHaveLength(1);
+    expect(reportsOf(world)).toHaveLength(1);
     world.server.cut(true);
     world.clock.step(-7_200_000);
     await world.clock.advance(31_000);

@@ -9,7 +9,7 @@ export interface Connection {
 }
 
 /**
- * A client for this socket, whatever the environment says. The library prefers `DOCKER_HOST` to
+ * A client for this socket, whatever the environment holds. The library prefers `DOCKER_HOST` to
  * its options, and throws for a bad one or for missing certificates. It reads the other `DOCKER_`
  * variables only if that one is set, so it is hidden during the synchronous construction.
  */
@@ -23,17 +23,17 @@ export function socketClient(options: { socketPath: string; timeout?: number }):
   }
 }
 
-/** A start on a busy machine takes seconds; what takes longer than this will not come. */
-export const ANSWER_MS = 120_000;
+/** A start on a busy machine takes seconds; a call that takes longer than this has failed. */
+export const TIMEOUT_MS = 120_000;
 
 /**
- * Gives up on an answer that does not come: the client library waits for ever where the line
- * breaks in the middle of one. Whoever asked finds out what became of it by looking again.
+ * Rejects if the call takes too long: the client library waits forever when the connection breaks
+ * during a response. The caller learns the outcome by inspecting the container again.
  */
-export function answered<T>(
+export function withTimeout<T>(
   { clock }: Pick<Connection, "clock">,
   call: Promise<T>,
-  withinMs = ANSWER_MS,
+  withinMs = TIMEOUT_MS,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
     const cancel = clock.after(withinMs, () => {

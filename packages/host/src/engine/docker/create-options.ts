@@ -42,7 +42,7 @@ export function withoutValues(message: string, environment: readonly string[]): 
   return text;
 }
 
-/** The bound in the engine's words: no privilege, no capability, own namespaces, and limits. */
+/** The bound as engine options: no privilege, no capability, own namespaces, and limits. */
 function createOptions(
   kind: "docker" | "podman",
   spec: ContainerSpec,

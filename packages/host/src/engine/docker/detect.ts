@@ -7,11 +7,11 @@ export interface FoundEngine {
   readonly version: string;
 }
 
-/** An engine that takes longer to say its version counts as absent. */
-const ANSWER_MS = 3000;
+/** An engine that takes longer to return its version counts as absent. */
+const TIMEOUT_MS = 3000;
 
 /**
- * The first container engine that answers: the one `DOCKER_HOST` names, then Docker's and Podman's
+ * The first container engine that responds: the one `DOCKER_HOST` names, then Docker's and Podman's
  * usual sockets, or only the `socketPaths` given. `undefined` when none does.
  */
 export async function findEngine(
@@ -19,15 +19,15 @@ export async function findEngine(
 ): Promise<FoundEngine | undefined> {
   for (const socketPath of options.socketPaths ?? usualSockets(process.env)) {
     if (!existsSync(socketPath)) continue;
-    const found = await askVersion(socketPath).catch(() => undefined);
+    const found = await queryVersion(socketPath).catch(() => undefined);
     if (found !== undefined) return found;
   }
   return undefined;
 }
 
-/** Asks the engine behind a socket who it is; rejects when it does not answer in time. */
-export async function askVersion(socketPath: string): Promise<FoundEngine> {
-  const docker = socketClient({ socketPath, timeout: ANSWER_MS });
+/** Returns the kind and version of the engine behind a socket; rejects on a timeout. */
+export async function queryVersion(socketPath: string): Promise<FoundEngine> {
+  const docker = socketClient({ socketPath, timeout: TIMEOUT_MS });
   const { Version, Components } = await docker.version();
   const isPodman = (Components ?? []).some(({ Name }) => /podman/i.test(Name));
   return { kind: isPodman ? "podman" : "docker", socketPath, version: Version };

@@ -5,7 +5,7 @@ import { pause } from "../../runtime/clock.ts";
 import type { ContainerSpec, ContainerState, Engine, Labels, OwnedContainer } from "../engine.ts";
 import { EngineError, isEngineError, messageOf } from "../errors.ts";
 import { demultiplex, lastCharacters } from "../output.ts";
-import { ANSWER_MS, answered, type Connection, socketClient } from "./connection.ts";
+import { type Connection, socketClient, TIMEOUT_MS, withTimeout } from "./connection.ts";
 import { createRequest, environmentOf, withoutValues } from "./create-options.ts";
 import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
 import { followLog } from "./logs.ts";
@@ -28,37 +28,39 @@ export function dockerEngine(options: {
 }): Engine {
   const { socketPath, clock, kind } = options;
   const docker = socketClient({ socketPath });
-  const line: Connection = { docker, socketPath, clock };
-  const images = createImagePuller(line, options.credentials ?? {});
-  const inspect = async (id: string) => containerStateOf(await inspectContainer(line, id));
+  const connection: Connection = { docker, socketPath, clock };
+  const images = createImagePuller(connection, options.credentials ?? {});
+  const inspect = async (id: string) => containerStateOf(await inspectContainer(connection, id));
   return {
     kind,
     version: options.version,
     isolates: true,
     hasImage: images.has,
     ensureImage: images.ensure,
-    create: (spec) => createContainer(line, kind, spec),
-    start: (id) => startContainer(line, id),
-    wait: (id, signal) => waitForEnd(line, id, signal),
+    create: (spec) => createContainer(connection, kind, spec),
+    start: (id) => startContainer(connection, id),
+    wait: (id, signal) => waitForEnd(connection, id, signal),
     inspect,
     stop: (id, graceSeconds) => {
       const call = docker.getContainer(id).stop({ t: Math.ceil(graceSeconds) });
-      return absentIsFine(answered(line, call, graceSeconds * 1000 + ANSWER_MS));
+      return ignoreAbsent(withTimeout(connection, call, graceSeconds * 1000 + TIMEOUT_MS));
     },
     remove: (id) =>
-      absentIsFine(answered(line, docker.getContainer(id).remove({ force: true, v: true }))),
-    list: (labels) => listContainers(line, labels),
-    follow: (id, take, place) =>
-      followLog({ ...line, inspect: () => inspect(id) }, id, take, place),
-    outputTail: (id, limit) => outputTail(line, id, limit),
+      ignoreAbsent(
+        withTimeout(connection, docker.getContainer(id).remove({ force: true, v: true })),
+      ),
+    list: (labels) => listContainers(connection, labels),
+    follow: (id, take, position) =>
+      followLog({ ...connection, inspect: () => inspect(id) }, id, take, position),
+    outputTail: (id, limit) => outputTail(connection, id, limit),
   };
 }
 
 type Inspected = Dockerode.ContainerInspectInfo | undefined;
 
-async function inspectContainer(line: Connection, id: string): Promise<Inspected> {
+async function inspectContainer(connection: Connection, id: string): Promise<Inspected> {
   try {
-    return await answered(line, line.docker.getContainer(id).inspect());
+    return await withTimeout(connection, connection.docker.getContainer(id).inspect());
   } catch (error) {
     if (statusOf(error) === 404) return undefined;
     throw unavailable(error);
@@ -66,8 +68,8 @@ async function inspectContainer(line: Connection, id: string): Promise<Inspected
 }
 
 /**
- * What an inspection says, in the port's words. A container that the engine refused to start stays
- * `created`; one whose memory ran out is told by the flag alone, since its code may well be 0.
+ * Converts an inspection into a state. A container that the engine refused to start stays
+ * `created`. Only the flag shows an out-of-memory kill, since the exit code may be 0.
  */
 function containerStateOf(
   found: Dockerode.ContainerInspectInfo | undefined,
@@ -95,37 +97,39 @@ function instantOf(text: string | undefined): number | undefined {
 }
 
 async function createContainer(
-  line: Connection,
+  connection: Connection,
   kind: "docker" | "podman",
   spec: ContainerSpec,
 ): Promise<string> {
   try {
-    return (await answered(line, line.docker.createContainer(createRequest(kind, spec)))).id;
+    return (
+      await withTimeout(connection, connection.docker.createContainer(createRequest(kind, spec)))
+    ).id;
   } catch (error) {
     const status = statusOf(error);
     if (status === undefined) throw unavailable(error);
     const taken = status === 409 || (status === 500 && messageOf(error).includes("already in use"));
-    const found = taken ? await inspectContainer(line, spec.name) : undefined;
-    if (found !== undefined && carries(found.Config.Labels, spec.labels)) return found.Id;
+    const found = taken ? await inspectContainer(connection, spec.name) : undefined;
+    if (found !== undefined && hasLabels(found.Config.Labels, spec.labels)) return found.Id;
     throw new EngineError("neverStarted", withoutValues(engineText(error), environmentOf(spec)));
   }
 }
 
-async function startContainer(line: Connection, id: string): Promise<void> {
+async function startContainer(connection: Connection, id: string): Promise<void> {
   try {
-    await answered(line, line.docker.getContainer(id).start());
+    await withTimeout(connection, connection.docker.getContainer(id).start());
   } catch (error) {
     const status = statusOf(error);
     if (status === 304) return;
     if (status === undefined) throw unavailable(error);
-    const environment = (await inspectContainer(line, id))?.Config.Env ?? [];
+    const environment = (await inspectContainer(connection, id))?.Config.Env ?? [];
     throw new EngineError("neverStarted", withoutValues(engineText(error), environment));
   }
 }
 
 /**
- * The engine's answer to `wait` is only a hint to look: it breaks when the engine restarts, and
- * its code hides a kill for lack of memory, so what counts is what an inspection says afterwards.
+ * The response to `wait` is only a hint: it breaks when the engine restarts, and its code hides an
+ * out-of-memory kill. The state comes from an inspection afterwards.
  */
 async function waitForEnd(
   { docker, socketPath, clock }: Connection,
@@ -149,16 +153,16 @@ async function waitForEnd(
 }
 
 /**
- * Resolves when the engine answers or the line breaks. It is a request of its own, since the
- * client library never settles where an answer that has begun is cut off.
+ * Resolves when the engine responds or the connection breaks. It bypasses the client library, which
+ * never settles when a response is cut off.
  */
 function hangingWait(socketPath: string, id: string, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const path = `/containers/${encodeURIComponent(id)}/wait`;
-    const call = request({ socketPath, path, method: "POST", signal }, (answer) => {
-      answer.on("error", () => undefined);
-      answer.on("close", resolve);
-      answer.resume();
+    const call = request({ socketPath, path, method: "POST", signal }, (response) => {
+      response.on("error", () => undefined);
+      response.on("close", resolve);
+      response.resume();
     });
     call.on("error", reject);
     call.end();
@@ -170,14 +174,14 @@ function gone(): ContainerState {
 }
 
 async function listContainers(
-  line: Connection,
+  connection: Connection,
   labels: Labels,
 ): Promise<readonly OwnedContainer[]> {
   const label = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
   try {
-    const found = await answered(
-      line,
-      line.docker.listContainers({ all: true, filters: { label } }),
+    const found = await withTimeout(
+      connection,
+      connection.docker.listContainers({ all: true, filters: { label } }),
     );
     return found.map((container) => ({ id: container.Id, labels: container.Labels }));
   } catch (error) {
@@ -185,11 +189,11 @@ async function listContainers(
   }
 }
 
-async function outputTail(line: Connection, id: string, limit: number): Promise<string> {
+async function outputTail(connection: Connection, id: string, limit: number): Promise<string> {
   try {
-    const raw: unknown = await answered(
-      line,
-      line.docker
+    const raw: unknown = await withTimeout(
+      connection,
+      connection.docker
         .getContainer(id)
         .logs({ stdout: true, stderr: true, follow: false, tail: TAIL_LINES }),
     );
@@ -200,7 +204,7 @@ async function outputTail(line: Connection, id: string, limit: number): Promise<
   }
 }
 
-async function absentIsFine(action: Promise<unknown>): Promise<void> {
+async function ignoreAbsent(action: Promise<unknown>): Promise<void> {
   try {
     await action;
   } catch (error) {
@@ -212,7 +216,7 @@ async function absentIsFine(action: Promise<unknown>): Promise<void> {
   }
 }
 
-function carries(found: Labels | undefined, wanted: Labels): boolean {
+function hasLabels(found: Labels | undefined, wanted: Labels): boolean {
   return Object.entries(wanted).every(([key, value]) => found?.[key] === value);
 }
 
@@ -221,7 +225,7 @@ function statusOf(error: unknown): number | undefined {
   return typeof status === "number" ? status : undefined;
 }
 
-/** The engine's own words, without the client's preamble about the status. */
+/** The engine's error message, without the client's preamble about the status. */
 export function engineText(error: unknown): string {
   const body = (error as { json?: { message?: unknown } }).json?.message;
   return typeof body === "string" && body !== "" ? body : messageOf(error);

@@ -3,14 +3,14 @@ import { parseImageReference, safeParseImageReference } from "@mesh/declaration"
 import { backoffMs, pause } from "../../runtime/clock.ts";
 import type { PullOptions } from "../engine.ts";
 import { EngineError, isEngineError, messageOf } from "../errors.ts";
-import { answered, type Connection } from "./connection.ts";
+import { type Connection, withTimeout } from "./connection.ts";
 
 /** By registry (`ghcr.io`, `127.0.0.1:5000`): what the host's own file holds. */
 export type RegistryCredentials = Readonly<
   Record<string, { readonly username: string; readonly password: string }>
 >;
 
-/** A pull of which nothing is heard for so long will not come to an end. */
+/** A pull without progress for this long is abandoned. */
 const IDLE_MS = 300_000;
 /** The same where a local copy can run instead. */
 const REFRESH_IDLE_MS = 30_000;
@@ -25,11 +25,14 @@ export interface ImagePuller {
 }
 
 /** Pulls images by policy with their registry's credentials, and backs off after a failure. */
-export function createImagePuller(line: Connection, credentials: RegistryCredentials): ImagePuller {
-  const pulls = createPulls(line, credentials);
+export function createImagePuller(
+  connection: Connection,
+  credentials: RegistryCredentials,
+): ImagePuller {
+  const pulls = createPulls(connection, credentials);
   const has = async (image: string): Promise<boolean> => {
     try {
-      await answered(line, line.docker.getImage(image).inspect());
+      await withTimeout(connection, connection.docker.getImage(image).inspect());
       return true;
     } catch (error) {
       if ((error as { statusCode?: number }).statusCode === 404) return false;
@@ -49,7 +52,7 @@ export function createImagePuller(line: Connection, credentials: RegistryCredent
       throw new EngineError("neverStarted", `${message}; load it there, or change the policy`);
     }
     const backoff = pulls.backoff(image);
-    if (backoff !== undefined) await pause(line.clock, backoff.remainingMs, signal);
+    if (backoff !== undefined) await pause(connection.clock, backoff.remainingMs, signal);
     signal.throwIfAborted();
     return pulls.run(image, IDLE_MS);
   };
@@ -63,13 +66,13 @@ interface Pulls {
   backoff(image: string): { readonly reason: string; readonly remainingMs: number } | undefined;
 }
 
-function createPulls(line: Connection, credentials: RegistryCredentials): Pulls {
-  const { clock } = line;
+function createPulls(connection: Connection, credentials: RegistryCredentials): Pulls {
+  const { clock } = connection;
   const inProgress = new Map<string, Promise<void>>();
   const failures = new Map<string, { count: number; retryAt: number; reason: string }>();
   const attempt = async (image: string, idleMs: number): Promise<void> => {
     try {
-      await pull(line, image, credentials, idleMs);
+      await pull(connection, image, credentials, idleMs);
       failures.delete(image);
     } catch (error) {
       const now = clock.elapsed();
@@ -106,7 +109,7 @@ function isLatest(image: string): boolean {
 }
 
 async function pull(
-  line: Connection,
+  connection: Connection,
   image: string,
   credentials: RegistryCredentials,
   idleMs: number,
@@ -115,14 +118,14 @@ async function pull(
   const login = Object.hasOwn(credentials, registry) ? credentials[registry] : undefined;
   const authconfig = login === undefined ? undefined : { ...login, serveraddress: registry };
   try {
-    const call = line.docker.createImage(authconfig, { fromImage: image });
-    await follow(line, await answered(line, call, idleMs), idleMs);
+    const call = connection.docker.createImage(authconfig, { fromImage: image });
+    await follow(connection, await withTimeout(connection, call, idleMs), idleMs);
   } catch (error) {
     throw pullError(image, error, login === undefined ? registry : undefined);
   }
 }
 
-/** Until the pull has ended, or nothing came of it for too long. */
+/** Resolves when the pull ends, and rejects if it fails or stalls. */
 function follow(
   { docker, clock }: Connection,
   stream: NodeJS.ReadableStream,

@@ -14,31 +14,31 @@ const SPACE = 0x20;
  * a slow reader does not hold up the container.
  */
 export async function followLog(
-  line: Connection & { readonly inspect: () => Promise<ContainerState | undefined> },
+  connection: Connection & { readonly inspect: () => Promise<ContainerState | undefined> },
   id: string,
   take: (printed: Printed) => void,
   { from, signal }: { readonly from?: string | undefined; readonly signal: AbortSignal },
 ): Promise<void> {
-  let place = from === undefined ? undefined : parsePlace(from);
+  let position = from === undefined ? undefined : parsePosition(from);
   for (let tries = 0; ; tries += 1) {
     signal.throwIfAborted();
     try {
-      const before = await line.inspect();
+      const before = await connection.inspect();
       if (before === undefined) return;
       const isRunning = before.phase === "running";
-      const read = logReader(place, (bytes, next) => {
-        place = next;
+      const read = logReader(position, (bytes, next) => {
+        position = next;
         tries = 0;
         take({ bytes, next: `${next.bytes} ${next.firstAt} ${next.lastAt}` });
       });
-      const isComplete = await readLog(line.socketPath, id, { isRunning, signal }, read);
+      const isComplete = await readLog(connection.socketPath, id, { isRunning, signal }, read);
       if (isComplete && !isRunning) return;
       // A followed log can end before a last line without a newline, so it is read once more.
-      if (isComplete && (await line.inspect())?.phase !== "running") continue;
+      if (isComplete && (await connection.inspect())?.phase !== "running") continue;
     } catch {
       signal.throwIfAborted();
     }
-    await pause(line.clock, Math.min(50 * 2 ** tries, RETRY_MS), signal);
+    await pause(connection.clock, Math.min(50 * 2 ** tries, RETRY_MS), signal);
   }
 }
 
@@ -52,37 +52,37 @@ function readLog(
   return new Promise((resolve, reject) => {
     const query = `stdout=1&stderr=1&timestamps=1&follow=${isRunning ? 1 : 0}`;
     const path = `/containers/${encodeURIComponent(id)}/logs?${query}`;
-    const call = request({ socketPath, path, signal }, (answer) => {
-      const isLog = answer.statusCode === 200;
-      answer.on("error", () => undefined);
-      answer.on("close", () => resolve(isLog && answer.complete));
-      if (isLog) answer.on("data", read);
-      else answer.resume();
+    const call = request({ socketPath, path, signal }, (response) => {
+      const isLog = response.statusCode === 200;
+      response.on("error", () => undefined);
+      response.on("close", () => resolve(isLog && response.complete));
+      if (isLog) response.on("data", read);
+      else response.resume();
     });
     call.on("error", reject);
     call.end();
   });
 }
 
-/** A place in a log: bytes since its first line, and the times of its first and last line. */
-interface Place {
+/** A position in a log: bytes since its first line, and the times of its first and last line. */
+interface LogPosition {
   readonly bytes: number;
   readonly firstAt: string;
   readonly lastAt: string;
 }
 
-function parsePlace(text: string): Place {
+function parsePosition(text: string): LogPosition {
   const [bytes = "", firstAt = "", lastAt = ""] = text.split(" ");
   return { bytes: Number(bytes), firstAt, lastAt };
 }
 
 /**
  * Reads a log from its start and passes on what comes after `from`. If the log has another first
- * line than before, the engine has dropped its oldest part; then the times say where to go on.
+ * line than before, the engine has dropped its oldest part; reading then resumes by timestamp.
  */
 function logReader(
-  from: Place | undefined,
-  take: (bytes: Buffer, place: Place) => void,
+  from: LogPosition | undefined,
+  take: (bytes: Buffer, position: LogPosition) => void,
 ): (data: Buffer) => void {
   let rest: Buffer = Buffer.alloc(0);
   /** Bytes of the present part that are still to come. */

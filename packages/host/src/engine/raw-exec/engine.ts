@@ -26,9 +26,9 @@ import { lastCharacters } from "../output.ts";
 import { followOutput, lastOutput } from "./logs.ts";
 import {
   bootId,
+  type ContainerFolder,
   chownTree,
   clearRun,
-  type Place,
   processLine,
   processOf,
   readSpec,
@@ -37,27 +37,27 @@ import {
 } from "./state-files.ts";
 
 /**
- * Starts plain processes of the host in place of containers, for trying the system where no
- * container engine answers. It lies outside the bound: nothing is isolated, nothing is limited,
- * the image is not used. A "container" is a folder; its exit code is written by the shell that
- * runs the command, so neither an agent that dies nor one that comes back loses it.
+ * Starts plain processes of the host in place of containers, for trying the system without a
+ * container engine. It lies outside the bound: nothing is isolated, nothing is limited, the image
+ * is not used. A "container" is a folder; its exit code is written by the shell that runs the
+ * command, so neither an agent that dies nor one that comes back loses it.
  */
 export function rawExecEngine(options: { directory: string; clock: Clock }): Engine {
   const children = new Map<string, ChildProcess>();
-  const place = (id: string): Place => ({ folder: join(options.directory, id) });
+  const location = (id: string): ContainerFolder => ({ folder: join(options.directory, id) });
   const inspect = (id: string): ContainerState | undefined => {
     if (children.has(id)) return { phase: "running" };
-    return readState(place(id), options.clock.now());
+    return readState(location(id), options.clock.now());
   };
   const isRunning = (id: string): boolean => inspect(id)?.phase === "running";
   const signal = (id: string, name: "SIGTERM" | "SIGKILL"): void => {
-    const pid = children.get(id)?.pid ?? processOf(place(id));
+    const pid = children.get(id)?.pid ?? processOf(location(id));
     if (pid !== undefined) signalGroup(pid, name);
   };
   const ended = (id: string, within: AbortSignal) =>
     waitForEnd(options.clock, id, inspect, children, within);
   const kill = async (id: string): Promise<void> => {
-    writeJson(join(place(id).folder, "killed"), { at: options.clock.now() });
+    writeJson(join(location(id).folder, "killed"), { at: options.clock.now() });
     signal(id, "SIGKILL");
     await ended(id, new AbortController().signal);
   };
@@ -71,7 +71,7 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
     create: async (spec) => createFolder(options.directory, spec),
     start: async (id) => {
       if (isRunning(id)) return;
-      await startProcess(place(id), id, children, options.clock);
+      await startProcess(location(id), id, children, options.clock);
     },
     wait: (id, within) => ended(id, within),
     inspect: async (id) => inspect(id),
@@ -86,14 +86,14 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
     },
     remove: async (id) => {
       if (isRunning(id)) await kill(id);
-      rmSync(place(id).folder, { recursive: true, force: true });
+      rmSync(location(id).folder, { recursive: true, force: true });
     },
     list: async (labels) => listFolders(options.directory, labels),
     follow: (id, take, from) => {
       const { clock } = options;
-      return followOutput({ ...place(id), clock, isRunning: () => isRunning(id) }, take, from);
+      return followOutput({ ...location(id), clock, isRunning: () => isRunning(id) }, take, from);
     },
-    outputTail: async (id, limit) => lastCharacters(lastOutput(place(id), limit * 4), limit),
+    outputTail: async (id, limit) => lastCharacters(lastOutput(location(id), limit * 4), limit),
   };
 }
 
@@ -103,16 +103,16 @@ function createFolder(directory: string, spec: ContainerSpec): string {
   if (found === undefined) {
     mkdirSync(folder, { recursive: true, mode: 0o711 });
     writeJson(join(folder, "spec.json"), spec);
-  } else if (!carries(found.labels, spec.labels)) {
+  } else if (!hasLabels(found.labels, spec.labels)) {
     throw new EngineError("neverStarted", `the name ${spec.name} belongs to another container`);
   }
   return spec.name;
 }
 
 /**
- * Runs in the process group that it leads: tells its own process and start time on descriptor 3,
- * outlives the signal that asks the command to end, tells the exit code on descriptor 4, and takes
- * what the command left behind with it, as the end of a container would.
+ * Leads its own process group. It writes its pid and start time to descriptor 3, survives the
+ * signal that stops the command, writes the exit code to descriptor 4, and then kills what the
+ * command left running, as the end of a container would.
  */
 const SHELL = `
 trap : TERM INT HUP
@@ -124,14 +124,14 @@ kill -KILL 0
 `;
 
 async function startProcess(
-  place: Place,
+  location: ContainerFolder,
   id: string,
   children: Map<string, ChildProcess>,
   clock: Clock,
 ): Promise<void> {
-  const spec = readSpec(place);
+  const spec = readSpec(location);
   if (spec === undefined) throw new EngineError("neverStarted", `there is no container ${id}`);
-  const work = join(place.folder, "work");
+  const work = join(location.folder, "work");
   prepareWorkFolder(work, spec);
   const secrets = spec.environment[SECRETS_VARIABLE];
   const environment = {
@@ -144,10 +144,10 @@ async function startProcess(
   };
   const words = [...(spec.entrypoint ?? []), ...(spec.command ?? [])];
   const command = findCommand(words, { path: environment.PATH, work });
-  clearRun(place);
-  writeJson(join(place.folder, "started"), { at: clock.now(), boot: bootId() });
+  clearRun(location);
+  writeJson(join(location.folder, "started"), { at: clock.now(), boot: bootId() });
   const files = ["output", "pid", "exit"].map((name) =>
-    openSync(join(place.folder, name), "a", 0o600),
+    openSync(join(location.folder, name), "a", 0o600),
   );
   const [output, pid, exit] = files as [number, number, number];
   const identity = process.getuid?.() === 0 ? { uid: spec.uid, gid: spec.gid } : {};
@@ -159,7 +159,7 @@ async function startProcess(
       stdio: ["ignore", output, output, pid, exit],
       ...identity,
     });
-    // The shell tells it too, but may not come to it for a while on a busy machine.
+    // The shell writes it too, but may be slow to do so on a busy machine.
     if (child.pid !== undefined) writeSync(pid, processLine(child.pid));
     await new Promise<void>((resolve, reject) => {
       child.once("spawn", resolve);
@@ -169,7 +169,7 @@ async function startProcess(
     child.once("exit", () => children.delete(id));
     child.unref();
   } catch (error) {
-    clearRun(place);
+    clearRun(location);
     throw new EngineError("neverStarted", `the process cannot start: ${messageOf(error)}`);
   } finally {
     for (const file of files) closeSync(file);
@@ -202,22 +202,22 @@ function waitForEnd(
   children: Map<string, ChildProcess>,
   within: AbortSignal,
 ): Promise<ContainerState> {
-  const look = async (): Promise<ContainerState> => {
+  const poll = async (): Promise<ContainerState> => {
     for (;;) {
       within.throwIfAborted();
       const state = inspect(id);
       if (state === undefined) return GONE;
       if (state.phase !== "running") return state;
       const child = children.get(id);
-      if (child === undefined) await pause(clock, LOOK_AGAIN_MS, within);
+      if (child === undefined) await pause(clock, POLL_MS, within);
       else await exitOf(child, within);
     }
   };
-  return look();
+  return poll();
 }
 
-/** How often a process is looked at that another agent process started. */
-const LOOK_AGAIN_MS = 200;
+/** The polling interval for a process that an earlier agent started. */
+const POLL_MS = 200;
 
 const GONE: ContainerState = {
   phase: "exited",
@@ -250,11 +250,13 @@ function signalGroup(pid: number, name: "SIGTERM" | "SIGKILL"): void {
 function listFolders(directory: string, labels: Labels): readonly OwnedContainer[] {
   return readdirSync(directory).flatMap((id) => {
     const spec = readSpec({ folder: join(directory, id) });
-    return spec !== undefined && carries(spec.labels, labels) ? [{ id, labels: spec.labels }] : [];
+    return spec !== undefined && hasLabels(spec.labels, labels)
+      ? [{ id, labels: spec.labels }]
+      : [];
   });
 }
 
-function carries(found: Labels, wanted: Labels): boolean {
+function hasLabels(found: Labels, wanted: Labels): boolean {
   return Object.entries(wanted).every(([key, value]) => found[key] === value);
 }
 

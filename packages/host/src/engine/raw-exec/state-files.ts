@@ -11,25 +11,25 @@ import { join } from "node:path";
 import type { ContainerSpec, ContainerState } from "../engine.ts";
 
 /** The folder of a container: `spec.json`, `started`, `pid`, `exit`, `output`, `work`. */
-export interface Place {
+export interface ContainerFolder {
   readonly folder: string;
 }
 
-/** A started shell tells its process number within this time, or it never ran. */
+/** A started shell writes its pid within this time, or it never ran. */
 const BEGINS_WITHIN_MS = 2000;
 const KILLED_CODE = 128 + 9;
 
-export function readSpec(place: Place): ContainerSpec | undefined {
-  return readJson(join(place.folder, "spec.json")) as ContainerSpec | undefined;
+export function readSpec(location: ContainerFolder): ContainerSpec | undefined {
+  return readJson(join(location.folder, "spec.json")) as ContainerSpec | undefined;
 }
 
-/** What the files and the process table say about a process that nobody here started. */
-export function readState(place: Place, now: number): ContainerState | undefined {
-  if (readSpec(place) === undefined) return undefined;
-  const started = readJson(join(place.folder, "started")) as { at: number } | undefined;
+/** The state, from the files and the process table, of a process that this agent did not start. */
+export function readState(location: ContainerFolder, now: number): ContainerState | undefined {
+  if (readSpec(location) === undefined) return undefined;
+  const started = readJson(join(location.folder, "started")) as { at: number } | undefined;
   if (started === undefined) return { phase: "created" };
   const startedAt = started.at;
-  const exitFile = join(place.folder, "exit");
+  const exitFile = join(location.folder, "exit");
   const code = /^([0-9]+)\n/.exec(readText(exitFile) ?? "")?.[1];
   if (code !== undefined) {
     return {
@@ -39,8 +39,8 @@ export function readState(place: Place, now: number): ContainerState | undefined
       finishedAt: Math.trunc(statSync(exitFile).mtimeMs),
     };
   }
-  if (processOf(place) !== undefined) return { phase: "running", startedAt };
-  const killed = readJson(join(place.folder, "killed")) as { at: number } | undefined;
+  if (processOf(location) !== undefined) return { phase: "running", startedAt };
+  const killed = readJson(join(location.folder, "killed")) as { at: number } | undefined;
   if (killed !== undefined) {
     return {
       phase: "exited",
@@ -49,35 +49,35 @@ export function readState(place: Place, now: number): ContainerState | undefined
       finishedAt: killed.at,
     };
   }
-  const told = readText(join(place.folder, "pid")) ?? "";
-  if (told === "" && now >= startedAt && now - startedAt < BEGINS_WITHIN_MS) {
+  const recorded = readText(join(location.folder, "pid")) ?? "";
+  if (recorded === "" && now >= startedAt && now - startedAt < BEGINS_WITHIN_MS) {
     return { phase: "running", startedAt };
   }
   const message = "the process ended while no agent watched it, and left no exit code";
   return { phase: "exited", exit: { kind: "unknown", message }, startedAt };
 }
 
-/** The process of this container if it is alive; a number that was given anew does not count. */
-export function processOf(place: Place): number | undefined {
-  const started = readJson(join(place.folder, "started")) as { boot?: string } | undefined;
-  const [line] = (readText(join(place.folder, "pid")) ?? "").split("\n");
+/** The pid of this container if it is alive. A reused pid does not count. */
+export function processOf(location: ContainerFolder): number | undefined {
+  const started = readJson(join(location.folder, "started")) as { boot?: string } | undefined;
+  const [line] = (readText(join(location.folder, "pid")) ?? "").split("\n");
   const pid = Number(line?.split(" ")[0]);
   if (!Number.isSafeInteger(pid) || pid <= 0 || started?.boot !== bootId()) return undefined;
-  const told = startTime(line?.slice(String(pid).length + 1));
+  const recorded = startTime(line?.slice(String(pid).length + 1));
   const found = startTime(readText(`/proc/${pid}/stat`));
-  if (told !== undefined) return found === told ? pid : undefined;
+  if (recorded !== undefined) return found === recorded ? pid : undefined;
   return isAlive(pid) ? pid : undefined;
 }
 
-/** The line by which a process is known again: its number and, where there is one, its stat. */
+/** The line that identifies a process: its pid and, where available, its stat. */
 export function processLine(pid: number): string {
   return `${pid} ${readText(`/proc/${pid}/stat`) ?? "\n"}`;
 }
 
 /** Forgets the last run, so that the container can be started again. */
-export function clearRun(place: Place): void {
+export function clearRun(location: ContainerFolder): void {
   for (const name of ["started", "pid", "exit", "killed"]) {
-    rmSync(join(place.folder, name), { force: true });
+    rmSync(join(location.folder, name), { force: true });
   }
 }
 

@@ -17,15 +17,15 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-/** An engine that has no image and answers a pull as told. */
+/** An engine without images, whose response to a pull the test supplies. */
 async function engine(pull: RequestListener, has: RequestListener = absent) {
   folder = mkdtempSync(join(tmpdir(), "mesh-pull-"));
   const socketPath = join(folder, "socket");
   const asked: string[] = [];
-  server = createServer((request, answer) => {
+  server = createServer((request, response) => {
     asked.push(request.url ?? "");
     request.resume();
-    (request.method === "POST" ? pull : has)(request, answer);
+    (request.method === "POST" ? pull : has)(request, response);
   });
   await new Promise<void>((resolve) => server?.listen(socketPath, resolve));
   const clock = virtualClock(0);
@@ -39,22 +39,24 @@ async function engine(pull: RequestListener, has: RequestListener = absent) {
   return { clock, puller, arrived };
 }
 
-const absent: RequestListener = (_, answer) => {
-  answer.writeHead(404, { "content-type": "application/json" }).end('{"message":"no such image"}');
+const absent: RequestListener = (_, response) => {
+  response
+    .writeHead(404, { "content-type": "application/json" })
+    .end('{"message":"no such image"}');
 };
 
 it("a pull that is cut in the middle is a failed start", async () => {
-  const { puller } = await engine((_, answer) => {
-    answer.writeHead(200, { "content-type": "application/json" });
-    answer.write('{"status":"Pulling"}\n', () => answer.destroy());
+  const { puller } = await engine((_, response) => {
+    response.writeHead(200, { "content-type": "application/json" });
+    response.write('{"status":"Pulling"}\n', () => response.destroy());
   });
   await expect(puller.ensure(IMAGE)).rejects.toThrow(/cannot be pulled/);
 });
 
-it("a pull of which nothing more is heard is given up, and the next one follows the backoff", async () => {
-  const { puller, clock, arrived } = await engine((_, answer) => {
-    answer.writeHead(200, { "content-type": "application/json" });
-    answer.write('{"status":"Pulling"}\n');
+it("a stalled pull is abandoned, and the next one follows the backoff", async () => {
+  const { puller, clock, arrived } = await engine((_, response) => {
+    response.writeHead(200, { "content-type": "application/json" });
+    response.write('{"status":"Pulling"}\n');
   });
   for (const calls of [2, 4]) {
     const pulled = puller.ensure(IMAGE).catch(String);

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { askVersion } from "../../../src/engine/docker/detect.ts";
+import { queryVersion } from "../../../src/engine/docker/detect.ts";
 import { dockerEngine } from "../../../src/engine/docker/engine.ts";
 import { virtualClock } from "../../support/virtual-clock.ts";
 
@@ -52,7 +52,7 @@ it.each(["tcp://127.0.0.1:0", "tcp://["])("the socket wins over DOCKER_HOST=%s",
   vi.stubEnv("DOCKER_HOST", host);
   vi.stubEnv("DOCKER_TLS_VERIFY", "1");
   vi.stubEnv("DOCKER_CERT_PATH", folder);
-  expect(await askVersion(socketPath)).toMatchObject({ version: "29" });
+  expect(await queryVersion(socketPath)).toMatchObject({ version: "29" });
   expect(await connect().create(spec)).toBe("c1");
   expect(process.env.DOCKER_HOST).toBe(host);
 });

@@ -60,7 +60,7 @@ it.runIf(existsSync("/proc/self/fd")).each([
   expect(await engine.inspect(id)).toEqual({ phase: "created" });
 });
 
-it("what runs is known from its first moment: agent and shell tell the same process", async () => {
+it("what runs is known from its first moment: agent and shell record the same process", async () => {
   const id = await engine.create(specOf({ command: ["true"] }));
   await engine.start(id);
   await engine.wait(id, new AbortController().signal);
