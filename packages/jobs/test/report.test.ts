@@ -16,6 +16,10 @@ import {
   taskOf,
 } from "./atlas.ts";
 
+const notAnEvent = expect.objectContaining({
+  diagnostics: [expect.objectContaining({ code: "job.event" })],
+});
+
 describe("a report that work has begun", () => {
   it("[C31-18] running makes the Job running, in the same attempt (J3)", () => {
     const state = after(atlas(), assigned("09:01"), running("09:02", "t1", "c1"));
@@ -150,7 +154,7 @@ describe("a report that work has ended", () => {
   it("[C31-31] a stopped report without a code does not compile, nor does it run (J3, A8)", () => {
     const event = { type: "taskReported", at: 0, taskId: "t1", status: "stopped" } as const;
     // @ts-expect-error the typed API asks for the exit code
-    expect(() => step(atlas(), event)).toThrow("this is not a job event");
+    expect(() => step(atlas(), event)).toThrow(notAnEvent);
   });
 
   it("a task that vanished while its Job was not over reads as failed with code 1 (J3)", () => {
@@ -340,10 +344,10 @@ describe("what a report says of the end (J3)", () => {
     const longest = "ä".repeat(2048);
     const event = (text: string) => ({ ...failed("09:02"), message: text });
     expect(taskOf(after(atlas(), event(longest)), "t1").message).toBe(longest);
-    expect(() => step(atlas(), event(`${longest}a`))).toThrow("this is not a job event");
+    expect(() => step(atlas(), event(`${longest}a`))).toThrow(notAnEvent);
     expect(() => parseJobEvent(event(`${longest}a`))).toThrow(
       "/message: must be at most 4096 bytes of UTF-8, found 4097 bytes",
     );
-    expect(() => step(atlas(), event(5 as unknown as string))).toThrow("this is not a job event");
+    expect(() => step(atlas(), event(5 as unknown as string))).toThrow(notAnEvent);
   });
 });

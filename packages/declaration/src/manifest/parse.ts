@@ -41,7 +41,10 @@ export function parseManifest(value: unknown): Manifest {
 
 /** Like `parseManifest`, but returns problems instead of throwing them, and also warnings. */
 export function safeParseManifest(value: unknown): ParseResult<Manifest> {
-  const { manifest, findings } = checkManifest(value);
+  // Check a copy, because the caller's value could change or have getters.
+  const plain = copyPlain(value);
+  if (plain.problem !== undefined) return { ok: false, diagnostics: [toDiagnostic(plain.problem)] };
+  const { manifest, findings } = checkPlain(plain.value, plain);
   const diagnostics = findings.map(toDiagnostic);
   if (manifest === undefined) return { ok: false, diagnostics };
   return { ok: true, value: manifest, warnings: diagnostics };
@@ -65,13 +68,6 @@ export function checkPlain(
   const findings = checkSemantics(manifest);
   const isValid = findings.every((finding) => finding.severity === "warning");
   return isValid ? { manifest, findings } : { findings: capped(findings) };
-}
-
-/** Checks a manifest that can come from anywhere, after copying it. */
-function checkManifest(value: unknown): Checked {
-  const plain = copyPlain(value);
-  if (plain.problem !== undefined) return { findings: [plain.problem] };
-  return checkPlain(plain.value, plain);
 }
 
 type FoundKind = { kind: Kind; problem?: never } | { kind?: never; problem: Finding };

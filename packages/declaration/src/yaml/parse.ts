@@ -1,11 +1,10 @@
 import { type Diagnostic, type Position, quote, type SourceDiagnostic } from "@mesh/input";
-import { FOREIGN } from "../manifest/foreign.ts";
 import { checkPlain } from "../manifest/parse.ts";
 import type { Manifest } from "../model/manifest.ts";
+import { findCause } from "./causes.ts";
 import { readYaml } from "./document.ts";
-import type { YamlDocument, YamlFinding, YamlText } from "./finding.ts";
+import type { YamlDocument, YamlText } from "./finding.ts";
 import { fromYaml, type Source, withRange } from "./location.ts";
-import { findLookalikeSpace } from "./spaces.ts";
 
 /** Options for reading YAML input. */
 export interface YamlOptions {
@@ -66,17 +65,11 @@ function parseDocuments(text: string, yaml: YamlText, { file }: YamlOptions): Pa
     manifests.push(manifest);
   }
   diagnostics.sort((a, b) => startOf(a) - startOf(b));
-  const clean = diagnostics.every(({ severity }) => severity === "warning");
-  const cause = clean ? undefined : (checkCrontab(text) ?? spaceError(text, yaml));
+  const isValid = diagnostics.every(({ severity }) => severity === "warning");
+  const cause = isValid ? undefined : findCause(text, yaml);
   const found = cause === undefined ? diagnostics : [fromYaml(source, cause)];
   const named = file === undefined ? found : found.map((one) => ({ ...one, file }));
-  return { manifests: clean ? manifests : [], places: clean ? places : [], diagnostics: named };
-}
-
-/** Input that was refused before it was parsed to its end is not scanned again. */
-function spaceError(text: string, { findings }: YamlText): YamlFinding | undefined {
-  const isUnread = findings.some(({ code }) => /^yaml\.(too-|control-char)/.test(code));
-  return isUnread ? undefined : findLookalikeSpace(text);
+  return { manifests: isValid ? manifests : [], places: isValid ? places : [], diagnostics: named };
 }
 
 function startOf({ range }: Diagnostic): number {
@@ -94,24 +87,4 @@ function repeatedName(source: Source, document: YamlDocument, manifest: Manifest
     found: quote(name),
     help: "remove one of the two, or rename it",
   });
-}
-
-const IGNORED = /^\s*(?:#|$)/;
-const SETTING = /^\s*[A-Za-z_]\w*\s*=/;
-const ENTRY = /^\s*(?:@[a-z]+|[\d*][\d*,/-]*(?:[ \t]+[\w*,/-]+){4})[ \t]+\S/;
-
-/** The finding for a crontab, which is seldom valid YAML; `undefined` for any other text. */
-function checkCrontab(text: string): YamlFinding | undefined {
-  const lines = text.split(/\r?\n/).filter((line) => !IGNORED.test(line));
-  const entry = lines.find((line) => ENTRY.test(line));
-  if (entry === undefined) return undefined;
-  if (!lines.every((line) => ENTRY.test(line) || SETTING.test(line))) return undefined;
-  const start = text.indexOf(entry);
-  return {
-    code: FOREIGN,
-    message: "this is a crontab",
-    help: "mesh import crontab FILE turns it into Mesh manifests",
-    start,
-    end: start + entry.length,
-  };
 }

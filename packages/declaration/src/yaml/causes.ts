@@ -1,5 +1,36 @@
 import { CST, Lexer } from "yaml";
-import type { YamlFinding } from "./finding.ts";
+import { FOREIGN } from "../manifest/foreign.ts";
+import type { YamlFinding, YamlText } from "./finding.ts";
+
+/**
+ * The one mistake that explains all errors in invalid input: it is a crontab, or it has a character
+ * that only looks like a space. `undefined` if neither applies.
+ */
+export function findCause(text: string, { findings }: YamlText): YamlFinding | undefined {
+  // Input that was refused before it was parsed to its end is not scanned again.
+  const isUnread = findings.some(({ code }) => /^yaml\.(too-|control-char)/.test(code));
+  return checkCrontab(text) ?? (isUnread ? undefined : findLookalikeSpace(text));
+}
+
+const IGNORED = /^\s*(?:#|$)/;
+const SETTING = /^\s*[A-Za-z_]\w*\s*=/;
+const ENTRY = /^\s*(?:@[a-z]+|[\d*][\d*,/-]*(?:[ \t]+[\w*,/-]+){4})[ \t]+\S/;
+
+/** The finding for a crontab, which is seldom valid YAML; `undefined` for any other text. */
+function checkCrontab(text: string): YamlFinding | undefined {
+  const lines = text.split(/\r?\n/).filter((line) => !IGNORED.test(line));
+  const entry = lines.find((line) => ENTRY.test(line));
+  if (entry === undefined) return undefined;
+  if (!lines.every((line) => ENTRY.test(line) || SETTING.test(line))) return undefined;
+  const start = text.indexOf(entry);
+  return {
+    code: FOREIGN,
+    message: "this is a crontab",
+    help: "mesh import crontab FILE turns it into Mesh manifests",
+    start,
+    end: start + entry.length,
+  };
+}
 
 const LOOKALIKE = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u2060\u3000]/;
 const SPACE = LOOKALIKE.source;
@@ -10,7 +41,7 @@ const AS_SYNTAX = new RegExp(`(?<=^ {0,200}-?|:)${SPACE}|${SPACE}$`, "m");
  * The error for the first character that looks like a space where YAML needs a real one, as in text
  * copied from a web page. Comments, quoted strings and block scalars can contain such characters.
  */
-export function findLookalikeSpace(text: string): YamlFinding | undefined {
+function findLookalikeSpace(text: string): YamlFinding | undefined {
   if (!LOOKALIKE.test(text)) return undefined;
   let offset = 0;
   let isBlock = false;
