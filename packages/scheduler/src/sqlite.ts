@@ -42,9 +42,11 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
   checkOptions(options);
   const database = sqliteDatabase(file, options.now ?? Date.now, options.driver);
   const { insert } = jobStatements(database);
+  const lastLimits = new Map<string, unknown>();
   const store = sqlStore(database, {
     deleteExpired: sqliteExpiry(database),
-    exchange: sqliteExchange(database),
+    exchange: sqliteExchange(database, lastLimits),
+    lastLimits,
     wakeGroups: turnStatements(database).wakeGroups,
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
     sendWithin: database.sendWithin,

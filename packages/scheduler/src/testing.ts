@@ -2,22 +2,12 @@ import type { Instant } from "@mesh/input";
 import { isTerminalJob } from "@mesh/jobs";
 import { jobKey } from "./api/arguments.ts";
 import { type FlowCalls, flowCalls } from "./api/flow.ts";
-import {
-  type BatchCalls,
-  type JobCalls,
-  jobCalls,
-  type ManageCalls,
-  manageCalls,
-} from "./api/jobs.ts";
+import type { BatchCalls, JobCalls, ManageCalls } from "./api/jobs.ts";
+import { jobCalls, manageCalls } from "./api/jobs.ts";
 import { type ScheduleCalls, scheduleCalls } from "./api/schedules.ts";
 import { type SyncCalls, syncCalls } from "./api/sync.ts";
-import {
-  DEFAULT_WAIT_SECONDS,
-  type FinishedJob,
-  type WaitCalls,
-  type WaitOptions,
-  waitTimeout,
-} from "./api/wait-for.ts";
+import type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
+import { DEFAULT_WAIT_SECONDS, waitTimeout } from "./api/wait-for.ts";
 import { definitionsOf } from "./handlers/definitions.ts";
 import { type JobDetails, jobDetails } from "./inspect/views.ts";
 import { rangeError, unknownJob } from "./model/errors.ts";

@@ -153,22 +153,6 @@ export function jobCalls<W extends JobHandlers>(
   };
 }
 
-/** A caller's id can be reused once its Job is removed, so such a Job also gets a uid. */
-function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecord {
-  const record = recordOfJob(
-    runtime,
-    job,
-    namespace,
-    job?.id === undefined ? undefined : runtime.newId(),
-  );
-  if (record.flow !== undefined) checkPart(runtime.store, "flow");
-  return record;
-}
-
-function viewOf({ record: { id, namespace, work, status }, isNew }: Enqueued): JobView {
-  return { id, namespace, work, status: status as JobView["status"], isNew };
-}
-
 /** The scheduler's methods for finding, counting, retrying and cancelling Jobs. */
 export interface ManageCalls {
   /** Returns a page of the matching Jobs, the newest first. */
@@ -219,4 +203,20 @@ export function manageCalls(ready: () => Promise<Runtime>, onCancelled?: () => v
       return { count };
     },
   };
+}
+
+/** A caller's id can be reused once its Job is removed, so such a Job also gets a uid. */
+function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecord {
+  const record = recordOfJob(
+    runtime,
+    job,
+    namespace,
+    job?.id === undefined ? undefined : runtime.newId(),
+  );
+  if (record.flow !== undefined) checkPart(runtime.store, "flow");
+  return record;
+}
+
+function viewOf({ record: { id, namespace, work, status }, isNew }: Enqueued): JobView {
+  return { id, namespace, work, status: status as JobView["status"], isNew };
 }

@@ -110,7 +110,7 @@ export interface ScheduleCalls {
 
 const appliedOf = ({ before: _, after: __, ...applied }: Edited): Applied => applied;
 
-/** `ready` opens the store at the first call; `works` are those that this process does itself. */
+/** `ready` opens the store at the first call; `works` are the handlers of this process. */
 export function scheduleCalls(
   ready: (transaction?: unknown) => Promise<Runtime>,
   works?: readonly string[],

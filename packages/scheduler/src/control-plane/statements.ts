@@ -16,13 +16,13 @@ export const valueRows = (values: readonly string[]) => ({
 
 export type ControlPlaneSql = ReturnType<typeof controlPlaneSql>;
 
-export function controlPlaneSql(given: Database) {
-  const dialect = given.isPostgres ? postgresDialect(given.table) : SQLITE_DIALECT;
-  const database = { ...dialect, ...given };
+export function controlPlaneSql(database: Database) {
+  const { isPostgres, table, rows } = database;
+  const dialect = { ...(isPostgres ? postgresDialect(table) : SQLITE_DIALECT), table, rows };
   return {
-    ...jobStatements(database),
-    ...scheduleStatements(database),
-    ...historyStatements(database),
+    ...jobStatements(dialect),
+    ...scheduleStatements(dialect),
+    ...historyStatements(dialect),
     query: <T>(text: string, values: readonly unknown[], run: Run = database.run) =>
       select<T>(run, text, values),
   };
@@ -68,7 +68,7 @@ function jobStatements({ table, rows, bytewise }: SqlDialect) {
   };
 }
 
-function scheduleStatements(database: Database) {
+function scheduleStatements(database: SqlDialect) {
   const { table, rows } = database;
   const schedules = table("schedules");
   return {

@@ -5,6 +5,7 @@ import type { AttemptEnding } from "../jobs/transitions.ts";
 import type { JobContext, Snoozed } from "../model/handler.ts";
 import { factsOf, readJob, type WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE, type JobRecord, type JobWrite } from "../model/records.ts";
+import { checkPart } from "../stores/optional.ts";
 import { check } from "../validation/input.ts";
 import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt.ts";
 import { reporterOf } from "./progress.ts";
@@ -130,6 +131,7 @@ export const NOT_COMMITTED =
 const snoozeShape = /* @__PURE__ */ mapOf({ seconds: /* @__PURE__ */ numberFrom(0, 366 * 86_400) });
 
 function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
+  checkPart(handle.runtime.store, "jobData");
   const reporter = reporterOf(handle, attemptNumber);
   let snoozeUntil: Instant | undefined;
   let completing: Promise<JobWrite | undefined> | undefined;

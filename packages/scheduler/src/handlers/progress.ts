@@ -4,7 +4,7 @@ import type { JobContext } from "../model/handler.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { encodeOutcome, errorOf } from "../model/values.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
-import { checkPart, partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { AttemptHandle } from "./attempt.ts";
 
 const FLUSH_MS = 250;
@@ -35,7 +35,7 @@ export interface Reporter extends Pick<JobContext, "progress" | "log"> {
 
 export function reporterOf({ runtime, attempt }: AttemptHandle, number: number): Reporter {
   const { store } = runtime;
-  checkPart(store, "jobData");
+
   const data = partsOf(store).jobData;
   const own: StoredLog = { lines: [], dropped: 0 };
   const unsaved = new Set<"progress" | "log">();

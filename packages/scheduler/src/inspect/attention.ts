@@ -52,7 +52,7 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
 }
 
 /** How many failed runs are listed for a rerun. */
-const NAMED = 10;
+const MAX_LISTED_RUNS = 10;
 
 async function failureOf(
   { schedule, failures, isComplete }: FailureGroup,
@@ -74,7 +74,7 @@ async function failureOf(
     count: failed.length,
     countIsExact: isComplete,
     jobId: last.job.id,
-    jobIds: failed.slice(-NAMED).map(({ job }) => job.id),
+    jobIds: failed.slice(-MAX_LISTED_RUNS).map(({ job }) => job.id),
     attempts,
     exitCode: reason === undefined ? exitCode : undefined,
     message: [explanation, printed].filter(Boolean).join(": "),
@@ -122,7 +122,7 @@ export const stripsOf = (
   cached(runtime, JSON.stringify([uids, steps]), () => findStrips(runtime, uids, steps));
 
 /** How many schedules are counted at a time: others get their turn in between. */
-const TOGETHER = 4;
+const COUNT_BATCH = 4;
 
 async function findStrips(
   { store }: Runtime,
@@ -130,8 +130,8 @@ async function findStrips(
   steps: Steps,
 ): Promise<Strips> {
   const counts = new Map<string, RunCount[]>(uids.map((uid) => [uid, []]));
-  for (let i = 0; i < uids.length; i += TOGETHER) {
-    for (const count of await store.countRuns(uids.slice(i, i + TOGETHER), steps)) {
+  for (let i = 0; i < uids.length; i += COUNT_BATCH) {
+    for (const count of await store.countRuns(uids.slice(i, i + COUNT_BATCH), steps)) {
       counts.get(count.scheduleUid)?.push(count);
     }
   }

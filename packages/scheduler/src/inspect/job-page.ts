@@ -16,11 +16,11 @@ import { whyFacts } from "./why-schedule.ts";
 
 // Jobs as the dashboard shows them.
 
-/** How a control plane names what its Jobs do, and finds what they printed. */
+/** How a control plane labels its Jobs and finds their output. */
 export interface Naming {
-  /** What is done, for people. */
+  /** A readable label. */
   readonly workOf: (record: JobRecord) => string;
-  /** By which the output of an attempt is found. */
+  /** The key of an attempt's output. */
   readonly attemptId: (record: JobRecord, taskId: string) => string;
   /** The last line that an attempt has printed, where that is kept. */
   readonly lastLine?: ((attemptId: string) => Promise<string | undefined>) | undefined;
@@ -30,12 +30,6 @@ export const PLAIN: Naming = { workOf: ({ work }) => work, attemptId: (_, taskId
 
 export const isoText = (at: Instant): At => new Date(at).toISOString();
 const isoIfKnown = (at: Instant | undefined) => (at === undefined ? undefined : isoText(at));
-
-/** The name of the schedule that made a run; it stays in the run's id after a removal. */
-function scheduleNameOf(record: JobRecord): string | undefined {
-  if (record.scheduleUid === undefined) return undefined;
-  return scheduleOfRun(record.id, factsOf(record).origin) ?? record.id;
-}
 
 export function jobRow(record: JobRecord, naming: Naming): JobRow {
   const { namespace, id, createdAt } = record;
@@ -69,6 +63,37 @@ export async function jobPage(
 ): Promise<JobPage | undefined> {
   const [record] = await runtime.store.loadJobs([key]);
   return record && pageOfJob(runtime, naming, record);
+}
+
+/** A Job's details with what its handler has reported, and why it waits. */
+export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<QueueJobPage> {
+  const { store } = runtime;
+  const [record] = await store.loadJobs([key]);
+  if (record === undefined) throw unknownJob(key);
+  const { progress, logs = [], droppedLogs = 0, steps = [] } = await jobReports(store, record);
+  const { value: result, error: resultError } = decodeOutcome(record.result);
+  const wait = await explainJobWait(store, record);
+  return {
+    ...(await pageOfJob(runtime, PLAIN, record)),
+    result,
+    resultError,
+    progress,
+    logs: logs.map((line) => ({ ...line, at: line.at.toISOString() })),
+    droppedLogs,
+    steps: steps.map((step) => ({ ...step, at: step.at.toISOString() })),
+    after: await linksTo(store, key.namespace, factsOf(record).after),
+    wait: wait && {
+      ...wait,
+      until: wait.until?.toISOString(),
+      blockedBy: await linksTo(store, key.namespace, wait.blockedBy),
+    },
+  };
+}
+
+/** The name of the schedule that made a run; it stays in the run's id after a removal. */
+function scheduleNameOf(record: JobRecord): string | undefined {
+  if (record.scheduleUid === undefined) return undefined;
+  return scheduleOfRun(record.id, factsOf(record).origin) ?? record.id;
 }
 
 async function pageOfJob(runtime: Runtime, naming: Naming, record: JobRecord): Promise<JobPage> {
@@ -128,31 +153,6 @@ function whyItEnded({ job }: WorkState): readonly string[] {
   const attempts = limit === 0 ? "one attempt" : `${limit + 1} attempts`;
   const allowed = reason === "backoffLimit" ? `; backoffLimit ${limit} allows ${attempts}` : "";
   return [`It ${status}, because ${explainJobReason(reason)}${allowed}.`];
-}
-
-/** A Job's details with what its handler has reported, and why it waits. */
-export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<QueueJobPage> {
-  const { store } = runtime;
-  const [record] = await store.loadJobs([key]);
-  if (record === undefined) throw unknownJob(key);
-  const { progress, logs = [], droppedLogs = 0, steps = [] } = await jobReports(store, record);
-  const { value: result, error: resultError } = decodeOutcome(record.result);
-  const wait = await explainJobWait(store, record);
-  return {
-    ...(await pageOfJob(runtime, PLAIN, record)),
-    result,
-    resultError,
-    progress,
-    logs: logs.map((line) => ({ ...line, at: line.at.toISOString() })),
-    droppedLogs,
-    steps: steps.map((step) => ({ ...step, at: step.at.toISOString() })),
-    after: await linksTo(store, key.namespace, factsOf(record).after),
-    wait: wait && {
-      ...wait,
-      until: wait.until?.toISOString(),
-      blockedBy: await linksTo(store, key.namespace, wait.blockedBy),
-    },
-  };
 }
 
 /** Takes ids, or `namespace/id` for another namespace. An id may contain slashes, too. */

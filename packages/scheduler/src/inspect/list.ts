@@ -110,6 +110,20 @@ export async function countJobs(store: Store, namespace: string | undefined): Pr
   return Object.fromEntries([...counts].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
+/** What runs now, and after it the newest Jobs; or only Jobs that failed, the newest first. */
+export async function jobRows(
+  { store }: Runtime,
+  naming: Naming,
+  filter: JobFilter,
+): Promise<readonly JobRow[]> {
+  const [active, newest] = await Promise.all([
+    filter.only === undefined ? store.listJobs({ ...filter, only: "active" }) : [],
+    store.listJobs(filter),
+  ]);
+  const all = byKeyText([...active, ...newest]);
+  return [...all.values()].map((job) => jobRow(job, naming));
+}
+
 /** A Job that a newer release wrote must not hide the rest of its page. */
 function listedJob(record: JobRecord): JobDetails {
   try {
@@ -128,18 +142,4 @@ function listedJob(record: JobRecord): JobDetails {
       message,
     };
   }
-}
-
-/** What runs now, and after it the newest Jobs; or only Jobs that failed, the newest first. */
-export async function jobRows(
-  { store }: Runtime,
-  naming: Naming,
-  filter: JobFilter,
-): Promise<readonly JobRow[]> {
-  const [active, newest] = await Promise.all([
-    filter.only === undefined ? store.listJobs({ ...filter, only: "active" }) : [],
-    store.listJobs(filter),
-  ]);
-  const all = byKeyText([...active, ...newest]);
-  return [...all.values()].map((job) => jobRow(job, naming));
 }

@@ -1,3 +1,5 @@
+// Masks the fields of the `redact` option in data, and their values in free text such as errors.
+
 import { groupBy } from "../model/collections.ts";
 import type { Scrub } from "../model/values.ts";
 
@@ -76,8 +78,6 @@ function embeddedJson(value: unknown): object | undefined {
     return undefined;
   }
 }
-
-// Masks hidden values in free text, such as errors and logs.
 
 const MASK = "[redacted]";
 

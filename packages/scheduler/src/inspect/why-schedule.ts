@@ -23,7 +23,7 @@ import type { ListedRun } from "../stores/listing.ts";
 import { summaryOf } from "./views.ts";
 
 /** How a requested run was created. */
-const DID: Readonly<Record<string, string>> = {
+const ORIGIN_VERBS: Readonly<Record<string, string>> = {
   trigger: "was triggered",
   backfill: "backfilled it",
 };
@@ -70,7 +70,7 @@ export async function whyFacts(
     ...others.map((one) => {
       const [kind = ""] = one.row.origin.split(":");
       const end = `${explainRun(one, works)}${beginningOf(one)}`;
-      return `${one.row.jobId} ${DID[kind] ?? "reran it"}: ${end}`;
+      return `${one.row.jobId} ${ORIGIN_VERBS[kind] ?? "reran it"}: ${end}`;
     }),
   ];
 }
@@ -170,7 +170,7 @@ function beginningOf(run: ListedRun): string {
   return `, begun at ${utc(startedAt)}`;
 }
 
-/** What became of a run; `works` are those that this process has, if it does the work itself. */
+/** What became of a run; `works` are the handlers of this process, if it has any. */
 function explainRun({ row, job }: ListedRun, works?: readonly string[]): string {
   if (job === undefined) {
     const { finalStatus = "is no longer kept" } = row;

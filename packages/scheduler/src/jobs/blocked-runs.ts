@@ -54,7 +54,7 @@ export async function unblockDuringPause(store: Store, writes: readonly JobWrite
   }
 }
 
-/** The writes that unblock blocked runs of a schedule whose occurrences are not being decided. */
+/** The writes that unblock runs of a suspended or removed schedule. */
 export function unblockUndecided(
   { record, runs }: Pick<ScheduleFacts, "record" | "runs">,
   now: Instant,

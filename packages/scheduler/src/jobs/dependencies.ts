@@ -14,7 +14,7 @@ import type { Store } from "../stores/store.ts";
 import { unblock } from "./blocked-runs.ts";
 import { type PendingEvent, sendEvents } from "./transitions.ts";
 
-// A Job with `after` is stored without a due time, with one row for each unfinished dependency.
+// A Job with `after` is stored as blocked, with one row for each unfinished dependency.
 // Completions know nothing of these rows: a separate pass watches the Jobs that they name.
 
 const PAGE = 500;
@@ -80,7 +80,7 @@ export async function decideForJob(store: Store, job: JobRecord): Promise<Depend
 const dependencyOf = ({ afterId, status }: EdgeState): Dependency => ({ id: afterId, status });
 
 /**
- * Releases or cancels the Jobs of which a dependency has ended. It is safe to repeat after a crash,
+ * Unblocks or cancels the Jobs of which a dependency has ended. It is safe to repeat after a crash,
  * because their rows are deleted last. Returns whether more is to do now, later or not at all.
  */
 export async function resolveDependencies(runtime: Runtime): Promise<"more" | "waiting" | "none"> {
@@ -94,17 +94,17 @@ export async function resolveDependencies(runtime: Runtime): Promise<"more" | "w
   const blocked = (await store.loadJobs(keys)).filter(isBlocked);
   const edges = groupBy(await jobData.dependencies(blocked), keyText);
   const at = store.now();
-  const releases: JobWrite[] = [];
+  const unblocks: JobWrite[] = [];
   const cancellations: PendingEvent[] = [];
   for (const record of blocked) {
     const decision = decideDependencies((edges.get(keyText(record)) ?? []).map(dependencyOf));
-    if (decision.action === "start") releases.push(unblock(record, at));
+    if (decision.action === "start") unblocks.push(unblock(record, at));
     if (decision.action !== "cancel") continue;
     const event = { type: "cancelRequested", at, message: decision.message } as const;
     cancellations.push({ record, state: readJob(record), event });
   }
   await sendEvents(runtime, cancellations);
-  if ((await store.saveJobs(releases)).length === releases.length) await jobData.forget(settled);
+  if ((await store.saveJobs(unblocks)).length === unblocks.length) await jobData.forget(settled);
   return "more";
 }
 

@@ -130,13 +130,14 @@ function prefixMessage(error: Error, prefix: string): void {
   if (stack !== undefined) error.stack = stack.replace(message, () => error.message);
 }
 
-// Runs and enqueued Jobs share one id space, so a Job with the id of a run would displace that run.
-
 const ENDS_IN_UUID = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 const SECONDS = /s(0[1-9]|[1-5]\d)$/;
 const STAMP = /(19[7-9]\d|2[01]\d\d)(\d\d)(\d\d)([01]\d|2[0-3])(\d\d)$/;
 
-/** Throws for an id that a schedule could give to a run, unless it ends in a UUID or seconds. */
+/**
+ * Throws for an id that a schedule could give to a run, unless it ends in a UUID or seconds. Runs
+ * and enqueued Jobs share one id space, so such a Job would displace that run.
+ */
 function checkIdIsFree(id: string): void {
   if (possibleOwner(id) !== undefined && !ENDS_IN_UUID.test(id) && !SECONDS.test(id))
     throw reserved(id);

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { isStateError } from "@mesh/jobs";
+import { isStateError, type JobStatus } from "@mesh/jobs";
 import type { BulkStep } from "@mesh/views";
 import type { DashboardFilter, JobsFilter } from "../inspect/filter.ts";
 import { formatCursor, parseCursor, selectionOf } from "../inspect/filter.ts";
@@ -24,17 +24,16 @@ const BATCH = 500;
 const MAX_ROUNDS = 10;
 
 export const retryMatching = (runtime: Runtime, filter: BulkFilter): Promise<number> =>
-  changeMatching(runtime, { ...filter, status: "failed" }, retrying(runtime, filter));
+  changeMatching(runtime, { ...filter, status: "failed" }, "failed");
 
 /** Cancels waiting Jobs first and from the back, so that no cancellation lets another one start. */
 export async function cancelMatching(runtime: Runtime, filter: BulkFilter): Promise<number> {
   const passes = filter.status ? [filter.status] : (["pending", "running"] as const);
   // An attempt that fails between the two passes makes its Job pending again.
   const lastPass = filter.status || filter.dryRun ? [] : (["pending"] as const);
-  const change = cancelling(runtime, filter);
   let count = 0;
   for (const status of [...passes, ...lastPass]) {
-    count += await changeMatching(runtime, { ...filter, status }, change);
+    count += await changeMatching(runtime, filter, status);
   }
   return count;
 }
@@ -66,8 +65,7 @@ export async function bulkStep(
   }
   const limit = dryRun ? Infinity : BATCH;
   const { records, next } = await findJobs(runtime, { ...query, limit }, { order });
-  const change = (status === "failed" ? retrying : cancelling)(runtime, query);
-  return step(dryRun ? records.length : await change(records), next);
+  return step(dryRun ? records.length : await changeBatch(runtime, records, query), next);
 }
 
 /** Failed Jobs are retried oldest first, so that they run again in their original order. */
@@ -77,39 +75,37 @@ const orderOf = ({ status }: JobsFilter): JobScan["order"] =>
 /** Visits each Job at most once and none newer than the newest at the start, so it always ends. */
 async function changeMatching(
   runtime: Runtime,
-  filter: JobsFilter,
-  change: Change,
+  given: BulkFilter,
+  status: JobStatus,
 ): Promise<number> {
+  const filter = { ...given, status };
   const { scan } = selectionOf(runtime, filter);
   const last = { ...scan, hint: undefined, order: "desc", limit: 1 } as const;
   const [newest] = (await partsOf(runtime.store).manage.scan(last)).records;
   if (newest === undefined) return 0;
   const bounds = { order: orderOf(filter), createdUntil: newest.createdAt };
+  const plannedKeys = new Map<string, string>();
   let count = 0;
   let after: JobPosition | undefined;
   do {
     const page = await findJobs(runtime, { ...filter, limit: BATCH }, { ...bounds, after });
-    count += await change(page.records);
+    count += await changeBatch(runtime, page.records, given, plannedKeys);
     after = page.next;
   } while (after !== undefined);
   return count;
 }
 
-/** Changes a batch, and returns how many of its Jobs changed, or would in a dry run. */
-type Change = (records: readonly JobRecord[]) => Promise<number>;
-
-function retrying(runtime: Runtime, { dryRun }: BulkFilter): Change {
-  const plannedKeys = new Map<string, string>();
-  return async (records) =>
-    dryRun
-      ? (await planRetries(runtime, records, plannedKeys)).retries.length
-      : (await retryJobs(runtime, records)).count;
+/** Retries or cancels a batch. Returns how many of its Jobs changed, or would in a dry run. */
+async function changeBatch(
+  runtime: Runtime,
+  records: readonly JobRecord[],
+  { status, dryRun }: BulkFilter,
+  plannedKeys = new Map<string, string>(),
+): Promise<number> {
+  if (status !== "failed") return dryRun ? records.length : cancelBatch(runtime, records, status);
+  if (dryRun) return (await planRetries(runtime, records, plannedKeys)).retries.length;
+  return (await retryJobs(runtime, records)).count;
 }
-
-const cancelling =
-  (runtime: Runtime, { dryRun, status }: BulkFilter): Change =>
-  async (records) =>
-    dryRun ? records.length : cancelBatch(runtime, records, status);
 
 /** A reserved Job may have started, so it is cancelled only once that is known. */
 async function cancelBatch(

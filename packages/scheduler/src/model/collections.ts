@@ -28,21 +28,6 @@ export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map
 export const sumOf = <T>(items: readonly T[], amountOf: (item: T) => number): number =>
   items.reduce((sum, item) => sum + amountOf(item), 0);
 
-/** A set of listeners. `listen` returns the function that removes one. */
-export function emitter<T extends unknown[]>() {
-  const listeners = new Set<(...values: T) => void>();
-  return {
-    listen(listener: (...values: T) => void): () => void {
-      listeners.add(listener);
-      return () => void listeners.delete(listener);
-    },
-    emit(...values: T): void {
-      for (const listener of listeners) listener(...values);
-    },
-    hasListeners: () => listeners.size > 0,
-  };
-}
-
 /** The least of the instants that are defined. */
 export const earliest = (instants: Iterable<Instant | undefined>): Instant | undefined => {
   let least: Instant | undefined;

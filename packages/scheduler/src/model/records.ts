@@ -132,7 +132,7 @@ export interface ScheduleFacts {
   readonly runs: readonly JobRecord[];
   /** The ledger's rows after the base, or after now: some are there only if a clock was ahead. */
   readonly ahead: readonly LedgerRecord[];
-  /** Ids that its runs would have, and other Jobs have: known only where that is so. */
+  /** Ids of its new runs that other Jobs already use; set only after a conflict. */
   readonly namesInUse?: readonly string[] | undefined;
 }
 
@@ -147,7 +147,7 @@ export interface ScheduleChange {
   readonly isRemoved?: boolean | undefined;
 }
 
-/** A kind of work, and since when (or until when) its first Job waits. */
+/** A handler, and the earliest due time of its waiting Jobs. */
 export interface WaitingWork {
   readonly work: string;
   readonly since: Instant;

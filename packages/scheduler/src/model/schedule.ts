@@ -42,7 +42,7 @@ export function stateOf(record: ScheduleRecord): ScheduleState {
   return parseScheduleState(JSON.parse(record.state));
 }
 
-/** The facts again where other Jobs have the names of new runs; nothing where none have. */
+/** Adds the run ids that other Jobs already use; undefined if there are none. */
 export function withNames(
   facts: readonly ScheduleFacts[],
   taken: readonly JobKey[],

@@ -135,8 +135,8 @@ export function retryWrite(
 }
 
 /**
- * The write that starts a waiting Job's backoff or snooze again from `now`, if it began more than
- * `skewMs` in the future, and so before the clock was set back.
+ * The write that corrects a queued Job's due time after the clock was set back. A backoff or snooze
+ * that began more than `skewMs` in the future starts again from `now`.
  */
 export function rewoundDelay(
   before: JobRecord,
@@ -144,10 +144,16 @@ export function rewoundDelay(
   skewMs: number,
 ): JobWrite | undefined {
   const { job, tasks } = storedState(before);
+  const { startAt = now, debounce } = factsOf(before);
+  const storedAt = dueAtOf(before) ?? -Infinity;
+  // A due time before the last transition was computed by the new clock.
+  const isKept =
+    job === undefined ? (before.history ?? debounce) : storedAt < job.updatedAt - skewMs;
+  if (isKept) return undefined;
   const notBefore = tasks?.at(-1)?.notBefore;
-  if (job === undefined || notBefore === undefined || job.updatedAt <= now + skewMs) return;
-  const dueAt = now + Math.max(0, notBefore - job.updatedAt);
-  if (dueAt >= (dueAtOf(before) ?? -Infinity)) return;
+  const beganAt = job !== undefined && job.updatedAt > now + skewMs ? job.updatedAt : now;
+  const dueAt = Math.max(now, notBefore === undefined ? startAt : now + notBefore - beganAt);
+  if (dueAt + skewMs >= storedAt) return undefined;
   return { before, next: { ...before, version: before.version + 1, dueAt } };
 }
 
@@ -213,7 +219,9 @@ function nextRecord(
   return {
     ...base,
     // The worker keeps its lease until it reports the end.
-    dueAt: isOnWorker ? leaseOf(record, desiredStatus) : startable && Math.max(startable, startAt),
+    dueAt: isOnWorker
+      ? dueAtOnWorker(record, desiredStatus)
+      : startable && Math.max(startable, startAt),
     worker: isOnWorker ? record.worker : undefined,
     claimedAt: undefined,
     endedAt: undefined,
@@ -226,11 +234,11 @@ export function historyText({ job: { spec: _, ...job }, tasks }: WorkState): str
   return JSON.stringify({ job, tasks: withoutOldMessages(tasks) });
 }
 
-function leaseOf(job: JobRecord, desired: "running" | "removed"): Instant | undefined {
+function dueAtOnWorker(job: JobRecord, desired: "running" | "removed"): Instant | undefined {
   return isRemote(job) && desired === "removed" ? remoteMark("stopping") : job.dueAt;
 }
 
-/** Of a Job that is tried thousands of times, each attempt would write all messages again. */
+/** Older messages are dropped, because each attempt would write them all again. */
 export const KEPT_MESSAGES = 20;
 
 const withoutOldMessages = (tasks: WorkState["tasks"]): WorkState["tasks"] =>
@@ -253,7 +261,7 @@ export function withoutClaim(record: JobRecord, dueAt: number): JobRecord {
   return { ...next, status: "pending", worker: undefined, claimedAt: undefined };
 }
 
-/** A Job that takes the id of another: what was meant for that one is too late for this. */
+/** A Job that reuses an id. Its version continues, so that writes for the old Job fail. */
 export const successorOf = (before: JobRecord, job: JobRecord): JobRecord => ({
   ...job,
   version: before.version + 1,

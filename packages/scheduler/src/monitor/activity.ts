@@ -1,7 +1,7 @@
 import type { Activity, ActivitySeries, ChartRange } from "@mesh/views";
 import { groupBy } from "../model/collections.ts";
 import { ALL_HANDLERS, activityOf, RANGES, spanOf, type Tally } from "../model/tally.ts";
-import type { Rollup } from "../stores/listing.ts";
+import type { Rollup } from "../stores/monitor.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 

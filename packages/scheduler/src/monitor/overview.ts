@@ -10,7 +10,8 @@ import { checkPart, partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
 import { backlogOf, type Waiting } from "./backlog.ts";
-import { type Census, readLoad, takeCensus } from "./handler-load.ts";
+import { type Census, takeCensus } from "./census.ts";
+import { readLoad } from "./handler-load.ts";
 
 const NOTHING_QUEUED: Census = { rows: [], unexamined: 0, isEstimate: false };
 

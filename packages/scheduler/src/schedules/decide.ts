@@ -115,7 +115,7 @@ interface RunUpdate {
   readonly events: readonly SchedulerEvent[];
 }
 
-/** The run of a dead process must neither skip nor hold what is due: its attempt counts as lost. */
+/** An expired lease counts as a lost attempt, so that a dead process blocks no occurrence. */
 function reclaimIfExpired(runtime: Runtime, before: JobRecord, now: Instant): RunUpdate {
   const state = readJob(before);
 

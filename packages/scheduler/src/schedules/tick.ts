@@ -31,7 +31,7 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
     let events: SchedulerEvent[] = [];
     let changes: ScheduleChange[] = [];
     const { count, nextAt } = await store.decideSchedules({ limit, keep }, (due) => {
-      // After a lost race this is called again: the events of the first call are not true.
+      // A retry after a conflict discards the events of the first call.
       events = [];
       changes = [];
       let runs = 0;

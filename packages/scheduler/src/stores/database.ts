@@ -52,7 +52,7 @@ export type Columns = readonly (readonly [
   type: "text" | "bigint" | "int" | "boolean",
 ])[];
 
-/** Rows as the first parameter of a statement: each database takes them in the way that is fast. */
+/** A batch of rows, passed as `$1`. */
 export interface Rows {
   readonly columns: Columns;
   readonly items: readonly object[];
@@ -60,7 +60,7 @@ export interface Rows {
 
 /** The SQL fragments in which the databases differ. */
 export interface Dialect {
-  /** The tables' names, complete. */
+  /** Returns a qualified table name. */
   readonly table: (name: string) => string;
   readonly isPostgres: boolean;
   /** The rows of the first parameter, as something to select from. */

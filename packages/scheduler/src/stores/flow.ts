@@ -3,7 +3,7 @@ import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import type { Edge } from "./job-data.ts";
 
-// The part of a store that flow control needs. It only reads and writes: `flow/` decides.
+// The part of a store that flow control needs. `@mesh/concurrency` decides.
 
 /** What the latest live worker to start declared for a handler, as JSON. */
 export interface HandlerRecord {

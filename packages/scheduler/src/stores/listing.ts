@@ -2,8 +2,6 @@ import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import type { JobRecord, LedgerRecord, ScheduleKey } from "../model/records.ts";
-import type { RollupSpan } from "../model/tally.ts";
-import type { Scope } from "./flow.ts";
 
 // What a store can be asked for, and what it lists.
 
@@ -153,44 +151,3 @@ export function isInScan(job: JobRecord, query: Partial<JobScan>): boolean {
     (groupKey === undefined || groupKey === groupKeyOf(job.namespace, JSON.parse(job.spec).group))
   );
 }
-
-/** The part of a store behind the dashboard's overview and the metrics. */
-export interface MonitorStore {
-  /** Counts up to `limit` of each handler's queued Jobs. */
-  countQueued(works: readonly string[], limit: number): Promise<readonly QueuedCount[]>;
-  /** Counts the queued Jobs in a bounded, even sample of all Jobs. */
-  sampleQueued(): Promise<readonly QueuedCount[]>;
-  /** Those of all handlers unless `work` is given. */
-  rollups(span: RollupSpan, work?: string): Promise<readonly Rollup[]>;
-  /** Adds to the stored roll-ups, and deletes those before each kept span, atomically. */
-  addRollups(
-    added: readonly Rollup[],
-    merge: (stored: string, added: string) => string,
-    kept: readonly RollupSpan[],
-  ): Promise<void>;
-}
-
-export interface QueuedCount extends Scope {
-  /** What the Jobs' own rows tell. `ordered` is a run behind an earlier run of its schedule. */
-  readonly state:
-    | "due"
-    | "delayed"
-    | "backoff"
-    | "snoozed"
-    | "debounced"
-    | "dependency"
-    | "ordered";
-  readonly count: number;
-}
-
-/** What one handler, or with an empty `work` all of them, did in the step that starts `at`. */
-export interface Rollup {
-  readonly stepMs: number;
-  readonly at: Instant;
-  readonly work: string;
-  /** JSON. */
-  readonly tally: string;
-}
-
-export const rollupKey = ({ stepMs, at, work }: Omit<Rollup, "tally">): string =>
-  `${stepMs} ${at} ${work}`;

@@ -39,3 +39,18 @@ export interface StoreWarning {
 
 /** A channel for notifications between the processes of one database. */
 export type Topic = News;
+
+/** A set of listeners. `listen` returns the function that removes one. */
+export function emitter<T extends unknown[]>() {
+  const listeners = new Set<(...values: T) => void>();
+  return {
+    listen(listener: (...values: T) => void): () => void {
+      listeners.add(listener);
+      return () => void listeners.delete(listener);
+    },
+    emit(...values: T): void {
+      for (const listener of listeners) listener(...values);
+    },
+    hasListeners: () => listeners.size > 0,
+  };
+}

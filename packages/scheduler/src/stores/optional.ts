@@ -51,7 +51,8 @@ const refusal = (part: keyof typeof LIMITATIONS) => (): never => {
 
 /** A part that has these methods, and refuses all others. */
 function missing<K extends Part>(part: K, methods: Partial<Parts[K]> = {}): Parts[K] {
-  const get = (own: object, name: PropertyKey): unknown => Reflect.get(own, name) ?? refusal(part);
+  const get = (own: object, name: PropertyKey): unknown =>
+    Reflect.get(own, name) ?? (name === "then" ? undefined : refusal(part));
   return new Proxy(methods, { get }) as Parts[K];
 }
 

@@ -21,7 +21,6 @@ import type {
   JobFilter,
   ListedRun,
   ManageStore,
-  MonitorStore,
   Occurrence,
   OldRunFilter,
   RunCount,
@@ -29,6 +28,7 @@ import type {
   ScheduleFilter,
   Steps,
 } from "./listing.ts";
+import type { MonitorStore } from "./monitor.ts";
 import type { NewsListener, StoreWarning } from "./notifications.ts";
 
 /**

@@ -131,7 +131,7 @@ export function checkCronJob(cronJob: unknown): void {
 
 const MAX_BYTES = 256 * 1024;
 
-/** What is too big makes every statement slow that touches it. */
+/** A large input slows down every statement that reads it. */
 export function checkSize(json: string, of: string): void {
   if (json.length * 3 <= MAX_BYTES) return;
   const bytes = utf8Length(json);

@@ -267,7 +267,7 @@ async function mustAwaitEnd({ runtime }: WorkerState, attempt: Running): Promise
   }
 }
 
-/** A deadline that falls while the handler runs; the store has it too, should this process die. */
+/** Enforces the deadline of a running handler. The store does too, if this process dies. */
 function watchDeadline(worker: WorkerState, attempt: Running): void {
   const { now } = worker.runtime.store;
   const first = readJob(attempt.record);

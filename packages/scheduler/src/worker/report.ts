@@ -83,15 +83,6 @@ export function noteStored(attempt: Running, sent: Sent | undefined): void {
   if (sent?.wasIgnored === false) attempt.stored = sent.record;
 }
 
-/** Whether a lease counts for the attempt that now runs in this successor's slot, if any does. */
-function isCounted(successor: Running | undefined): boolean {
-  for (let attempt = successor; attempt !== undefined; attempt = attempt.successor) {
-    if (attempt.hasLease) return true;
-    if (attempt.hasSlot) return false;
-  }
-  return true;
-}
-
 /** Completes the Job if this attempt succeeded after another process had declared it lost. */
 export async function reportLate(
   worker: WorkerState,
@@ -129,32 +120,21 @@ export async function reportLate(
   }
 }
 
-async function holdsOthersBack({ runtime }: WorkerState, record: JobRecord): Promise<boolean> {
-  if (flowOf(record).debounceKey !== undefined) return true;
-  const handlers = await partsOf(runtime.store).flow.handlers();
-  return handlers.some(({ work, limits }) => work === record.work && limits !== undefined);
-}
-
-function emitProblem({ runtime }: WorkerState, { record }: Running, problem: string): void {
-  const message = `${record.id} ${problem}`;
-  runtime.emit(jobEvent("job.problem", record, { at: runtime.store.now(), message }));
-}
-
 /**
  * Undoes the claims of Jobs whose work was not done because the process stops: that is no attempt.
  * Returns whether all of them were released.
  */
 export async function releaseClaims(
   { runtime }: WorkerState,
-  ones: readonly Pick<Running, "record">[],
+  attempts: readonly Pick<Running, "record">[],
 ): Promise<boolean> {
-  const writes = ones.flatMap(({ record }) =>
+  const writes = attempts.flatMap(({ record }) =>
     record.claimedAt === undefined
       ? []
       : [{ before: record, next: withoutClaim(record, record.claimedAt) }],
   );
   const written = await runtime.store.saveJobs(writes).catch(() => []);
-  return written.length === ones.length;
+  return written.length === attempts.length;
 }
 
 type Facts = Pick<Running, "ending" | "stored" | "abortReason" | "isInterrupted">;
@@ -194,4 +174,24 @@ export function attemptResultOf({
   }
   // Otherwise only a deadline that another process has noticed turns a return into a failure.
   return { outcome: "failed", error: DEADLINE };
+}
+
+/** Whether a lease counts for the attempt that now runs in this successor's slot, if any does. */
+function isCounted(successor: Running | undefined): boolean {
+  for (let attempt = successor; attempt !== undefined; attempt = attempt.successor) {
+    if (attempt.hasLease) return true;
+    if (attempt.hasSlot) return false;
+  }
+  return true;
+}
+
+async function holdsOthersBack({ runtime }: WorkerState, record: JobRecord): Promise<boolean> {
+  if (flowOf(record).debounceKey !== undefined) return true;
+  const handlers = await partsOf(runtime.store).flow.handlers();
+  return handlers.some(({ work, limits }) => work === record.work && limits !== undefined);
+}
+
+function emitProblem({ runtime }: WorkerState, { record }: Running, problem: string): void {
+  const message = `${record.id} ${problem}`;
+  runtime.emit(jobEvent("job.problem", record, { at: runtime.store.now(), message }));
 }

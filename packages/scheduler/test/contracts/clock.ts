@@ -6,6 +6,8 @@ import {
   type Store,
 } from "../../src/index.ts";
 
+import { withoutClaim } from "../../src/model/writes.ts";
+
 interface SteppedStore {
   readonly store: Store;
   /** Moves the store's clock, and resolves once the store has read it. */
@@ -63,6 +65,34 @@ export function clockContract(name: string, newStore: () => Promise<SteppedStore
       expect(await secondsLeft("one")).toBeCloseTo(600, -2);
       await step(601);
       expect(await scheduler.runDue()).toMatchObject({ count: 1 });
+    });
+
+    it("does not drop the snooze of a new Job", async () => {
+      const { scheduler, stepBack, secondsLeft } = await setUp(({ snooze }) =>
+        snooze({ seconds: 600 }),
+      );
+      await scheduler.enqueue({ work: "mail", id: "one" });
+      await scheduler.runDue();
+      await stepBack();
+      expect(await secondsLeft("one")).toBeCloseTo(600, -2);
+    });
+
+    it("does not postpone an old Job that was retried or released", async () => {
+      const { store, scheduler, step, stepBack, secondsLeft } = await setUp(() => {
+        throw new Error("never");
+      });
+      await scheduler.enqueue({ work: "mail", id: "retried" });
+      await scheduler.enqueue({ work: "other", id: "released" } as never);
+      await step(2 * HOUR);
+      await scheduler.runDue();
+      await scheduler.retry("retried");
+      const claimed = await store.claimJobs({ ...claim, works: ["other"] });
+      await store.saveJobs(
+        claimed.map((before) => ({ before, next: withoutClaim(before, store.now()) })),
+      );
+      await stepBack();
+      expect(await secondsLeft("retried")).toBeCloseTo(0, -2);
+      expect(await secondsLeft("released")).toBeCloseTo(0, -2);
     });
 
     it("reaches every Job, however many have the same due time", async () => {

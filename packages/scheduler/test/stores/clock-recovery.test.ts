@@ -29,3 +29,13 @@ it("the memory store counts a backoff again after the clock was set back", async
   await store.wakeAhead();
   expect(await store.nextDueAt(["a"], "waiting")).toBe(now + 60_000);
 });
+
+it("a reading from before the store was open is no step of its clock", async () => {
+  let now = START + 60_000;
+  const store = sqliteStore(":memory:", { now: () => now });
+  const { scheduler, warnings } = schedulerOn(store);
+  store.now();
+  now = START;
+  await scheduler.runDue();
+  expect(warnings).toEqual([]);
+});

@@ -1,5 +1,6 @@
 import { carryStarts, compareQueued } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
+import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import { isActive, isDue, isLeased, isQueued } from "../../model/phase.ts";
@@ -306,4 +307,15 @@ function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (topi
     findByKey: async (keys) =>
       keys.flatMap(({ work, uniqueKey }) => holderOf(work, uniqueKey) ?? []),
   } satisfies Partial<FlowTransaction>;
+}
+
+/** Whether an unfinished Job holds this one's key, which a database's unique index would find. */
+export function isKeyTaken(jobs: Tables["jobs"], { work, flow }: JobRecord): boolean {
+  if (flow?.uniqueKey === undefined) return false;
+  return [...jobs.values()].some(
+    (job) =>
+      job.work === work &&
+      job.flow?.uniqueKey === flow.uniqueKey &&
+      !isTerminalJob(job.status as JobStatus),
+  );
 }

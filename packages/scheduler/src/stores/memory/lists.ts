@@ -1,24 +1,17 @@
-import type { Instant } from "@mesh/input";
-import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import type { JobStatus } from "@mesh/jobs";
 import { compare, groupBy } from "../../model/collections.ts";
-import { flowOf } from "../../model/job-state.ts";
-import { queuedStateOf } from "../../model/phase.ts";
-import type { JobRecord, LedgerRecord, ScheduleKey, ScheduleRecord } from "../../model/records.ts";
+import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
-import type { FlowStore } from "../flow.ts";
-import type {
-  JobPosition,
-  ManageStore,
-  MonitorStore,
-  QueuedCount,
-  Rollup,
-  RunCount,
-  RunFilter,
-  StatusCount,
-  Steps,
-  Trouble,
+import {
+  isInScan,
+  type JobPosition,
+  type ManageStore,
+  type RunCount,
+  type RunFilter,
+  type StatusCount,
+  type Steps,
+  type Trouble,
 } from "../listing.ts";
-import { isInScan, rollupKey } from "../listing.ts";
 import { selectOldRuns } from "../optional.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
@@ -95,6 +88,35 @@ export function listMethods(tables: Tables) {
 
 type RunKey = NonNullable<RunFilter["after"]>;
 
+export function memoryManage({ jobs }: Tables): ManageStore {
+  return {
+    async count(namespace) {
+      const counts = new Map<string, StatusCount>();
+      for (const job of jobs.values()) {
+        if (namespace !== undefined && job.namespace !== namespace) continue;
+        const key = `${job.status} ${job.work}`;
+        const count = (counts.get(key)?.count ?? 0) + 1;
+        counts.set(key, { work: job.work, status: job.status as JobStatus, count });
+      }
+      return [...counts.values()];
+    },
+    async tally(query) {
+      const { records } = await this.scan({ ...query, limit: Infinity });
+      const byStatus = [...groupBy(records, ({ status }) => status)];
+      return { counts: Object.fromEntries(byStatus.map(([status, own]) => [status, own.length])) };
+    },
+    async scan(query) {
+      const { after, limit } = query;
+      const sign = query.order === "asc" ? 1 : -1;
+      const records = [...jobs.values()]
+        .filter((job) => isInScan(job, query) && (!after || sign * byPosition(job, after) > 0))
+        .sort((a, b) => sign * byPosition(a, b))
+        .slice(0, limit);
+      return { records, next: records[limit - 1] };
+    },
+  };
+}
+
 function newestFirst(a: RunKey, b: RunKey): number {
   for (const field of ["lastAt", "scheduleUid", "origin"] as const) {
     if (a[field] !== b[field]) return a[field] > b[field] ? -1 : 1;
@@ -133,90 +155,6 @@ function countRuns(
     });
   }
   return [...counts.values()].sort((a, b) => a.lastAt - b.lastAt);
-}
-
-export function memoryMonitor(
-  jobs: Tables["jobs"],
-  flow: FlowStore,
-  now: () => Instant,
-): MonitorStore {
-  const rollups = new Map<string, Rollup>();
-  const queued = (): JobRecord[] => [...jobs.values()].filter(({ status }) => status === "pending");
-  const stateOf = async (job: JobRecord): Promise<QueuedCount["state"]> => {
-    const state = queuedStateOf(job, now());
-    if (state !== "due" || flowOf(job).debounceKey === undefined) return state;
-    return (await flow.transact((tx) => tx.predecessors(job))).sameKey ? "debounced" : "due";
-  };
-  const count = async (records: readonly JobRecord[]): Promise<readonly QueuedCount[]> => {
-    const counts = new Map<string, QueuedCount>();
-    for (const job of records) {
-      const row = { work: job.work, groupKey: flowOf(job).groupKey, state: await stateOf(job) };
-      const key = JSON.stringify(row);
-      counts.set(key, { ...row, count: (counts.get(key)?.count ?? 0) + 1 });
-    }
-    return [...counts.values()];
-  };
-  return {
-    countQueued(works, limit) {
-      const byHandler = groupBy(queued(), ({ work }) => work);
-      return count(works.flatMap((work) => byHandler.get(work)?.slice(0, limit) ?? []));
-    },
-    sampleQueued: () => count(queued()),
-    rollups: async ({ stepMs, since }, work) =>
-      [...rollups.values()].filter(
-        (row) => row.stepMs === stepMs && row.at >= since && row.work === (work ?? row.work),
-      ),
-    async addRollups(added, merge, kept) {
-      for (const row of added) {
-        const before = rollups.get(rollupKey(row))?.tally;
-        rollups.set(rollupKey(row), before ? { ...row, tally: merge(before, row.tally) } : row);
-      }
-      for (const [key, row] of rollups) {
-        if (kept.some(({ stepMs, since }) => row.stepMs === stepMs && row.at < since))
-          rollups.delete(key);
-      }
-    },
-  };
-}
-
-export function memoryManage({ jobs }: Tables): ManageStore {
-  return {
-    async count(namespace) {
-      const counts = new Map<string, StatusCount>();
-      for (const job of jobs.values()) {
-        if (namespace !== undefined && job.namespace !== namespace) continue;
-        const key = `${job.status} ${job.work}`;
-        const count = (counts.get(key)?.count ?? 0) + 1;
-        counts.set(key, { work: job.work, status: job.status as JobStatus, count });
-      }
-      return [...counts.values()];
-    },
-    async tally(query) {
-      const { records } = await this.scan({ ...query, limit: Infinity });
-      const byStatus = [...groupBy(records, ({ status }) => status)];
-      return { counts: Object.fromEntries(byStatus.map(([status, own]) => [status, own.length])) };
-    },
-    async scan(query) {
-      const { after, limit } = query;
-      const sign = query.order === "asc" ? 1 : -1;
-      const records = [...jobs.values()]
-        .filter((job) => isInScan(job, query) && (!after || sign * byPosition(job, after) > 0))
-        .sort((a, b) => sign * byPosition(a, b))
-        .slice(0, limit);
-      return { records, next: records[limit - 1] };
-    },
-  };
-}
-
-/** Whether an unfinished Job holds this one's key, which a database's unique index would find. */
-export function isKeyTaken(jobs: Tables["jobs"], { work, flow }: JobRecord): boolean {
-  if (flow?.uniqueKey === undefined) return false;
-  return [...jobs.values()].some(
-    (job) =>
-      job.work === work &&
-      job.flow?.uniqueKey === flow.uniqueKey &&
-      !isTerminalJob(job.status as JobStatus),
-  );
 }
 
 const byPosition = (a: JobPosition, b: JobPosition): number =>

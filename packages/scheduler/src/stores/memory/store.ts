@@ -1,8 +1,8 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { earliest, emitter } from "../../model/collections.ts";
-import { factsOf } from "../../model/job-state.ts";
-import { dueAtOf, isActive, isFinished, isQueued, leaseEndOf } from "../../model/phase.ts";
+import { earliest } from "../../model/collections.ts";
+import { storedState } from "../../model/job-state.ts";
+import { isActive, isFinished, isQueued, leaseEndOf } from "../../model/phase.ts";
 import type {
   JobRecord,
   JobWrite,
@@ -18,12 +18,13 @@ import { withNames } from "../../model/schedule.ts";
 import { rewoundDelay } from "../../model/writes.ts";
 import { claimMethods } from "../claims.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
-import { notificationsOf, type Topic } from "../notifications.ts";
+import { emitter, notificationsOf, type Topic } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods, dueBy } from "./assignments.ts";
-import { memoryFlow } from "./flow.ts";
+import { isKeyTaken, memoryFlow } from "./flow.ts";
 import { memoryJobData, removeJobData } from "./job-data.ts";
-import { isKeyTaken, listMethods, memoryManage, memoryMonitor } from "./lists.ts";
+import { listMethods, memoryManage } from "./lists.ts";
+import { memoryMonitor } from "./monitor.ts";
 import type { Tables } from "./tables.ts";
 
 /** An in-memory store for tests. It ignores a caller's transaction. */
@@ -257,9 +258,9 @@ function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (topic: Top
     if (isAhead) schedules.set(uid, { ...one, wakeAt: at });
   }
   for (const [key, job] of jobs) {
-    const isOwn = factsOf(job).startAt !== undefined;
-    const isAhead = !isOwn && (dueAtOf(job) ?? at) > at && job.createdAt > at;
-    const next = isAhead ? { ...job, dueAt: at } : isQueued(job) && rewoundDelay(job, at, 0)?.next;
+    // Only a Job that was written in the future proves a step.
+    const isAhead = (storedState(job).job?.updatedAt ?? job.createdAt) > at;
+    const next = isAhead && rewoundDelay(job, at, 0)?.next;
     if (!next) continue;
     jobs.set(key, next);
     notify("jobs");

@@ -46,7 +46,7 @@ export function databaseClock(calls: Calls, onStep: () => void = () => undefined
     correct(took > LATE_MS && isKnown ? nearest(at, sentAt) : at - sentAt - took / 2);
     isKnown ||= took <= LATE_MS;
   };
-  // The client is there before the time is taken: a busy pool may let us wait for one.
+  // The client is checked out first, so that a wait for the pool does not skew the reading.
   const readAgain = () => calls.withSession(({ run }) => read(run));
   return {
     now,

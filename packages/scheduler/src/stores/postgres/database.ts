@@ -1,7 +1,6 @@
 import { performance } from "node:perf_hooks";
-import { emitter } from "../../model/collections.ts";
 import type { Database, Run, Statement } from "../database.ts";
-import type { StoreWarning } from "../notifications.ts";
+import { emitter, type StoreWarning } from "../notifications.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
 import { type Calls, lockRetryMs, pooledCalls } from "./calls.ts";
 import { type DatabaseClock, databaseClock } from "./clock.ts";

@@ -17,6 +17,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     locked: " for update",
     impatient: ", (select set_config('lock_timeout', '500', true)) soon",
     lockName: "select pg_advisory_xact_lock(hashtextextended($1, 0))",
+    workerFlags: ["skips_reserved"],
     rowLock: (clause) => clause,
     indexedBy: () => "",
     among: (query) => `= any(array(${query}))`,

@@ -56,7 +56,7 @@ function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): strin
       select pg_try_advisory_xact_lock(hashtextextended($4, 0)) as is_locked),
     due as materialized (
       select ctid, spec, history, run, schedule_uid, created_at, ended_at, wake_at,
-        ${IS_CLAIMED} as is_held,
+        ${IS_CLAIMED} as is_claimed,
         octet_length(spec) + coalesce(octet_length(history), 0)
           + coalesce(octet_length(result), 0) as bytes
       from ${jobs} j
@@ -65,7 +65,7 @@ function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): strin
       limit $3
       for update skip locked),
     parsed as materialized (
-      select ctid, created_at, ended_at, wake_at, is_held,
+      select ctid, created_at, ended_at, wake_at, is_claimed,
         case when strpos(spec, '"ttlSecondsAfterFinished"') > 0
           then (${json("spec")} ->> 'ttlSecondsAfterFinished')::bigint * 1000 end as ttl_ms,
         ${json("history")} -> 'job' as job,
@@ -73,7 +73,7 @@ function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): strin
       from (select *, sum(bytes) over (rows unbounded preceding) - bytes as start from due) sized
       where start < ${PAGE_BYTES}),
     page as materialized (
-      select *, case when not is_held
+      select *, case when not is_claimed
         then coalesce(ended_at, (job ->> 'completedAt')::bigint) + coalesce(ttl_ms, $2) end
           as expires_at
       from parsed),

@@ -41,7 +41,7 @@ export async function migrateWithRetries(
   for (;;) {
     try {
       if (await calls.withSession(check, { retriesLocks: false })) {
-        await tryMigration(calls, (run) => applySteps(run, schema), warn);
+        await withReminder(warn, () => tryMigration(calls, (run) => applySteps(run, schema)));
       }
       return;
     } catch (error) {
@@ -63,29 +63,16 @@ export async function runMigration<T>(
   work: (run: Run) => Promise<T>,
   warn: Warn,
 ): Promise<T> {
-  let warnAt = performance.now() + WARN_MS;
-  for (;;) {
-    try {
-      return await tryMigration(calls, work, warn);
-    } catch (error) {
-      if (sqlStateOf(error) !== LOCK_TIMEOUT) throw error;
-      if (performance.now() >= warnAt) {
-        warnAt = performance.now() + WARN_MS;
-        warn(STILL_RUNNING);
+  return withReminder(warn, async () => {
+    for (;;) {
+      try {
+        return await tryMigration(calls, work);
+      } catch (error) {
+        if (sqlStateOf(error) !== LOCK_TIMEOUT) throw error;
+        await sleep(RETRY_MS * (1 + Math.random()));
       }
-      await sleep(RETRY_MS * (1 + Math.random()));
     }
-  }
-}
-
-function tryMigration<T>(calls: Calls, work: (run: Run) => Promise<T>, warn: Warn): Promise<T> {
-  const apply = (session: Session) =>
-    session.transact((run) => run(NO_TRANSACTION_TIMEOUT, []).then(() => work(run)));
-  // No timeout applies, so a connection that died would otherwise go unnoticed.
-  const reminder = setInterval(() => warn(STILL_RUNNING), WARN_MS);
-  return calls
-    .withSession(apply, { timeouts: TIMEOUTS, retriesLocks: false })
-    .finally(() => clearInterval(reminder));
+  });
 }
 
 /** Brings the schema up to date in a caller's transaction, where a failure cannot be retried. */
@@ -104,6 +91,18 @@ export async function checkMigrated(run: Run, schema: string): Promise<void> {
   const reason = `the schema ${schema} ${state}, and migrate is false`;
   const help = "check the database and schema, or run migrate(pool, { schema }) or migrationSql()";
   throw new StoreError("missingTables", reason, help);
+}
+
+function tryMigration<T>(calls: Calls, work: (run: Run) => Promise<T>): Promise<T> {
+  const apply = (session: Session) =>
+    session.transact((run) => run(NO_TRANSACTION_TIMEOUT, []).then(() => work(run)));
+  return calls.withSession(apply, { timeouts: TIMEOUTS, retriesLocks: false });
+}
+
+/** No timeout applies to a migration, so a connection that died would otherwise go unnoticed. */
+function withReminder<T>(warn: Warn, work: () => Promise<T>): Promise<T> {
+  const reminder = setInterval(() => warn(STILL_RUNNING), WARN_MS);
+  return work().finally(() => clearInterval(reminder));
 }
 
 const targetOf = (schema: string) => postgresTarget(schedulerMigrations(schema));

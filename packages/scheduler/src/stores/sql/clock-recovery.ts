@@ -4,10 +4,9 @@
 
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
-import { emitter } from "../../model/collections.ts";
 import type { JobRecord } from "../../model/records.ts";
 import { rewoundDelay } from "../../model/writes.ts";
-import type { StoreWarning } from "../notifications.ts";
+import { emitter, type StoreWarning } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
@@ -71,7 +70,7 @@ export function clockRecovery(
     }
   };
 
-  /** Reads every waiting Job, so it runs only after a step that is certain. */
+  /** Reads every waiting Job, so it runs only when a step has left evidence. */
   const rewindWaits = async (): Promise<void> => {
     for (const { work } of await jobs.waitingWorks())
       for (const lane of ["fifo", "delayed"]) await rewindDelays(work, lane);
@@ -104,10 +103,9 @@ export function clockRecovery(
       for (const text of [sql.rewindSchedules, sql.rewindJobs, sql.rewindPause])
         await run(text, [at, at + SKEW_MS]);
       const stepMs = Math.max(knownMs, heartbeatAt - at);
-      if (stepMs > SKEW_MS) {
+      if (stepMs > SKEW_MS || (await run(sql.findDelayedAhead, [at + SKEW_MS])).length > 0)
         await rewindWaits();
-        warn(stepMs);
-      }
+      if (stepMs > SKEW_MS) warn(stepMs);
       await database.notify("jobs");
       // Another step may have been noticed meanwhile.
       if (pendingMs === knownMs) pendingMs = undefined;
@@ -147,9 +145,7 @@ function clockStatements({ table, skipLocked }: SqlDialect) {
   const reservationEnd = `(select $1 + max(${leaseMs}) from ${workers} w)`;
   const isAhead = (limit: string): string =>
     `status = 'pending' and worker is null and due_at > ${limit} and created_at > ${limit}`;
-  // A delay that ends before the Job's creation was counted by the right clock.
-  const hasNoStart = `(run is null or run not like '%"startAt"%')
-    and (history is null or due_at >= created_at)`;
+  const hasNoStart = `(run is null or run not like '%"startAt"%')`;
   // Its new due time is before its creation, which shows that it has been moved.
   const isDebounced = (limit: string): string => `debounce_key like 'debounce:%'
     and history is null and due_at >= created_at and due_at - created_at < created_at - ${limit}`;
@@ -164,6 +160,12 @@ function clockStatements({ table, skipLocked }: SqlDialect) {
           order by created_at desc limit 1)
       ${INDEX_ORDER}`,
 
+    /** The same for a new Job in a backoff or snooze. */
+    findDelayedAhead: `select 1 as found from ${jobs}
+      where ${isAhead("$1")} and history is not null and due_at >= created_at
+      order by created_at desc limit 1
+      ${INDEX_ORDER}`,
+
     getLastHeartbeat: `select max(seen_at) as at from ${workers}`,
 
     rewindSchedules: `update ${table("schedules")}
@@ -174,17 +176,18 @@ function clockStatements({ table, skipLocked }: SqlDialect) {
     rewindJobs: `update ${jobs}
       set due_at = $1
         + case when debounce_key like 'debounce:%' then due_at - created_at else 0 end
-      where ${isAhead("$2")} and (${hasNoStart} or ${isDebounced("$2")})`,
+      where ${isAhead("$2")} and (history is null and ${hasNoStart} or ${isDebounced("$2")})`,
 
     /** `since = until_at` marks a pause that was ended early. */
     rewindPause: `update ${table("pauses")}
       set since = $1, until_at = $1
       where since = until_at and until_at > $2`,
 
-    /** Jobs in a backoff or snooze. $1 is the handler, $2 the lane, $3 to $5 the previous Job. */
+    /** Jobs with a computed due time. $1 is the handler, $2 the lane, $3 to $5 the previous Job. */
     listDelayed: `select ${JOB_COLUMNS}
       from ${jobs} j
-      where work = $1 and lane = $2 and due_at >= $3 and worker is null and history is not null
+      where work = $1 and lane = $2 and due_at >= $3 and worker is null
+        and (history is not null or ${hasNoStart})
         and (due_at, namespace, id) > ($3, $4, $5)
       order by due_at, namespace, id
       limit ${PAGE}`,

@@ -20,6 +20,8 @@ export interface SqlDialect extends Dialect {
   readonly address: string;
   /** Follows a string to compare its bytes, whatever the default collation. */
   readonly bytewise: string;
+  /** Boolean columns of `workers` that tell this release from earlier ones beside it. */
+  readonly workerFlags: readonly string[];
   /** Holds a lock on the name $1 until commit. Absent where only one transaction writes. */
   readonly lockName?: string;
   /** The locking clause, or nothing where no row is ever locked. */
@@ -78,6 +80,8 @@ export interface JobDriver {
   /** Gives a turn to each of $3 groups after the handler $1 and group $2, and returns them. */
   readonly wakeGroups: string;
   readonly deleteExpired: ExpiryDriver;
+  /** The limits that claims last read for each handler, where this process remembers them. */
+  readonly lastLimits?: Map<string, unknown>;
   /** Inserts all Jobs or none in a caller's transaction, and wakes workers after its commit. */
   insertWithin(
     transaction: unknown,

@@ -27,6 +27,7 @@ export const HANDLER: Columns = [
 /** The statements of `FlowStore` and `FlowTransaction`, by the names of their methods. */
 export function flowStatements(dialect: SqlDialect) {
   const { table, rows, address, seq, skipLocked, locked, among, indexedBy } = dialect;
+  const { workerFlags } = dialect;
   const jobs = table("jobs");
   const job = nameWithin(jobs);
   const waiting = "due_at is not null and worker is null";
@@ -267,8 +268,8 @@ export function flowStatements(dialect: SqlDialect) {
 
     saveWorker: `insert into ${table("workers")} (
         id, host, pid, works, concurrency, started_at, seen_at, expires_at
-        ${dialect.isShared ? ", skips_reserved" : ""})
-      values ($1, $2, $3, $4, $5, $6, $7, $8${dialect.isShared ? ", true" : ""})
+        ${workerFlags.map((flag) => `, ${flag}`).join("")})
+      values ($1, $2, $3, $4, $5, $6, $7, $8${", true".repeat(workerFlags.length)})
       on conflict (id) do update
       set concurrency = excluded.concurrency,
         seen_at = excluded.seen_at,

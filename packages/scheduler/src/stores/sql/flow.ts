@@ -38,7 +38,7 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
       const works = new Set<string>();
       const on = (send: Run): ReturnType<typeof work> =>
         work({
-          ...claimOperations(send, sql, now),
+          ...claimOperations(send, sql, now, driver.lastLimits),
           ...enqueueOperations(send, { database, driver, sql, ofJobs, works }),
           tryLock: async (name) => (await driver.tryLock?.(send, name)) ?? true,
         });

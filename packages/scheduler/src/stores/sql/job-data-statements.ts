@@ -6,14 +6,8 @@ export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
 export const JOB_STATUS: Columns = [...JOB_KEY, ["status", "status", "text"]];
 
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
-export function jobDataStatements({
-  table,
-  rows,
-  seq,
-  skipLocked,
-  rowLock,
-  indexedBy,
-}: SqlDialect) {
+export function jobDataStatements(dialect: SqlDialect) {
+  const { table, rows, seq, skipLocked, rowLock, indexedBy } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   /** $1 to $4 are the Job's namespace, id, creation time and version; $5 to $8 the entry. */
   const write = (guard: string): string => `insert into ${data} (

@@ -20,7 +20,7 @@ const NEXT_SKIPPED = "(select min(s.work) from skipped s where s.work > w.work)"
  * lost a claim, two workers can have the same version, so the write also compares the worker.
  */
 export function jobStatements(dialect: SqlDialect) {
-  const { table, rows, isShared, skipLocked, rowLock } = dialect;
+  const { table, rows, skipLocked, rowLock } = dialect;
   const jobs = table("jobs");
   // SQLite does not accept an alias in `returning`.
   const job = nameWithin(jobs);
@@ -45,10 +45,9 @@ export function jobStatements(dialect: SqlDialect) {
     on conflict do nothing
     returning namespace, id`;
   // A handler's transaction may have completed its Job, and be waiting for another handler's.
-  const isUnlocked = isShared
-    ? `(select true from ${jobs} l where l.namespace = i."namespace" and l.id = i."id"
-        for no key update skip locked)`
-    : "true";
+  const skipsLocked = rowLock("for no key update skip locked");
+  const isUnlocked = `(select true from ${jobs} l
+    where l.namespace = i."namespace" and l.id = i."id" ${skipsLocked})`;
   const lease = (condition: string): string => `update ${jobs}
       set lease_expires_at = $2,
         due_at = null,
@@ -106,7 +105,7 @@ export function jobStatements(dialect: SqlDialect) {
       returning ${job}.namespace, ${job}.id`,
 
     /** $2 is the end of the lease. Also records an attempt that started under a reservation. */
-    renewLeases: lease(isUnlocked),
+    renewLeases: lease(skipsLocked ? isUnlocked : "true"),
 
     /** The same for successors, which must not be skipped. */
     leaseStarted: lease("true"),

@@ -42,6 +42,43 @@ interface Source extends Pick<SqlDialect, "listing" | "bytewise"> {
   readonly jobs: string;
 }
 
+interface Page {
+  readonly columns: string;
+  readonly offset: number;
+  readonly end?: JobPosition | undefined;
+}
+
+/** A partial index serves only a statement that repeats its predicate. */
+const indexPredicate = ({ listing }: Source, { groupKey, status }: JobScan): string =>
+  groupKey === undefined ? listing.statusPredicate(status) : "group_key <> ''";
+
+const tightest = (pick: typeof Math.min, a?: number, b?: number): number | undefined =>
+  a === undefined || b === undefined ? (a ?? b) : pick(a, b);
+
+/** The statement of `Store.listJobs`, which can also select claimed Jobs or omit failure groups. */
+export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
+  const { namespace, only, since, after, except = [], limit } = filter;
+  const jobs = dialect.table("jobs");
+  // Each part has an index, and the limit keeps planners from reading by creation time instead.
+  const claimed = `(select * from ${jobs} where lease_expires_at is not null
+        union all select * from ${jobs} where remote_state is not null limit 1000000000)`;
+  const query = where(only === "failed" ? "j.status = 'failed'" : "true", [
+    ["j.namespace = ?", namespace],
+    ["j.created_at >= ?", since],
+    ["(j.created_at, j.id) < (?, ?)", after?.createdAt, after?.id],
+    [
+      `coalesce(j.schedule_uid, j.namespace || ' ' || j.work)
+            not in (select value from ${dialect.jsonValues("?")})`,
+      except.length === 0 ? undefined : JSON.stringify(except),
+    ],
+  ]);
+  const index = only === "failed" ? dialect.indexedBy("jobs_failed") : "";
+  const text = `select ${JOB_COLUMNS} from ${only === "active" ? claimed : jobs} j ${index}
+        ${query.text}
+        order by created_at desc, id desc limit $${query.values.length + 1}`;
+  return [text, [...query.values, limit]];
+}
+
 async function sourceOf(
   { listing, bytewise, run, table }: SqlDatabase,
   query: JobScan,
@@ -68,12 +105,6 @@ function listJobs(source: Source, query: JobScan, end: JobPosition | undefined):
 function endOfSearch(source: Source, query: JobScan): Statement {
   const page = { columns: `created_at as "createdAt", id, namespace`, offset: SEARCHED_JOBS - 1 };
   return selectInOrder(source, { ...query, hint: undefined, limit: 1 }, page);
-}
-
-interface Page {
-  readonly columns: string;
-  readonly offset: number;
-  readonly end?: JobPosition | undefined;
 }
 
 /** Reads an index by creation time, and sorts only the Jobs that it returns, with their ties. */
@@ -108,35 +139,4 @@ function conditionsOf(source: Source, query: JobScan, end: JobPosition | undefin
     [`${position} ${earlier}= (?, ?, ?)`, end?.createdAt, end?.id, end?.namespace],
     [`lower(${text}) like ?`, hint && `%${hint}%`],
   ]);
-}
-
-/** A partial index serves only a statement that repeats its predicate. */
-const indexPredicate = ({ listing }: Source, { groupKey, status }: JobScan): string =>
-  groupKey === undefined ? listing.statusPredicate(status) : "group_key <> ''";
-
-const tightest = (pick: typeof Math.min, a?: number, b?: number): number | undefined =>
-  a === undefined || b === undefined ? (a ?? b) : pick(a, b);
-
-/** The statement of `Store.listJobs`, which can also select claimed Jobs or omit failure groups. */
-export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
-  const { namespace, only, since, after, except = [], limit } = filter;
-  const jobs = dialect.table("jobs");
-  // Each part has an index, and the limit keeps planners from reading by creation time instead.
-  const claimed = `(select * from ${jobs} where lease_expires_at is not null
-        union all select * from ${jobs} where remote_state is not null limit 1000000000)`;
-  const query = where(only === "failed" ? "j.status = 'failed'" : "true", [
-    ["j.namespace = ?", namespace],
-    ["j.created_at >= ?", since],
-    ["(j.created_at, j.id) < (?, ?)", after?.createdAt, after?.id],
-    [
-      `coalesce(j.schedule_uid, j.namespace || ' ' || j.work)
-            not in (select value from ${dialect.jsonValues("?")})`,
-      except.length === 0 ? undefined : JSON.stringify(except),
-    ],
-  ]);
-  const index = only === "failed" ? dialect.indexedBy("jobs_failed") : "";
-  const text = `select ${JOB_COLUMNS} from ${only === "active" ? claimed : jobs} j ${index}
-        ${query.text}
-        order by created_at desc, id desc limit $${query.values.length + 1}`;
-  return [text, [...query.values, limit]];
 }

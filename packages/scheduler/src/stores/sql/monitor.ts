@@ -1,5 +1,5 @@
 import type { Columns, Statement } from "../database.ts";
-import { type MonitorStore, type QueuedCount, type Rollup, rollupKey } from "../listing.ts";
+import { type MonitorStore, type QueuedCount, type Rollup, rollupKey } from "../monitor.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { sameKeyAheadOf } from "./flow-statements.ts";

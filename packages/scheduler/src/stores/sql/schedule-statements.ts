@@ -51,11 +51,11 @@ function readStatements({ table, rows, locked, skipLocked, rowLock }: SqlDialect
   const ledger = table("ledger");
   const pauses = table("pauses");
   /** $1 is now. `isAhead` says that the ledger has rows after the checkpoint, or after now. */
-  const getSchedule = `select ${SCHEDULE_FIELDS},
+  const selectSchedules = `select ${SCHEDULE_FIELDS},
       (select max(l.last_at) from ${ledger} l where l.schedule_uid = s.uid)
         > case when s.base_at < $1 then s.base_at else $1 end as "isAhead"
-    from ${schedules} s
-    where namespace = $2 and name = $3 and deleted_at is null`;
+    from ${schedules} s`;
+  const getSchedule = `${selectSchedules} where namespace = $2 and name = $3 and deleted_at is null`;
   return {
     getSchedule,
 
@@ -65,10 +65,7 @@ function readStatements({ table, rows, locked, skipLocked, rowLock }: SqlDialect
     lockScheduleForCaller: `${getSchedule} ${rowLock("for no key update")}`,
 
     /** $1 is now. */
-    lockDueSchedules: `select ${SCHEDULE_FIELDS},
-        (select max(l.last_at) from ${ledger} l where l.schedule_uid = s.uid)
-          > case when s.base_at < $1 then s.base_at else $1 end as "isAhead"
-      from ${schedules} s
+    lockDueSchedules: `${selectSchedules}
       where wake_at <= $1 and not exists (select 1 from ${pauses} where until_at > $1)
       order by wake_at
       limit $2${skipLocked}`,

@@ -88,6 +88,67 @@ interface Lookup {
 /** A third attempt is needed only if others create and remove the schedule in between. */
 const EDIT_ATTEMPTS = 5;
 
+/** The store call that edits many schedules in one transaction. */
+export function scheduleSyncCalls(database: SqlDatabase): Pick<Store, "editSchedules"> {
+  const sql = { ...scheduleStatements(database), ...syncStatements(database) };
+  return {
+    async editSchedules({ namespace, owner, names }, edit) {
+      const values = [JSON.stringify(names), namespace, owner];
+      // Even a row lock is a write, so an edit that changes nothing takes none.
+      const unlocked = await database.run(sql.listNamedOrOwned, values);
+      const records = unlocked.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
+      const preview = edit(records.map((record) => ({ record, runs: [], ahead: [] })));
+      if (preview.changes.length === 0) return preview.answer;
+
+      return database.transact(async (run) => {
+        // Row locks cannot order two edits that only insert, which would leave both lists.
+        const { lockName, table } = database;
+        if (lockName) await run(lockName, [`${table("schedules")}/${namespace}`]);
+        const rows: Row[] = [];
+        for (const row of await run(sql.lockNamedOrOwned, values)) {
+          rows.push(await withAllRuns(run, sql, row));
+        }
+        const { answer: result, changes } = edit(await loadFacts(database, run, sql, rows));
+        const stored = new Set(rows.map(({ uid }) => uid));
+        const items = changes.flatMap(({ record }) => (stored.has(record.uid) ? [] : [record]));
+        if (items.length > 0) {
+          const inserted = await run(sql.insertSchedule, [{ columns: SCHEDULE, items }]);
+          if (inserted.length < items.length) throw new LostRaceError();
+          database.grew(items.length);
+        }
+        await writeChanges(database, run, sql, {
+          changes: changes.filter(({ record }) => stored.has(record.uid)),
+          update: sql.updateEditedSchedules,
+          cleanup: [],
+          notifications: ["schedules"],
+        });
+        return result;
+      });
+    },
+  };
+}
+
+/** The store calls for the pause of all schedules. Its table has at most one row. */
+export function pauseMethods(database: SqlDatabase) {
+  const { run, now } = database;
+  const sql = pauseStatements(database);
+  return {
+    async setPause(pause) {
+      if (pause === undefined) await run(sql.endPause, [now()]);
+      else await run(sql.upsertPause, [now(), pause.since, pause.until, pause.because ?? null]);
+      await database.notify("schedules");
+    },
+    async pause() {
+      const [row] = await run(sql.getActivePause, [now()]);
+      return row && recordOf<Pause>(PAUSE, row);
+    },
+    async lastPause() {
+      const [row] = await run(sql.getLastPause, []);
+      return row && recordOf<Pause>(PAUSE, row);
+    },
+  } satisfies Partial<Store>;
+}
+
 /** Stores an edit. If another transaction creates the schedule first, edits that one instead. */
 async function editLocked<T>(
   database: SqlDatabase,
@@ -242,46 +303,6 @@ function deleteExpiredHistory(
   ];
 }
 
-/** The store call that edits many schedules in one transaction. */
-export function scheduleSyncCalls(database: SqlDatabase): Pick<Store, "editSchedules"> {
-  const sql = { ...scheduleStatements(database), ...syncStatements(database) };
-  return {
-    async editSchedules({ namespace, owner, names }, edit) {
-      const values = [JSON.stringify(names), namespace, owner];
-      // Even a row lock is a write, so an edit that changes nothing takes none.
-      const unlocked = await database.run(sql.listNamedOrOwned, values);
-      const records = unlocked.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
-      const preview = edit(records.map((record) => ({ record, runs: [], ahead: [] })));
-      if (preview.changes.length === 0) return preview.answer;
-
-      return database.transact(async (run) => {
-        // Row locks cannot order two edits that only insert, which would leave both lists.
-        const { lockName, table } = database;
-        if (lockName) await run(lockName, [`${table("schedules")}/${namespace}`]);
-        const rows: Row[] = [];
-        for (const row of await run(sql.lockNamedOrOwned, values)) {
-          rows.push(await withAllRuns(run, sql, row));
-        }
-        const { answer: result, changes } = edit(await loadFacts(database, run, sql, rows));
-        const stored = new Set(rows.map(({ uid }) => uid));
-        const items = changes.flatMap(({ record }) => (stored.has(record.uid) ? [] : [record]));
-        if (items.length > 0) {
-          const inserted = await run(sql.insertSchedule, [{ columns: SCHEDULE, items }]);
-          if (inserted.length < items.length) throw new LostRaceError();
-          database.grew(items.length);
-        }
-        await writeChanges(database, run, sql, {
-          changes: changes.filter(({ record }) => stored.has(record.uid)),
-          update: sql.updateEditedSchedules,
-          cleanup: [],
-          notifications: ["schedules"],
-        });
-        return result;
-      });
-    },
-  };
-}
-
 function syncStatements({ table, locked, jsonValues }: SqlDialect) {
   /** $1 is a JSON list of names, $2 is the namespace, $3 the owner. */
   const listNamedOrOwned = `select ${SCHEDULE_FIELDS}
@@ -294,27 +315,6 @@ function syncStatements({ table, locked, jsonValues }: SqlDialect) {
 
     lockNamedOrOwned: `${listNamedOrOwned} order by s.uid${locked}`,
   };
-}
-
-/** The store calls for the pause of all schedules. Its table has at most one row. */
-export function pauseMethods(database: SqlDatabase) {
-  const { run, now } = database;
-  const sql = pauseStatements(database);
-  return {
-    async setPause(pause) {
-      if (pause === undefined) await run(sql.endPause, [now()]);
-      else await run(sql.upsertPause, [now(), pause.since, pause.until, pause.because ?? null]);
-      await database.notify("schedules");
-    },
-    async pause() {
-      const [row] = await run(sql.getActivePause, [now()]);
-      return row && recordOf<Pause>(PAUSE, row);
-    },
-    async lastPause() {
-      const [row] = await run(sql.getLastPause, []);
-      return row && recordOf<Pause>(PAUSE, row);
-    },
-  } satisfies Partial<Store>;
 }
 
 /** $1 is now. */

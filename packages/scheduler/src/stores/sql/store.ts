@@ -34,7 +34,8 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     database,
     async open() {
       users += 1;
-      opened ??= closed.then(database.open);
+      // Until it is open, a database may report the time of this machine instead of its own.
+      opened ??= closed.then(database.open).then(() => void clock.takeStepMs());
       await opened.catch(async (error: unknown) => {
         await close();
         throw error;

@@ -11,7 +11,7 @@ import {
   inodeOf,
   isSameInode,
   lacksHeader,
-} from "./lock.ts";
+} from "./inodes.ts";
 import { prepare, query, type Send, type SqliteDatabase } from "./statement.ts";
 
 // A connection that believes it is the last one deletes the write-ahead log when it closes. It is

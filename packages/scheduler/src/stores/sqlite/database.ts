@@ -1,8 +1,7 @@
 import type { Instant } from "@mesh/input";
-import { emitter } from "../../model/collections.ts";
 import { LostRaceError, StoreError } from "../../model/errors.ts";
 import type { Database, Row, Run } from "../database.ts";
-import type { NewsListener, StoreWarning, Topic } from "../notifications.ts";
+import { emitter, type NewsListener, type StoreWarning, type Topic } from "../notifications.ts";
 import { isRows } from "../sql/builder.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
 import type { Store } from "../store.ts";
@@ -18,7 +17,8 @@ import {
 } from "./driver.ts";
 import { explained } from "./errors.ts";
 import { type FileUser, type OpenFile, openFile, openFiles } from "./file.ts";
-import { IN_MEMORY, realPath, usedByThisProcess } from "./lock.ts";
+import { realPath } from "./inodes.ts";
+import { IN_MEMORY, usedByThisProcess } from "./lock.ts";
 import { makeTables } from "./migrate.ts";
 import { prepare, type SqliteDatabase } from "./statement.ts";
 import { atomically, bindCall, checkConnection, checkStillOpen, unbound } from "./transaction.ts";

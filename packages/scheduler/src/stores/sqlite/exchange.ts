@@ -87,12 +87,12 @@ export function turnStatements(database: SqlDatabase) {
 }
 
 /** Stores the results and claims in one transaction. The database is in this process. */
-export function sqliteExchange(database: SqlDatabase): Exchange {
+export function sqliteExchange(database: SqlDatabase, lastLimits: Map<string, unknown>): Exchange {
   const { now } = database;
   const { update } = jobStatements(database);
   const ofFlow = flowStatements(database);
   const sql = turnStatements(database);
-  const lastLimits = new Map<string, unknown>();
+
   const operations = (send: Run): QueueTransaction => ({
     ...claimOperations(send, ofFlow, now, lastLimits),
     canReserve: true,

@@ -28,7 +28,7 @@ const JOB_WRITE = /^(update|insert)(?= (into )?mesh_jobs\b)/;
 /** An insert that cannot skip a row and returns nothing. */
 const PLAIN_INSERT = /^(insert into .*)\s+select (.*) from \(select 1\) i where true$/s;
 /** The rows of such an insert per call, because a call costs more than its rows. */
-const TOGETHER = 16;
+const ROWS_PER_INSERT = 16;
 
 /**
  * Prepares a statement of the shared SQL. A batch runs it once per row, which in this process is
@@ -54,7 +54,7 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
   const [, into, one] = PLAIN_INSERT.exec(own) ?? [];
   const isPlain = into !== undefined && sources.every((source) => typeof source === "string");
   const row = `(${one?.replace(/i\."\w+"/g, "?")})`;
-  const rowsAtOnce = Array<string>(TOGETHER).fill(row).join(", ");
+  const rowsAtOnce = Array<string>(ROWS_PER_INSERT).fill(row).join(", ");
   const together = isPlain ? database.prepare(`${into} values ${rowsAtOnce}`) : undefined;
   const sendOne = (values: readonly unknown[], item: Row): readonly Row[] => {
     if (isQuery) return statement.all(...valuesOf(values, item)) as Row[];
@@ -66,8 +66,12 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
     if (isRows(rows)) {
       const items = rows.items as readonly Row[];
       let sent = 0;
-      for (; together !== undefined && sent + TOGETHER <= items.length; sent += TOGETHER) {
-        const some = items.slice(sent, sent + TOGETHER);
+      for (
+        ;
+        together !== undefined && sent + ROWS_PER_INSERT <= items.length;
+        sent += ROWS_PER_INSERT
+      ) {
+        const some = items.slice(sent, sent + ROWS_PER_INSERT);
         together.run(...some.flatMap((item) => valuesOf(values, item)));
       }
       return [

@@ -1,7 +1,11 @@
+// Calls in a caller's transaction. A connection outlives its transactions, and SQLite gives them no
+// id. So a call sets a savepoint, which disappears with a commit, a rollback or the end of an
+// enclosing savepoint.
+
 import { randomUUID } from "node:crypto";
 import { typeError } from "../../model/errors.ts";
 import { isSameCopy, type SqliteDriver } from "./driver.ts";
-import { realPath } from "./lock.ts";
+import { realPath } from "./inodes.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 
 /** Returns a caller's transaction as a connection; throws if it is something else. */
@@ -85,9 +89,6 @@ function withoutUri(path: string): string {
 }
 
 const refusal = (reason: string) => typeError("invalidTransaction", `transaction ${reason}`);
-
-// A connection outlives its transactions, and SQLite gives them no id. So a call sets a savepoint,
-// which disappears with a commit, a rollback or the end of an enclosing savepoint.
 
 /** What a call passes to the store instead of the caller's connection. */
 interface Binding {
