@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { parseQuantity } from "@mesh/declaration";
 import { type AgentConfig, StartError } from "@mesh/host";
-import { describeFault } from "@mesh/input";
+import { describeIssue } from "@mesh/input";
 import * as v from "valibot";
 import { parseDocument } from "yaml";
 
@@ -132,7 +132,7 @@ function describeIssue(issue: v.InferIssue<typeof hostFileSchema>): string {
   const setting = v.getDotPath(issue) ?? "the file";
   const isCredential = /^(token|joinToken|registryCredentials)\b/.test(setting);
   const received = isCredential && issue.input != null ? typeof issue.input : issue.received;
-  return `${setting}: ${describeFault({ ...issue, received })}`;
+  return `${setting}: ${describeIssue({ ...issue, received })}`;
 }
 
 function engineOf(

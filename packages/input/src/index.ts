@@ -1,7 +1,7 @@
 export { argumentRangeError, argumentTypeError } from "./argument-error.ts";
 export { formatDiagnostic, type SourceDiagnostic } from "./code-frame.ts";
 export { copyPlain, type Path, pointerTo, readPlain, setOwn } from "./copy-plain.ts";
-export { describeFault } from "./describe-fault.ts";
+export { describeIssue } from "./describe-issue.ts";
 export { type Diagnostic, type ParseResult, type Position, problem, quote } from "./diagnostic.ts";
 export { DiagnosticError, describeProblems, hasBrand, setBrand } from "./diagnostic-error.ts";
 export { checkInstant, type Instant, instant, isInstant } from "./instant.ts";

@@ -1,4 +1,4 @@
-import { describeFault, isLabel } from "@mesh/input";
+import { describeIssue, isLabel } from "@mesh/input";
 import type { SchedulerOptions } from "@mesh/scheduler";
 import * as v from "valibot";
 import { stringMap } from "../admission/string-map.ts";
@@ -191,7 +191,7 @@ function nameOf(path: string): string {
 
 function invalidConfig(issues: readonly v.BaseIssue<unknown>[]): StartError {
   const lines = issues.map(
-    (issue) => `${nameOf(v.getDotPath(issue) ?? "settings")}: ${describeFault(issue)}`,
+    (issue) => `${nameOf(v.getDotPath(issue) ?? "settings")}: ${describeIssue(issue)}`,
   );
   const help = "see docs/reference/configuration.md";
   return new StartError("config.invalid", lines.join("; "), help);

@@ -1,5 +1,5 @@
 // A caller's own store may lack the parts that were added to `Store` after its first release. This
-// file fills them in once, so that no other code has to ask whether a part is there.
+// file fills them in, so that no other code has to ask whether a part is there.
 
 import { groupBy } from "../model/collections.ts";
 import { typeError } from "../model/errors.ts";
@@ -19,16 +19,27 @@ type Method =
 
 export type Parts = { readonly [K in Part | Method]-?: NonNullable<Store[K]> };
 
-const completed = new WeakMap<Store, Parts>();
-
 /**
  * The optional parts of a store. A missing one reads as empty, drops the writes that the scheduler
  * makes for itself, and refuses what a caller asks for. The store is not copied, because a wrapper
- * can depend on `this`.
+ * can depend on `this`, or replace a part later.
  */
 export function partsOf(store: Store): Parts {
-  if (!completed.has(store)) completed.set(store, complete(store));
-  return completed.get(store) as Parts;
+  return {
+    flow: store.flow ?? NO_FLOW,
+    jobData: store.jobData ?? NO_JOB_DATA,
+    manage: store.manage ?? NO_MANAGE,
+    monitor: store.monitor ?? NO_MONITOR,
+    editSchedules: (scope, edit) =>
+      store.editSchedules?.(scope, edit) ?? refusal("editSchedules")(),
+    loadSchedules: async (uids) =>
+      uids.length === 0 ? [] : (store.loadSchedules?.(uids) ?? loadEach(store, uids)),
+    listOldRuns: (filter) => store.listOldRuns?.(filter) ?? searchOldRuns(store, filter),
+    listSuccesses: async (of) =>
+      of.length === 0 ? [] : (store.listSuccesses?.(of) ?? searchSuccesses(store, of)),
+    longKeptJobs: (query) => store.longKeptJobs?.(query) ?? none(),
+    pruneHistory: async (keep, limit) => store.pruneHistory?.(keep, limit) ?? false,
+  };
 }
 
 /** Throws unless the store has this part, for a call that must fail before it does anything. */
@@ -59,33 +70,18 @@ function missing<K extends Part>(part: K, methods: Partial<Parts[K]> = {}): Part
 const none = async (): Promise<never[]> => [];
 const nothing = async (): Promise<undefined> => undefined;
 
-function complete(store: Store): Parts {
-  const writes = { saveHandlers: nothing, saveWorker: nothing, prune: nothing };
-  return {
-    flow:
-      store.flow ??
-      missing("flow", { handlers: none, handlersSync: () => [], workers: none, ...writes }),
-    jobData:
-      store.jobData ??
-      missing("jobData", {
-        read: none,
-        values: none,
-        settle: nothing,
-        writeStep: async () => false,
-      }),
-    manage: store.manage ?? missing("manage"),
-    monitor: store.monitor ?? missing("monitor", { addRollups: nothing }),
-    editSchedules: (scope, edit) =>
-      store.editSchedules?.(scope, edit) ?? refusal("editSchedules")(),
-    loadSchedules: async (uids) =>
-      uids.length === 0 ? [] : (store.loadSchedules?.(uids) ?? loadEach(store, uids)),
-    listOldRuns: (filter) => store.listOldRuns?.(filter) ?? searchOldRuns(store, filter),
-    listSuccesses: async (of) =>
-      of.length === 0 ? [] : (store.listSuccesses?.(of) ?? searchSuccesses(store, of)),
-    longKeptJobs: (query) => store.longKeptJobs?.(query) ?? none(),
-    pruneHistory: async (keep, limit) => store.pruneHistory?.(keep, limit) ?? false,
-  };
-}
+const NO_FLOW = missing("flow", {
+  handlers: none,
+  handlersSync: () => [],
+  workers: none,
+  saveHandlers: nothing,
+  saveWorker: nothing,
+  prune: nothing,
+});
+const writeStep = async (): Promise<boolean> => false;
+const NO_JOB_DATA = missing("jobData", { read: none, values: none, settle: nothing, writeStep });
+const NO_MANAGE = missing("manage");
+const NO_MONITOR = missing("monitor", { addRollups: nothing });
 
 async function loadEach(store: Store, uids: readonly string[]): Promise<ScheduleRecord[]> {
   const found: ScheduleRecord[] = [];

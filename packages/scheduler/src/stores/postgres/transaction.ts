@@ -96,7 +96,7 @@ function rowsOf(result: Result | undefined): readonly Row[] {
   throw typeError("invalidTransaction", message);
 }
 
-/** Many rows in one text cost the least time, here and in the database. */
+/** A batch of rows is fastest as one JSON string, here and in the database. */
 export function asParameter(value: unknown): unknown {
   if (!isRows(value)) return storable(value);
   const text = JSON.stringify(value.items);

@@ -55,7 +55,8 @@ function readStatements({ table, rows, locked, skipLocked, rowLock }: SqlDialect
       (select max(l.last_at) from ${ledger} l where l.schedule_uid = s.uid)
         > case when s.base_at < $1 then s.base_at else $1 end as "isAhead"
     from ${schedules} s`;
-  const getSchedule = `${selectSchedules} where namespace = $2 and name = $3 and deleted_at is null`;
+  const getSchedule = `${selectSchedules}
+    where namespace = $2 and name = $3 and deleted_at is null`;
   return {
     getSchedule,
 

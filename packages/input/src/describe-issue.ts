@@ -10,7 +10,7 @@ interface Issue {
  * What is wrong with a setting, to be read after its name: `is missing`. The schema's own messages
  * stay as they are; those of the library are put into plain words.
  */
-export function describeFault({ type, message, expected, received }: Issue): string {
+export function describeIssue({ type, message, expected, received }: Issue): string {
   if (type === "strict_object" && expected === "never") return "there is no such setting";
   if (!expected || !/^Invalid (key|type|value): /.test(message)) return message;
   if (received === "undefined") return "is missing";
