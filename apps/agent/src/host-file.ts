@@ -93,7 +93,7 @@ export function readHostConfig(
   const written = file === undefined ? {} : readYaml(file);
   const parsed = v.safeParse(hostFileSchema, withEnvironment(written, environment));
   if (!parsed.success) {
-    const errors = parsed.issues.map(describeIssue);
+    const errors = parsed.issues.map(describeSetting);
     throw new StartError(
       "config.invalid",
       `invalid agent configuration: ${errors.join("; ")}`,
@@ -128,7 +128,7 @@ export function noEngine(file: string | undefined): StartError {
 }
 
 /** Names the setting and its error, without the value if that may be a credential. */
-function describeIssue(issue: v.InferIssue<typeof hostFileSchema>): string {
+function describeSetting(issue: v.InferIssue<typeof hostFileSchema>): string {
   const setting = v.getDotPath(issue) ?? "the file";
   const isCredential = /^(token|joinToken|registryCredentials)\b/.test(setting);
   const received = isCredential && issue.input != null ? typeof issue.input : issue.received;
