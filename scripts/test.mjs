@@ -1,6 +1,8 @@
 // `npm test`: every check that needs no service. Exit code 0 only when all of them passed.
 // With `--slow`, the test files that packages/config/vitest.ts lists as slow, and the checks
 // that need every build or the tests' types.
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { listWorkspaces } from "./checks/source-tree.mjs";
 import {
   addCounts,
@@ -46,6 +48,11 @@ const others = listWorkspaces(root)
   .map(({ folder }) => folder)
   .filter((folder) => ![scheduler, fleet, host, cli, core].flat().includes(folder));
 
+const everything = ["packages", "apps", "docs/examples"];
+const sources = listWorkspaces(root)
+  .map(({ folder }) => `${folder}/src`)
+  .filter((folder) => existsSync(join(root, folder)));
+
 const longestFirst = [
   testsOf("the scheduler", scheduler),
   testsOf("the core packages", core),
@@ -59,7 +66,7 @@ const longestFirst = [
   [
     "import boundaries",
     tool("depcruise"),
-    ["--config", ".dependency-cruiser.cjs", "packages", "apps", "docs/examples"],
+    ["--config", ".dependency-cruiser.cjs", ...(isSlow ? everything : sources)],
   ],
   ["tests of the scripts", tool("vitest"), ["run", "--root", "scripts"], haveResults(["scripts"])],
 ];

@@ -16,16 +16,18 @@ const alias = [
 ];
 
 /**
- * Files that explore a state space, run the compiler, start processes or wait in real time, by
- * workspace. `npm test` leaves them to `npm run test:slow`; plain `vitest` runs everything.
+ * Files that explore a state space, run many Jobs or the compiler, start processes or wait in real
+ * time, by workspace.
+ * `npm test` leaves them to `npm run test:slow`; plain `vitest` runs everything.
  */
 const SLOW: Readonly<Record<string, readonly string[]>> = {
   scripts: ["releases", "boundaries", "not-built", "readme", "source-types", "test-cache"],
-  cron: ["zone-data", "crontab.prop", "large-input"],
-  jobs: ["explorer", "large-input"],
-  concurrency: ["explorer", "large-input"],
-  declaration: ["large-input"],
-  kubernetes: ["kubectl"],
+  cron: ["zone-data", "crontab.prop", "laws.prop", "large-input"],
+  jobs: ["explorer", "archive.prop", "large-input"],
+  concurrency: ["explorer", "timing.prop", "large-input"],
+  declaration: ["large-input", "manifest.prop", "apply.prop"],
+  importers: ["fields.prop"],
+  kubernetes: ["kubectl", "round-trip.prop", "to-kubernetes.prop"],
   scheduler: [
     "docs/recipes",
     "docs/readme",
@@ -36,7 +38,12 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "exchange/statements",
     "monitor/gauges-volume",
     "stores/size",
+    "stores/released-store",
+    "stores/sqlite/durability",
     "stores/sqlite/exit",
+    "stores/sqlite/prefetch",
+    "stores/sqlite/transactions",
+    "monitor/outcomes",
   ],
   fleet: [
     "observability/health",
@@ -49,6 +56,10 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "upgrade/upgrade-folder",
     "http/large-requests",
     "server/tls",
+    "db/paging",
+    "http/access",
+    "notifications/notifier",
+    "webhooks/request",
   ],
   host: [
     "engine/raw-exec/engine",
@@ -66,6 +77,9 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "commands/get",
     "released-journal",
     "cron-main",
+    "commands/nodes",
+    "commands/watch",
+    "output/line-diff",
   ],
 };
 
@@ -95,6 +109,8 @@ export function testOptions(name: string): ViteUserConfig {
       ...selection(name),
       // A process per file would load the dependencies again each time; see vitest-setup.ts.
       isolate: false,
+      // Tests allocate quickly, and a larger young generation saves a tenth of their time.
+      execArgv: ["--max-semi-space-size=64"],
       setupFiles: [at("./vitest-setup.ts")],
       reporters: ["default", "json"],
       testTimeout: 60_000,
@@ -112,6 +128,7 @@ export function systemTestOptions(name: string): ViteUserConfig {
       include: ["system/**/*.test.ts"],
       outputFile: { json: ".results/system.json" },
       isolate: true,
+      execArgv: [],
       fileParallelism: false,
       testTimeout: 240_000,
       hookTimeout: 240_000,

@@ -5,7 +5,6 @@ import { handlerContract } from "../contracts/handlers.ts";
 import { jobContract } from "../contracts/jobs.ts";
 import { manageContract } from "../contracts/manage.ts";
 import { phaseContract } from "../contracts/phases.ts";
-import { prefetchContract } from "../contracts/prefetch.ts";
 import { scheduleContract } from "../contracts/schedules.ts";
 import { memory, sqlite } from "../support/stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
@@ -26,4 +25,3 @@ attentionContract("a store without the optional calls", async () => {
   const { store, end } = await memory();
   return { store: { ...store, loadSchedules: undefined, listSuccesses: undefined }, end };
 });
-prefetchContract("sqlite", sqlite);
