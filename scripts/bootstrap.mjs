@@ -2,7 +2,7 @@
 // Runs before `npm start` and `npm test`; needs nothing but Node.js and npm, and takes about a
 // second when there is nothing to do. Arguments name the workspaces to build (default: all);
 // `--run` before them builds only what running them takes, and no declarations of types.
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { capture, withoutNoise } from "./child-process.mjs";
@@ -86,6 +86,32 @@ function withLinkedWorkspaces(locked, installed) {
   return installed && { packages: { ...Object.fromEntries(linked), ...installed.packages } };
 }
 
+/**
+ * The lock file with the URL of each tarball. It has none, so that it works with any registry, but
+ * npm then downloads and parses the metadata of every package, which doubles its time.
+ */
+export function withTarballUrls(locked, registry) {
+  const packages = Object.entries(locked.packages).map(([path, entry]) => {
+    if (entry.integrity === undefined) return [path, entry];
+    const name = entry.name ?? path.split("node_modules/").at(-1);
+    const file = `${name.split("/").at(-1)}-${entry.version}.tgz`;
+    return [path, { resolved: `${registry.replace(/\/$/, "")}/${name}/-/${file}`, ...entry }];
+  });
+  return { ...locked, packages: Object.fromEntries(packages) };
+}
+
+/** npm prefers this file to the lock file. */
+const shrinkwrapFile = join(root, "npm-shrinkwrap.json");
+
+async function withShrinkwrap(locked, work) {
+  const remove = () => rmSync(shrinkwrapFile, { force: true });
+  const interrupt = () => process.exit(130);
+  process.on("exit", remove).on("SIGINT", interrupt).on("SIGTERM", interrupt);
+  writeFileSync(shrinkwrapFile, JSON.stringify(locked));
+  await work().finally(remove);
+  process.off("SIGINT", interrupt).off("SIGTERM", interrupt);
+}
+
 async function install() {
   const locked = readJson("package-lock.json");
   const installed = withLinkedWorkspaces(locked, readJson("node_modules", ".package-lock.json"));
@@ -93,7 +119,11 @@ async function install() {
   if (problem === undefined) return;
   say(`Installing dependencies: ${problem}.`);
   const [npm, first] = npmCommand();
-  await run("installing", npm, [...first, "ci", "--no-audit", "--no-fund", "--loglevel=error"]);
+  const ci = () =>
+    run("installing", npm, [...first, "ci", "--no-audit", "--no-fund", "--loglevel=error"]);
+  const { output } = await capture(npm, [...first, "config", "get", "registry"], { cwd: root });
+  // A registry with another layout of URLs fails the first attempt.
+  await withShrinkwrap(withTarballUrls(locked, output.trim()), ci).catch(ci);
   writeFileSync(abiFile, process.versions.modules);
 }
 

@@ -17,8 +17,7 @@ const alias = [
 
 /**
  * Files that explore a state space, run many Jobs or the compiler, start processes or wait in real
- * time, by workspace.
- * `npm test` leaves them to `npm run test:slow`; plain `vitest` runs everything.
+ * time, by workspace. `npm test` leaves them to `npm run test:slow`; plain `vitest` runs all.
  */
 const SLOW: Readonly<Record<string, readonly string[]>> = {
   scripts: ["releases", "boundaries", "not-built", "readme", "source-types", "test-cache"],

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { installProblem, nodeProblem } from "../bootstrap.mjs";
+import { installProblem, nodeProblem, withTarballUrls } from "../bootstrap.mjs";
 import { childEnvironment } from "../child-process.mjs";
 
 const locked = {
@@ -71,4 +71,18 @@ it("a child npm sees nothing that an outer npm run set", () => {
   const inner = childEnvironment(outer);
   expect(Object.keys(inner).filter((name) => name.startsWith("npm_"))).toEqual([]);
   expect(inner).toMatchObject({ PATH: "/bin" });
+});
+
+it("gives each downloaded package the URL of its tarball, and no workspace", () => {
+  const packages = {
+    "node_modules/a/node_modules/@b/c": { version: "1.0.0", integrity: "x" },
+    "node_modules/alias": { name: "real", version: "2.0.0", integrity: "y" },
+    "node_modules/@mesh/cron": { resolved: "packages/cron", link: true },
+  };
+  const locked = withTarballUrls({ packages }, "http://127.0.0.1:4873/npm/");
+  expect(Object.values<{ resolved: string }>(locked.packages).map((one) => one.resolved)).toEqual([
+    "http://127.0.0.1:4873/npm/@b/c/-/c-1.0.0.tgz",
+    "http://127.0.0.1:4873/npm/real/-/real-2.0.0.tgz",
+    "packages/cron",
+  ]);
 });
