@@ -56,9 +56,10 @@ function say(text) {
 /** Runs a command quietly; its output is shown when it fails. */
 async function run(what, command, args) {
   const onAlive = (seconds) => say(`  … still ${what}, ${seconds} s`);
-  const { code, output } = await capture(command, args, { cwd: root, onAlive });
-  if (code !== 0)
-    throw new Error(`${withoutNoise(output).trimEnd()}\n\n${what} failed (exit ${code})`);
+  const { code, output, isInterrupted } = await capture(command, args, { cwd: root, onAlive });
+  if (code === 0) return;
+  const message = `${withoutNoise(output).trimEnd()}\n\n${what} failed (exit ${code})`;
+  throw Object.assign(new Error(message), { isInterrupted });
 }
 
 /** npm as it was called, so that an `npm start` does not find another npm on the path. */
@@ -103,13 +104,9 @@ export function withTarballUrls(locked, registry) {
 /** npm prefers this file to the lock file. */
 const shrinkwrapFile = join(root, "npm-shrinkwrap.json");
 
-async function withShrinkwrap(locked, work) {
-  const remove = () => rmSync(shrinkwrapFile, { force: true });
-  const interrupt = () => process.exit(130);
-  process.on("exit", remove).on("SIGINT", interrupt).on("SIGTERM", interrupt);
+function withShrinkwrap(locked, work) {
   writeFileSync(shrinkwrapFile, JSON.stringify(locked));
-  await work().finally(remove);
-  process.off("SIGINT", interrupt).off("SIGTERM", interrupt);
+  return work().finally(() => rmSync(shrinkwrapFile, { force: true }));
 }
 
 async function install() {
@@ -122,8 +119,11 @@ async function install() {
   const ci = () =>
     run("installing", npm, [...first, "ci", "--no-audit", "--no-fund", "--loglevel=error"]);
   const { output } = await capture(npm, [...first, "config", "get", "registry"], { cwd: root });
-  // A registry with another layout of URLs fails the first attempt.
-  await withShrinkwrap(withTarballUrls(locked, output.trim()), ci).catch(ci);
+  await withShrinkwrap(withTarballUrls(locked, output.trim()), ci).catch((error) => {
+    if (error.isInterrupted) throw error;
+    // The registry may have another layout of URLs.
+    return ci();
+  });
   writeFileSync(abiFile, process.versions.modules);
 }
 

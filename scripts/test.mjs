@@ -19,6 +19,9 @@ const isSlow = process.argv.includes("--slow");
 const suite = isSlow ? "slow" : "test";
 process.env.MESH_SUITE = isSlow ? "slow" : "quick";
 
+// A larger young generation also speeds up the compiler and the import check.
+process.env.NODE_OPTIONS = `--max-semi-space-size=64 ${process.env.NODE_OPTIONS ?? ""}`;
+
 const turbo = (task, ...filters) => [
   ...["run", task, "--continue=always", "--output-logs=errors-only", "--ui=stream"],
   ...["--concurrency=1", "--no-update-notifier", ...filters],
