@@ -30,11 +30,9 @@ export function temporaryFolder(): string {
 
 /** The compiler's diagnostics for these files, with the types that a user gets. */
 export function typeErrors(files: readonly string[]): readonly string[] {
-  const { config } = ts.readConfigFile(
-    join(root, "packages/config/tsconfig.app.json"),
-    ts.sys.readFile,
-  );
-  const { options } = ts.parseJsonConfigFileContent(config, ts.sys, root);
+  const folder = join(root, "packages/config");
+  const { config } = ts.readConfigFile(join(folder, "tsconfig.app.json"), ts.sys.readFile);
+  const { options } = ts.parseJsonConfigFileContent(config, ts.sys, folder);
   const program = ts.createProgram([...files], { ...options, noEmit: true });
   return ts.getPreEmitDiagnostics(program).map(({ messageText, file, start = 0 }) => {
     const line = file === undefined ? 0 : file.getLineAndCharacterOfPosition(start).line + 1;
