@@ -12,12 +12,12 @@ import { findInvalidFields } from "../parse/arguments.ts";
 import { ScheduleStateError } from "../parse/errors.ts";
 import { findContradictions } from "../parse/invariants.ts";
 import { collectEvidence, type DecideOptions } from "./evidence.ts";
-import { applyPolicy, passedOverIn } from "./policy.ts";
+import { addPolicyOutcomes, passedOverIn } from "./policy.ts";
 
 /**
  * What to do now with each due occurrence of a schedule. `active` lists all its runs that are
  * pending, running or stopping, also those that were triggered manually. The call stores nothing
- * and changes nothing, so it can be repeated. The time it takes grows with the number of due
+ * and mutates nothing, so it can be repeated. The time it takes grows with the number of due
  * occurrences, of which it examines no more than `missedScheduleLimit`. Throws a `TypeError` or
  * `RangeError` for an invalid argument, and a `ScheduleStateError` for a state that contradicts
  * itself. An expression or zone that `createSchedule` would reject gives a `CronSyntaxError` or
@@ -59,8 +59,8 @@ function decideFrom(evidence: Evidence, problems: Diagnostic[]): Decision {
   if (problems.length > 0) throw new ScheduleStateError("evidence", problems);
   const { schedule, now, baseAt } = evidence;
   const outcomes: Outcome[] = [];
-  addPassedOver(evidence, outcomes);
-  const stopRunIds = applyPolicy(evidence, outcomes);
+  addExpiredAndSuperseded(evidence, outcomes);
+  const stopRunIds = addPolicyOutcomes(evidence, outcomes);
   const firstHeld = outcomes.findIndex(({ outcome }) => outcome === "hold");
   const decision = {
     v: 1,
@@ -75,7 +75,7 @@ function decideFrom(evidence: Evidence, problems: Diagnostic[]): Decision {
 }
 
 /** Adds the outcomes of occurrences that are too old or replaced by a newer one. */
-function addPassedOver(
+function addExpiredAndSuperseded(
   { expired, superseded, schedule, now, offsetMs = 0 }: Evidence,
   outcomes: Outcome[],
 ): void {

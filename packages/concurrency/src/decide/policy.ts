@@ -6,7 +6,7 @@ import type { ScheduleState } from "../model/state.ts";
 import type { Interval } from "../model/window.ts";
 
 /** Adds the outcomes that the concurrency policy gives, and returns the ids of the runs to stop. */
-export function applyPolicy(evidence: Evidence, outcomes: Outcome[]): readonly string[] {
+export function addPolicyOutcomes(evidence: Evidence, outcomes: Outcome[]): readonly string[] {
   const { active, due, schedule } = evidence;
   const oldest = due[0];
   if (oldest === undefined) return [];

@@ -8,7 +8,7 @@ import { bitsOf, safeParseCron } from "./parse.ts";
 /**
  * Like `safeParseCron`, but also rejects an expression that no date can match, with the code
  * `cron.never`. Call it before you store a schedule. The help also says how to write what only
- * other cron programs accept, and a step that is too long to count gets a warning.
+ * other cron programs accept, and a step larger than its field's range gets a warning.
  */
 export function admitCron(text: string): ParseResult<CronExpression> {
   const result = safeParseCron(text);
@@ -134,7 +134,7 @@ function rewrite(fields: readonly string[]): string | undefined {
   // `FRIL` is the last Friday, but would be read as a long name of Friday.
   if (/^\w{1,3}L$/i.test(weekday)) return undefined;
   const written = all.map((field, index) =>
-    correctedField(field === "?" ? "*" : field, FIELDS[index] as FieldRule)?.slice(6),
+    correctedField(field === "?" ? "*" : field, FIELDS[index] as FieldRule),
   );
   return written.includes(undefined) ? undefined : written.join(" ");
 }

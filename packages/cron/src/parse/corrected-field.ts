@@ -2,8 +2,8 @@ import { type FieldRule, valueOfName } from "../model/field-rules.ts";
 import { stopIn } from "./scan.ts";
 
 /**
- * The help `write …` with the whole field corrected. It corrects names, 7 for Sunday, and ranges
- * that wrap around after the greatest value. Returns `undefined` if the field has any other error.
+ * The field with its names, 7 for Sunday, and ranges that wrap around after the greatest value
+ * corrected. Returns `undefined` if it has any other error.
  */
 export function correctedField(text: string, rule: FieldRule): string | undefined {
   const isWeekday = rule.max === 6;
@@ -16,7 +16,7 @@ export function correctedField(text: string, rule: FieldRule): string | undefine
       Number(first) > Number(last) ? splitRange(first, last, rule) : range,
     )
     .replace(/(^|,)0?7(?=,|$)/g, (value, before) => (isWeekday ? `${before}0` : value));
-  return stopIn(field, rule) ? undefined : `write ${field}`;
+  return stopIn(field, rule) ? undefined : field;
 }
 
 /** A range that continues after the greatest value (`22-4`), as two ranges (`22-23,0-4`). */

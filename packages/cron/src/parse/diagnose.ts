@@ -201,7 +201,7 @@ function fieldProblem(
         code: "range",
         message: `${name} value ${text} is out of range`,
         why: `${name} is ${min}-${max}`,
-        help: correctedField(field.text, rule) ?? `use a value from ${min} to ${max}`,
+        help: correctionHelp(field.text, rule) ?? `use a value from ${min} to ${max}`,
         allowed: [`${min}-${max}`],
       };
       return report(found, wording, rule);
@@ -245,7 +245,7 @@ function itemProblem(field: Part, rule: FieldRule, stoppedAt: number, report: Re
       code: "name",
       message: `${name} value ${word[0]} is a name`,
       why: "only numbers are allowed",
-      help: correctedField(field.text, rule) ?? `use values from ${rule.min} to ${rule.max}`,
+      help: correctionHelp(field.text, rule) ?? `use values from ${rule.min} to ${rule.max}`,
     };
     return report({ text: word[0], at: item.at + word.index }, wording, rule);
   }
@@ -288,4 +288,9 @@ function split({ text, at }: Part, separator: RegExp): Part[] {
   }
   parts.push({ text: text.slice(start), at: at + start });
   return parts;
+}
+
+function correctionHelp(text: string, rule: FieldRule): string | undefined {
+  const corrected = correctedField(text, rule);
+  return corrected === undefined ? undefined : `write ${corrected}`;
 }

@@ -29,13 +29,13 @@ export function safeParseCron(text: string): ParseResult<CronExpression> {
 
 const bitsOfCopies = new WeakMap<object, Bits>();
 
-/** The masks of an expression or of a copy of one. Throws a `TypeError` for anything else. */
+/** The bit masks of an expression or of a copy of one. Throws a `TypeError` for anything else. */
 export function bitsOf(cron: CronExpression): Bits {
   if (typeof cron !== "object" || cron === null) throw notAnExpression();
   return storedBits(cron) ?? bitsOfCopy(cron);
 }
 
-/** The masks of a string. Throws a `CronSyntaxError` if it is not an expression. */
+/** The bit masks of a string. Throws a `CronSyntaxError` if it is not an expression. */
 function readBits(text: string): Bits {
   const bits = scan(text);
   if (bits !== undefined) return bits;

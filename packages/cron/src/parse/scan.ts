@@ -20,7 +20,7 @@ export interface Stop {
   readonly to: number;
 }
 
-// The scanner stores here the masks of the field that it has just read, or what stopped it.
+// The scanner stores here the bit masks of the field that it has just read, or what stopped it.
 // Creating an object for each field would take longer than reading it.
 let low = 0;
 let high = 0;
@@ -29,7 +29,7 @@ let stopped: Stop = { why: "item", from: 0, to: 0 };
 
 const [MINUTE, HOUR, DAY_OF_MONTH, MONTH, DAY_OF_WEEK] = FIELDS;
 
-/** The masks of a valid string, else `undefined`. `diagnose` then finds out what is wrong. */
+/** The bit masks of a valid string, else `undefined`. `diagnose` then finds out what is wrong. */
 export function scan(text: string): Bits | undefined {
   if (typeof text !== "string") throw argumentTypeError("a cron expression must be a string");
   const length = text.length;
@@ -133,7 +133,7 @@ function stop(why: Stop["why"], from: number, to: number): -1 {
   return -1;
 }
 
-/** Adds `first`, `first + step`, … up to `last` to the masks of the field. */
+/** Adds `first`, `first + step`, … up to `last` to the bit masks of the field. */
 function include(first: number, last: number, step: number): void {
   if (step === 1) {
     if (first < 32) low |= range(first, last < 32 ? last : 31);

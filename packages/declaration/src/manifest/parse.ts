@@ -32,8 +32,8 @@ export interface Checked {
 
 /**
  * A validated copy of a manifest, with its `kind`. `value` is plain data, such as parsed JSON.
- * Throws a `DeclarationError` with all problems. If something necessary is missing or has a wrong
- * shape, the meaning of the rest is not checked.
+ * Throws a `DeclarationError` with all problems. Semantic checks skip malformed fields, and are
+ * omitted if a required field is missing or malformed.
  */
 export function parseManifest(value: unknown): Manifest {
   return unwrap(safeParseManifest(value));
@@ -63,6 +63,7 @@ export function checkPlain(
     return { findings: capped([...shape, ...more]) };
   }
   const written = { kind, ...(plain as object) } as Manifest;
+  // A CronJob with an interval has no expression.
   const manifest =
     written.kind === "CronJob" ? { ...written, schedule: written.schedule ?? "" } : written;
   const findings = checkSemantics(manifest);

@@ -26,7 +26,8 @@ import { applyReport, snooze } from "./report.ts";
  * `ignored`, the state does not change, and `reason` says why. If `event.at` is earlier than the
  * Job's `updatedAt`, the time of `updatedAt` is used. `nextTaskId` is the id of the new task if the
  * event leads to a retry; `<jobId>-<n>` if absent. Throws a `TransitionError` for a value that is
- * not an event, and for a task id that was used before.
+ * not an event, and for a task id that was used before, and a `StateError` for a value that is
+ * not a state.
  */
 export function transitionJob<S extends JobPolicy>(
   state: JobState<S>,
@@ -93,7 +94,7 @@ function assign<S extends JobPolicy>(
 }
 
 /** Gives a failed Job a new task and a fresh retry budget. Its earlier tasks stay unchanged. */
-export function reopen<S extends JobPolicy>(
+function reopen<S extends JobPolicy>(
   state: JobState<S>,
   { deadlineSeconds }: RetryEvent,
   acceptedAt: Instant,
@@ -112,7 +113,8 @@ export function reopen<S extends JobPolicy>(
   // A Job fails at its deadline while its attempt is still stopping. Attempts must not overlap.
   if (!isTerminalTask(last.actualStatus)) return ignored(state, "tooEarly");
   const at = Math.max(acceptedAt, last.updatedAt);
-  const task = retryTask(state, false, at, nextTaskId);
+  const isCounted = false;
+  const task = retryTask(state, isCounted, at, nextTaskId);
   const budget = { startedAt: at, earlierTasks: task.restartCount };
   const reopened: Job<S> = {
     ...job,
