@@ -96,7 +96,7 @@ onEngine("a real module recurs on a real engine", () => {
       expect(delay).toBeGreaterThanOrEqual(0);
       expect(delay).toBeLessThan(60_000);
     }
-    const current = watched.statuses.find(({ node }) => node.status?.current);
+    const current = watched.statuses.find(({ node }) => isCurrent(node));
     expect(current?.at).toBeLessThan(first?.startedAt ?? 0);
   });
 
@@ -167,9 +167,10 @@ onEngine("a real module recurs on a real engine", () => {
       expect.objectContaining({ outcome: "failed", exitCode: 17 }),
       expect.objectContaining({ outcome: "failed", exitCode: 17 }),
     ]);
-    const since = watched.statuses.findIndex(({ node }) => node.status?.current);
-    const states = watched.statuses.slice(since).map(({ node }) => node.status?.current);
-    expect(states.every((current) => current === true)).toBe(true);
+    const nodes = watched.statuses.map(({ node }) => node);
+    const since = nodes.findIndex(isCurrent);
+    expect(since).not.toBe(-1);
+    expect(nodes.slice(since).filter((node) => !isCurrent(node))).toEqual([]);
   });
 
   it("a run that takes too long makes a skip, and is left alone (A4)", () => {
@@ -190,6 +191,11 @@ onEngine("a real module recurs on a real engine", () => {
     for (const part of ["sync", "flaky", "slow", "17"]) expect(stdout).toContain(part);
   });
 });
+
+/** Until the agent receives the module, its status describes the empty declaration before it. */
+function isCurrent({ status, generation }: NodeView): boolean {
+  return status?.current === true && status.generation === generation;
+}
 
 /** Follows the module until two of its minutes are over, and kills one run on the way. */
 async function watchTwoOccurrences(world: World): Promise<Watched> {
