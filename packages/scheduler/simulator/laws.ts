@@ -75,7 +75,7 @@ function* lostJobs(journal: Journal): Iterable<string> {
     if (stored === undefined || kept.has(runIdOf(namespace, stored.id))) continue;
     const mayExpire = [...requests.values()].some(
       (one) =>
-        (one.stored?.id ?? stored.id) === stored.id &&
+        [stored.id, originalIdOf(stored.id)].includes(one.stored?.id ?? stored.id) &&
         valuesOf(journal, one.job, "ttlSecondsAfterFinished").some((ttl) => ttl !== undefined),
     );
     const hasEnded = events.some(({ type, jobId }) => jobId === stored.id && ENDS.test(type));
@@ -87,6 +87,9 @@ function* lostJobs(journal: Journal): Iterable<string> {
     if (status === "succeeded" && !hasReturned) yield `${runId} succeeded without a handler`;
   }
 }
+
+/** A rerun has the TTL of the Job that it repeats, and a request with its unique key returns it. */
+const originalIdOf = (id: string): string => id.replace(/-rerun-\d+$/, "");
 
 const ENDS = /^job\.(succeeded|failed|cancelled)$/;
 
