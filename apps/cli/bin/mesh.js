@@ -1,12 +1,13 @@
 #!/usr/bin/env node
-import module from "node:module";
+// This folder is CommonJS, so that `mesh cron` does not wait for the loader of ES modules.
 
 // From Node.js 22 on, what was compiled once is read the next time.
-module.enableCompileCache?.();
-const entry = process.argv[2] === "cron" ? "cron-main" : "main";
-await import(`../dist/${entry}.js`).catch(async (error) => {
+require("node:module").enableCompileCache?.();
+const start = async () =>
+  process.argv[2] === "cron" ? require("../dist/cron-main.cjs") : import("../dist/main.js");
+start().catch(async (error) => {
   // Only a clone can be unbuilt; an installed package has no scripts folder.
-  if (import.meta.url.includes("/node_modules/")) throw error;
+  if (/[\\/]node_modules[\\/]/.test(__filename)) throw error;
   const { explainStart } = await import("../../../scripts/not-built.mjs");
   explainStart(error, { program: "mesh", app: "@mesh/cli" });
 });

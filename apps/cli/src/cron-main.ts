@@ -1,7 +1,7 @@
-// The entry point of `mesh cron …`. It is bundled alone into one file, which loads much faster than
-// the chunks that the other commands share.
+// The entry point of `mesh cron …`. It is bundled alone into one CommonJS file, which loads much
+// faster than the ES modules that the other commands share.
 import { addCronCommand } from "./commands/cron.ts";
 import { runCommandLine } from "./runtime/command-line.ts";
 import { runInProcess } from "./runtime/process.ts";
 
-await runInProcess((argv, s) => runCommandLine(argv, s, (program) => addCronCommand(program, s)));
+void runInProcess((argv, s) => runCommandLine(argv, s, (program) => addCronCommand(program, s)));

@@ -15,6 +15,7 @@ function run(program: string, argv: readonly string[]) {
 
 it.each([
   [["next", "30 2 * * *", "--tz", "America/New_York", "--after", "2027-03-12"], 0],
+  [["next", "30 2 * * *", "--tz", "Europe/Belgrade", "--after", "2026-10-24"], 0],
   [["next", "0 24 * * *", "-o", "json"], 2],
   [["next", "--help"], 0],
 ])("the separate bundle of mesh cron %j behaves like the whole program", (argv, status) => {
@@ -22,7 +23,7 @@ it.each([
 });
 
 it("the bundle of mesh cron is one small file, which keeps its startup fast", () => {
-  const bundle = readFileSync(at("dist/cron-main.js"), "utf8");
-  expect(bundle).not.toMatch(/(from|import\(?)"\.\//);
-  expect(bundle.length).toBeLessThan(350_000);
+  const bundle = readFileSync(at("dist/cron-main.cjs"), "utf8");
+  expect(bundle).not.toMatch(/(require|import)\("\.\//);
+  expect(bundle.length).toBeLessThan(260_000);
 });

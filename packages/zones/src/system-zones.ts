@@ -47,12 +47,12 @@ export function staleZonesWarning(
 
 function bundledFiles(): TzifFiles {
   let bytes: Buffer | undefined;
-  const entries = Object.entries(bundled.ranges).map(([name, [start, end]]) => {
-    const read = (): Uint8Array => {
+  const files: Record<string, () => Uint8Array> = {};
+  for (const name of Object.keys(bundled.ranges) as (keyof typeof bundled.ranges)[]) {
+    files[name] = () => {
       bytes ??= brotliDecompressSync(Buffer.from(bundled.brotli, "base64"));
-      return bytes.subarray(start, end);
+      return bytes.subarray(...bundled.ranges[name]);
     };
-    return [name, read] as const;
-  });
-  return Object.fromEntries(entries);
+  }
+  return files;
 }

@@ -9,8 +9,8 @@ import { examples } from "../output/help.ts";
 import type { Column } from "../output/table.ts";
 import { fieldLines, tableLines } from "../output/table.ts";
 import type { Clockface } from "../output/times.ts";
-import { foldText, localText, utcText } from "../output/times.ts";
-import { contextOf, show } from "../runtime/command-context.ts";
+import { occurrenceText, utcText } from "../output/times.ts";
+import { outputOf, show } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface NextOptions {
@@ -49,7 +49,7 @@ export function addCronCommand(program: Command, s: Surroundings): void {
     .argument("<expression...>", 'five fields, in quotes: "0 9 * * 1-5"')
     .addHelpText("after", examples('mesh cron describe "0 9 * * 1-5"'))
     .action((words: string[], _: unknown, command: Command) => {
-      const context = contextOf(command, s);
+      const context = outputOf(command, s);
       const { cron: expression, warnings } = readExpression(words);
       const fields = { ...expression };
       show(
@@ -83,7 +83,7 @@ function cronNext(
   options: NextOptions,
   { command, s }: { command: Command; s: Surroundings },
 ): void {
-  const context = contextOf(command, s);
+  const context = outputOf(command, s);
   const { cron, warnings } = readExpression(words);
   const timeZone = parseZone(options.tz, s);
   const count = parseCount(options.count, { option: "--count", least: 1, most: 1000 });
@@ -108,7 +108,7 @@ function nextColumns(faces: readonly Clockface[]): readonly Column<number>[] {
     { title: "UTC", text: (at) => utcText(at) },
     ...faces.map((face) => ({
       title: face.timeZone,
-      text: (at: number) => `${localText(at, face)} ${foldText(at, face)}`.trimEnd(),
+      text: (at: number) => occurrenceText(at, face),
     })),
   ];
 }

@@ -1,19 +1,13 @@
 import {
   admitTimeZone,
-  localTime,
   nextOccurrence,
   parseCron,
   previousOccurrence,
   type ZoneSource,
 } from "@mesh/cron";
-import {
-  formatDiagnostic,
-  isInstant,
-  type ParsedInstant,
-  parseInstant as parseWithOffset,
-} from "@mesh/input";
+import { formatDiagnostic, type ParsedInstant, parseInstant as parseWithOffset } from "@mesh/input";
 import { badInput, badText } from "../errors/command-error.ts";
-import type { Clockface } from "../output/times.ts";
+import { type Clockface, offsetMs } from "../output/times.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -153,13 +147,6 @@ function startOfDay(wall: number, reader: Clockface | undefined): number {
 function instantsShowing(wall: number, reader: Clockface | undefined): readonly number[] {
   const candidates = [-DAY_MS, DAY_MS].map((shift) => wall - offsetMs(wall + shift, reader));
   return [...new Set(candidates)].filter((at) => at + offsetMs(at, reader) === wall);
-}
-
-function offsetMs(at: number, reader: Clockface | undefined): number {
-  if (reader === undefined || !isInstant(at)) return 0;
-  const { offset } = localTime(at, reader);
-  const [hours = 0, minutes = 0, seconds = 0] = offset.slice(1).split(":").map(Number);
-  return (hours * 3600 + minutes * 60 + seconds) * (offset.startsWith("-") ? -1000 : 1000);
 }
 
 /** A whole number within bounds, as an option's value; `usual` is the one that help names. */

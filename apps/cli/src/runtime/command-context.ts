@@ -10,10 +10,17 @@ import type { Surroundings } from "./surroundings.ts";
 
 export const defaultServer = "http://127.0.0.1:7373";
 
-/** What every command shares: its surroundings and the global options. */
-export interface Context {
+/** What a command needs to print its result. An offline command needs nothing else. */
+export interface Output {
   readonly s: Surroundings;
   readonly json: boolean;
+  readonly paint: Paint;
+  /** The user's time zone. */
+  readonly reader: Clockface;
+}
+
+/** What the commands for a server share: their surroundings and the global options. */
+export interface Context extends Output {
   readonly namespace: string;
   /** Whether the namespace was set explicitly, and is not just the default. */
   readonly namespaceGiven: boolean;
@@ -25,9 +32,6 @@ export interface Context {
   readonly headers: Readonly<Record<string, string>>;
   /** A suggested command line for the same server, in this namespace or another. */
   readonly lineFor: (words: string, namespace?: string) => string;
-  readonly paint: Paint;
-  /** The user's time zone. */
-  readonly reader: Clockface;
 }
 
 interface SharedOptions {
@@ -36,6 +40,15 @@ interface SharedOptions {
   readonly token?: string;
   readonly namespace?: string;
   readonly output?: string;
+}
+
+export function outputOf(command: Command, s: Surroundings): Output {
+  return {
+    s,
+    json: command.optsWithGlobals<SharedOptions>().output === "json",
+    paint: paintFor(s.terminal),
+    reader: { timeZone: s.localZone, zones: s.zones },
+  };
 }
 
 /** Reads the global options, with the environment as a fallback. */
@@ -56,8 +69,7 @@ export function contextOf(command: Command, s: Surroundings): Context {
   const given = checkedNamespace(asked);
   const namespace = given ?? "default";
   return {
-    s,
-    json: options.output === "json",
+    ...outputOf(command, s),
     namespace,
     namespaceGiven: given !== undefined,
     serverUrl,
@@ -74,8 +86,6 @@ export function contextOf(command: Command, s: Surroundings): Context {
       const where = url === undefined ? context && ` --context ${context}` : ` --server ${url}`;
       return `mesh ${words}${of === usual ? "" : ` -n ${of}`}${where ?? ""}`;
     },
-    paint: paintFor(s.terminal),
-    reader: { timeZone: s.localZone, zones: s.zones },
   };
 }
 
@@ -94,7 +104,7 @@ function serverOf(options: SharedOptions, s: Surroundings): NamedServer & { name
 }
 
 /** Prints a result: `data` with `-o json`, otherwise the lines. */
-export function show(context: Context, data: unknown, lines: () => readonly string[]): void {
+export function show(context: Output, data: unknown, lines: () => readonly string[]): void {
   const { out } = context.s.terminal;
   if (context.json) out(JSON.stringify(data, undefined, 2));
   else for (const line of lines()) out(line);

@@ -1,14 +1,16 @@
 // The process that `mesh` runs in: its environment, standard streams and signals.
 import { systemZones } from "@mesh/zones";
 import { wantsColour } from "../output/paint.ts";
+import { localZoneOf } from "./local-zone.ts";
 import type { AskOptions, Surroundings } from "./surroundings.ts";
 
 /** Runs this process's command line, and sets its exit code. */
 export async function runInProcess(
   run: (argv: readonly string[], s: Surroundings) => Promise<number>,
 ): Promise<void> {
+  const zones = systemZones();
   // The user's zone must be read before the process switches to UTC.
-  const localZone = new Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const localZone = localZoneOf(zones, process.env);
   // date-fns-tz is right for every instant only in a process that runs in UTC.
   process.env.TZ = "UTC";
 
@@ -18,7 +20,7 @@ export async function runInProcess(
     processId: process.pid,
     workingDirectory: process.cwd(),
     localZone,
-    zones: systemZones(),
+    zones,
     terminal: {
       colour: wantsColour(process.stdout, process.env),
       out: (line) => process.stdout.write(`${line}\n`),

@@ -1,7 +1,14 @@
 import { engineZones } from "@mesh/cron";
 import { describe, expect, it } from "vitest";
 import { parseFuture, parseInstant, parsePast, parseSeconds } from "../../src/input/instants.ts";
-import { bothTexts, clockText, fromNow, localText, utcText } from "../../src/output/times.ts";
+import {
+  bothTexts,
+  clockText,
+  fromNow,
+  localText,
+  occurrenceText,
+  utcText,
+} from "../../src/output/times.ts";
 import { noon } from "../support/mesh.ts";
 
 const reader = { timeZone: "Europe/Belgrade", zones: engineZones() };
@@ -53,4 +60,10 @@ it.each(["1h30m", "1h 30m", "1.5h", "90 minutes", "1h30m0s"])("%s is 5400 second
 
 it.each(["1h30", "1M", "-5m", "1.5s", "367d", "1,5h"])("%s is refused as a duration", (text) => {
   expect(() => parseSeconds(text, asked)).toThrow("not a valid duration");
+});
+
+it("an occurrence is written like any other local time", () => {
+  for (const at of [1, 2, 3, 4, 5, 6, 7].map((days) => noon + days * 40 * 86_400_000)) {
+    expect(occurrenceText(at, reader)).toBe(localText(at, reader));
+  }
 });
