@@ -71,8 +71,7 @@ async function insertWithIds(
   const writer: Writer = {
     insert: (jobs) => store.insertJobs(jobs, transaction, oneCall),
     load: (keys) => store.loadJobs(keys, transaction),
-    save: async (writes) =>
-      (await store.flow?.transact(async (tx) => tx.save?.(writes), transaction, oneCall)) ?? [],
+    save: (writes) => partsOf(store).saveWithin(writes, transaction),
   };
   const finders: readonly Finder[] = [(left) => byId(runtime, writer, left)];
   // Without a transaction, a list is stored by one statement, so its expired ids are freed first.

@@ -10,6 +10,7 @@ import { stateOf } from "../model/schedule.ts";
 import { retryWrite } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 /** A failed Job that can be reopened. */
@@ -62,7 +63,8 @@ export async function planRetries(
   for (const job of await keyHolders(store, failed)) holders.set(keyOf(job) as string, job.id);
   const debounced = failed.filter(isDebounced);
   const superseded =
-    debounced.length > 0 && (await store.flow?.transact(async (tx) => tx.superseded?.(debounced)));
+    debounced.length > 0 &&
+    (await partsOf(store).flow.transact(async (tx) => tx.superseded?.(debounced)));
   const laterIds = new Map((superseded || []).map((job) => [keyText(job), job.laterId]));
   const schedules = new Map<string | undefined, ScheduleRecord | undefined>();
   for (const uid of new Set(failed.flatMap(({ scheduleUid }) => scheduleUid ?? []))) {

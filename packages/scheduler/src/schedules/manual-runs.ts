@@ -35,6 +35,7 @@ import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
 import type { RunFilter } from "../stores/listing.ts";
+import { partsOf } from "../stores/optional.ts";
 import { templateOf } from "./decide.ts";
 import { editSchedule, unknownSchedule } from "./edit.ts";
 
@@ -218,8 +219,9 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
       next = { ...next, run, flow: { ...flowOf(record), uniqueKey: undefined } };
     }
     // Only a flow transaction makes a unique Job wait for a stopping one with its key.
-    const flow = unique === undefined ? undefined : store.flow;
-    const added = await (flow?.transact((tx) => tx.insert([next])) ?? store.insertJobs([next]));
+    const added = await (unique === undefined
+      ? store.insertJobs([next])
+      : partsOf(store).flow.transact((tx) => tx.insert([next])));
     if (added.length > 0) return again;
     if (unique !== undefined && (await store.loadJobs([next])).length === 0) {
       throw rangeError(

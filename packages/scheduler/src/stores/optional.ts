@@ -4,7 +4,14 @@
 import { groupBy } from "../model/collections.ts";
 import { typeError } from "../model/errors.ts";
 import { isFinished } from "../model/phase.ts";
-import type { JobRecord, LedgerRecord, ScheduleRecord } from "../model/records.ts";
+import type {
+  JobKey,
+  JobRecord,
+  JobWrite,
+  LedgerRecord,
+  ScheduleRecord,
+} from "../model/records.ts";
+import type { FlowTransaction } from "./flow.ts";
 import type { ListedRun, Occurrence, OldRunFilter } from "./listing.ts";
 import type { Store } from "./store.ts";
 
@@ -17,7 +24,10 @@ type Method =
   | "longKeptJobs"
   | "pruneHistory";
 
-export type Parts = { readonly [K in Part | Method]-?: NonNullable<Store[K]> };
+export type Parts = { readonly [K in Part | Method]-?: NonNullable<Store[K]> } & {
+  /** `FlowTransaction.save` as part of an enqueue, in the caller's transaction if there is one. */
+  saveWithin(writes: readonly JobWrite[], transaction: unknown): Promise<readonly JobKey[]>;
+};
 
 /**
  * The optional parts of a store. A missing one reads as empty, drops the writes that the scheduler
@@ -39,6 +49,10 @@ export function partsOf(store: Store): Parts {
       of.length === 0 ? [] : (store.listSuccesses?.(of) ?? searchSuccesses(store, of)),
     longKeptJobs: (query) => store.longKeptJobs?.(query) ?? none(),
     pruneHistory: async (keep, limit) => store.pruneHistory?.(keep, limit) ?? false,
+    async saveWithin(writes, transaction) {
+      const save = async (tx: FlowTransaction) => tx.save?.(writes);
+      return (await store.flow?.transact(save, transaction, { isOneCall: true })) ?? [];
+    },
   };
 }
 
