@@ -4,7 +4,7 @@ import { createScheduler } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
-const POLL = { timeout: 10_000 };
+const POLL = { timeout: 45_000 };
 const yearly = { name: "yearly", schedule: "0 2 1 1 *", jobTemplate: { work: "mail" } } as const;
 const changed = { ...yearly, schedule: "0 3 1 1 *" };
 

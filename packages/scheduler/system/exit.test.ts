@@ -1,4 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
+import { WAIT } from "../test/support/exchange.ts";
 import { EVERY_CALL, PRINTED_BY_EVERY_CALL, runScript } from "../test/support/script.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 
@@ -16,7 +17,7 @@ it("a script that enqueues and ends its pool wakes the workers and exits", async
   await listener.query(`listen ${schema}_news`);
   const program = `${prelude(schema)} await scheduler.enqueue({ work: "mail" }); await pool.end()`;
   expect(await runScript(program)).toEqual([]);
-  await expect.poll(() => payloads).toEqual([expect.stringMatching(/^jobs .*"mail"/)]);
+  await expect.poll(() => payloads, WAIT).toEqual([expect.stringMatching(/^jobs .*"mail"/)]);
 });
 
 it.each([

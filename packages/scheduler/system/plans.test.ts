@@ -62,7 +62,6 @@ it.skipIf(url === undefined)(
     );
     expect(Number(rows[0].read) / count).toBeLessThan(20);
   },
-  30_000,
 );
 
 it("a large insert is analyzed after its commit, and never as an empty table", async () => {

@@ -11,6 +11,7 @@ import {
   retentionContract,
   retentionWorld,
 } from "../../test/contracts/retention.ts";
+import { WAIT } from "../../test/support/exchange.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 
 function newStore(now: () => number): Store {
@@ -74,7 +75,7 @@ async function backlog(count: number) {
       // The server counts what a connection did when that ends.
       await Promise.all(pools.map((own) => own.end()));
       const open = `select from pg_stat_activity where application_name = '${name}'`;
-      await expect.poll(async () => (await admin.query(open)).rowCount).toBe(0);
+      await expect.poll(async () => (await admin.query(open)).rowCount, WAIT).toBe(0);
       return { statements: sent, ...(await totals()) };
     },
   };

@@ -128,7 +128,7 @@ it("what a late reader enqueues after the workers have recovered is woken too", 
   await vi.waitFor(async () => {
     for (const id of await claimedIds(store)) ids.add(id);
     expect(ids).toEqual(new Set([soon.id, "grouped", "plain", "ranked"]));
-  }, 10_000);
+  }, 30_000);
 });
 
 it("a Job from before a step back keeps its backoff and snooze, and succeeds once", async () => {

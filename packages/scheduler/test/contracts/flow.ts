@@ -234,7 +234,7 @@ export function flowContract(name: string, storeAt?: StoreAt): void {
         const a = { handler: () => {}, rateLimit: { starts: 1, perSeconds } };
         const { scheduler } = await started({ a }, { store });
         const { id } = await scheduler.enqueue({ work: "a" });
-        expect(await scheduler.waitFor(id, { timeoutSeconds: 10 })).toMatchObject({ attempts: 1 });
+        expect(await scheduler.waitFor(id)).toMatchObject({ attempts: 1 });
       }
     });
 

@@ -332,7 +332,7 @@ export function manageVolumeContract(name: string, make: Make): void {
       while (page.cursor) page = await scheduler.jobs({ search: "-needle", cursor: page.cursor });
       expect(page.items).toMatchObject([{ id: "0-needle" }]);
       expect(await scheduler.cancelMany({ search: "-needle" })).toEqual({ count: 1 });
-    }, 60_000);
+    });
 
     it("retries each Job once, although they fail again between its batches", async () => {
       const { scheduler, racing, calls, drain } = await open(make);
@@ -343,6 +343,6 @@ export function manageVolumeContract(name: string, make: Make): void {
       expect(await slow.retryMany({ work: "flaky" })).toEqual({ count: 600 });
       await drain();
       expect(calls.filter(({ attempt }) => attempt > 1)).toHaveLength(600);
-    }, 60_000);
+    });
   });
 }

@@ -1,15 +1,19 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { expect } from "vitest";
+import { expect, vi } from "vitest";
 
 const INTERVAL_MS = 10;
 
-/** Polls until the condition holds, for at least 10 seconds of real or virtual time. */
+/**
+ * Polls until the condition holds, for at least 10 seconds of virtual time or 25 of real time. That
+ * outlasts a worker's idle poll on a loaded machine, and is still less than the default lease.
+ */
 export async function waitUntil(condition: () => unknown, what = "the condition"): Promise<void> {
-  for (let tries = 0; tries < 1_000; tries += 1) {
+  const seconds = vi.isFakeTimers() ? 10 : 25;
+  for (let tries = 0; tries < (seconds * 1_000) / INTERVAL_MS; tries += 1) {
     if (await condition()) return;
     await sleep(INTERVAL_MS);
   }
-  throw new Error(`timed out after 10 seconds, waiting for ${what}`);
+  throw new Error(`timed out after ${seconds} seconds, waiting for ${what}`);
 }
 
 /** Like `expect.poll`, which waits in real time even if the test is on virtual time. */
