@@ -1,6 +1,5 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { FlowLimits } from "@mesh/concurrency";
-import { expect, onTestFinished } from "vitest";
+import { expect, onTestFinished, vi } from "vitest";
 import {
   createScheduler,
   defineWork,
@@ -8,8 +7,11 @@ import {
   type JobContext,
   type JobHandlers,
   type SchedulerOptions,
+  type Store,
 } from "../../src/index.ts";
 import { postgresStore } from "../../src/postgres.ts";
+import type { Exchange, QueueStore } from "../../src/stores/exchange.ts";
+import { waitUntil } from "../../test/support/time.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 
 export const WAIT = { timeout: 20_000, interval: 20 };
@@ -40,16 +42,17 @@ export function cluster(limits: FlowLimits, connectionString = serverUrl) {
     isBlocked = () => false;
     for (const { end } of running.splice(0)) end();
   };
-  const newScheduler = (options: Omit<SchedulerOptions<JobHandlers>, "store">) => {
-    const store = postgresStore(newPool({ connectionString }), { schema });
-    const scheduler = createScheduler({ store, onEvent() {}, ...options });
+  const newStore = () => postgresStore(newPool({ connectionString }), { schema });
+  const observed: ReturnType<typeof observeClaims>[] = [];
+  const newScheduler = (options: SchedulerOptions<JobHandlers>) => {
+    const scheduler = createScheduler({ onEvent() {}, ...options });
     onTestFinished(() => {
       finishAll();
       return scheduler.stop();
     });
     return scheduler;
   };
-  const client = newScheduler({});
+  const client = newScheduler({ store: newStore() });
   const count = async (source: string): Promise<number> =>
     (await admin.query(`select count(*)::int from ${schema}.${source}`)).rows[0].count;
   const enqueue = (jobs: readonly Job[], transaction?: unknown) =>
@@ -79,17 +82,27 @@ export function cluster(limits: FlowLimits, connectionString = serverUrl) {
     },
     async start(length: number, { leaseSeconds, ...changed }: Options & FlowLimits = {}) {
       const work = { task: defineWork({ ...limits, ...changed, handler }) };
-      const workers = Array.from({ length }, () => newScheduler({ work, leaseSeconds }));
-      await Promise.all(workers.map((worker) => worker.start()));
+      const added = Array.from({ length }, () => observeClaims(newStore()));
+      await Promise.all(
+        added.map(({ store }) => newScheduler({ store, work, leaseSeconds }).start()),
+      );
+      observed.push(...added);
     },
-    /** Waits for exactly these attempts, and gives the workers time to start one too many. */
+    /** Waits for exactly these attempts, and gives each worker a claim to start one too many. */
     async expectRunning(...expected: string[]) {
       await expect.poll(names, WAIT).toEqual(expected);
-      await sleep(150);
+      await Promise.all(observed.map(({ claimAgain }) => claimAgain()));
       expect(names()).toEqual(expected);
     },
     succeeded: (total: number) =>
       expect.poll(() => count("jobs where status = 'succeeded'"), WAIT).toBe(total),
+    /** Pauses for a second, and returns until when. A call that takes longer is refused. */
+    pauseBriefly: (options: { group?: string; reason?: string }) =>
+      vi.waitFor(async () => {
+        const until = new Date(Date.now() + 1_000);
+        await client.pauseWork("task", { ...options, until });
+        return until;
+      }, WAIT),
     /** Opens a caller's transaction. */
     async begin() {
       await client.workers();
@@ -97,6 +110,33 @@ export function cluster(limits: FlowLimits, connectionString = serverUrl) {
       onTestFinished(() => transaction.release(true));
       await transaction.query("begin");
       return transaction;
+    },
+  };
+}
+
+/** A store for one worker. `claimAgain` wakes it, and resolves after a claim that began later. */
+function observeClaims(own: Store) {
+  const queues = own.queues as QueueStore;
+  const listeners = new Set<Parameters<Store["onNews"]>[0]>();
+  let begun = 0;
+  let latestEnded = 0;
+  const exchange: Exchange = async (request) => {
+    const serial = ++begun;
+    const result = await queues.exchange(request);
+    if (request.queues.length > 0) latestEnded = Math.max(latestEnded, serial);
+    return result;
+  };
+  const onNews: Store["onNews"] = (listener) => {
+    listeners.add(listener);
+    return own.onNews(listener);
+  };
+  const store: Store = { ...own, onNews, queues: { ...queues, exchange } };
+  return {
+    store,
+    claimAgain(): Promise<void> {
+      const before = begun;
+      for (const listener of listeners) listener("jobs", ["task"]);
+      return waitUntil(() => latestEnded > before, "another claim");
     },
   };
 }

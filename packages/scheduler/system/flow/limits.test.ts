@@ -81,7 +81,7 @@ describe.skipIf(!serverUrl).each([
     await queue.admin.query(
       `update ${queue.schema}.jobs set lease_expires_at = 1 where id = 'a-0'`,
     );
-    await queue.start(2, { leaseSeconds: 2 });
+    await queue.start(2);
     await queue.expectRunning("a-0", "a-0");
     await queue.enqueue(jobsOf("a", 3).slice(1));
     queue.finish("a-0");
@@ -183,7 +183,7 @@ describe.skipIf(!serverUrl)("limits across stores", () => {
     const sizes = () =>
       Promise.all(rows.map(async ({ tablename }) => [tablename, await queue.count(tablename)]));
     const before = await sizes();
-    await queue.client.pauseWork("task", { group: "g1", until: Date.now() + 1_000 });
+    await queue.pauseBriefly({ group: "g1" });
     await queue.enqueue(oneEach(1_000).map((job) => ({ ...job, unique: job.id })));
     await queue.succeeded(1_000);
     // An expired start is kept for another minute.

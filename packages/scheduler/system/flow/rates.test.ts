@@ -98,8 +98,7 @@ describe.skipIf(!serverUrl)("rate limits across stores", () => {
     await queue.start(3);
     await queue.enqueue(jobsOf("a", 2));
     await queue.expectRunning("a-0");
-    const until = new Date(Date.now() + 1_000);
-    await queue.client.pauseWork("task", { until, reason: "Retry-After" });
+    const until = await queue.pauseBriefly({ reason: "Retry-After" });
     queue.finishAll();
     await queue.succeeded(2);
     expect(await queue.count(`job_view where started_at >= '${until.toISOString()}'`)).toBe(1);

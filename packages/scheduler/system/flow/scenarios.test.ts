@@ -53,6 +53,7 @@ async function threeProcesses(limits: FlowLimits = {}, queue = cluster(limits)) 
     ...queue,
     hanging,
     attempts,
+    openGate: () => appendFileSync(`${file}-open`, ""),
     /** Kills the process in which an attempt hangs, and so holds a slot, and restarts it. */
     async kill() {
       const { pid, kill } = await hanging;
@@ -72,13 +73,17 @@ async function threeProcesses(limits: FlowLimits = {}, queue = cluster(limits)) 
 describe.skipIf(!serverUrl)("three processes, of which one is killed", () => {
   it("a password reset overtakes a newsletter", async () => {
     const app = await threeProcesses();
+    // The gate keeps a backlog to overtake, however late the reset is enqueued.
     await app.enqueue(
-      times(300, (i) => ({ input: { durationMs: 40, hangsOnAttempt: Number(i === 9) } })),
+      times(300, (i) => ({
+        input: { durationMs: 40, hangsOnAttempt: Number(i === 9), isGated: i >= 200 },
+      })),
     );
     await app.hanging;
     const restarted = app.kill();
     await app.enqueue([{ id: "reset", priority: 10, input: {} }]);
     const waiting = await app.count("jobs where status = 'pending'");
+    app.openGate();
     await restarted;
     await app.drain(301);
     const reset = `select started_at from ${app.schema}.job_view where id = 'reset'`;

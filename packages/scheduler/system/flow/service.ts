@@ -1,5 +1,5 @@
 // A worker process with one handler, `task`, that writes its attempts to a shared journal.
-import { appendFileSync } from "node:fs";
+import { appendFileSync, existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createScheduler, defineWork } from "@mesh/scheduler";
 import { postgresStore } from "@mesh/scheduler/postgres";
@@ -11,6 +11,8 @@ interface Input extends Label {
   readonly durationMs?: number;
   readonly hangsOnAttempt?: number;
   readonly failsOnAttempt?: number;
+  /** Whether the attempt waits until the test creates the file `JOURNAL-open`. */
+  readonly isGated?: boolean;
 }
 
 const { connectionString, schema, file, limits, slots } = JSON.parse(process.argv[2] ?? "");
@@ -19,6 +21,7 @@ const note = (entry: Note): void =>
 
 const handler = journaled<Input>("task", note, async ({ input, attempt }) => {
   if (attempt === input.hangsOnAttempt) await new Promise(() => process.send?.("hanging"));
+  while (input.isGated && !existsSync(`${file}-open`)) await sleep(10);
   await sleep(input.durationMs ?? 20);
   if (attempt === input.failsOnAttempt) throw new Error("the remote service is down");
 });
