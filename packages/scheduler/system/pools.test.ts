@@ -2,6 +2,8 @@ import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
+import { listenerOf } from "../src/stores/postgres/listener.ts";
+import { gate } from "../test/support/started.ts";
 import { waitUntil } from "../test/support/time.ts";
 
 const url = process.env.MESH_TEST_POSTGRES_URL;
@@ -16,7 +18,7 @@ function poolsOf(count: number, max = 3) {
     await pools[0]?.query(`drop schema if exists ${schema} cascade`);
     await Promise.all(pools.map((pool) => pool.end()));
   });
-  return pools.map((pool) => ({ pool, store: postgresStore(pool, { schema }) }));
+  return pools.map((pool) => ({ pool, schema, store: postgresStore(pool, { schema }) }));
 }
 
 it.skipIf(url === undefined)(
@@ -39,35 +41,49 @@ it.skipIf(url === undefined)(
   },
 );
 
-it.skipIf(url === undefined)(
-  "handlers that hold every client keep their Jobs",
-  async () => {
-    const attempts: number[] = [];
-    const schedulers = poolsOf(2).map(({ pool, store }) =>
-      createScheduler({
-        store,
-        leaseSeconds: 1,
-        work: {
-          async busy({ attempt }) {
-            const client = await pool.connect();
-            attempts.push(attempt);
-            await client.query("select pg_sleep(3)");
-            client.release();
-          },
-        },
-      }),
+it.skipIf(url === undefined)("handlers that hold every client keep their Jobs", async () => {
+  type Own = ReturnType<typeof poolsOf>[number];
+  const [{ pool, store, schema }, other] = poolsOf(2) as [Own, Own];
+  const attempts: number[] = [];
+  const finished = gate();
+  const scheduler = createScheduler({
+    store,
+    leaseSeconds: 3_600,
+    work: {
+      async busy({ attempt }) {
+        const client = await pool.connect();
+        attempts.push(attempt);
+        await finished.opened;
+        client.release();
+      },
+    },
+  });
+  onTestFinished(() => scheduler.stop());
+  onTestFinished(finished.open);
+  await scheduler.start();
+  const jobs = await Promise.all([1, 2].map(() => scheduler.enqueue({ work: "busy" })));
+  await waitUntil(() => attempts.length === 2 && listenerOf(pool).reservedFor(pool) !== undefined);
+  expect([pool.totalCount, pool.idleCount]).toEqual([3, 0]);
+
+  const leases = async () =>
+    (await other.pool.query(`select lease_expires_at from ${schema}.jobs order by id`)).rows.map(
+      (row) => Number(row.lease_expires_at),
     );
-    for (const scheduler of schedulers) onTestFinished(() => scheduler.stop());
-    await schedulers[0]?.start();
-    const jobs = await Promise.all([1, 2].map(() => schedulers[0]?.enqueue({ work: "busy" })));
-    await waitUntil(() => attempts.length === 2);
-    await schedulers[1]?.start();
-    const isDone = async (id = "") => (await schedulers[1]?.job(id))?.status === "succeeded";
-    await waitUntil(async () => (await isDone(jobs[0]?.id)) && (await isDone(jobs[1]?.id)));
-    expect(attempts).toEqual([1, 1]);
-  },
-  20_000,
-);
+  for (let heartbeat = 0; heartbeat < 3; heartbeat += 1) {
+    const before = await leases();
+    await waitUntil(async () => {
+      // This makes the worker send its heartbeat now.
+      await other.pool.query(`notify ${schema}_news, 'changes other'`);
+      return (await leases()).every((at, i) => at > (before[i] as number));
+    }, "the renewal of both leases");
+  }
+
+  finished.open();
+  for (const { id } of jobs) {
+    expect(await scheduler.waitFor(id)).toMatchObject({ status: "succeeded" });
+  }
+  expect(attempts).toEqual([1, 1]);
+});
 
 it.skipIf(url === undefined)(
   "an open transaction blocks only an enqueue of the same id, and does not block stop",
@@ -86,7 +102,6 @@ it.skipIf(url === undefined)(
     client.release();
     expect(await same).toMatchObject({ isNew: false });
   },
-  20_000,
 );
 
 it.skipIf(url === undefined)(

@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -14,6 +14,7 @@ const program = fileURLToPath(new URL("../chaos/process.mjs", import.meta.url));
 const url = process.env.MESH_TEST_POSTGRES_URL;
 const SCHEDULES = 20;
 const MINUTES = 30;
+const MAX_ROUNDS = 10;
 
 /** Starts a process that runs schedules and Jobs, and records them in its journal. */
 async function startProcess(schema: string, journal: string): Promise<ChildProcess> {
@@ -40,22 +41,28 @@ it.skipIf(url === undefined)(
     });
     await store.open();
     const journals = ["a", "b"].map((name) => join(folder, name));
+    for (const journal of journals) writeFileSync(journal, "");
     const children = await Promise.all(journals.map((journal) => startProcess(schema, journal)));
 
     const createdAt = store.now() - MINUTES * 60_000;
     const past = createScheduler({ store: { ...store, now: () => createdAt }, work: {} });
-    const names = Array.from({ length: SCHEDULES }, (_, i) => `each-${i}`);
-    for (const name of names) {
-      const jobTemplate = { work: "work", backoffLimit: 5 };
-      // One occurrence a decision, so that both processes get to decide.
-      await past.apply({ name, schedule: "* * * * *", missedScheduleLimit: 1, jobTemplate });
-    }
-    await past.stop();
+    let applied = 0;
     const decided = async () => {
-      const due = await store.listSchedules({ limit: SCHEDULES });
+      const due = await store.listSchedules({ limit: applied });
       return due.every(({ wakeAt = 0 }) => wakeAt > store.now());
     };
-    await waitUntil(decided, "the decision of every due occurrence");
+    const hasCreated = (journal: string) => readFileSync(journal, "utf8").includes('"created"');
+    // A process that stalls can leave a whole round to the other.
+    for (let round = 0; round < MAX_ROUNDS && !journals.every(hasCreated); round += 1) {
+      for (let i = 0; i < SCHEDULES; i += 1) {
+        const name = `each-${applied++}`;
+        const jobTemplate = { work: "work", backoffLimit: 5 };
+        // One occurrence a decision, so that both processes get to decide.
+        await past.apply({ name, schedule: "* * * * *", missedScheduleLimit: 1, jobTemplate });
+      }
+      await waitUntil(decided, "the decision of every due occurrence");
+    }
+    await past.stop();
     for (const child of children) child.send("stop");
     await Promise.all(children.map((child) => once(child, "exit")));
 
@@ -68,7 +75,7 @@ it.skipIf(url === undefined)(
     );
     const rows = await store.listRuns({ limit: 10_000 });
     const due = rows.map(({ row }) => row.jobId);
-    expect(due.length).toBeGreaterThanOrEqual(SCHEDULES * MINUTES);
+    expect(due.length).toBeGreaterThanOrEqual(applied * MINUTES);
     expect(created.flat().sort()).toEqual(due.sort());
     // The test proves nothing if one process was idle.
     for (const own of created) expect(own.length).toBeGreaterThan(0);

@@ -4,6 +4,7 @@ import type pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Scheduler } from "../src/index.ts";
 import { recipesOf, temporaryFolder } from "../test/support/examples.ts";
+import { WAIT } from "../test/support/exchange.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
 const { Transactions: shared = "", ...others } = recipesOf("docs/library/transactions.md");
@@ -45,12 +46,18 @@ describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)("a Job in a tr
 
   it.each(libraries)("of %s exists exactly when that is committed", async (_, code) => {
     const { pool, recipe } = await load(code);
+    const listener = await pool.connect();
+    onTestFinished(() => listener.release(true));
+    const payloads: unknown[] = [];
+    listener.on("notification", ({ payload }) => payloads.push(payload));
+    await listener.query("listen mesh_news");
     await expect(recipe.placeOrder("taken")).rejects.toThrow();
     await recipe.placeOrder("new");
     const jobs = async () => (await pool.query("select id, status from mesh.jobs")).rows;
-    // The commit wakes the worker: its next poll is only after 10 seconds.
+    // The commit wakes the workers, which would otherwise find the Job only at their next poll.
+    await expect.poll(() => payloads, WAIT).toContainEqual(expect.stringMatching(/^jobs .*"mail"/));
     const done = [{ id: "order-new", status: "succeeded" }];
-    await expect.poll(jobs, { timeout: 3_000 }).toEqual(done);
+    await expect.poll(jobs, WAIT).toEqual(done);
     expect((await pool.query("select id from orders order by id")).rows).toHaveLength(2);
   });
 

@@ -4,6 +4,8 @@ import pg from "pg";
 import { afterAll, expect, it, onTestFinished } from "vitest";
 import { createScheduler, isStoreError, type SchedulerEvent } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
+import type { Exchange, QueueStore } from "../src/stores/exchange.ts";
+import { gate } from "../test/support/started.ts";
 import { waitUntil } from "../test/support/time.ts";
 
 const address = new URL(process.env.MESH_TEST_POSTGRES_URL as string);
@@ -56,8 +58,16 @@ it("a worker waits out a database outage, and repeats no finished attempt", asyn
   const events: SchedulerEvent[] = [];
   const attempts: number[] = [];
   let finish = (): void => undefined;
+  const store = postgresStore(pool, { schema });
+  const queues = store.queues as QueueStore;
+  let failures = 0;
+  const exchange: Exchange = (request) =>
+    queues.exchange(request).catch((error: unknown) => {
+      failures += 1;
+      throw error;
+    });
   const scheduler = createScheduler({
-    store: postgresStore(pool, { schema }),
+    store: { ...store, queues: { ...queues, exchange } },
     onEvent: (event) => void events.push(event),
     work: {
       slow: ({ attempt }: { attempt: number }) => {
@@ -82,8 +92,8 @@ it("a worker waits out a database outage, and repeats no finished attempt", asyn
   );
   finish();
   await waitUntil(() => saw("store.unreachable").length > 0);
-  // Long enough for several retries, which must not repeat the event.
-  await sleep(2_500);
+  // Retries must not repeat the event.
+  await waitUntil(() => failures >= 3, "two retries");
   expect(saw("job.succeeded")).toEqual([]);
 
   await restore();
@@ -103,6 +113,7 @@ it("a scheduler can be stopped during a database outage, and another takes over"
   const { url, cut } = await startProxy();
   const pool = new pg.Pool({ connectionString: url });
   const aborted: string[] = [];
+  const entered = gate();
   const options = { leaseSeconds: 2, graceSeconds: 1 };
   const first = createScheduler({
     ...options,
@@ -110,6 +121,7 @@ it("a scheduler can be stopped during a database outage, and another takes over"
     work: {
       leased: ({ signal }: { signal: AbortSignal }) =>
         new Promise<void>((done) => {
+          entered.open();
           signal.addEventListener("abort", () => {
             aborted.push((signal.reason as Error).message);
             done();
@@ -118,10 +130,10 @@ it("a scheduler can be stopped during a database outage, and another takes over"
     },
   });
   await first.start();
-  const { id } = await first.enqueue({ work: "leased" });
+  await first.enqueue({ work: "leased" });
   const direct = new pg.Pool({ connectionString: address.href });
-  const claimed = `select 1 from ${schema}.jobs where id = '${id}' and worker is not null`;
-  await waitUntil(async () => (await direct.query(claimed)).rowCount === 1);
+  // The claim is visible in the table before its reply has passed the proxy.
+  await entered.opened;
   cut();
   await waitUntil(() => aborted.length === 1, "the end of the lease");
   expect(aborted).toEqual(["its lease was lost"]);
@@ -146,9 +158,10 @@ it("connections that stop responding are replaced", async () => {
   const pool = new pg.Pool({ connectionString: url });
   const direct = new pg.Pool({ connectionString: address.href });
   const attempts: number[] = [];
+  const silenced = gate();
   const work = {
     async slow({ attempt }: { attempt: number }) {
-      attempts.push(attempt);
+      if (attempts.push(attempt) > 10) await silenced.opened;
       await sleep(100);
     },
   };
@@ -161,6 +174,7 @@ it("connections that stop responding are replaced", async () => {
   silence();
   const statuses = () => Promise.all(ids.map(async (id) => (await other.job(id))?.status));
   expect(await statuses()).toContain("running");
+  silenced.open();
   await expect
     .poll(statuses, { timeout: 60_000, interval: 250 })
     .toEqual(ids.map(() => "succeeded"));

@@ -49,6 +49,8 @@ function setUp() {
     (await admin.query(`select count(*)::int from ${schema}.jobs where ${condition}`)).rows[0]
       .count;
   return {
+    admin,
+    schema,
     seen,
     client,
     count,
@@ -159,15 +161,19 @@ it.each([
 });
 
 it("a dead worker's reservation frees its group, and costs no attempt", async () => {
-  const { seen, client, count, enqueue, finished, newStore, open, handler } = setUp();
+  const { admin, schema, seen, client, count, enqueue, finished, newStore, open, handler } =
+    setUp();
   const store = newStore();
   const work = { task: { ordered: true, handler } };
   await open({ store, work }).runDue();
   const [first] = await enqueue(2, () => ({ group: "g" }));
-  const request = { works: ["task"], worker: "dead", limit: 5, leaseMs: 500 };
+  const request = { works: ["task"], worker: "dead", limit: 5, leaseMs: 600_000 };
   expect(await store.reserveJobs?.(request, () => true)).toHaveLength(1);
   expect(await store.claimJobs(request)).toEqual([]);
-  await open({ work, leaseSeconds: 3 }).start();
+  await admin.query(`update ${schema}.jobs
+    set reserved_until = reserved_until - 601000, lease_expires_at = lease_expires_at - 601000
+    where reserved_until is not null`);
+  await open({ work }).start();
   await finished();
   expect(seen.starts.map(({ n }) => n)).toEqual([0, 1]);
   expect(await client.job(first?.id as string)).toMatchObject({ attempts: 1 });

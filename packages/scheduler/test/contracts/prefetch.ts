@@ -112,20 +112,24 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
 
     it("waits with a cancellation for a reservation that is made after its read", async () => {
       const { store } = await backlog(1);
-      let work: Promise<unknown> | undefined;
+      const successes: Parameters<Store["saveJobs"]>[0][number][] = [];
+      let reads = 0;
       const saveJobs: Store["saveJobs"] = async (writes) => {
         const request = { works: ["a"], worker: "w", limit: 1, leaseMs: 60_000 };
         for (const { record } of (await store.reserveJobs?.(request, () => true)) ?? []) {
           const claimed = { ...record, worker: "w", claimedAt: store.now() };
-          const success = firstSuccess(claimed, { at: store.now(), keepSeconds: 60 });
-          work = sleep(100).then(() => store.saveJobs([success]));
+          successes.push(firstSuccess(claimed, { at: store.now(), keepSeconds: 60 }));
         }
         return store.saveJobs(writes);
       };
-      const client = createScheduler({ store: { ...store, saveJobs } });
+      // The worker succeeds only after the cancellation has found the Job reserved several times.
+      const loadJobs: Store["loadJobs"] = async (keys) => {
+        if (successes.length > 0 && ++reads === 4) await store.saveJobs(successes);
+        return store.loadJobs(keys);
+      };
+      const client = createScheduler({ store: { ...store, saveJobs, loadJobs } });
       onTestFinished(() => client.stop());
       expect(await client.cancel("j0")).toBe(false);
-      await work;
     });
 
     it.each([
@@ -191,9 +195,20 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
         found.push(jobs.length);
         return jobs;
       };
-      const options = { store: { ...store, claimJobs, wakingJobs: fail }, leaseSeconds: 5 };
-      await (await started({ a: () => {} }, options)).reaches("j0", "succeeded");
+      // Reservations are left alone for half a lease, which no delay of the retry uses up here.
+      const start = (leaseSeconds: number) =>
+        started(
+          { a: () => {} },
+          { store: { ...store, claimJobs, wakingJobs: fail }, leaseSeconds },
+        );
+      const { scheduler } = await start(3_600);
+      await waitUntil(() => found.length > 0, "the retry of the claim");
+      await scheduler.stop();
       expect(found[0]).toBe(0);
+
+      // Here it ends, although the other error recurs every second.
+      calls = 0;
+      await (await start(2.5)).reaches("j0", "succeeded");
     });
 
     it("is off for a store whose claimJobs the caller has replaced", async () => {
