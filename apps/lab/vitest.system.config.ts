@@ -23,7 +23,15 @@ const shared = mergeConfig(systemTestOptions("lab"), { test: { fileParallelism: 
 
 /** Scenarios wait for minutes to begin; they do so side by side, each with a server of its own. */
 const scenarios = mergeConfig(shared, {
-  test: { name: "scenarios", exclude: IN_CHROMIUM, maxWorkers: 8, sequence: { groupOrder: 1 } },
+  test: {
+    name: "scenarios",
+    exclude: IN_CHROMIUM,
+    maxWorkers: 8,
+    sequence: { groupOrder: 1 },
+    // Eight worlds that start at once can take over a minute, before any wait for a schedule.
+    testTimeout: 420_000,
+    hookTimeout: 420_000,
+  },
 });
 
 const dashboard = {

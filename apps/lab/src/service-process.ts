@@ -99,14 +99,15 @@ export async function freePort(): Promise<number> {
 
 /**
  * Waits until `probe` returns something other than `undefined`.
- * Throws after `seconds` (default 30), or as soon as `gone` reports that the service has exited.
+ * Throws after `seconds` (default 90), or as soon as `gone` reports that the service has exited.
  */
 export async function eventually<T>(
   what: string,
   probe: () => Promise<T | undefined>,
   options: { seconds?: number; everyMs?: number; gone?: () => string | undefined } = {},
 ): Promise<T> {
-  const deadline = Date.now() + (options.seconds ?? 30) * 1000;
+  const { seconds = 90 } = options;
+  const deadline = Date.now() + seconds * 1000;
   let lastError: unknown;
   for (;;) {
     const result = await probe().catch((error: unknown) => {
@@ -117,7 +118,7 @@ export async function eventually<T>(
     const gone = options.gone?.();
     if (gone !== undefined) throw new Error(`${what}: ${gone}`);
     if (Date.now() >= deadline) {
-      throw new Error(`${what}: not within ${options.seconds ?? 30} s`, { cause: lastError });
+      throw new Error(`${what}: not within ${seconds} s`, { cause: lastError });
     }
     await delay(options.everyMs ?? 100);
   }
