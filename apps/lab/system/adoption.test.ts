@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { eventually, type LabNode, startWorld, type World, watchEngine } from "../src/index.ts";
-import { onEngine, services, shell } from "./scenario.ts";
+import { onEngine, release, services, shell, untilReleased } from "./scenario.ts";
 
 onEngine("an agent that was killed finds its tasks again", () => {
   let world: World;
@@ -13,9 +13,9 @@ onEngine("an agent that was killed finds its tasks again", () => {
 
   afterAll(() => world?.stop());
 
-  /** Applies a Job and waits until its only task runs. */
+  /** Applies a Job and waits until its only task runs; `line` runs after `releaseTask`. */
   async function start(name: string, line: string): Promise<string> {
-    const command = shell(line);
+    const command = shell(`${untilReleased}; ${line}`);
     await world.apply(`{ name: ${name}, image: "${world.image}", command: ${command} }`);
     return eventually("the running task", async () => {
       const { state } = await world.client.job("default", name);
@@ -33,10 +33,15 @@ onEngine("an agent that was killed finds its tasks again", () => {
   const containerOf = async (taskId: string) =>
     (await world.containers({ "mesh.taskId": taskId }))[0];
 
+  async function releaseTask(taskId: string): Promise<void> {
+    await release(world, await eventually("the container", () => containerOf(taskId)));
+  }
+
   it("[C31-55] one that exits 5 meanwhile is reported once, then removed (A7, A8)", async () => {
     const watch = await watchEngine(world.docker, { "mesh.kind": "task" });
-    const taskId = await start("exits-5", "sleep 3; exit 5");
+    const taskId = await start("exits-5", "exit 5");
     await node.agent.kill();
+    await releaseTask(taskId);
     await eventually("the exit of the container", async () => {
       const container = await containerOf(taskId);
       return container?.State.Status === "exited" ? true : undefined;
@@ -59,14 +64,22 @@ onEngine("an agent that was killed finds its tasks again", () => {
 
   it("[C31-55] one that still runs is adopted, not started again (A7)", async () => {
     const watch = await watchEngine(world.docker, { "mesh.kind": "task" });
-    const taskId = await start("still-runs", "sleep 6; exit 0");
+    const taskId = await start("still-runs", "exit 0");
     await node.agent.kill();
     await node.agent.start();
+    // An agent takes new work only after it has recovered its tasks.
+    const later = { kind: "Job", name: "later", image: world.image, command: ["true"] } as const;
+    await world.client.createJob("default", later);
+    await endOf("later");
     expect((await containerOf(taskId))?.State.Running).toBe(true);
+    await releaseTask(taskId);
     const { job } = await endOf("still-runs");
     expect(job).toMatchObject({ status: "succeeded", attempts: 1 });
-    const ofTask = watch.seen().filter(({ labels }) => labels["mesh.taskId"] === taskId);
-    const starts = ofTask.filter(({ action }) => action === "start");
+    const seen = () => watch.seen().filter(({ labels }) => labels["mesh.taskId"] === taskId);
+    await eventually("the event of the exit", async () =>
+      seen().find(({ action }) => action === "die"),
+    );
+    const starts = seen().filter(({ action }) => action === "start");
     expect(starts).toHaveLength(1);
     await watch.stop();
   });

@@ -1,16 +1,18 @@
-import { readdir, readFile } from "node:fs/promises";
-import { join } from "node:path";
+import { readdir, readFile, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import type { JobView } from "@mesh/protocol";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { eventually, type LabNode, startWorld, type World, watchEngine } from "../src/index.ts";
-import { onEngine, services, shell } from "./scenario.ts";
+import { eventually, type LabNode, startWorld, type World } from "../src/index.ts";
+import { onEngine, services, shell, untilExists } from "./scenario.ts";
 
 const leaseSeconds = 6;
+/** The most that this lease allows. It is all the time a stop has before the lease ends. */
+const stopGraceSeconds = 2;
 
 /** Appends a line at every attempt, and makes one folder for a run, however often it is tried. */
 const work =
   'echo "$MESH_RUN_ID $MESH_SCHEDULED_AT" >> /data/lines; mkdir -p "/data/once-$MESH_RUN_ID"; ' +
-  "sleep 2; echo done >> /data/lines";
+  `${untilExists("/data/cut")}; echo done >> /data/lines`;
 
 onEngine("a node is cut off from its server", () => {
   let world: World;
@@ -18,7 +20,7 @@ onEngine("a node is cut off from its server", () => {
 
   beforeAll(async () => {
     world = await startWorld(services, { leaseSeconds });
-    node = await world.addNode("ams");
+    node = await world.addNode("ams", { stopGraceSeconds });
   });
 
   afterAll(() => world?.stop());
@@ -33,9 +35,11 @@ onEngine("a node is cut off from its server", () => {
     });
   }
 
-  /** The node is out of reach until the server has given up its task. */
-  async function cutUntilLost(name: string, taskId: string): Promise<void> {
+  /** The work ends while the node is out of reach, which lasts until the server gives it up. */
+  async function cutUntilLost(name: string, taskId: string, claim: string): Promise<void> {
+    const volume = await eventually("the work's first line", () => volumeOf(claim));
     await node.link.cut();
+    await writeFile(join(volume, "cut"), "");
     await eventually("the loss of the node", async () => {
       const lost = (await jobOf(name)).tasks.find(({ id }) => id === taskId);
       return lost?.failureReason === "nodeLost" ? true : undefined;
@@ -53,7 +57,7 @@ onEngine("a node is cut off from its server", () => {
   it("[C31-51][C31-52] work is done twice under one key when its report is lost (J12)", async () => {
     await world.apply(template("twice"));
     const { tasks } = await running("twice");
-    await cutUntilLost("twice", tasks[0]?.id ?? "");
+    await cutUntilLost("twice", tasks[0]?.id ?? "", "twice");
     const { job } = await endOf("twice");
     expect(job).toMatchObject({ status: "succeeded", attempts: 2 });
     const { lines, folders } = await effects("twice");
@@ -66,10 +70,10 @@ onEngine("a node is cut off from its server", () => {
     await world.apply(`{ name: minutely, schedule: "* * * * *", missedScheduleLimit: 1,
       concurrencyPolicy: Forbid, jobTemplate: ${body("scheduled")} }`);
     const name = await eventually("the run of a minute", () => firstRun("minutely"), {
-      seconds: 70,
+      seconds: 120,
     });
     const { tasks } = await running(name);
-    await cutUntilLost(name, tasks[0]?.id ?? "");
+    await cutUntilLost(name, tasks[0]?.id ?? "", "scheduled");
     const { job } = await endOf(name);
     await world.client.suspendCronJob("default", "minutely");
     expect(job).toMatchObject({ status: "succeeded", attempts: 2 });
@@ -84,7 +88,6 @@ onEngine("a node is cut off from its server", () => {
   });
 
   it("[C31-126] tasks end before the lease does, are lost and retried; late reports are ignored (S4)", async () => {
-    const watch = await watchEngine(world.docker, { "mesh.kind": "task" });
     await world.apply(`{ name: long, image: "${world.image}", backoffLimit: 1,
       command: ${shell('[ "$MESH_ATTEMPT" = 2 ] || { trap "exit 9" TERM; sleep 120 & wait; }')} }`);
     const { tasks } = await running("long");
@@ -94,15 +97,17 @@ onEngine("a node is cut off from its server", () => {
       const found = (await jobOf("long")).tasks.find(({ id }) => id === taskId);
       return found?.failureReason === "nodeLost" ? found : undefined;
     });
-    const died = await eventually("the end of the container", async () =>
-      watch.seen().find((e) => e.action === "die" && e.labels["mesh.taskId"] === taskId),
-    );
-    expect(died.at).toBeLessThan(lost.finishedAt ?? 0);
+    // The engine's `die` event is dated after its cleanup, which can take seconds under load.
+    const exitedAt = await eventually("the end of the container", async () => {
+      const [container] = await world.containers({ "mesh.taskId": taskId });
+      const state = container?.State;
+      return state?.Status === "exited" ? Date.parse(state.FinishedAt) : undefined;
+    });
+    expect(exitedAt).toBeLessThan(lost.finishedAt ?? 0);
     await node.link.restore();
     const { job, tasks: both } = await endOf("long");
     expect(job).toMatchObject({ status: "succeeded", attempts: 2 });
     expect(both[0]).toEqual(lost);
-    await watch.stop();
   });
 
   const body = (claim: string): string =>
@@ -117,16 +122,21 @@ onEngine("a node is cut off from its server", () => {
     return created.map((run) => (run.kind === "cronjob" ? run.runName : undefined))[0];
   }
 
-  /** What the work has left in its volume on the node. */
-  async function effects(claim: string): Promise<{ lines: string[]; folders: string[] }> {
+  /** The folder of a claim on the node, once the work has written to it. */
+  async function volumeOf(claim: string): Promise<string> {
     const below = await readdir(node.folder, { recursive: true });
     const lines = below.find((path) => path.endsWith("/lines") && path.includes(`/${claim}/`));
     if (lines === undefined) throw new Error(`no volume of ${claim}: ${below.join(", ")}`);
-    const text = await readFile(join(node.folder, lines), "utf8");
-    const once = `${lines.slice(0, -"lines".length)}once-`;
+    return dirname(join(node.folder, lines));
+  }
+
+  /** What the work has left in its volume on the node. */
+  async function effects(claim: string): Promise<{ lines: string[]; folders: string[] }> {
+    const volume = await volumeOf(claim);
+    const text = await readFile(join(volume, "lines"), "utf8");
     return {
       lines: text.trim().split("\n"),
-      folders: below.filter((path) => path.startsWith(once)),
+      folders: (await readdir(volume)).filter((name) => name.startsWith("once-")),
     };
   }
 });

@@ -30,6 +30,8 @@ inChromium("the Job list during an incident", () => {
     await link(page, "Jobs").click();
     await page.getByRole("searchbox").click();
     await page.keyboard.type(INCIDENT.customer.email);
+    // After a pause in typing, a prefix finds the same row, which the full search then replaces.
+    await page.waitForURL((url) => decodeURIComponent(url.hash).includes(INCIDENT.customer.email));
     await expectIds(page).toEqual([INCIDENT.customer.jobId]);
     await link(page, INCIDENT.customer.jobId).click();
     await page.getByRole("region", { name: "Input" }).getByText(INCIDENT.customer.email).waitFor();

@@ -26,6 +26,8 @@ async function startControlPlane(options: { readonly dev?: boolean } = {}) {
     dataDir: folder,
     port: 0,
     log: "silent",
+    // The test's node sends only one heartbeat.
+    leaseSeconds: 3_600,
     nodeTokens: { attic: ATTIC },
     ...(options.dev ? { dev: true } : { operatorToken: OPERATOR }),
   });

@@ -8,7 +8,7 @@ import {
   type World,
   watchEngine,
 } from "../src/index.ts";
-import { onEngine, services, shell } from "./scenario.ts";
+import { onEngine, release, services, shell, untilReleased } from "./scenario.ts";
 
 /** What a proof of execution names: one entry an attempt (J11). */
 interface AttemptRecord {
@@ -43,21 +43,23 @@ onEngine("a Job is executed, not only reported", () => {
     const container = await eventually(`the container of ${name}`, async () => {
       const { state } = await world.client.job("default", name);
       const [found] = await world.containers({ "mesh.taskId": state.tasks[0]?.id ?? "" });
-      return found;
+      return found?.State.Running ? found : undefined;
     });
+    await release(world, container);
+    await eventually("the event of the exit", async () => exitOf(container));
     const ended = await endOf(world, name);
     const tasks = await world.client.tasks("default");
     return [ended, container, tasks.find(({ jobName }) => jobName === name) as TaskView];
   }
 
+  const exitOf = ({ Id }: Container) =>
+    events.seen().find(({ action, containerId }) => action === "die" && containerId === Id);
+
   const recordOf = ([{ state }, container, { task }]: [JobView, Container, TaskView]) => {
-    const died = events
-      .seen()
-      .find(({ action, containerId }) => action === "die" && containerId === container.Id);
     const record: AttemptRecord = {
       image: container.Config.Image,
       command: container.Config.Cmd,
-      containerExit: died?.exitCode,
+      containerExit: exitOf(container)?.exitCode,
       taskExit: task.exitCode,
       job: state.job.status,
     };
@@ -65,7 +67,7 @@ onEngine("a Job is executed, not only reported", () => {
   };
 
   it("[C31-33][C31-34] exit 3 of the container is exit 3 of the task, and the Job failed", async () => {
-    const line = "sleep 1; exit 3";
+    const line = `${untilReleased}; exit 3`;
     expect(recordOf(await execute("exits-3", line))).toEqual({
       image: world.image,
       command: ["sh", "-c", line],
@@ -76,7 +78,7 @@ onEngine("a Job is executed, not only reported", () => {
   });
 
   it("[C31-33][C31-34] exit 0 succeeded, and what it printed is in the log (A8)", async () => {
-    const line = "sleep 1; printf 'atlas report\\n'";
+    const line = `${untilReleased}; printf 'atlas report\\n'`;
     const executed = await execute("prints", line);
     expect(recordOf(executed)).toEqual({
       image: world.image,
@@ -90,7 +92,7 @@ onEngine("a Job is executed, not only reported", () => {
 
   it("[C31-60] history is taken before cleanup, and only own containers go (A7)", async () => {
     const foreign = await foreignContainers(world);
-    const line = '[ "$MESH_ATTEMPT" = 2 ] || exit 3; sleep 30';
+    const line = '[ "$MESH_ATTEMPT" = 2 ] || exit 3; sleep 300';
     await world.apply(job("cleaned", line).replace("backoffLimit: 0", "backoffLimit: 1"));
     const task = await eventually("the second attempt", async () => {
       const { state } = await world.client.job("default", "cleaned");
@@ -112,7 +114,9 @@ onEngine("a Job is executed, not only reported", () => {
   it("[C31-124] a server as delivered creates a run within the schedule's minute (S8)", async () => {
     await world.apply(`{ name: minutely, schedule: "* * * * *", jobTemplate:
       { image: "${world.image}", command: ${shell("exit 0")} } }`);
-    const run = await eventually("the run", () => scheduledRun(world, "minutely"), { seconds: 70 });
+    const run = await eventually("the run", () => scheduledRun(world, "minutely"), {
+      seconds: 120,
+    });
     const { state } = await world.client.job("default", run.jobId ?? "");
     const delay = state.job.createdAt - run.firstAt;
     expect(delay).toBeGreaterThanOrEqual(0);

@@ -33,30 +33,38 @@ onEngine("a host keeps time by itself", () => {
     });
     const watch = await watchEngine(world.docker, { "mesh.module": "poller" });
     await node.link.cut();
-    const ends = () => watch.seen().filter(({ action }) => action === "die");
+    // A minute may have begun during the setup, and its run may have been reported.
+    const cutAt = Date.now();
+    const ends = () =>
+      watch
+        .seen()
+        .filter(({ action }) => action === "die")
+        .map(({ labels }) => Number(labels["mesh.occurrenceAt"]))
+        .filter((occurrenceAt) => occurrenceAt > cutAt);
     await eventually("two runs", async () => (ends().length >= 2 ? true : undefined), {
-      seconds: 130,
+      seconds: 170,
     });
-    expect(await reported()).toEqual([]);
+    expect(await reportedAfter(cutAt)).toEqual([]);
     await node.link.restore();
     const runs = await eventually("the reports", async () => {
-      const found = await reported();
+      const found = await reportedAfter(cutAt);
       return found.length >= 2 ? found : undefined;
     });
-    const occurrences = ends().map(({ labels }) => Number(labels["mesh.occurrenceAt"]));
+    const occurrences = ends();
     expect(runs.map(({ occurrenceAt }) => occurrenceAt)).toEqual(occurrences);
     expect((occurrences[1] ?? 0) - (occurrences[0] ?? 0)).toBe(60_000);
     expect(runs.every(({ exitCode }) => exitCode === 0)).toBe(true);
     await watch.stop();
   });
 
-  /** The runs that the server knows the end of, oldest first. */
-  async function reported() {
+  /** The runs due after `at` that the server knows the end of, oldest first. */
+  async function reportedAfter(at: number) {
     const runs = await world.client.runs({ module: "poller", limit: 500 });
     return runs
       .filter((run) => run.kind === "container")
       .map(({ record }) => record)
       .filter((record) => record.outcome === "succeeded")
+      .filter(({ occurrenceAt }) => occurrenceAt > at)
       .sort((a, b) => a.occurrenceAt - b.occurrenceAt);
   }
 });

@@ -8,7 +8,7 @@ import {
   startWorld,
   type World,
 } from "../src/index.ts";
-import { idle, onEngine, services, shell } from "./scenario.ts";
+import { expectEvent, idle, onEngine, services, shell } from "./scenario.ts";
 
 onEngine("a registry that wants a password", () => {
   let world: World;
@@ -71,7 +71,7 @@ resources:
       const labels = { "mesh.module": "puller", "mesh.container": "web" };
       return (await world.containers(labels))[0]?.State.Running || undefined;
     });
-    const run = await eventually("the scheduled run", () => firstEnd("puller"), { seconds: 80 });
+    const run = await eventually("the scheduled run", () => firstEnd("puller"), { seconds: 120 });
     expect(run.outcome).toBe("succeeded");
   });
 
@@ -80,9 +80,7 @@ resources:
     const { job: failed, tasks } = await endOf("without-login");
     expect(failed.status).toBe("failed");
     expect(tasks[0]).toMatchObject({ actualStatus: "failed", failureReason: "neverStarted" });
-    const events = await world.client.events({ after: 0, limit: 500 });
-    const messages = events.map(({ message }) => message).join("\n");
-    expect(messages).toMatch(/no credentials|unauthorized|authentication/i);
+    await expectEvent(world, /no credentials|unauthorized|authentication/i);
   });
 
   async function firstEnd(module: string) {

@@ -1,3 +1,4 @@
+import { existsSync, writeFileSync } from "node:fs";
 import type { ContainerRunView, NodeView } from "@mesh/protocol";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import {
@@ -9,14 +10,19 @@ import {
   type World,
   watchEngine,
 } from "../src/index.ts";
-import { idle, onEngine, services, shell, variable } from "./scenario.ts";
+import { idle, onEngine, services, shell, untilExists, variable } from "./scenario.ts";
 
 const data = "/var/lib/mesh/kometa/data";
 const volume = `[{ source: ${data}, target: /data }]`;
 
 const syncLine =
   'test -e /tmp/trace && echo "$MESH_RUN_ID" >> /data/stale; touch /tmp/trace; ' +
-  'echo "$MESH_SCHEDULED_AT $MESH_RUN_ID" >> /data/visits; sleep 3';
+  'echo "$MESH_SCHEDULED_AT $MESH_RUN_ID" >> /data/visits; ' +
+  // The agent removes a container that has ended, so it runs until the test has inspected it.
+  untilExists("/data/inspected-$MESH_RUN_ID");
+
+/** How long a loaded machine may take to apply the module. */
+const APPLY_MS = 20_000;
 
 const kometa = (image: string): string => `
 module: kometa
@@ -47,7 +53,12 @@ resources:
     image: "${image}"
     schedule: "* * * * *"
     volumes: ${volume}
-    command: ${shell("echo begun >> /data/halves; sleep 30")}
+    command: ${shell("echo begun >> /data/halves; touch /data/begun; sleep 30")}
+  - type: container
+    name: never-due
+    image: "${image}"
+    schedule: "0 0 29 2 *"
+    command: ${shell("exit 0")}
 `;
 
 interface Watched {
@@ -69,8 +80,8 @@ onEngine("a real module recurs on a real engine", () => {
     await world.apply(kometa(world.image));
     const assigned = await world.mesh("assign", "kometa", "--node", "ams");
     expect(assigned, assigned.stderr).toMatchObject({ code: 0 });
-    watched = await watchTwoOccurrences(world);
-  }, 300_000);
+    watched = await watchTwoOccurrences(world, `${hostPrefix}${data}`);
+  });
 
   afterAll(async () => {
     await events?.stop();
@@ -97,7 +108,12 @@ onEngine("a real module recurs on a real engine", () => {
       expect(delay).toBeLessThan(60_000);
     }
     const current = watched.statuses.find(({ node }) => isCurrent(node));
-    expect(current?.at).toBeLessThan(first?.startedAt ?? 0);
+    // A minute can begin while the module is applied. Then `never-due` still shows that the node
+    // is current before a schedule's first run.
+    const appliedBy = (watched.statuses[0]?.at ?? 0) + APPLY_MS;
+    const next = [first, second].find((run) => (run?.occurrenceAt ?? 0) > appliedBy);
+    expect(current?.at).toBeLessThan(next?.startedAt ?? 0);
+    expect(recordsOf("never-due")).toEqual([]);
   });
 
   it("[A53-62] a run has the account and exactly the volumes of its module (R3, R8)", async () => {
@@ -198,7 +214,7 @@ function isCurrent({ status, generation }: NodeView): boolean {
 }
 
 /** Follows the module until two of its minutes are over, and kills one run on the way. */
-async function watchTwoOccurrences(world: World): Promise<Watched> {
+async function watchTwoOccurrences(world: World, dataFolder: string): Promise<Watched> {
   const statuses: { at: number; node: NodeView }[] = [];
   const containers = new Map<string, Container>();
   let hasKilled = false;
@@ -206,10 +222,12 @@ async function watchTwoOccurrences(world: World): Promise<Watched> {
     statuses.push({ at: Date.now(), node: await world.client.node("ams") });
     for (const container of await world.containers({ "mesh.module": "kometa" })) {
       containers.set(container.Id, container);
-      const isVictim = container.Config.Labels["mesh.container"] === "victim";
-      // It has to have come to its work before.
-      const ranMs = Date.now() - Date.parse(container.State.StartedAt);
-      if (isVictim && container.State.Running && ranMs > 2_000 && !hasKilled) {
+      const name = container.Config.Labels["mesh.container"];
+      if (name === "sync" && container.State.Running) {
+        writeFileSync(`${dataFolder}/inspected-${variable(container, "MESH_RUN_ID")}`, "");
+      }
+      const isAtWork = container.State.Running && existsSync(`${dataFolder}/begun`);
+      if (name === "victim" && isAtWork && !hasKilled) {
         hasKilled = true;
         await world.docker.getContainer(container.Id).kill();
       }
@@ -238,7 +256,11 @@ async function readInside(world: World, { Id }: Container, path: string): Promis
   const stream = await exec.start({ Tty: true });
   let text = "";
   for await (const chunk of stream) text += String(chunk);
-  const { ExitCode } = await exec.inspect();
+  // The output can end before the engine has recorded the exit.
+  const { ExitCode } = await eventually("the end of cat", async () => {
+    const state = await exec.inspect();
+    return state.Running ? undefined : state;
+  });
   if (ExitCode !== 0) throw new Error(text);
   return text.replaceAll("\r\n", "\n");
 }

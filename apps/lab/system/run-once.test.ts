@@ -47,6 +47,9 @@ onEngine("a run-once step gates what stands behind it", () => {
       return node.status?.current && node.status.generation === node.generation ? node : undefined;
     });
     expect(status).toMatchObject({ applied: true, problems: [] });
+    await eventually("the event of the service's start", async () =>
+      watch.seen().find((e) => e.action === "start" && e.labels["mesh.container"] === "queue"),
+    );
     const happened = watch.seen().map(({ action, exitCode, labels }) => {
       return `${labels["mesh.container"]} ${action} ${exitCode ?? ""}`.trim();
     });

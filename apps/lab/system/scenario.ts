@@ -1,5 +1,5 @@
-import { describe } from "vitest";
-import type { Container, ServiceEnvironment } from "../src/index.ts";
+import { describe, expect } from "vitest";
+import type { Container, ServiceEnvironment, World } from "../src/index.ts";
 
 /** What `npm run test:system` has started; absent names are services that cannot be had. */
 export const services: ServiceEnvironment = process.env;
@@ -15,6 +15,25 @@ export function variable({ Config }: Container, name: string): string | undefine
 
 /** A shell line as a container's command, in YAML's flow form. */
 export const shell = (line: string): string => JSON.stringify(["sh", "-c", line]);
+
+/** A shell command that waits for a file, so that the test decides when the work continues. */
+export const untilExists = (path: string): string => `until [ -e "${path}" ]; do sleep 0.1; done`;
+
+/** A shell command that waits for `release`. */
+export const untilReleased = untilExists("/tmp/released");
+
+/** Lets a running container continue past `untilReleased`. */
+export async function release({ docker }: World, { Id }: Container): Promise<void> {
+  const exec = await docker.getContainer(Id).exec({ Cmd: ["touch", "/tmp/released"] });
+  await exec.start({ Detach: true });
+}
+
+/** Waits for a server event with this message, since events are stored after the change itself. */
+export async function expectEvent({ client }: World, message: RegExp): Promise<void> {
+  const messages = async () =>
+    (await client.events({ after: 0, limit: 500 })).map((event) => event.message).join("\n");
+  await expect.poll(messages, { timeout: 60_000 }).toMatch(message);
+}
 
 /** A service that does nothing, and ends at once when it is asked to. */
 export const idle = shell("trap 'exit 0' TERM; while :; do sleep 1 & wait $!; done");

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { eventually, startWorld, type World } from "../src/index.ts";
-import { onEngine, services, shell } from "./scenario.ts";
+import { expectEvent, onEngine, services, shell } from "./scenario.ts";
 
 onEngine("a Job's environment and secrets", () => {
   let world: World;
@@ -37,7 +37,6 @@ onEngine("a Job's environment and secrets", () => {
     const { job: failed, tasks } = await endOf("unequipped");
     expect(failed.status).toBe("failed");
     expect(tasks[0]).toMatchObject({ failureReason: "neverStarted" });
-    const events = await world.client.events({ after: 0, limit: 500 });
-    expect(events.some(({ message }) => message.includes("nowhere"))).toBe(true);
+    await expectEvent(world, /nowhere/);
   });
 });

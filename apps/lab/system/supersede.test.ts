@@ -28,11 +28,13 @@ onEngine("a schedule whose newest occurrence wins", () => {
     const stubborn = 'trap "" TERM; i=0; while [ $i -lt 80 ]; do sleep 1; i=$((i+1)); done';
     await world.apply(`{ name: shared, schedule: "* * * * *", concurrencyPolicy: Supersede,
       jobTemplate: { image: "${world.image}", command: ${shell(stubborn)} } }`);
-    const second = await eventually("the second run", secondRunning, { seconds: 150 });
+    const second = await eventually("the second run", secondRunning, { seconds: 180 });
     await world.client.suspendCronJob("default", "shared");
-    const ours = events.seen().filter(({ labels }) => second.has(labels["mesh.taskId"] ?? ""));
-    expect(ours.filter(({ action }) => action === "start")).toHaveLength(2);
-    expect(overlaps(ours)).toBe(false);
+    const ours = () =>
+      events.seen().filter(({ labels }) => second.has(labels["mesh.taskId"] ?? ""));
+    const starts = () => ours().filter(({ action }) => action === "start");
+    await expect.poll(starts, { timeout: 30_000 }).toHaveLength(2);
+    expect(overlaps(ours())).toBe(false);
     const [first] = [...second];
     const stopped = await world.client.tasks("default");
     expect(stopped.find(({ task }) => task.id === first)?.task.desiredStatus).toBe("removed");
