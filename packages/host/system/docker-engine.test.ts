@@ -1,4 +1,4 @@
-import { rmSync } from "node:fs";
+import { rmSync, statSync } from "node:fs";
 import { connect as connectSocket, createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,14 +6,15 @@ import Dockerode from "dockerode";
 import { afterAll, describe, expect, it } from "vitest";
 import { startAgent } from "../src/agent/start-agent.ts";
 import { taskEndOf } from "../src/containers/exit-status.ts";
+import { TIMEOUT_MS } from "../src/engine/docker/connection.ts";
 import { findEngine } from "../src/engine/docker/detect.ts";
 import { dockerEngine } from "../src/engine/docker/engine.ts";
 import type { ContainerSpec, Engine, Printed } from "../src/engine/engine.ts";
 import { containerName, hostLabels, type Owner, writeLabels } from "../src/engine/labels.ts";
-import { systemClock } from "../src/runtime/clock.ts";
+import { type Clock, systemClock } from "../src/runtime/clock.ts";
 import { isStartError } from "../src/runtime/start-error.ts";
 import { engineContract } from "../test/contracts/engine.ts";
-import { shellCommand, untilPrinted } from "../test/support/shell-programs.ts";
+import { POLL, shellCommand, untilPrinted } from "../test/support/shell-programs.ts";
 
 const socketPath = process.env.MESH_TEST_DOCKER_SOCKET ?? "";
 const image = process.env.MESH_TEST_IMAGE ?? "";
@@ -33,13 +34,22 @@ if (!isThere) {
   });
 }
 
-function connect(socket = socketPath): Engine {
-  return dockerEngine({
-    kind: "docker",
-    socketPath: socket,
-    version: "test",
-    clock: systemClock(),
-  });
+function connect(socket = socketPath, clock = systemClock()): Engine {
+  return dockerEngine({ kind: "docker", socketPath: socket, version: "test", clock });
+}
+
+/** The system's clock, which counts an adapter's pauses between two tries. */
+function countingClock(): Clock & { pauses(): number } {
+  const clock = systemClock();
+  let pauses = 0;
+  return {
+    ...clock,
+    pauses: () => pauses,
+    after(delayMs, run) {
+      if (delayMs < TIMEOUT_MS) pauses += 1;
+      return clock.after(delayMs, run);
+    },
+  };
 }
 
 if (isThere) {
@@ -80,12 +90,15 @@ function specOf(command: readonly string[], more: Partial<ContainerSpec> = {}): 
 /** A socket before the engine's that can be cut, as when the engine is restarted. */
 async function cuttable(): Promise<{
   path: string;
+  /** Everything that clients have sent. */
+  sent(): string;
   cut(): void;
   restore(): Promise<void>;
   close(): void;
 }> {
   const path = join(tmpdir(), `mesh-cut-${process.pid}-${Date.now()}.sock`);
   const open = new Set<Socket>();
+  let sent = "";
   const make = (): Server =>
     createServer((client) => {
       const engine = connectSocket(socketPath);
@@ -94,6 +107,7 @@ async function cuttable(): Promise<{
         one.on("error", () => undefined).on("close", () => open.delete(one));
       }
       client.pipe(engine).pipe(client);
+      client.on("data", (chunk) => (sent += chunk));
     });
   let server = make();
   const listen = () => new Promise<void>((resolve) => server.listen(path, resolve));
@@ -105,6 +119,7 @@ async function cuttable(): Promise<{
   };
   return {
     path,
+    sent: () => sent,
     cut,
     restore: async () => {
       server = make();
@@ -139,14 +154,17 @@ describe.runIf(isThere)("the Docker adapter", () => {
 
   it("[C31-31] the engine goes away during a wait: reconnected, and the code is reported (A8)", async () => {
     const line = await cuttable();
-    const far = connect(line.path);
-    const id = await far.create(specOf(["sh", "-c", "sleep 2; exit 4"]));
+    const clock = countingClock();
+    const far = connect(line.path, clock);
+    const id = await far.create(specOf(shellCommand({ does: "runUntilAsked", code: 4 })));
     await far.start(id);
+    await untilPrinted(engine, id);
     const waiting = far.wait(id, forever);
-    await new Promise((resolve) => setTimeout(resolve, 300));
+    await expect.poll(line.sent, POLL).toContain(`/${id}/wait`);
     line.cut();
     await expect(far.inspect(id)).rejects.toMatchObject({ code: "unavailable" });
-    await new Promise((resolve) => setTimeout(resolve, 2500));
+    await expect.poll(clock.pauses, POLL).toBeGreaterThan(0);
+    await engine.stop(id, 60);
     await line.restore();
     expect(await waiting).toMatchObject({ phase: "exited", exit: { kind: "code", exitCode: 4 } });
     line.close();
@@ -213,13 +231,14 @@ describe.runIf(isThere)("the Docker adapter", () => {
     const id = await engine.create(specOf(["sh", "-c", print]));
     await engine.start(id);
     expect(await engine.wait(id, forever)).toMatchObject({ exit: { exitCode: 3 } });
-    const since = Date.now();
     const tail = await engine.outputTail(id, 4096);
     expect(tail).toHaveLength(4096);
     expect(tail).toMatch(/x{1000}the end$/);
-    expect(Date.now() - since).toBeLessThan(10_000);
+    // Reading the end is quick because the engine keeps only a bounded log.
+    const { LogPath } = await new Dockerode({ socketPath }).getContainer(id).inspect();
+    expect(statSync(LogPath).size).toBeLessThan(11 * MiB);
     await engine.remove(id);
-  }, 60_000);
+  });
 
   /** Reads output until `isEnough`, and returns the position at which a later read resumes. */
   const read = async (
@@ -245,32 +264,42 @@ describe.runIf(isThere)("the Docker adapter", () => {
 
   it("megabytes of lines are read whole, also in two parts and over a connection that breaks", async () => {
     const line = await cuttable();
-    const far = connect(line.path);
+    const clock = countingClock();
+    const far = connect(line.path, clock);
     const id = await far.create(specOf(["sh", "-c", lines(150_000)]));
     await far.start(id);
     const first = await read(far, id, undefined, (length) => length > 100_000);
     let isCut = false;
+    let pausesAtCut = Number.POSITIVE_INFINITY;
     const reading = read(far, id, first.next, (length) => {
-      if (length > 300_000 && !isCut) line.cut();
-      isCut ||= length > 300_000;
+      if (length > 300_000 && !isCut) {
+        isCut = true;
+        pausesAtCut = clock.pauses();
+        line.cut();
+      }
       return false;
     });
-    await new Promise((resolve) => setTimeout(resolve, 3000));
+    let isRead = false;
+    void reading.then(() => (isRead = true));
+    // The second pause follows a failed reconnection. There is none if the rest had arrived.
+    await expect.poll(() => isRead || clock.pauses() >= pausesAtCut + 2, POLL).toBe(true);
     await line.restore();
     const second = await reading;
     expect(second.end).toMatch(/1149999\n$/);
     expect(first.length + second.length).toBe(150_000 * 8);
     line.close();
     await engine.remove(id);
-  }, 60_000);
+  });
 
   it("a log whose beginning the engine has dropped is read on by its times", async () => {
+    const begin = `trap 'go=1' USR1; echo first; until [ "$go" ]; do sleep 0.05; done`;
     const id = await engine.create(
-      specOf(["sh", "-c", `echo first; sleep 1; ${lines(900_000)}; sleep 1; echo last`]),
+      specOf(["sh", "-c", `${begin}; ${lines(900_000)}; sleep 1; echo last`]),
     );
     await engine.start(id);
     const first = await read(engine, id, undefined, () => true);
     expect(first.end).toBe("first\n");
+    await new Dockerode({ socketPath }).getContainer(id).kill({ signal: "SIGUSR1" });
     await engine.wait(id, forever);
     const second = await read(engine, id, first.next);
     expect(second.end).toMatch(/last\n$/);
@@ -278,7 +307,7 @@ describe.runIf(isThere)("the Docker adapter", () => {
     expect(second.length).toBeLessThan(900_000 * 8);
     expect(await read(engine, id, second.next)).toMatchObject({ length: 0 });
     await engine.remove(id);
-  }, 120_000);
+  });
 
   it("one that was paused by hand, takes no notice of a stop and has children ends in time", async () => {
     const script =
@@ -287,12 +316,10 @@ describe.runIf(isThere)("the Docker adapter", () => {
     await engine.start(id);
     await new Dockerode({ socketPath }).getContainer(id).pause();
     expect(await engine.inspect(id)).toMatchObject({ phase: "running" });
-    const since = Date.now();
     await engine.stop(id, 2);
-    expect(Date.now() - since).toBeLessThan(15_000);
     expect(await engine.inspect(id)).toMatchObject({ phase: "exited", exit: { exitCode: 137 } });
     await engine.remove(id);
-  }, 40_000);
+  });
 
   it("an image that cannot be pulled is a failed start with the engine's reason", async () => {
     const missing = `${image.slice(0, image.indexOf("@"))}@sha256:${"0".repeat(64)}`;

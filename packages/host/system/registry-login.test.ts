@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { renderDeclaration } from "@mesh/declaration";
 import type { TaskAssignment } from "@mesh/protocol";
 import Dockerode from "dockerode";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { defaultBound } from "../src/agent/config.ts";
 import { startHost } from "../src/agent/host.ts";
 import { ownAccount } from "../src/containers/accounts.ts";
@@ -18,6 +18,7 @@ import { type Clock, systemClock } from "../src/runtime/clock.ts";
 import { silentLog } from "../src/runtime/log.ts";
 import { secretFiles } from "../src/tasks/secrets.ts";
 import { fakeServer } from "../test/support/fake-server.ts";
+import { POLL } from "../test/support/shell-programs.ts";
 import { moduleOf } from "../test/support/world.ts";
 
 const socketPath = process.env.MESH_TEST_DOCKER_SOCKET ?? "";
@@ -62,17 +63,24 @@ function guardedRegistry(): Promise<Server> {
   return new Promise((resolve) => server.listen(0, "127.0.0.1", () => resolve(server)));
 }
 
-/** Wall time set so that the next minute begins in three seconds. */
-function nearMinute(): Clock {
+/** Wall time that stands still just before a minute, until `resume`. */
+function beforeMinute(): Clock & { resume(): void } {
   const clock = systemClock();
-  const offset = 57_000 - (clock.now() % 60_000);
-  return { ...clock, now: () => clock.now() + offset };
+  const stoppedAt = Math.ceil(clock.now() / 60_000) * 60_000 - 100;
+  let offset: number | undefined;
+  return {
+    ...clock,
+    now: () => (offset === undefined ? stoppedAt : clock.now() + offset),
+    resume() {
+      offset = stoppedAt - clock.now();
+    },
+  };
 }
 
 function modulesOf(image: string) {
   const container = { type: "container", image, command: ["sh", "-c", "exit 0"] } as const;
   const modules = [
-    moduleOf("web", { ...container, name: "web", command: ["sh", "-c", "sleep 60"] }),
+    moduleOf("web", { ...container, name: "web", command: ["sh", "-c", "sleep 600"] }),
     moduleOf("sync", { ...container, name: "sync", schedule: "* * * * *" }),
   ];
   return renderDeclaration(modules, { node: "n1", generation: 1 });
@@ -92,9 +100,10 @@ function taskOf(image: string): TaskAssignment {
 
 async function runEachKind(credentials: RegistryCredentials, guarded: string) {
   const folder = mkdtempSync(join(tmpdir(), "mesh-login-"));
-  const clock = nearMinute();
+  const clock = beforeMinute();
   const server = fakeServer({ clock });
   const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
+  const journal = sqliteJournal(join(folder, "journal.sqlite"));
   const host = startHost({
     settings: {
       node: "n1",
@@ -112,7 +121,7 @@ async function runEachKind(credentials: RegistryCredentials, guarded: string) {
       zoneData: "test",
     },
     engine: dockerEngine({ kind: "docker", socketPath, version: "test", clock, credentials }),
-    journal: sqliteJournal(join(folder, "journal.sqlite")),
+    journal,
     clock,
     files: moduleFiles({ roots: ["/var/lib/mesh"], prefix: folder, chown: false }),
     accounts: ownAccount(owner),
@@ -127,10 +136,13 @@ async function runEachKind(credentials: RegistryCredentials, guarded: string) {
       .reports()
       .some((one) => one.kind === "run" && /succeeded|failed/.test(one.record.outcome)) &&
     server.reports().some((one) => one.kind === "task" && /stopped|failed/.test(one.report.status));
-  for (let tries = 0; tries < 200 && !ended(); tries += 1) {
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-  const status = host.status();
+  await expect.poll(() => journal.schedules(), POLL).toHaveLength(1);
+  clock.resume();
+  await expect.poll(ended, POLL).toBe(true);
+  const status = await vi.waitUntil(() => {
+    const now = host.status();
+    return (now.current || now.problems.length > 0) && now;
+  }, POLL);
   await host.stop({ stopWorkloads: true });
   rmSync(folder, { recursive: true, force: true });
   const ends = server.reports();

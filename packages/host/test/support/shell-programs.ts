@@ -1,5 +1,9 @@
+import { expect } from "vitest";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { Program } from "../contracts/engine.ts";
+
+/** For conditions on real processes, which can stall on a loaded machine. */
+export const POLL = { timeout: 50_000, interval: 10 };
 
 /** The suite's programs for engines that run a shell. */
 export function shellCommand(program: Program): readonly string[] {
@@ -25,9 +29,5 @@ const FOREVER = "while :; do sleep 0.05; done";
 
 /** Resolves once the program has printed, that is, once it handles signals. */
 export async function untilPrinted(engine: Engine, id: string): Promise<void> {
-  for (let tries = 0; tries < 500; tries += 1) {
-    if ((await engine.outputTail(id, 100)) !== "") return;
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
-  throw new Error("the container printed nothing");
+  await expect.poll(() => engine.outputTail(id, 100), POLL).not.toBe("");
 }

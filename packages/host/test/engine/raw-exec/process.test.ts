@@ -6,7 +6,7 @@ import { taskEndOf } from "../../../src/containers/exit-status.ts";
 import type { ContainerSpec, Engine, Printed } from "../../../src/engine/engine.ts";
 import { rawExecEngine } from "../../../src/engine/raw-exec/engine.ts";
 import { systemClock } from "../../../src/runtime/clock.ts";
-import { untilPrinted } from "../../support/shell-programs.ts";
+import { POLL, untilPrinted } from "../../support/shell-programs.ts";
 
 const forever = new AbortController().signal;
 let folder: string;
@@ -117,10 +117,7 @@ describe("raw-exec", () => {
     const id = await run(specOf("sleep 60 & echo $!; exit 6"));
     expect(await engine.wait(id, forever)).toMatchObject({ exit: { exitCode: 6 } });
     const left = Number((await engine.outputTail(id, 100)).trim());
-    for (let tries = 0; tries < 100 && isAlive(left); tries += 1) {
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    }
-    expect(isAlive(left)).toBe(false);
+    await expect.poll(() => isAlive(left), POLL).toBe(false);
   });
 
   it("[C31-31] killed with its shell while nobody watched: failed as unknown, never success (A8)", async () => {
@@ -179,13 +176,21 @@ describe("the output of a raw-exec process", () => {
   const much = "head -c 40000000 /dev/zero | tr '\\0' x";
 
   it("of many megabytes is read whole or counted, and does not fill the disk", async () => {
-    const id = await run(specOf(`${much}; sleep 1; printf 'the end'`));
-    const found = await follow(id);
+    const [printed, released] = [join(folder, "printed"), join(folder, "released")];
+    const pause = `touch "${printed}"; until [ -e "${released}" ]; do sleep 0.05; done`;
+    const id = await run(specOf(`${much}; ${pause}; printf 'the end'`));
+    const following = follow(id);
+    // The file is emptied only while the process runs.
+    const size = () => statSync(join(folder, "raw", id, "output")).size;
+    await expect.poll(() => existsSync(printed), POLL).toBe(true);
+    await expect.poll(size, POLL).toBeLessThanOrEqual(16 * 1024 * 1024);
+    writeFileSync(released, "");
+    const found = await following;
     expect(found.end).toBe("the end");
     // A little may be lost at the very moment in which the file is emptied.
     expect(found.length + found.missed).toBeGreaterThan(39_000_000);
     expect(found.length + found.missed).toBeLessThanOrEqual(40_000_007);
-    expect(statSync(join(folder, "raw", id, "output")).size).toBeLessThan(17_000_000);
+    expect(size()).toBeLessThan(17_000_000);
     expect(await engine.outputTail(id, 4096)).toMatch(/^x{4089}the end$/);
     expect(await follow(id, found.next)).toMatchObject({ length: 0 });
   });
