@@ -93,9 +93,18 @@ describe("notifications of servers that end at any moment (S9)", () => {
       const names = Array.from({ length: 40 }, (_, i) => `report-${i}`);
       await failRuns(createClient({ baseUrl: servers[0]?.url as string, fetch }), names);
       await untilGot(inbox, names.length);
-      // Whoever would send one again does so within this.
-      await new Promise((resolve) => setTimeout(resolve, 12_000));
-      expect(inbox.got.map(({ schedule }) => schedule).sort()).toEqual([...names].sort());
+      await failRuns(createClient({ baseUrl: servers[1]?.url as string, fetch }), ["later"]);
+      await untilGot(inbox, names.length + 1);
+      // With nothing left in the outbox or the queue, neither server can send one again.
+      const own = new pg.Client({ connectionString: address.href });
+      await own.connect();
+      onTestFinished(() => own.end());
+      const unsent = `select from mesh_server.happenings
+        union all select from mesh_server.messages where count <> 0`;
+      await expect
+        .poll(async () => (await own.query(unsent)).rows, { timeout: 60_000 })
+        .toEqual([]);
+      expect(inbox.got.map(({ schedule }) => schedule).sort()).toEqual([...names, "later"].sort());
     },
   );
 });

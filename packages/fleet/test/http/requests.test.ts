@@ -7,7 +7,7 @@ import {
   refusalOf,
   sharedBench,
   startBench,
-  turns,
+  untilWaiting,
 } from "../support/harness.ts";
 
 const job = { kind: "Job", name: "x", image: IMAGE } as const;
@@ -187,7 +187,7 @@ describe("events", () => {
   it("come in order, from any number on, and a wait ends with the first", async () => {
     const { mesh, fleet } = await startBench();
     const pending = mesh.events({ after: 0, waitSeconds: 20 });
-    await turns();
+    await untilWaiting(fleet);
     await mesh.createJob("default", job);
     const [first] = await pending;
     expect(first).toMatchObject({
@@ -205,11 +205,11 @@ describe("events", () => {
   });
 
   it("a wait without events returns none at its timeout", async () => {
-    const { mesh } = await startBench();
+    const { mesh, fleet } = await startBench();
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
     const pending = mesh.events({ after: 0, waitSeconds: 1 });
-    await turns();
+    await untilWaiting(fleet);
     vi.advanceTimersByTime(1_000);
     expect(await pending).toEqual([]);
   });

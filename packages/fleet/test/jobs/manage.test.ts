@@ -12,7 +12,7 @@ import {
   SECOND,
   skipWith,
   startBench,
-  turns,
+  untilWaiting,
   withHost,
 } from "../support/harness.ts";
 
@@ -319,13 +319,13 @@ describe("cancelling and deleting a Job (J8, J9)", () => {
   });
 
   it("[C31-57] the node is asked to remove the live task, and afterwards holds none", async () => {
-    const { mesh, host, settle } = await withHost();
+    const { mesh, fleet, host, settle } = await withHost();
     await mesh.createJob("default", report);
     await settle();
     const taskId = await onlyTask(host);
     await host.report(taskId, { status: "running" });
     const pending = mesh.poll({ node: "a", generation: 1, isCurrent: true });
-    await turns();
+    await untilWaiting(fleet);
     await mesh.deleteJob("default", "atlas-report");
     // The long poll ends by itself.
     const polled = await pending;

@@ -15,7 +15,7 @@ import {
   skipWith,
   startBench,
   temporaryFolder,
-  turns,
+  untilWaiting,
   withHost,
 } from "../support/harness.ts";
 import { created, minutely } from "../support/schedules.ts";
@@ -162,11 +162,12 @@ describe("cordoned nodes", () => {
     const { generation } = (await mesh.poll({ node: "a" })).declaration ?? {};
     const poll = () => mesh.poll({ node: "a", generation, isCurrent: true });
     const waiting = poll();
-    await turns();
+    await untilWaiting(bench.fleet);
     await mesh.cordonNode("a", true);
     expect((await waiting).tasks).toEqual([]);
     await mesh.createJob("default", { kind: "Job", name: "x", image: IMAGE });
     const again = poll();
+    await untilWaiting(bench.fleet);
     await bench.settle();
     const [task] = await mesh.tasks("default");
     expect(task?.message).toBe("every node is cordoned: a");
@@ -174,7 +175,7 @@ describe("cordoned nodes", () => {
     expect((await again).tasks).toEqual([]);
     expect(await mesh.nodeTasks("a")).toEqual([]);
     const last = poll();
-    await turns();
+    await untilWaiting(bench.fleet);
     await bench.settle();
     expect((await last).tasks).toHaveLength(1);
     expect((await mesh.nodeTasks("a")).map(({ jobName }) => jobName)).toEqual(["x"]);

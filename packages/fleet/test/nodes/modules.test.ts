@@ -17,7 +17,7 @@ import {
   SECOND,
   startBench,
   temporaryFolder,
-  turns,
+  untilWaiting,
   withHost,
 } from "../support/harness.ts";
 
@@ -140,7 +140,7 @@ describe("the link (A8)", () => {
       isResolved = true;
       return response;
     });
-    await turns();
+    await untilWaiting(bench.fleet);
     await bench.settle();
     expect(isResolved).toBe(false);
     await mesh.createJob("default", { kind: "Job", name: "x", image: IMAGE });
@@ -164,7 +164,7 @@ describe("the link (A8)", () => {
     expect((await mesh.poll(current)).tasks).toMatchObject(removed);
     expect((await mesh.poll(current)).tasks).toMatchObject(removed);
     const pending = mesh.poll({ ...current, stopping: [task?.taskId as string] });
-    await turns();
+    await untilWaiting(bench.fleet);
     await mesh.createJob("default", { kind: "Job", name: "y", image: IMAGE });
     await bench.settle();
     expect((await pending).tasks.map(({ jobName }) => jobName)).toEqual(["y"]);
@@ -186,11 +186,11 @@ describe("the link (A8)", () => {
   });
 
   it("after 25 s without a change it returns no tasks", async () => {
-    const { mesh } = await withHost();
+    const { mesh, fleet } = await withHost();
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     try {
       const pending = mesh.poll(current);
-      await turns();
+      await untilWaiting(fleet);
       vi.advanceTimersByTime(25 * SECOND);
       expect(await pending).toEqual({ isWhole: false, tasks: [] });
     } finally {

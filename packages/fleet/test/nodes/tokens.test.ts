@@ -10,7 +10,7 @@ import {
   refusalOf,
   SECOND,
   startBench,
-  turns,
+  untilWaiting,
 } from "../support/harness.ts";
 
 const OPERATOR = "operator-token-0123456789";
@@ -149,7 +149,7 @@ describe("revoking", () => {
     const whole = await a.poll({ node: "a" });
     const { generation } = whole.declaration ?? {};
     const pending = a.poll({ node: "a", generation, isCurrent: true });
-    await turns();
+    await untilWaiting(bench.fleet);
     await bench.mesh.revokeNode("a");
     bench.clock.pass(10 * SECOND);
     await bench.mesh.createJob("default", { kind: "Job", name: "x", image: IMAGE });

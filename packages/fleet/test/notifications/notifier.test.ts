@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createNotifier } from "../../src/notifications/notifier.ts";
 import {
   advanceWith,
@@ -194,13 +194,18 @@ describe("a notification is sent until it is accepted (S9)", () => {
 
   it("a receiver that does not respond times out, and is retried", async () => {
     const bench = await watched({ notify: [] });
-    const notifier = createNotifier(bench.fleet, [{ url: bench.inbox.url, headers: {} }], 50);
+    const timeoutMs = 123 * SECOND;
+    const receivers = [{ url: bench.inbox.url, headers: {} }];
+    const notifier = createNotifier(bench.fleet, receivers, timeoutMs);
     await notifier.open();
-    bench.inbox.status = 0;
+    // The timeout fires once the request has arrived. Fake timers would also stop those of fetch.
+    const timers = vi.spyOn(globalThis, "setTimeout");
+    onTestFinished(() => timers.mockRestore());
+    bench.inbox.respond = () => timers.mock.calls.find(([, ms]) => ms === timeoutMs)?.[0]();
     await runOnce(bench, 1);
     const next = await notifier.pass();
     expect(next).toBe(bench.clock.now() + 5 * SECOND);
-    bench.inbox.status = 200;
+    bench.inbox.respond = undefined;
     for (const more of [5, 5, 30]) {
       bench.clock.pass(more * SECOND);
       await notifier.pass();

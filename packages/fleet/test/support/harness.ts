@@ -299,13 +299,18 @@ export async function eventTypes(bench: Bench): Promise<string[]> {
   return (await bench.mesh.events({ after: 0, limit: 1000 })).map(({ type }) => type);
 }
 
-/** Lets requests that are under way go as far as they can. */
-export async function turns(): Promise<void> {
-  // PostgreSQL needs some time to respond.
-  const until = performance.now() + (process.env.MESH_TEST_POSTGRES_URL === undefined ? 0 : 300);
-  for (let turn = 0; turn < 50 || performance.now() < until; turn += 1) {
-    await new Promise(setImmediate);
-  }
+/**
+ * Resolves once the next long poll has read the state and waits for a change. Call it right after
+ * sending the request, with no `await` in between.
+ */
+export function untilWaiting({ waits }: Fleet): Promise<void> {
+  const { until } = waits;
+  return new Promise((resolve) => {
+    waits.until = (options) => {
+      waits.until = until;
+      return until({ ...options, read: () => options.read().finally(resolve) });
+    };
+  });
 }
 
 /** The refusal that a call meets; a call that is accepted fails the test. */
