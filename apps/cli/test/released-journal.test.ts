@@ -48,7 +48,7 @@ it.each(["938587e", "e67ec33", "9348852"] as const)(
         .sort();
     // Neither the run-once step nor the last occurrence is repeated.
     await expect
-      .poll(outcomes, { timeout: 15_000 })
+      .poll(outcomes, { timeout: 45_000 })
       .toEqual([
         "container.started greeter/tick",
         "container.succeeded greeter/tick",

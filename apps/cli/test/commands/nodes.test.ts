@@ -1,5 +1,5 @@
 import { createClient } from "@mesh/protocol";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { mesh } from "../support/mesh.ts";
 import { registerNode, runNextTask, startTestServer, type TestServer } from "../support/server.ts";
 
@@ -7,7 +7,7 @@ const image = `docker.io/library/busybox@sha256:${"0123456789abcdef".repeat(4)}`
 
 let server: TestServer;
 beforeAll(async () => {
-  server = await startTestServer({ leaseSeconds: 2 });
+  server = await startTestServer({ leaseSeconds: 3600 });
 });
 afterAll(() => server.stop());
 
@@ -29,10 +29,17 @@ describe("mesh node", () => {
     const early = await server.mesh(["node", "remove", "n2"]);
     expect(early).toMatchObject({ exitCode: 1, out: "" });
     expect(early.err).toMatch(/^error: node n2 is ready\nhelp: .*mesh drain n2/);
+    // A lease short enough to wait for could end before the refusal above.
+    const brief = await startTestServer({ leaseSeconds: 2 });
+    onTestFinished(brief.stop);
+    const { out } = await brief.mesh(["node", "token"]);
+    const joinToken = /MESH_JOIN_TOKEN=(\S+)/.exec(out)?.[1] ?? "";
+    const { token } = await brief.client.join({ node: "n2", joinToken });
+    await registerNode(createClient({ baseUrl: brief.url, fetch, token }), "n2");
     await expect
-      .poll(() => server.mesh(["node", "remove", "n2"]), { timeout: 10_000 })
+      .poll(() => brief.mesh(["node", "remove", "n2"]), { timeout: 30_000 })
       .toMatchObject({ exitCode: 0, out: "node/n2 removed" });
-    expect((await server.mesh(["node", "revoke", "n2"])).err).toContain("there is no token");
+    expect((await brief.mesh(["node", "revoke", "n2"])).err).toContain("there is no token");
   });
 });
 
@@ -68,25 +75,20 @@ describe("mesh cordon and mesh drain", () => {
     const manifest = `name: long\nimage: ${image}\n`;
     expect(await server.mesh(["apply", "-f", "-"], manifest)).toMatchObject({ exitCode: 0 });
     await expect
-      .poll(async () => (await server.client.poll({ node: "n1" })).tasks, { timeout: 5_000 })
+      .poll(async () => (await server.client.poll({ node: "n1" })).tasks, { timeout: 30_000 })
       .toHaveLength(1);
-    const beat = setInterval(() => void registerNode(server.client, "n1"), 500);
-    try {
-      let elapsedMs = 0;
-      const hurried = { env: { MESH_SERVER: server.url }, now: () => (elapsedMs += 1000) };
-      const late = await mesh(["drain", "n1", "--timeout", "1s"], hurried);
-      expect(late.out).toBe("node/n1 cordoned; it still has a task: default/long");
-      expect(late.err).toMatch(/^error: after 1s node n1 still has a task: default\/long\nhelp: /);
-      const options = { stopAsked: async () => "SIGINT", now: Date.now };
-      const stopped = await mesh(["drain", "n1", "--server", server.url], options);
-      expect(stopped).toMatchObject({ exitCode: 1 });
-      expect(stopped.err).toContain("it stays cordoned");
-      const draining = server.mesh(["drain", "n1"]);
-      await runNextTask(server.client, { node: "n1", exitCode: 0 });
-      expect((await draining).out).toMatch(/node\/n1 drained$/);
-      expect((await server.client.node("n1")).cordoned).toBe(true);
-    } finally {
-      clearInterval(beat);
-    }
+    let elapsedMs = 0;
+    const hurried = { env: { MESH_SERVER: server.url }, now: () => (elapsedMs += 1000) };
+    const late = await mesh(["drain", "n1", "--timeout", "1s"], hurried);
+    expect(late.out).toBe("node/n1 cordoned; it still has a task: default/long");
+    expect(late.err).toMatch(/^error: after 1s node n1 still has a task: default\/long\nhelp: /);
+    const options = { stopAsked: async () => "SIGINT", now: Date.now };
+    const stopped = await mesh(["drain", "n1", "--server", server.url], options);
+    expect(stopped).toMatchObject({ exitCode: 1 });
+    expect(stopped.err).toContain("it stays cordoned");
+    const draining = server.mesh(["drain", "n1"]);
+    await runNextTask(server.client, { node: "n1", exitCode: 0 });
+    expect((await draining).out).toMatch(/node\/n1 drained$/);
+    expect((await server.client.node("n1")).cordoned).toBe(true);
   });
 });

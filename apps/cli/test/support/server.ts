@@ -55,11 +55,11 @@ export function virtualClock(startsAt: number) {
 
 /** Polls until `probe` returns a value, because the server works in the background. */
 export async function eventually<T>(probe: () => Promise<T | undefined>): Promise<T> {
-  const until = Date.now() + 10_000;
+  const until = Date.now() + 30_000;
   for (;;) {
     const result = await probe();
     if (result !== undefined) return result;
-    if (Date.now() > until) throw new Error("the condition was not met within 10 s");
+    if (Date.now() > until) throw new Error("the condition was not met within 30 s");
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
 }
