@@ -78,6 +78,17 @@ export function definitionsOf(
       );
       return Object.assign({}, job, Object.fromEntries(missing));
     },
+    defaultsOf: (name) => own.get(name),
+    awaitsDefaults({ work, backoffLimit }) {
+      if (own.has(work) || stored.has(work) || store.flow === undefined) return undefined;
+      return backoffLimit === undefined ? "all" : "exceptBackoffLimit";
+    },
+    perProcess: new Map(
+      records.flatMap(({ work, limits = "{}" }) => {
+        const limit: number | undefined = JSON.parse(limits).concurrency?.perProcess;
+        return limit === undefined ? [] : [[work, limit]];
+      }),
+    ),
     names: () => [...new Set([...own.keys(), ...stored.keys()])],
     async declare(emit, select = async (works) => works) {
       if (records.length === 0) return;

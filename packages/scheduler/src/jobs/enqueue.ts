@@ -79,6 +79,7 @@ export function recordOfJob(
     unique,
     debounce,
     after,
+    awaitsDefaults: runtime.definitions?.awaitsDefaults(job),
     trace: runtime.telemetry?.trace(),
   });
   checkSize(record.spec, job.id ?? `a Job for ${job.work}`);

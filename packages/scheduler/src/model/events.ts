@@ -32,12 +32,13 @@ export interface SchedulerEvent {
     | "work.unknown"
     | "worker.blocked"
     | "worker.stalled"
+    | "worker.warning"
     | "store.warning"
     | "store.unreachable"
     | "store.reachable";
   readonly at: Instant;
   readonly message: string;
-  /** The stable name of the cause, on `store.warning` and `store.unreachable`. */
+  /** The stable name of the cause, on `worker.warning`, `store.warning` and `store.unreachable`. */
   readonly code?: string | undefined;
   /** What a handler in this process threw, or the error of the store. Not enumerable. */
   readonly error?: unknown;

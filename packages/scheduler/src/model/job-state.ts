@@ -38,6 +38,11 @@ export interface RunFacts {
   readonly after?: readonly string[] | undefined;
   readonly unique?: string | undefined;
   readonly debounce?: Debounce | undefined;
+  /**
+   * No worker had declared its handler, so the one that claims it adds the defaults. A spec always
+   * has a `backoffLimit`, and so cannot tell whether the caller gave one.
+   */
+  readonly awaitsDefaults?: "all" | "exceptBackoffLimit" | undefined;
 }
 
 export interface RunHistory {

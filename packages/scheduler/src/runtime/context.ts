@@ -1,11 +1,13 @@
 import type { ZoneSource } from "@mesh/cron";
 import type { SchedulerEvent } from "../model/events.ts";
-import type { Around, Handler } from "../model/handler.ts";
+import type { Around, Handler, JobDefaults } from "../model/handler.ts";
+import type { RunFacts, WorkSpec } from "../model/job-state.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
 import type { Scrub } from "../model/values.ts";
 import type { Retention } from "../model/writes.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 import type { Store } from "../stores/store.ts";
+import type { EventListener } from "./listener.ts";
 
 /** What all parts of a scheduler share. */
 export interface Runtime {
@@ -17,6 +19,7 @@ export interface Runtime {
   readonly retention: Retention;
   readonly keep: KeptRecords;
   readonly emit: (event: SchedulerEvent) => void;
+  readonly listener?: EventListener | undefined;
   /** Called with everything that happens here. */
   readonly watchers: Set<() => void>;
   readonly newId: () => string;
@@ -69,6 +72,12 @@ export interface Definitions {
   refresh(works?: readonly string[], transaction?: unknown): Promise<void> | undefined;
   /** The Job or template with its handler's defaults in the fields that it leaves out. */
   withDefaults<T extends { readonly work: string }>(job: T): T;
+  /** The defaults of a handler of this process. */
+  defaultsOf(work: string): JobDefaults | undefined;
+  /** That fact of a new Job. Undefined if a worker is known to have declared its handler. */
+  awaitsDefaults(job: Pick<WorkSpec, "work" | "backoffLimit">): RunFacts["awaitsDefaults"];
+  /** The `perProcess` limits that this process declares, by what they limit. */
+  readonly perProcess: ReadonlyMap<string, number>;
   /** Rejects for an input that its schema refuses. Undefined if this process knows no schema. */
   checkInput(
     job: { readonly work: string; readonly input?: unknown },

@@ -183,7 +183,8 @@ function runRecord(
   const spec: WorkSpec = { ...templateOf(runtime, template), name: runName };
   const created = createJob(spec, { jobId: runName, namespace, now });
   const facts = { origin: "schedule", scheduledAt: at, standsFor, history: historyOf(schedule) };
-  return newRecord(created, facts, uid);
+  const awaitsDefaults = runtime.definitions?.awaitsDefaults(spec);
+  return newRecord(created, { ...facts, awaitsDefaults }, uid);
 }
 
 function ledgerRow(

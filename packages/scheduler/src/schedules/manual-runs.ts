@@ -247,6 +247,7 @@ function extraRuns(
   const { uid, namespace } = record;
   const history = historyOf(stateOf(record));
   const template = templateOf(runtime, record.template);
+  const awaitsDefaults = runtime.definitions?.awaitsDefaults(template);
   const ids = extra.map(({ jobId }) => jobId);
   const runs = JSON.stringify([...(JSON.parse(record.runs) as string[]), ...ids]);
   return {
@@ -254,7 +255,7 @@ function extraRuns(
     record: { ...record, runs, wakeAt: now },
     jobs: extra.map(({ jobId, origin, at }) => {
       const created = createJob({ ...template, name: jobId }, { jobId, namespace, now });
-      return newRecord(created, { origin, scheduledAt: at, trace, history }, uid);
+      return newRecord(created, { origin, scheduledAt: at, trace, history, awaitsDefaults }, uid);
     }),
     ledger: extra.map(
       ({ jobId, origin, at }): LedgerRecord => ({

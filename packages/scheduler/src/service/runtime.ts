@@ -4,6 +4,7 @@ import { inNeutralContext } from "../model/neutral-context.ts";
 import { withTelemetry } from "../monitor/telemetry.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { timedId } from "../runtime/ids.ts";
+import { eventListener } from "../runtime/listener.ts";
 import type { Store } from "../stores/store.ts";
 import { createRecorder } from "../worker/recorder.ts";
 import type { SchedulerOptions } from "./options.ts";
@@ -24,6 +25,7 @@ export function runtimeOf({
   const { jobs = 7, ledger = 90, evidence = 30 } = keepDays;
   const hasHandlers = Object.keys(work).length > 0;
   const watchers = new Set<() => void>();
+  const listener = onEvent && eventListener(onEvent);
   return {
     store,
     zones,
@@ -38,15 +40,11 @@ export function runtimeOf({
       evidenceMs: Math.round(evidence * DAY) * 1000,
     },
     watchers,
+    listener,
     emit(event) {
       for (const watcher of watchers) watcher();
-      if (onEvent === undefined) return warn(event);
-      try {
-        const result: unknown = inNeutralContext(() => onEvent(event));
-        if (typeof result === "object") Promise.resolve(result).catch(() => undefined);
-      } catch {
-        // An error of the listener stops no Job.
-      }
+      if (listener === undefined) warn(event);
+      else listener.call(event);
     },
     newId: () => timedId(store.now()),
     failing: new Set(),

@@ -7,6 +7,7 @@ import { jobWaiter, type WaitCalls } from "../api/wait-for.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
+import { systemClock } from "../runtime/clock.ts";
 import { enlist } from "../worker/presence.ts";
 import type { Worker } from "../worker/worker.ts";
 import {
@@ -42,7 +43,7 @@ export interface Scheduler<W extends JobHandlers = Handlers>
   runDue(options?: RunDueOptions): Promise<RunDueResult>;
   /** Claims no more Jobs, lets running handlers finish within `drainSeconds`, and then stops. */
   stop(options: StopOptions | undefined): Promise<void>;
-  /** Aborts the signals at once, waits for handlers up to `graceSeconds`, and closes the store. */
+  /** Aborts the signals at once, waits up to `graceSeconds` for handlers and `onEvent`. */
   stop(): Promise<void>;
   /** Serves the dashboard and its API, under any path, for web-standard requests. */
   readonly handler: (request: Request) => Promise<Response>;
@@ -60,6 +61,8 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
   const { handlers } = definitions;
   let running: Background | undefined;
   let stops = 0;
+  /** When the drain of the `stop` calls in progress ends at the latest, in monotonic time. */
+  let drainEndsAt = Infinity;
   /** The workers of `runDue` calls in progress. */
   const temporary = new Set<Worker>();
 
@@ -124,6 +127,8 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
     },
     async stop(settings: StopOptions = {}) {
       const drainMs = drainMsOf(settings);
+      runtime.listener?.detachCurrent();
+      drainEndsAt = Math.min(drainEndsAt, systemClock.elapsed() + drainMs);
       // Not in turn, so that a later call can cut the drain of an earlier one short.
       const stopping = Promise.all([
         running?.stop(drainMs),
@@ -140,6 +145,10 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
           handler.close();
           await Promise.all([stopping, running?.stop(drainMs)]);
           running = undefined;
+          const usedMs = Math.max(0, systemClock.elapsed() - drainEndsAt);
+          // Before the store closes, because a listener may use the scheduler.
+          await runtime.listener?.drain((options.graceSeconds ?? GRACE_SECONDS) * 1000 - usedMs);
+          drainEndsAt = Infinity;
           // A dashboard may have reconnected during the drain.
           handler.close();
           waiter.close();

@@ -126,7 +126,10 @@ export interface FlowTransaction {
     jobs: readonly JobRecord[],
     options?: { readonly locks: boolean },
   ): Promise<readonly (JobKey & { readonly laterId: string })[]>;
-  /** Gives waiting Jobs another spec and due time. Returns those without a version conflict. */
+  /**
+   * Gives waiting Jobs another spec and due time, and Jobs that were just claimed another spec.
+   * Returns those without a version conflict.
+   */
   replace(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
   /**
    * Frees the unique keys of those debounced Jobs that could start now, and returns them: they are

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { deadlineOf, decideStart } from "@mesh/jobs";
+import { awaitsDefaults } from "../jobs/late-defaults.ts";
 import { readJob, type WorkSpec } from "../model/job-state.ts";
 import { leaseEndOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
@@ -27,7 +28,8 @@ export function checkStart(
 
 /**
  * The Job as if it were claimed, or undefined if its start must be stored first: where a lost
- * attempt has to be counted, or a schedule or a deadline depends on whether it runs.
+ * attempt has to be counted, a schedule or a deadline depends on whether it runs, or it awaits
+ * defaults.
  */
 export function unrecordedStart(
   worker: WorkerState,
@@ -35,6 +37,7 @@ export function unrecordedStart(
 ): StartingJob | undefined {
   const { history, scheduleUid, wakeAt } = reserved;
   if (wasAbandoned || (history ?? scheduleUid ?? wakeAt) !== undefined) return undefined;
+  if (awaitsDefaults(worker.runtime, reserved)) return undefined;
   const record = claimedRecord(worker, reserved, reserved.version);
   try {
     const spec = JSON.parse(record.spec) as WorkSpec;

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { crashIsolationMs, currentTask } from "@mesh/jobs";
+import { awaitsDefaults, storeLateDefaults } from "../jobs/late-defaults.ts";
 import { readJobs } from "../jobs/maintenance.ts";
 import type { PendingEvent } from "../jobs/transitions.ts";
 import { endOf, isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
@@ -30,7 +31,9 @@ export async function startLeased(
   since?: number,
 ): Promise<number> {
   const { runtime, leaseMs, clock } = worker;
-  const jobs = await deferSuspects(worker, await readJobs(runtime, records, withoutClaim));
+  const isAwaiting = records.some((record) => awaitsDefaults(runtime, record));
+  const complete = isAwaiting ? await storeLateDefaults(runtime, records) : records;
+  const jobs = await deferSuspects(worker, await readJobs(runtime, complete, withoutClaim));
   freeSlots();
   const expired: PendingEvent[] = [];
   const released: { readonly record: JobRecord }[] = [];

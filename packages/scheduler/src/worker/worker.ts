@@ -88,6 +88,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     tickAt: clock.elapsed(),
     extension: { ms: 0, until: 0 },
   };
+  warnOfUnreachableLimits(worker);
   const prefetch = createPrefetch(worker);
   const exchanger = createExchanger(worker, prefetch);
   const presence = presenceOf(runtime.store, worker);
@@ -123,7 +124,9 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   });
   return {
     configure({ concurrency = worker.concurrency, prefetch: prefetches = worker.prefetches }) {
+      const isResized = concurrency !== worker.concurrency;
       Object.assign(worker, { concurrency, prefetches });
+      if (isResized) warnOfUnreachableLimits(worker);
       exchanger.wake();
       beats.wake();
     },
@@ -162,6 +165,17 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       await prefetch.stop();
     },
   };
+}
+
+function warnOfUnreachableLimits({ runtime, concurrency }: WorkerState): void {
+  for (const [work, limit] of runtime.definitions?.perProcess ?? []) {
+    if (limit <= concurrency) continue;
+    const message =
+      `${work} has concurrency.perProcess ${limit}, but this worker's concurrency is ` +
+      `${concurrency} for all handlers: pass { concurrency: ${limit} } or more to start or runDue`;
+    const at = runtime.store.now();
+    runtime.emit({ type: "worker.warning", code: "perProcessAboveSlots", at, work, message });
+  }
 }
 
 /** When `idle` asks again for a Job that is due, but locked or still reserved. */

@@ -2,15 +2,18 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { postgresStore } from "../../src/postgres.ts";
 import type { FlowStore } from "../../src/stores/flow.ts";
 import { flowChangesContract } from "../../test/contracts/flow-changes.ts";
+import { lateDefaultsContract } from "../../test/contracts/late-defaults.ts";
 import { gate } from "../../test/support/started.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 import { WAIT } from "./cluster.ts";
 
 describe.skipIf(!serverUrl)("changed limits", () => {
-  flowChangesContract("PostgreSQL", (now) => {
-    const { newPool, schema } = postgresFixture();
-    return postgresStore(newPool(), { schema, now });
-  });
+  for (const contract of [flowChangesContract, lateDefaultsContract]) {
+    contract("PostgreSQL", (now) => {
+      const { newPool, schema } = postgresFixture();
+      return postgresStore(newPool(), { schema, now });
+    });
+  }
 
   it("a new window waits for a claim in progress, and converts its starts only once", async () => {
     const { newPool, schema, lockWaiters } = postgresFixture();

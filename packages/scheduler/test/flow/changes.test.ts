@@ -3,12 +3,15 @@ import { decideOwnership } from "../../src/handlers/definitions.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { flowChangesContract } from "../contracts/flow-changes.ts";
+import { lateDefaultsContract } from "../contracts/late-defaults.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
 
 flowChangesContract("memory", memoryStore);
 flowChangesContract("SQLite", (now) => sqliteStore(":memory:", { now }));
+lateDefaultsContract("memory", memoryStore);
+lateDefaultsContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 describe("the handlers that a worker owns", () => {
   const self = { id: "m", startedAt: 50, works: ["a", "b"] };

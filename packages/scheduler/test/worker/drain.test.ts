@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import type { JobContext } from "../../src/index.ts";
+import type { JobContext, SchedulerEvent } from "../../src/index.ts";
 import { gate, started } from "../support/started.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
@@ -75,4 +75,59 @@ it("a second start changes the concurrency", async () => {
   expect(await scheduler.job("b")).toMatchObject({ status: "pending" });
   await scheduler.start({ concurrency: 2 });
   await reaches("b", "running");
+});
+
+it("stop waits for an asynchronous listener, and for the calls that it causes", async () => {
+  const heard: string[] = [];
+  const onEvent = async ({ type }: SchedulerEvent) => {
+    await sleep(3_000);
+    if (type === "job.failed") await scheduler.cancel("b");
+    heard.push(type);
+    throw new Error("the listener failed");
+  };
+  const w = () => sleep(300).then(() => Promise.reject(new Error("failed")));
+  const { scheduler, reaches } = await started({ w }, { onEvent, graceSeconds: 20 });
+  await scheduler.enqueueMany([
+    { work: "w", id: "a" },
+    { work: "other", id: "b" },
+  ]);
+  await reaches("a", "running");
+  await scheduler.stop({ drainSeconds: 20 });
+  expect(heard).toEqual(["job.failed", "job.cancelled"]);
+});
+
+it("handlers and listeners share one grace period", async () => {
+  let hasEnded = false;
+  const onEvent = async () => {
+    await sleep(15_000);
+    hasEnded = true;
+  };
+  const w = () => sleep(10_000);
+  const { scheduler, reaches } = await started({ w }, { onEvent, graceSeconds: 20 });
+  await scheduler.enqueue({ work: "w", id: "a" });
+  await reaches("a", "running");
+  await scheduler.stop();
+  expect(hasEnded).toBe(false);
+});
+
+it("a listener that calls stop does not wait for itself", async () => {
+  const stopped = gate();
+  const onEvent = () => scheduler.stop().then(stopped.open);
+  const { scheduler } = await started({ w() {} }, { onEvent, graceSeconds: 600 });
+  await scheduler.enqueue({ work: "w" });
+  expect(await Promise.race([stopped.opened, sleep(5_000, "waiting")])).toBeUndefined();
+});
+
+it("a perProcess above the worker's slots warns, once for each number of slots", async () => {
+  const limited = (perProcess: number) => ({ handler() {}, concurrency: { perProcess } });
+  const { scheduler, events } = await started({ a: limited(25), b: limited(10) });
+  for (const concurrency of [undefined, 10, 25, 5]) await scheduler.start({ concurrency });
+  expect(events.map(({ work }) => work)).toEqual(["a", "a", "b"]);
+  expect(events[0]).toMatchObject({
+    type: "worker.warning",
+    code: "perProcessAboveSlots",
+    message:
+      "a has concurrency.perProcess 25, but this worker's concurrency is 10 for all handlers: " +
+      "pass { concurrency: 25 } or more to start or runDue",
+  });
 });

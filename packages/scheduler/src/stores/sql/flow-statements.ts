@@ -209,12 +209,14 @@ export function flowStatements(dialect: SqlDialect) {
         spec = i."spec",
         due_at = i."dueAt",
         wake_at = i."wakeAt",
-        lane = 'delayed',
+        lane = case when ${job}.worker is null or ${job}.priority <> i."priority" then 'delayed'
+          else ${job}.lane end,
         group_key = i."groupKey",
         priority = i."priority"
       from ${rows(JOB_INSERT)} i
       where ${job}.namespace = i."namespace" and ${job}.id = i."id"
-        and ${job}.version = i."version" - 1 and ${job}.worker is null
+        and ${job}.version = i."version" - 1
+        and coalesce(${job}.worker, '') = coalesce(i."worker", '')
       returning ${job}.namespace, ${job}.id`,
 
     /** Only for a shared database. $2 is now. */

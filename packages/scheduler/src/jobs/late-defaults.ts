@@ -1,0 +1,88 @@
+import type { Instant } from "@mesh/input";
+import { deadlineOf } from "@mesh/jobs";
+import { deadlineWithDelay } from "@mesh/jobs/deadlines";
+import { factsOf, flowOf, readJob, startTimesOf, type WorkSpec } from "../model/job-state.ts";
+import { isQueued } from "../model/phase.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { JobPosition } from "../stores/listing.ts";
+import { partsOf } from "../stores/optional.ts";
+
+// A Job that is created before any worker has declared its handler is marked `awaitsDefaults`. The
+// worker that claims it stores the defaults before the attempt, so they also reach a Job whose
+// transaction commits after that worker's start.
+
+const PAGE = 500;
+
+/** Whether this process may have defaults to add to the Job. */
+export const awaitsDefaults = ({ definitions }: Runtime, record: JobRecord): boolean =>
+  definitions?.defaultsOf(record.work) !== undefined &&
+  factsOf(record).awaitsDefaults !== undefined;
+
+/** Stores the defaults that Jobs await, and returns all Jobs. A changed one is left as it is. */
+export async function storeLateDefaults(
+  runtime: Runtime,
+  records: readonly JobRecord[],
+): Promise<readonly JobRecord[]> {
+  const filled = records.map((record) => withLateDefaults(runtime, record));
+  const writes = filled.filter((record) => record !== undefined);
+  if (writes.length === 0) return records;
+  const keys = await partsOf(runtime.store).flow.transact((tx) => tx.replace(writes));
+  const written = new Set(keys.map(keyText));
+  return records.map((record, i) => (written.has(keyText(record)) && filled[i]) || record);
+}
+
+/**
+ * A priority decides which Job is claimed, so it cannot wait for the claim. This stores the
+ * defaults of the waiting Jobs of those handlers that have one and are about to be declared.
+ */
+export async function storeLatePriorities(
+  runtime: Runtime,
+  works: readonly string[],
+): Promise<void> {
+  const { store, definitions } = runtime;
+  const prioritized = works.filter((work) => definitions?.defaultsOf(work)?.priority);
+  if (prioritized.length === 0 || store.manage === undefined) return;
+  const declared = new Set((await partsOf(store).flow.handlers()).map(({ work }) => work));
+  const scan = { status: "pending", createdUntil: store.now(), order: "asc", limit: PAGE } as const;
+  for (const work of prioritized.filter((name) => !declared.has(name))) {
+    let after: JobPosition | undefined;
+    do {
+      const { records, next } = await store.manage.scan({ ...scan, work, after });
+      await storeLateDefaults(runtime, records.filter(isQueued));
+      after = next;
+    } while (after !== undefined);
+  }
+}
+
+/** The next version of the record, or undefined if it lacks nothing. */
+function withLateDefaults(runtime: Runtime, record: JobRecord): JobRecord | undefined {
+  if (!awaitsDefaults(runtime, record)) return undefined;
+  try {
+    const given = JSON.parse(record.spec) as WorkSpec;
+    const isImplied = factsOf(record).awaitsDefaults === "all" && given.backoffLimit === 0;
+    const open = isImplied ? { ...given, backoffLimit: undefined } : given;
+    const filled = runtime.definitions?.withDefaults(open) ?? open;
+    const seconds = filled.activeDeadlineSeconds;
+    const activeDeadlineSeconds =
+      given.activeDeadlineSeconds ??
+      (seconds && deadlineWithDelay(seconds, timesOf(record, runtime.store.now())));
+    const { backoffLimit = 0, priority = 0 } = filled;
+    const spec = JSON.stringify({ ...filled, backoffLimit, activeDeadlineSeconds });
+    if (spec === record.spec) return undefined;
+    const flow = { ...flowOf(record), priority };
+    const next = { ...record, version: record.version + 1, spec, flow };
+    const deadlineAt = deadlineOf(readJob(next).job);
+    return { ...next, wakeAt: record.wakeAt ?? deadlineAt };
+  } catch {
+    // The start reports why the Job cannot be read.
+    return undefined;
+  }
+}
+
+/** A claim erases the time to which a debounce has postponed its Job, so that counts as now. */
+function timesOf(record: JobRecord, now: Instant): ReturnType<typeof startTimesOf> {
+  if (factsOf(record).debounce === undefined) return startTimesOf(record);
+  const dueAt = isQueued(record) ? (record.dueAt ?? now) : now;
+  return { createdAt: record.createdAt, startAt: dueAt };
+}

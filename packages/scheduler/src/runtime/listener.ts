@@ -1,0 +1,46 @@
+import type { SchedulerEvent } from "../model/events.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
+import { waitAtMost } from "./clock.ts";
+
+/** The caller's `onEvent`, and those of its calls that have not settled. */
+export interface EventListener {
+  /** Never throws: an error of the listener stops no Job. */
+  call(event: SchedulerEvent): void;
+  /** Excludes the call that is on the stack, if any, from `drain`: it may wait for the drain. */
+  detachCurrent(): void;
+  /** Waits for the pending calls and those that they cause, and then forgets the rest. */
+  drain(timeoutMs: number): Promise<void>;
+}
+
+export function eventListener(onEvent: (event: SchedulerEvent) => unknown): EventListener {
+  const pending = new Set<Promise<unknown>>();
+  let current = { isDetached: false };
+  const allSettled = async (): Promise<void> => {
+    while (pending.size > 0) await Promise.all(pending);
+  };
+  return {
+    call(event) {
+      const [outer, own] = [current, { isDetached: false }];
+      current = own;
+      try {
+        const result = inNeutralContext(() => onEvent(event));
+        if (typeof result !== "object") return;
+        const forget = (): boolean => pending.delete(settled);
+        const settled = Promise.resolve(result).then(forget, forget);
+        if (!own.isDetached) pending.add(settled);
+      } catch {
+        // As for a rejection.
+      } finally {
+        current = outer;
+      }
+    },
+    detachCurrent() {
+      current.isDetached = true;
+    },
+    async drain(timeoutMs) {
+      if (pending.size === 0) return;
+      await waitAtMost(allSettled(), Math.max(0, timeoutMs));
+      pending.clear();
+    },
+  };
+}
