@@ -20,16 +20,19 @@ export interface Consumer {
 
 /**
  * Installs the packages as last built, and the named dependencies at the versions locked in
- * `stacks/`, into a temporary folder. No install script runs.
+ * `stacks/`, into a temporary folder. `others` are further workspaces. No install script runs.
  */
-export async function installPacked(dependencies: readonly string[] = []): Promise<Consumer> {
+export async function installPacked(
+  dependencies: readonly string[] = [],
+  others: readonly string[] = [],
+): Promise<Consumer> {
   const folder = mkdtempSync(join(tmpdir(), "mesh-consumer-"));
   const remove = (): void => rmSync(folder, { recursive: true, force: true });
   try {
     writeFileSync(join(folder, "package.json"), manifestWith(dependencies));
     cpSync(join(pinned, "package-lock.json"), join(folder, "package-lock.json"));
     const install = ["install", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
-    const tarballs = await pack(join(folder, "packed"));
+    const tarballs = await pack([...PACKAGES, ...others], join(folder, "packed"));
     // Otherwise npm keeps locked packages that are merely optional peers of ours.
     await exec("npm", [...install, "--legacy-peer-deps", ...tarballs], { cwd: folder });
   } catch (error) {
@@ -56,9 +59,9 @@ function manifestWith(names: readonly string[]): string {
   return JSON.stringify({ ...manifest, dependencies: Object.fromEntries(entries) });
 }
 
-async function pack(destination: string): Promise<readonly string[]> {
+async function pack(names: readonly string[], destination: string): Promise<readonly string[]> {
   mkdirSync(destination);
-  const workspaces = PACKAGES.map((name) => `--workspace=@mesh/${name}`);
+  const workspaces = names.map((name) => `--workspace=@mesh/${name}`);
   const args = ["pack", "--ignore-scripts", "--json", "--pack-destination", destination];
   const { stdout } = await exec("npm", [...args, ...workspaces], { cwd: root });
   const packed = JSON.parse(stdout) as readonly { readonly filename: string }[];
