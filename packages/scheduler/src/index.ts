@@ -41,6 +41,7 @@ export type { Applied, CronJob, CronJobInput, SuspendAll } from "./schedules/edi
 export type { SchedulerOptions, StopOptions } from "./service/options.ts";
 export type { RunDueOptions, RunDueResult } from "./service/run-due.ts";
 export { createScheduler, type Scheduler } from "./service/scheduler.ts";
+export type { CronJobFor, StrictScheduler } from "./service/strict.ts";
 export type { Trouble } from "./stores/listing.ts";
 export type { Store } from "./stores/store.ts";
 export type { When } from "./validation/input.ts";

@@ -1,10 +1,12 @@
 import { expectTypeOf, it } from "vitest";
 import {
+  type CronJobFor,
   defineWork,
   type InputSchema,
   type JobFor,
   type JobHandlers,
   type Scheduler,
+  type StrictScheduler,
   type WorkContext,
 } from "../src/index.ts";
 import { createTestScheduler } from "../src/testing.ts";
@@ -55,4 +57,32 @@ it("enqueueMany checks each Job against its own handler", () => {
     await test.enqueueMany([{ work: "ping" }, { work: "double" }]);
     return forward(scheduler, jobs);
   }).returns.resolves.items.toHaveProperty("isNew");
+});
+
+it("a strict scheduler checks the handlers in schedules and filters", () => {
+  const hourly = { name: "hourly", schedule: "0 * * * *" };
+  const list: CronJobFor<typeof work>[] = [
+    { ...hourly, jobTemplate: { work: "ping", backoffLimit: 1 } },
+    { ...hourly, jobTemplate: { work: "count", input: "a" } },
+  ];
+  expectTypeOf(async (scheduler: Scheduler<typeof work>) => {
+    await scheduler.apply({ ...hourly, jobTemplate: { work: "of-another-process" } });
+    await scheduler.sync(list, { owner: "shop" });
+    const strict: StrictScheduler<typeof work> = scheduler;
+    await strict.sync(list, { owner: "shop" });
+    await strict.jobs();
+    await strict.jobs({ work: "mail", limit: 1 });
+    await strict.retryMany({ work: "mail", dryRun: true });
+    // @ts-expect-error no such handler
+    await strict.apply({ ...hourly, jobTemplate: { work: "pong" } });
+    // @ts-expect-error the handler needs an input
+    await strict.apply({ ...hourly, jobTemplate: { work: "mail" } });
+    // @ts-expect-error the handler takes a number
+    await strict.sync([{ ...hourly, jobTemplate: { work: "double", input: "1" } }], { owner: "a" });
+    // @ts-expect-error no such handler
+    await strict.jobs({ work: "pong" });
+    // @ts-expect-error no such handler
+    await strict.cancelMany({ work: "pong" });
+    return strict;
+  }).returns.resolves.toExtend<Scheduler>();
 });

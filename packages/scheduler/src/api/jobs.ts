@@ -28,7 +28,7 @@ export type Handlers = Readonly<Record<string, Handler<any>>>;
  * What a handler or a definition takes as its input. `Required` also makes the compiler compare
  * schedulers by their methods instead of by `W`, so that each is assignable to `Scheduler`.
  */
-type InputOf<H> = H extends (context: infer C) => unknown
+export type InputOf<H> = H extends (context: infer C) => unknown
   ? C extends { readonly input: infer I }
     ? I
     : unknown
@@ -51,7 +51,7 @@ export interface TypedJobView<Result> extends JobView {
 }
 
 /** `input` must be there where the handler reads one. */
-type InputMember<I> = undefined extends I ? { readonly input?: I } : { readonly input: I };
+export type InputMember<I> = undefined extends I ? { readonly input?: I } : { readonly input: I };
 
 /** A Job for one of the handlers `W`, with the input that this handler takes. */
 export type JobFor<W extends JobHandlers, Name extends keyof W & string = keyof W & string> = {
@@ -89,6 +89,7 @@ export interface BatchCalls<W extends JobHandlers> {
 /**
  * `worker` runs Jobs in this process, once it has started. With `readyNow`, an enqueue awaits
  * nothing before its insert unless it has to, because a synchronous transaction would be over.
+ * That rules out `a ?? (await b)`, which the CommonJS build turns into an unconditional await.
  */
 export function jobCalls<W extends JobHandlers>(
   ready: (transaction?: unknown) => Promise<Runtime>,
@@ -100,7 +101,8 @@ export function jobCalls<W extends JobHandlers>(
     async enqueue(job, options) {
       checkCallOptions("enqueue", options);
       const transaction = options?.transaction;
-      const runtime = readyNow?.(transaction) ?? (await ready(transaction));
+      const opened = readyNow?.(transaction);
+      const runtime = opened === undefined ? await ready(transaction) : opened;
       const { store } = runtime;
       const refreshing = runtime.definitions?.refresh([job?.work], transaction);
       if (refreshing) await refreshing;
@@ -122,7 +124,8 @@ export function jobCalls<W extends JobHandlers>(
       checkCallOptions("enqueueMany", options);
       const transaction = options?.transaction;
       const namespace = namespaceOf(options);
-      const runtime = readyNow?.(transaction) ?? (await ready(transaction));
+      const opened = readyNow?.(transaction);
+      const runtime = opened === undefined ? await ready(transaction) : opened;
       const works = Array.isArray(jobs) ? new Set(jobs.map((job) => job?.work)) : [];
       const refreshing = runtime.definitions?.refresh([...works], transaction);
       if (refreshing) await refreshing;
