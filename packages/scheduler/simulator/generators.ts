@@ -176,6 +176,7 @@ export const release = some<Release>(
 
 const inNamespace = some({ namespace }, 0.2);
 const transaction = some<TransactionPlan>({ ms: one(0, 300, 4_000), rollsBack: yes }, 0.3, ["ms"]);
+const briefTransaction = one<TransactionPlan[]>({ ms: 20 });
 const enqueueOptions = some({ namespace, transaction }, 0.2);
 const bulk = some<BulkFilter>({ ...filter, dryRun: yes }, 0.15);
 const ofSchedule = { namespace, key };
@@ -226,7 +227,7 @@ export const CALLS: {
   resumeWork: [3, work, some({ namespace, group }, 0.4)],
   workers: [1],
   runDue: [2, some({ maxSeconds: one(1, 10), concurrency: count }, 0.5, ["maxSeconds"])],
-  apply: [5, schedule, some({ namespace, transaction: one<TransactionPlan[]>({ ms: 20 }) }, 0.2)],
+  apply: [5, schedule, some({ namespace, transaction: briefTransaction }, 0.2)],
   sync: [2, fc.array(schedule, { maxLength: 2 }), some({ owner: key, namespace }, 0.2, ["owner"])],
   schedules: [1, some({ ...ofSchedule, name, after: name, limit: count })],
   runs: [1, runsQuery],
@@ -238,7 +239,7 @@ export const CALLS: {
   resumeAll: [1],
   backfill: [1, name, range],
   withoutRun: [1, name, range],
-  remove: [1, name, some(ofSchedule)],
+  remove: [1, name, some({ ...ofSchedule, transaction: briefTransaction })],
   handler: [1, one("about", "overview", "queue/jobs", "queue/workers", "schedules")],
 });
 

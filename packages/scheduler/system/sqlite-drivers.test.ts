@@ -56,7 +56,8 @@ describe.skipIf(!NODE_24).each([
       const calls = [enqueue("undone", own)];
       own.exec("rollback; begin immediate");
       calls.push(enqueue("kept", own));
-      const keyed = scheduler.enqueue({ work: "a", unique: "k" }, { transaction: own });
+      const debounce = { key: "k", seconds: 1 };
+      const keyed = scheduler.enqueue({ work: "a", debounce }, { transaction: own });
       own.exec("commit");
       await Promise.all([...calls, keyed.catch(({ code }) => console.log(code))]);`);
     expect(result).toEqual({ printed: ["invalidTransaction"], stored: ["kept", "order"] });

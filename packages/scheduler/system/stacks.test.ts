@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { cpSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -10,12 +11,17 @@ import { type Consumer, installPacked } from "./packed.ts";
 import { libraries } from "./stacks/libraries.ts";
 
 const hasPostgres = process.env.MESH_TEST_POSTGRES_URL !== undefined;
+const NODE_24 = process.env.MESH_TEST_NODE_24;
 const DEPENDENCIES = [
   "@photostructure/sqlite",
   "@prisma/adapter-pg",
   "@prisma/client",
+  "better-sqlite3",
+  "drizzle-orm",
   "esbuild",
   "jest",
+  "knex",
+  "kysely",
   "pg",
   "pg-8.11",
   "postgres",
@@ -34,7 +40,7 @@ beforeAll(async () => {
   if (!hasPostgres) return;
   consumer = await installPacked(DEPENDENCIES);
   load = createRequire(at("package.json"));
-  for (const file of ["schema.prisma", "fake-timers.ts"]) {
+  for (const file of ["schema.prisma", "fake-timers.ts", "better-sqlite3.ts"]) {
     cpSync(new URL(`stacks/${file}`, import.meta.url), at(file));
   }
   // Keeps Prisma offline: it would check for updates, and download an engine that is not used here.
@@ -101,6 +107,12 @@ describe.runIf(hasPostgres).each(Object.entries(libraries))("a transaction of %s
       await enqueue("later")(tx);
     });
     await rollBack(enqueue("undone"));
+    await rollBack(async (transaction) => {
+      const keyed = [{ unique: "k" }, { debounce: { key: "k", seconds: 5 } }, { after: ["kept"] }];
+      const jobs = [...keyed, ...keyed].map((fields) => ({ work: "mail", input, ...fields }));
+      const views = await scheduler.enqueueMany(jobs, { transaction });
+      expect(views.filter(({ isNew }) => isNew)).toHaveLength(4);
+    });
     for (const root of roots) {
       await expect(enqueue("root")(root)).rejects.toMatchObject({ code: "invalidTransaction" });
     }
@@ -120,6 +132,10 @@ describe.runIf(hasPostgres).each(Object.entries(libraries))("a transaction of %s
     expect(await transact(apply(nightly))).toBe("unchanged");
     expect(await transact(apply(changed))).toBe("updated");
     expect(await scheduler.schedules()).toMatchObject([{ spec: { schedule: changed.schedule } }]);
+    const remove = (transaction: unknown) => scheduler.remove("nightly", { transaction });
+    await rollBack(remove);
+    await transact(remove);
+    expect(await scheduler.schedules()).toEqual([]);
   });
 });
 
@@ -141,6 +157,18 @@ it.runIf(hasPostgres).each(["Prisma", "postgres.js", "TypeORM"])(
     expect((await pool.query("select id from mesh.jobs")).rows).toEqual([{ id: "order-new" }]);
   },
 );
+
+// Only the versions of better-sqlite3 that need Node.js 22 contain their binaries.
+it.runIf(hasPostgres && NODE_24)("better-sqlite3 commits and rolls back Jobs", async () => {
+  await compile("better-sqlite3.ts", "better-sqlite3.js");
+  const options = { cwd: consumer.folder, encoding: "utf8", timeout: 100_000 } as const;
+  expect(JSON.parse(execFileSync(String(NODE_24), ["better-sqlite3.js"], options))).toEqual({
+    ids: ["better", "drizzle", "knex", "kysely"].flatMap((library) =>
+      ["again", "kept", "kept-unique"].map((id) => `${library}-${id}`),
+    ),
+    refusals: [expect.stringMatching(/open Knex/), expect.stringMatching(/SqliteDialect/)],
+  });
+});
 
 it.runIf(hasPostgres)("a Jest suite with fake timers passes on every store", async () => {
   await compile("fake-timers.ts", "fake-timers.test.cjs");

@@ -45,7 +45,7 @@ const OPTIONS = {
   suspend: { namespace, key: keyName },
   resume: { namespace, key: keyName, catchUp: flag },
   suspendAll: { until: anyValue, reason: string, because: string },
-  remove: { namespace, key: keyName },
+  remove: { namespace, key: keyName, transaction: anyValue },
   pauseWork: { namespace, group: keyName, until: anyValue, reason: nameUpTo(200) },
   resumeWork: { namespace, group: keyName },
   waitFor: {
@@ -80,7 +80,8 @@ export function checkCallOptions(call: Call, options: unknown): void {
   if (options === undefined) return;
   const { transaction } = Object(options);
   if (transaction !== undefined && !("transaction" in OPTIONS[call])) {
-    const fix = "only enqueue, enqueueMany and apply do; call it after the commit";
+    const calls = Object.entries(OPTIONS).filter(([, names]) => "transaction" in names);
+    const fix = `only ${calls.map(([name]) => name).join(", ")} do; call it after the commit`;
     throw typeError("invalidArgument", `${call} does not support a transaction: ${fix}`);
   }
   check(options, mapOf({}, OPTIONS[call]), `${call} received invalid options`);

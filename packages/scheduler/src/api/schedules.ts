@@ -104,8 +104,11 @@ export interface ScheduleCalls {
    */
   suspendAll(options?: SuspendAll): Promise<void>;
   resumeAll(): Promise<void>;
-  /** Removes a schedule. Existing runs continue. */
-  remove(schedule: string, options?: ScheduleScope): Promise<void>;
+  /** Removes a schedule. Existing runs continue. With a `transaction`, only if that commits. */
+  remove(
+    schedule: string,
+    options?: ScheduleScope & { readonly transaction?: unknown },
+  ): Promise<void>;
 }
 
 const appliedOf = ({ before: _, after: __, ...applied }: Edited): Applied => applied;
@@ -177,7 +180,8 @@ export function scheduleCalls(
     },
     async remove(schedule, options) {
       const key = scheduleKey("remove", schedule, options);
-      return removeSchedule(await ready(), key);
+      const transaction = options?.transaction;
+      return removeSchedule(await ready(transaction), key, transaction);
     },
   };
 }

@@ -49,7 +49,7 @@ export async function insertJobs(
   if (requests.some((job) => job.flow?.uniqueKey !== undefined || isBlocked(job))) {
     const locks = batch === undefined ? locksOf(requests) : [];
     const insert = async (tx: FlowTransaction): Promise<readonly Enqueued[]> => {
-      if (locks.length > 0) await tx.lockKeys?.(locks);
+      if (locks.length > 0 && tx.lockKeys) await tx.lockKeys(locks);
       return insertWithKeys(runtime, tx, requests);
     };
     return partsOf(store).flow.transact(insert, transaction, options);
@@ -121,11 +121,16 @@ async function insertWithKeys(
   ];
   // The dependencies of a repeated request may have expired since its Job was created.
   const repeated = new Map<JobRecord, Enqueued>();
-  const unknown = await findUnknownDependencies(tx, requests);
-  await findExisting([...unknown.keys()], finders, new Set(), repeated);
-  for (const [request, id] of unknown) {
-    if (!repeated.has(request)) throw unknownDependency(requests, request, id);
+  // Without dependencies nothing is awaited before the insert, as a synchronous transaction needs.
+  if (requests.some(isBlocked)) {
+    const unknown = await findUnknownDependencies(tx, requests);
+    await findExisting([...unknown.keys()], finders, new Set(), repeated);
+    for (const [request, id] of unknown) {
+      if (!repeated.has(request)) throw unknownDependency(requests, request, id);
+    }
   }
+  // A merge cannot be synchronous, so a debounced request is refused there even if it needs none.
+  if (requests.some((job) => factsOf(job).debounce)) await Promise.resolve();
   const results = await insertInRounds(tx, requests, finders, repeated);
   const edges = edgesOf(requests, results);
   if (edges.length > 0) await tx.addEdges(edges);

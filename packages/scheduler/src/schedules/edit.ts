@@ -219,11 +219,16 @@ export async function editSchedule<T>(
   { store }: Runtime,
   key: ScheduleKey,
   edit: (facts: ScheduleFacts, now: Instant) => { answer: T; change?: ScheduleChange },
+  transaction?: unknown,
 ): Promise<T> {
-  return store.editSchedule<T>(key, (facts) => {
-    if (facts === undefined) throw unknownSchedule(key);
-    return edit(facts, store.now());
-  });
+  return store.editSchedule<T>(
+    key,
+    (facts) => {
+      if (facts === undefined) throw unknownSchedule(key);
+      return edit(facts, store.now());
+    },
+    transaction,
+  );
 }
 
 export function unknownSchedule({ namespace, ...names }: ScheduleKey): RangeError {
@@ -283,11 +288,20 @@ function readable(record: ScheduleRecord): ScheduleState | undefined {
 }
 
 /** Its runs continue. It is deleted when its ledger expires. */
-export function removeSchedule(runtime: Runtime, key: ScheduleKey): Promise<void> {
-  return editSchedule(runtime, key, (facts) => ({
-    answer: undefined,
-    change: { record: { ...removalOf(runtime, facts), owner: undefined } },
-  }));
+export function removeSchedule(
+  runtime: Runtime,
+  key: ScheduleKey,
+  transaction?: unknown,
+): Promise<void> {
+  return editSchedule(
+    runtime,
+    key,
+    (facts) => ({
+      answer: undefined,
+      change: { record: { ...removalOf(runtime, facts), owner: undefined } },
+    }),
+    transaction,
+  );
 }
 
 export function removalOf(

@@ -128,8 +128,8 @@ export function boundToTransaction<Method extends (subject: never, options?: nev
   if (bindCall === undefined) return method;
   const call = method as unknown as (subject: unknown, options: unknown) => Promise<unknown>;
   const bound = (subject: unknown, options?: { readonly transaction?: unknown }): unknown =>
-    // The method itself explains what is wrong with anything but an object.
-    typeof options?.transaction === "object"
+    // The method itself explains what is wrong with anything else. Knex passes a function.
+    typeof options?.transaction === "object" || typeof options?.transaction === "function"
       ? bindCall(options.transaction, (transaction) => call(subject, { ...options, transaction }))
       : call(subject, options);
   return bound as unknown as Method;

@@ -20,11 +20,12 @@ const prisma: Connect = async (load, connectionString) => {
   };
 };
 
+const postgresOf = (load: NodeJS.Require) => load("postgres").default ?? load("postgres");
+
 const postgresJs =
   (transform?: string): Connect =>
   async (load, url) => {
-    const loaded = load("postgres");
-    const postgres = loaded.default ?? loaded;
+    const postgres = postgresOf(load);
     const sql = postgres(url, transform === undefined ? {} : { transform: postgres[transform] });
     return { roots: [sql], transact: (work) => sql.begin(work), close: () => sql.end() };
   };
@@ -36,6 +37,37 @@ const typeOrm: Connect = async (load, url) => {
     roots: [source, source.manager],
     transact: (work) => source.transaction(work),
     close: () => source.destroy(),
+  };
+};
+
+const drizzle =
+  (driver: "node-postgres" | "postgres-js"): Connect =>
+  async (load, url) => {
+    const client = driver === "postgres-js" ? postgresOf(load)(url) : url;
+    const db = load(`drizzle-orm/${driver}`).drizzle(client);
+    return { roots: [db], transact: (work) => db.transaction(work), close: () => db.$client.end() };
+  };
+
+const kysely: Connect = async (load, connectionString) => {
+  const { CamelCasePlugin, Kysely, ParseJSONResultsPlugin, PostgresDialect } = load("kysely");
+  const dialect = new PostgresDialect({ pool: new (load("pg").Pool)({ connectionString }) });
+  const plugins = [new CamelCasePlugin(), new ParseJSONResultsPlugin()];
+  const db = new Kysely({ dialect, plugins });
+  return {
+    roots: [db],
+    transact: (work) => db.transaction().execute(work),
+    close: () => db.destroy(),
+  };
+};
+
+const knex: Connect = async (load, connection) => {
+  const db = load("knex")({ client: "pg", connection });
+  const ended = await db.transaction();
+  await ended.commit();
+  return {
+    roots: [db, ended],
+    transact: (work) => db.transaction(work),
+    close: () => db.destroy(),
   };
 };
 
@@ -61,6 +93,10 @@ export const libraries: Readonly<Record<string, Connect>> = {
   "postgres.js with pascal, in a wrapper": adapted(postgresJs("pascal"), (tx) => ({
     query: (text: string, values: unknown[]) => tx.unsafe(text, values),
   })),
+  Drizzle: drizzle("node-postgres"),
+  "Drizzle on postgres.js": drizzle("postgres-js"),
+  "Kysely with plugins": kysely,
+  Knex: knex,
   TypeORM: typeOrm,
   "TypeORM's QueryRunner": adapted(typeOrm, (tx) => tx.queryRunner),
 };

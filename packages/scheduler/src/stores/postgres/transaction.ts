@@ -13,6 +13,13 @@ interface Client {
   readonly unsafe?: Query;
   /** Prisma. */
   readonly $queryRawUnsafe?: (text: string, ...values: unknown[]) => PromiseLike<Result>;
+  /** Kysely. */
+  readonly withoutPlugins?: () => { executeQuery(query: object): PromiseLike<Result> };
+  /** Drizzle. */
+  readonly session?: { readonly client?: unknown };
+  /** Knex. */
+  readonly client?: { readonly acquireConnection?: () => Promise<unknown> };
+  readonly isCompleted?: () => boolean;
   readonly [field: string]: unknown;
 }
 
@@ -66,12 +73,38 @@ function queryOf(client: Client): Query {
   if (typeof $queryRawUnsafe === "function") {
     return (text, values) => $queryRawUnsafe.call(client, text, ...values);
   }
+  const kysely = client.withoutPlugins?.();
+  if (kysely !== undefined) return (text, values) => kysely.executeQuery(rawQuery(text, values));
+  // Drizzle and Knex number parameters themselves, so statements go to their driver's connection.
+  if (isDrizzle(client)) return queryOf(Object(client.session?.client));
+  if (isKnex(client)) {
+    return async (text, values) => {
+      const connection = await client.client?.acquireConnection?.();
+      if (!client.isCompleted?.()) return queryOf(Object(connection))(text, values);
+      const message = "transaction has ended: await the call before you commit";
+      throw typeError("invalidTransaction", message);
+    };
+  }
   throw typeError(
     "invalidTransaction",
     "transaction must have query(text, values), as a client of pg has, " +
-      "or be a transaction of Prisma, postgres.js or TypeORM",
+      "or be a transaction of Drizzle, Knex, Kysely, postgres.js, Prisma or TypeORM",
   );
 }
+
+const isDrizzle = (client: Client): boolean =>
+  typeof client.execute === "function" && client.session?.client !== undefined;
+
+const isKnex = (client: Client): boolean =>
+  typeof client.raw === "function" && client.client?.acquireConnection !== undefined;
+
+/** What Kysely's `CompiledQuery.raw` returns. */
+const rawQuery = (sql: string, parameters: readonly unknown[]): object => ({
+  sql,
+  parameters,
+  query: { kind: "RawNode", sqlFragments: [sql], parameters: [] },
+  queryId: { queryId: "mesh" },
+});
 
 /** Names an object that picks a connection for each statement, and what to pass instead. */
 function describePool(client: Client): string | undefined {
@@ -85,6 +118,15 @@ function describePool(client: Client): string | undefined {
   }
   if (has("getRepository") && has("createQueryBuilder") && client.queryRunner === undefined) {
     return "a TypeORM pool: pass the tx of dataSource.transaction(async (tx) => ...)";
+  }
+  // A caller may have added a `query` method to one of the following.
+  if (has("query")) return undefined;
+  if (has("withoutPlugins") && !client.isTransaction) {
+    return "the Kysely instance: pass the tx of db.transaction().execute(async (tx) => ...)";
+  }
+  if ((isDrizzle(client) && !has("rollback")) || (isKnex(client) && !client.isTransaction)) {
+    const library = isKnex(client) ? "Knex" : "Drizzle";
+    return `the ${library} instance: pass the tx of db.transaction(async (tx) => ...)`;
   }
   return undefined;
 }

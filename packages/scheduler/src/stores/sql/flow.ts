@@ -39,7 +39,7 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
       const on = (send: Run): ReturnType<typeof work> =>
         work({
           ...claimOperations(send, sql, now, driver.lastLimits),
-          ...enqueueOperations(send, { database, driver, sql, ofJobs, works }),
+          ...enqueueOperations(send, { database, driver, sql, ofJobs, works, transaction }),
           tryLock: async (name) => (await driver.tryLock?.(send, name)) ?? true,
         });
       const isOwn = transaction === undefined;
@@ -104,12 +104,14 @@ interface EnqueueContext {
   readonly sql: FlowStatements;
   readonly ofJobs: JobStatements;
   readonly works: Set<string>;
+  readonly transaction: unknown;
 }
 
 /** The operations of a `FlowTransaction` that concern ids and keys. */
-function enqueueOperations(send: Run, { database, driver, sql, ofJobs, works }: EnqueueContext) {
-  const write = async (text: string, jobs: readonly JobRecord[]): Promise<readonly JobKey[]> => {
-    const keys = await select<JobKey>(send, text, [insertRows(jobs)]);
+function enqueueOperations(send: Run, context: EnqueueContext) {
+  const { database, driver, sql, ofJobs, works, transaction } = context;
+  const noteWritten = (jobs: readonly JobRecord[], rows: readonly Row[]): readonly JobKey[] => {
+    const keys = rows as unknown as readonly JobKey[];
     if (keys.length > 0) for (const job of jobs) works.add(job.work);
     database.grew(keys.length);
     return keys;
@@ -122,8 +124,15 @@ function enqueueOperations(send: Run, { database, driver, sql, ofJobs, works }: 
     return written;
   };
   return {
-    insert: async (jobs) => queueBehindStopping(jobs, await write(ofJobs.insert, jobs)),
-    replace: (jobs) => write(sql.replace, jobs),
+    async insert(jobs) {
+      const statement = [ofJobs.insert, [insertRows(jobs)]] as const;
+      // A synchronous transaction would be over before the second statement.
+      const rows =
+        transaction === undefined ? undefined : driver.sendWithin?.(transaction, ...statement);
+      const added = rows === undefined ? await send(...statement) : rows;
+      return queueBehindStopping(jobs, noteWritten(jobs, added));
+    },
+    replace: async (jobs) => noteWritten(jobs, await send(sql.replace, [insertRows(jobs)])),
     addEdges: async (items) => void (await send(ofJobs.data.addEdges, [{ columns: EDGE, items }])),
     load: (keys) => loadJobs(send, ofJobs, keys),
     async save(writes) {

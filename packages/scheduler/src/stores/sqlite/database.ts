@@ -21,7 +21,14 @@ import { realPath } from "./inodes.ts";
 import { IN_MEMORY, usedByThisProcess } from "./lock.ts";
 import { makeTables } from "./migrate.ts";
 import { prepare, type SqliteDatabase } from "./statement.ts";
-import { atomically, bindCall, checkConnection, checkStillOpen, unbound } from "./transaction.ts";
+import {
+  atomically,
+  bindCall,
+  checkConnection,
+  checkStillOpen,
+  unbound,
+  underlying,
+} from "./transaction.ts";
 
 /** When to poll for what a caller's transaction has written: nothing says when it commits. */
 const POLLS_MS = [0, 5, 20, 100, 500];
@@ -89,7 +96,9 @@ export function sqliteDatabase(
       for (const topic of topics) await notify(topic, run);
     },
     async bindCall(transaction, call) {
-      const own = checked(unbound(transaction));
+      const found = underlying(transaction);
+      // A synchronous callback would be over after an await. Knex has none.
+      const own = checked(unbound(found instanceof Promise ? await found : found));
       if (!isReady()) makeTables(own, name);
       return bindCall(own, call);
     },

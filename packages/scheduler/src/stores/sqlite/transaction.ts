@@ -8,6 +8,33 @@ import { isSameCopy, type SqliteDriver } from "./driver.ts";
 import { realPath } from "./inodes.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 
+/** The fields by which the transactions of query builders are recognized. */
+interface Builder {
+  readonly prepare?: unknown;
+  /** Drizzle. */
+  readonly session?: { readonly client?: unknown };
+  /** Knex. */
+  readonly client?: { readonly acquireConnection?: () => Promise<unknown> };
+  readonly isCompleted?: () => boolean;
+  /** Kysely. */
+  readonly withoutPlugins?: unknown;
+}
+
+/** The connection under a transaction of Drizzle or Knex. Any other value is returned as it is. */
+export function underlying(transaction: unknown): unknown {
+  const builder = Object(transaction) as Builder;
+  if (builder.prepare !== undefined) return transaction;
+  if (builder.withoutPlugins !== undefined) {
+    throw refusal("of Kysely hides its connection: pass the database that SqliteDialect was given");
+  }
+  if (builder.client?.acquireConnection === undefined)
+    return builder.session?.client ?? transaction;
+  if (builder.isCompleted?.() === false) return builder.client.acquireConnection();
+  throw refusal(
+    "is not an open Knex transaction: pass the tx of db.transaction(async (tx) => ...)",
+  );
+}
+
 /** Returns a caller's transaction as a connection; throws if it is something else. */
 function connectionOf(transaction: unknown): SqliteDatabase {
   const own = transaction as (SqliteDatabase & { isOpen?: unknown; open?: unknown }) | null;
@@ -186,7 +213,7 @@ function endedEarly(): Error {
   return typeError(
     "invalidTransaction",
     "transaction ended before the call could write: a synchronous db.transaction() callback " +
-      "can only enqueue, and not with unique, debounce, after, an asynchronous input schema " +
+      "can only enqueue, and not with debounce, after, an asynchronous input schema " +
       "or an id that ends like that of a schedule's run\n" +
       'help: run db.exec("begin immediate"), await the call, and then commit',
   );

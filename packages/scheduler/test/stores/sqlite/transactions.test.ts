@@ -27,9 +27,9 @@ const PLAIN: Record<string, Call> = {
   enqueueMany: (s, options) => s.enqueueMany([{ work: "checked" }], options),
   "enqueueMany with ids": (s, options) =>
     s.enqueueMany(Array(2).fill({ work: "mail", id: "a" }), options),
+  unique: (s, options) => s.enqueueMany(Array(2).fill({ work: "mail", unique: "k" }), options),
 };
 const OTHERS: Record<string, Call> = {
-  unique: (s, options) => s.enqueue({ work: "mail", unique: "k" }, options),
   debounce: (s, options) =>
     s.enqueueMany([{ work: "mail", debounce: { key: "k", seconds: 5 } }], options),
   "an asynchronous schema": (s, options) => s.enqueue({ work: "slowlyChecked" }, options),
@@ -145,8 +145,8 @@ it.each(CALLS)("%s stores nothing whenever the rollback interrupts it", async (_
 
 it("concurrent calls are each bound to their own transaction", async () => {
   const { scheduler, own, countStored } = await setUp();
-  const enqueue = (unique: string) =>
-    scheduler.enqueue({ work: "mail", unique }, { transaction: own });
+  const enqueue = (key: string) =>
+    scheduler.enqueue({ work: "mail", debounce: { key, seconds: 5 } }, { transaction: own });
   own.exec("begin immediate");
   const calls = [enqueue("rolled back")];
   own.exec("rollback; begin immediate");
@@ -179,6 +179,21 @@ it("a synchronous callback gets the existing Job of an id, and stored defaults",
   expect(own.prepare("select spec ->> 'backoffLimit' as n from mesh_jobs").all()).toEqual([
     { n: 7 },
   ]);
+});
+
+it("remove takes effect only when its transaction commits", async () => {
+  const { scheduler, own, between } = await setUp();
+  await scheduler.apply(nightly);
+  const remove: Call = (s, options) => s.remove("nightly", options);
+  await expect(between("begin immediate", remove, "commit")).rejects.toMatchObject(ENDED);
+  for (const [end, count] of [
+    ["rollback", 1],
+    ["commit", 0],
+  ] as const) {
+    await between("begin immediate", remove, "select 1");
+    own.exec(end);
+    expect(await scheduler.schedules()).toHaveLength(count);
+  }
 });
 
 it("a Job that waits for another is not stored after a rollback", async () => {
