@@ -7,4 +7,5 @@ export {
   deadlineWithoutDelay,
   postponedDeadline,
   type StartTimes,
+  ttlSecondsOf,
 } from "./policy/deadlines.ts";

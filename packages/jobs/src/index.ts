@@ -14,6 +14,7 @@ export { archiveTasks } from "./lifecycle/archive.ts";
 export { type Creation, createJob } from "./lifecycle/create.ts";
 export { type JobEffect, pendingEffects } from "./lifecycle/effect.ts";
 export type { Transition } from "./lifecycle/outcome.ts";
+export { promoteJob } from "./lifecycle/promote.ts";
 export { transitionJob } from "./lifecycle/transition.ts";
 export type {
   CancelEvent,
@@ -66,7 +67,7 @@ export {
 export { parseJobEvent } from "./parse/event.ts";
 export { parseJobState } from "./parse/state.ts";
 export { deadlineOf } from "./policy/deadlines.ts";
-export { retryDelaySeconds } from "./policy/retry.ts";
+export { isLastAttempt, retryDelaySeconds } from "./policy/retry.ts";
 export { type ActiveRun, activeRun } from "./queries/active-run.ts";
 export { decideApplication, type JobApplication } from "./queries/apply.ts";
 export {

@@ -15,7 +15,7 @@ import {
   withTask,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
-import { deadlineOf, wakeAt } from "../policy/deadlines.ts";
+import { deadlineOf, ttlSecondsOf, wakeAt } from "../policy/deadlines.ts";
 import { stopEffect } from "./effect.ts";
 import { advanced, ignored, removed, type Transition } from "./outcome.ts";
 
@@ -47,7 +47,7 @@ export function applyTime<S extends JobPolicy>(state: JobState<S>, at: Instant):
   const due = wakeAt(state);
   const hasEnded = isTerminalJob(job.status);
   if (due === undefined || at < due) {
-    const isKept = hasEnded && job.spec.ttlSecondsAfterFinished === undefined;
+    const isKept = hasEnded && ttlSecondsOf(job.spec, job.status) === undefined;
     return ignored(state, isKept ? "jobEnded" : "tooEarly");
   }
   if (hasEnded) return removed(job);

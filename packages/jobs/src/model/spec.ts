@@ -60,6 +60,10 @@ export interface JobPolicy {
    * the scheduler and the server apply `keepDays.jobs` (7 days by default).
    */
   readonly ttlSecondsAfterFinished?: number | undefined;
+  /** Replaces `ttlSecondsAfterFinished` for a Job that has succeeded. */
+  readonly ttlSecondsAfterSucceeded?: number | undefined;
+  /** Replaces `ttlSecondsAfterFinished` for a Job that has failed, but not for a cancelled one. */
+  readonly ttlSecondsAfterFailed?: number | undefined;
   readonly failurePolicy?: FailurePolicy | undefined;
 }
 

@@ -58,6 +58,8 @@ function shapesOfPolicy(): Readonly<Record<string, Check>> {
     activeDeadlineSeconds: wholeNumber(1, MAX_SECONDS),
     attemptDeadlineSeconds: wholeNumber(1, MAX_SECONDS),
     ttlSecondsAfterFinished: wholeNumber(0, MAX_SECONDS),
+    ttlSecondsAfterSucceeded: wholeNumber(0, MAX_SECONDS),
+    ttlSecondsAfterFailed: wholeNumber(0, MAX_SECONDS),
     failurePolicy: mapOf({ rules: listOf(shapeOfRule()) }, { maxIgnored: retries }),
   };
 }

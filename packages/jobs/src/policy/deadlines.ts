@@ -5,6 +5,7 @@ import {
   isTerminalTask,
   type Job,
   type JobState,
+  type JobStatus,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 
@@ -28,6 +29,14 @@ export function attemptDeadlineOf(state: JobState<JobPolicy>): Instant | undefin
   return startedAt + seconds * 1000;
 }
 
+/** How long a Job is kept after it has ended with this status. The more specific field wins. */
+export function ttlSecondsOf(spec: JobPolicy, status: JobStatus): number | undefined {
+  const { ttlSecondsAfterFinished, ttlSecondsAfterSucceeded, ttlSecondsAfterFailed } = spec;
+  if (status === "succeeded") return ttlSecondsAfterSucceeded ?? ttlSecondsAfterFinished;
+  if (status === "failed") return ttlSecondsAfterFailed ?? ttlSecondsAfterFinished;
+  return ttlSecondsAfterFinished;
+}
+
 /**
  * When `timeReached` is due, if it is. For an active Job that is the earlier of its two deadlines.
  * For one that has ended it is the instant at which its record is removed.
@@ -40,7 +49,7 @@ export function wakeAt(state: JobState<JobPolicy>): Instant | undefined {
     if (deadline === undefined || attemptDeadline === undefined) return deadline ?? attemptDeadline;
     return Math.min(deadline, attemptDeadline);
   }
-  const ttl = job.spec.ttlSecondsAfterFinished;
+  const ttl = ttlSecondsOf(job.spec, job.status);
   if (ttl === undefined || job.completedAt === undefined) return undefined;
   if (!isTerminalTask(currentTask(state).actualStatus)) return undefined;
   return job.completedAt + ttl * 1000;

@@ -1,5 +1,5 @@
 import { argumentRangeError, type Instant } from "@mesh/input";
-import type { Job, JobReason, Task } from "../model/job.ts";
+import { currentTask, type Job, type JobReason, type JobState, type Task } from "../model/job.ts";
 import type { Backoff, FailureRule, JobPolicy } from "../model/spec.ts";
 import { deadlineOf } from "./deadlines.ts";
 
@@ -22,6 +22,11 @@ export function decideRetry(job: Job<JobPolicy>, failed: Task, at: Instant): Ret
   }
   if (job.attempts > (job.spec.backoffLimit ?? 0)) return { retry: false, reason: "backoffLimit" };
   return { retry: "counted" };
+}
+
+/** Whether the Job fails if its current attempt ends at `at` with exit code 1. */
+export function isLastAttempt(state: JobState<JobPolicy>, at: Instant): boolean {
+  return decideRetry(state.job, { ...currentTask(state), exitCode: 1 }, at).retry === false;
 }
 
 /**

@@ -1,0 +1,28 @@
+import type { Instant } from "@mesh/input";
+import {
+  assignableAt,
+  copyJob,
+  copyLiveTask,
+  currentTask,
+  type JobState,
+  withTask,
+} from "../model/job.ts";
+import type { JobPolicy } from "../model/spec.ts";
+
+/**
+ * The state in which a Job's backoff or snooze ends at `at`, or `undefined` if the Job waits for
+ * neither. Its attempts and deadlines do not change.
+ */
+export function promoteJob<S extends JobPolicy>(
+  state: JobState<S>,
+  at: Instant,
+): JobState<S> | undefined {
+  const now = Math.max(at, state.job.updatedAt);
+  if ((assignableAt(state) ?? now) <= now) return undefined;
+  const job = copyJob(state.job);
+  job.updatedAt = now;
+  const task = copyLiveTask(currentTask(state));
+  task.notBefore = now;
+  task.updatedAt = now;
+  return withTask(state, job, task);
+}

@@ -1,0 +1,44 @@
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import {
+  assignableAt,
+  currentTask,
+  deadlineOf,
+  isLastAttempt,
+  isTerminalJob,
+  parseJobState,
+  promoteJob,
+  transitionJob,
+} from "../src/index.ts";
+import { jobStates } from "../src/testing.ts";
+
+it("a promoted Job is assignable at once, with its attempts and deadline unchanged", () => {
+  fc.assert(
+    fc.property(jobStates(), (state) => {
+      const at = state.job.updatedAt;
+      const promoted = promoteJob(state, at);
+      expect(promoted !== undefined).toBe((assignableAt(state) ?? at) > at);
+      if (promoted === undefined) return;
+      expect(assignableAt(parseJobState(promoted))).toBe(at);
+      expect([promoted.job.attempts, deadlineOf(promoted.job)]).toEqual([
+        state.job.attempts,
+        deadlineOf(state.job),
+      ]);
+    }),
+    { numRuns: 300 },
+  );
+});
+
+it("an attempt is the last exactly if exit code 1 fails its Job", () => {
+  fc.assert(
+    fc.property(jobStates(), (state) => {
+      if (isTerminalJob(state.job.status)) return;
+      const { id: taskId, desiredStatus } = currentTask(state);
+      if (desiredStatus === "removed") return;
+      const at = state.job.updatedAt;
+      const event = { type: "taskReported", status: "failed", exitCode: 1, taskId, at } as const;
+      const { status } = transitionJob(state, event).state?.job ?? {};
+      expect(isLastAttempt(state, at)).toBe(status === "failed");
+    }),
+  );
+});
