@@ -43,6 +43,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "stores/sqlite/prefetch",
     "stores/sqlite/transactions",
     "monitor/outcomes",
+    "jobs/job-options",
   ],
   fleet: [
     "observability/health",

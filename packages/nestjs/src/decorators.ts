@@ -19,6 +19,8 @@ export type ScheduleOptions = Omit<CronJobInput, "jobTemplate"> & {
 export interface Declaration {
   readonly work?: { readonly name: string; readonly options: WorkOptions } | undefined;
   readonly schedules: readonly ScheduleOptions[];
+  /** The handlers whose `onFailed` it is. */
+  readonly onFailedOf?: readonly string[] | undefined;
 }
 
 /** Injects the `Scheduler`. */
@@ -46,6 +48,17 @@ export function Schedule(options: ScheduleOptions): MethodDecorator {
   return declaring(({ work, schedules }) => ({ work, schedules: [options, ...schedules] }));
 }
 
+/** Makes a method the `onFailed` of the handler with this name. It receives the `FailedJob`. */
+export function OnFailed(work: string): MethodDecorator {
+  if (typeof work !== "string") {
+    throw new TypeError('@OnFailed takes the name of a handler: write @OnFailed("mail")');
+  }
+  return declaring(({ schedules, onFailedOf = [] }) => ({
+    schedules,
+    onFailedOf: [work, ...onFailedOf],
+  }));
+}
+
 /** The decorated methods of an instance or prototype, including inherited ones. */
 export function declarationsOf(target: unknown): ReadonlyMap<string | symbol, Declaration> {
   if (typeof target !== "object" || target === null) return new Map();
@@ -64,7 +77,8 @@ function declaring(change: (before: Declaration) => Declaration): MethodDecorato
       throw new TypeError(`@Work and @Schedule cannot decorate ${String(method)}: ${fix}`);
     }
     const declarations = ownDeclarations(target);
-    declarations.set(method, change(declarations.get(method) ?? { schedules: [] }));
+    const before = declarations.get(method) ?? { schedules: [] };
+    declarations.set(method, { ...before, ...change(before) });
     Reflect.defineMetadata(DECLARATIONS, declarations, target);
   };
 }

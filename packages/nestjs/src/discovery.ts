@@ -1,4 +1,4 @@
-import type { CronJobInput, JobContext, JobHandlers } from "@mesh/scheduler";
+import type { CronJobInput, FailedJob, JobContext, JobHandlers } from "@mesh/scheduler";
 import { ContextIdFactory, type DiscoveryService, ModuleRef } from "@nestjs/core";
 import { declarationsOf } from "./decorators.ts";
 
@@ -38,7 +38,22 @@ export function discover(providers: readonly Provider[], given: JobHandlers = {}
       }
     }
   }
+  for (const provider of providers) addFailureHooks(work, provider);
   return { work: Object.fromEntries(work), schedules };
+}
+
+function addFailureHooks(work: Map<string, JobHandlers[string]>, provider: Provider): void {
+  for (const [method, { onFailedOf = [] }] of declarationsOf(prototypeOf(provider))) {
+    for (const name of onFailedOf) {
+      const where = `@OnFailed("${name}") of ${String(provider.name)}.${String(method)}`;
+      const known = work.get(name);
+      if (typeof known !== "object") {
+        throw new TypeError(`${where} has no handler: declare it with @Work or defineWork`);
+      }
+      if (known.onFailed) throw new TypeError(`${where} is the handler's second hook: keep one`);
+      work.set(name, { ...known, onFailed: handlerOf(provider, method) });
+    }
+  }
 }
 
 /** Throws for decorated methods that turned up only when a factory had run. */
@@ -58,7 +73,7 @@ function prototypeOf({ isAlias, isFactory, token, metatype, instance }: Provider
 }
 
 function handlerOf(provider: Provider, method: string | symbol) {
-  return async (context: JobContext): Promise<unknown> => {
+  return async (context: JobContext | FailedJob): Promise<unknown> => {
     if (provider.isDependencyTreeStatic() && !provider.isTransient) {
       return provider.instance[method](context);
     }

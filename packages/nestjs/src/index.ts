@@ -1,5 +1,6 @@
 export {
   InjectScheduler,
+  OnFailed,
   SCHEDULER,
   Schedule,
   type ScheduleOptions,

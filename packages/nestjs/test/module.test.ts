@@ -1,9 +1,9 @@
-import type { JobContext, Scheduler } from "@mesh/scheduler";
+import type { FailedJob, JobContext, Scheduler } from "@mesh/scheduler";
 import { memoryStore } from "@mesh/scheduler/testing";
 import { type DynamicModule, Inject, Injectable, type Provider } from "@nestjs/common";
 import { NestFactory, REQUEST } from "@nestjs/core";
 import { beforeEach, expect, it, onTestFinished } from "vitest";
-import { MeshModule, SCHEDULER, Schedule, Work } from "../src/index.ts";
+import { MeshModule, OnFailed, SCHEDULER, Schedule, Work } from "../src/index.ts";
 
 const seen: unknown[] = [];
 const poll = () => expect.poll(() => seen, { timeout: 20_000 });
@@ -47,6 +47,20 @@ it.each<[string, Provider[]]>([
   const { scheduler } = await boot(providers);
   await scheduler.enqueue({ work: "mail", input: null });
   await poll().toEqual([1, 2]);
+});
+
+it("calls @OnFailed on its provider, and refuses one without a handler", async () => {
+  class Alerts {
+    readonly prefix = "alert";
+    @OnFailed("mail")
+    report({ error }: FailedJob) {
+      seen.push(`${this.prefix}: ${error.message}`);
+    }
+  }
+  const { scheduler } = await boot([Alerts, Mail]);
+  await scheduler.enqueue({ work: "mail" });
+  await poll().toEqual([1, 2, "alert: failed"]);
+  await expect(boot([Alerts])).rejects.toThrow("Alerts.report has no handler");
 });
 
 it("creates a request-scoped provider for each attempt", async () => {

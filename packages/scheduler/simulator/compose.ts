@@ -64,8 +64,9 @@ const mixed: fc.Arbitrary<Scenario> = fc
 function share(action: Action, shared: Partial<EnqueuedJob>): Action {
   if (action.kind !== "call" || !action.method.startsWith("enqueue")) return action;
   const complete = (own: EnqueuedJob): EnqueuedJob => {
-    const { id, unique, startAt, after, ...rest } = { ...shared, ...own };
-    return rest.debounce === undefined ? { ...rest, id, unique, startAt, after } : rest;
+    const { id, unique, startAt, delaySeconds, after, ...rest } = { ...shared, ...own };
+    const start = startAt === undefined ? { delaySeconds } : { startAt };
+    return rest.debounce === undefined ? { ...rest, ...start, id, unique, after } : rest;
   };
   const [jobs, options] = action.args as [EnqueuedJob | EnqueuedJob[], unknown];
   return { ...action, args: [Array.isArray(jobs) ? jobs.map(complete) : complete(jobs), options] };
@@ -87,6 +88,8 @@ const OPERATIONS: readonly Method[] = [
   "retry",
   "retryMany",
   "rerun",
+  "promote",
+  "delete",
   "pauseWork",
   "runDue",
 ];

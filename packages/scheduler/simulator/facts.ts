@@ -1,7 +1,7 @@
 import type { EnqueuedJob } from "../src/index.ts";
 import { groupBy } from "../src/model/collections.ts";
 import type { Attempt, Call, Fault, Journal, Request } from "./journal.ts";
-import type { Definition, Method } from "./scenario.ts";
+import { type Definition, type Method, START } from "./scenario.ts";
 
 // What the laws derive from a journal.
 
@@ -88,4 +88,22 @@ export function rivalsOf({ requests }: Journal, call: Call): readonly Call[] {
     .filter((request) => namesOf(request).some((name) => own.includes(name)))
     .map((request) => request.call)
     .filter((other) => other !== call && other.from < call.to && other.to > call.from);
+}
+
+/** Whether the Job may be deleted before the scenario ends. */
+export const mayBeDeleted = (journal: Journal, job: EnqueuedJob): boolean =>
+  wasCalled(journal, "delete", "deleteMany") ||
+  TTLS.some((field) => valuesOf(journal, job, field).some((ttl) => ttl !== undefined));
+
+const TTLS = [
+  "ttlSecondsAfterFinished",
+  "ttlSecondsAfterSucceeded",
+  "ttlSecondsAfterFailed",
+] as const;
+
+/** The earliest and the latest time that a request can mean by `startAt` or `delaySeconds`. */
+export function startOf({ job, call }: Request): readonly [earliest: number, latest: number] {
+  const startAt = Number(job.startAt ?? START) - START;
+  if (job.delaySeconds === undefined) return [startAt, startAt];
+  return [Math.floor(call.from) + job.delaySeconds * 1_000, call.to + job.delaySeconds * 1_000];
 }

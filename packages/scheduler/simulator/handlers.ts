@@ -1,7 +1,7 @@
 import { engineZones } from "@mesh/cron";
-import type { JobContext, Middleware, SchedulerOptions } from "../src/index.ts";
+import type { FailedJob, JobContext, Middleware, SchedulerOptions } from "../src/index.ts";
 import type { Transaction } from "./databases.ts";
-import type { Attempt, Journal } from "./journal.ts";
+import { type Attempt, type Journal, runIdOf } from "./journal.ts";
 import type { Process } from "./process.ts";
 import type { Behaviour, Input, Release } from "./scenario.ts";
 
@@ -21,9 +21,22 @@ export interface Host {
 /** The handlers of a release, and the options that a test scheduler takes too. */
 export function serviceOf({ work, middleware, zones, keepDays }: Release, host: Host) {
   const handler = (context: JobContext<Input>): Promise<unknown> => attempt(context, host);
-  const entries = Object.entries(work).map(([name, { input, middleware, ...limits }]) => [
+  /** The first call for each failure throws. */
+  const report = ({ namespace, id, idempotencyKey: key }: FailedJob): void => {
+    const { hookCalls } = host.journal;
+    const isFirst = !hookCalls.some((call) => call.key === key);
+    hookCalls.push({ runId: runIdOf(namespace, id), key });
+    if (isFirst) throw new Error("the hook is down");
+  };
+  const entries = Object.entries(work).map(([name, { input, middleware, onFailed, ...limits }]) => [
     name,
-    { ...limits, handler, input: input && anyInput, middleware: middleware && [wrapErrors] },
+    {
+      ...limits,
+      handler,
+      input: input && anyInput,
+      middleware: middleware && [wrapErrors],
+      onFailed: onFailed && report,
+    },
   ]);
   return {
     work: Object.fromEntries(entries),

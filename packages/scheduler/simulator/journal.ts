@@ -60,6 +60,8 @@ export interface Fault extends Span {
 
 export interface Journal {
   readonly attempts: Attempt[];
+  /** The calls of `onFailed`, each with the `idempotencyKey` of its failure. */
+  readonly hookCalls: { readonly runId: string; readonly key: string }[];
   readonly calls: Call[];
   /** By the tag in their input. */
   readonly requests: Map<string, Request>;
@@ -86,6 +88,7 @@ export interface Journal {
 
 export const newJournal = (): Journal => ({
   attempts: [],
+  hookCalls: [],
   calls: [],
   requests: new Map(),
   events: [],

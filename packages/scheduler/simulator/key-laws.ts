@@ -4,6 +4,7 @@ import {
   isExcused,
   keyOf,
   type Law,
+  mayBeDeleted,
   pairs,
   rivalsOf,
   runningAt,
@@ -43,8 +44,7 @@ function* newestInput(journal: Journal): Iterable<string> {
   for (const [first, next] of pairs(debounced, (one) => keyOf(requestOf(one)) as string)) {
     const [newer, older] = [requestOf(first), requestOf(next)];
     // Nothing is known of a Job that is no longer retained.
-    const ttls = valuesOf(journal, newer.job, "ttlSecondsAfterFinished");
-    if (ttls.some((ttl) => ttl !== undefined) || isExcused(journal, first, next)) continue;
+    if (mayBeDeleted(journal, newer.job) || isExcused(journal, first, next)) continue;
     if (older.call.to < newer.call.from) yield `${next.runId} ran after a newer input`;
   }
 }
@@ -58,9 +58,8 @@ function* ids(journal: Journal): Iterable<string> {
     const owners = same.filter(([, one]) => one.stored?.isNew && one.call.from < call.to);
     const [tag, owner] = owners.at(-1) ?? [];
     if (owner === undefined || owner.call.to > call.from) continue;
-    const ttls = valuesOf(journal, owner.job, "ttlSecondsAfterFinished");
     const isRefused = isCallError(call.error) && call.error.code === "notFound";
-    if (isRefused && call.method === "enqueue" && ttls.every((ttl) => ttl === undefined)) {
+    if (isRefused && call.method === "enqueue" && !mayBeDeleted(journal, owner.job)) {
       yield `the repeated id ${job.id} was refused: ${call.error}`;
     }
     const runId = runIdOf(namespace, job.id as string);
@@ -72,7 +71,11 @@ function* ids(journal: Journal): Iterable<string> {
         one.namespace === namespace &&
         one.at - START >= Math.floor(last?.to ?? Infinity),
     );
-    const ttlSeconds = owner.job.ttlSecondsAfterFinished ?? Infinity;
+    const ttlSeconds = Math.max(
+      ...valuesOf(journal, owner.job, "ttlSecondsAfterSucceeded").map(
+        (ttl) => ttl ?? owner.job.ttlSecondsAfterFinished ?? Infinity,
+      ),
+    );
     const isExpired = (end?.at ?? Infinity) - START + ttlSeconds * 1_000 < call.from - 1;
     if (isExpired && stored?.id === job.id && !stored?.isNew)
       yield `${runId} outlived its retention`;

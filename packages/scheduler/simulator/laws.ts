@@ -8,9 +8,11 @@ import {
   hasFault,
   isExcused,
   type Law,
+  mayBeDeleted,
   pairs,
   rivalsOf,
   runningAt,
+  startOf,
   valuesOf,
   wasCalled,
 } from "./facts.ts";
@@ -35,6 +37,7 @@ export const LAWS: Readonly<Record<string, Law>> = {
   retries,
   steps,
   snoozes,
+  hooks,
   concurrency,
   rates,
   order,
@@ -76,12 +79,12 @@ function* lostJobs(journal: Journal): Iterable<string> {
     const mayExpire = [...requests.values()].some(
       (one) =>
         [stored.id, originalIdOf(stored.id)].includes(one.stored?.id ?? stored.id) &&
-        valuesOf(journal, one.job, "ttlSecondsAfterFinished").some((ttl) => ttl !== undefined),
+        mayBeDeleted(journal, one.job),
     );
     const hasEnded = events.some(({ type, jobId }) => jobId === stored.id && ENDS.test(type));
     if (!mayExpire || (!hasEnded && faults.length === 0)) yield `${job.work} ${stored.id} is gone`;
   }
-  for (const { namespace, id, status } of end.jobs) {
+  for (const { namespace, id, status } of end.jobs.filter(({ work }) => !isHook(work))) {
     const runId = runIdOf(namespace, id);
     const hasReturned = attempts.some((one) => one.runId === runId && one.outcome === "returned");
     if (status === "succeeded" && !hasReturned) yield `${runId} succeeded without a handler`;
@@ -90,6 +93,8 @@ function* lostJobs(journal: Journal): Iterable<string> {
 
 /** A rerun has the TTL of the Job that it repeats, and a request with its unique key returns it. */
 const originalIdOf = (id: string): string => id.replace(/-rerun-\d+$/, "");
+
+const isHook = (work: string): boolean => work.endsWith(".onFailed");
 
 const ENDS = /^job\.(succeeded|failed|cancelled)$/;
 
@@ -134,6 +139,23 @@ function* snoozes(journal: Journal): Iterable<string> {
     if (own.some(isSnoozed) && own.every((one) => isSnoozed(one) || one.outcome === "returned")) {
       yield `the snooze of ${jobId} failed attempt ${attempt}`;
     }
+  }
+}
+
+/** `onFailed` is called for each failed Job until it returns, and for no other Job. */
+function* hooks(journal: Journal): Iterable<string> {
+  const { end, hookCalls, events, faults } = journal;
+  for (const { runId } of faults.length > 0 ? [] : hookCalls) {
+    const hasFailed = events.some(
+      (one) => one.type === "job.failed" && runIdOf(one.namespace ?? "", one.jobId ?? "") === runId,
+    );
+    if (!hasFailed) yield `onFailed was called for ${runId}, which has not failed`;
+  }
+  if (wasCalled(journal, "cancelMany")) return;
+  for (const { namespace, id, work, status } of end?.jobs ?? []) {
+    const hasHook = journal.releases.every((release) => release.work[work as "a"]?.onFailed);
+    const { length } = hookCalls.filter(({ runId }) => runId === runIdOf(namespace, id));
+    if (status === "failed" && hasHook && length < 2) yield `onFailed of ${id} ran ${length} times`;
   }
 }
 
@@ -209,7 +231,7 @@ function* times(journal: Journal): Iterable<string> {
   if (wasCalled(journal, "rerun")) return;
   for (const [tag, request] of journal.requests) {
     const { job, stored, namespace } = request;
-    const startAt = Number(job.startAt ?? START) - START;
+    const [startAt] = wasCalled(journal, "promote", "promoteMany") ? [0] : startOf(request);
     const deadline = deadlineOf(journal, request);
     for (const { from, runId } of journal.attempts.filter((one) => one.tag === tag)) {
       if (hasFault(journal, 0, from, ["stepClock"])) continue;
@@ -232,7 +254,7 @@ function deadlineOf(journal: Journal, request: Request): number {
   const { job, call } = request;
   if (job.debounce || wasCalled(journal, "retry", "retryMany")) return Infinity;
   if (job.after && !isUndisturbed(journal)) return Infinity;
-  const startAt = Number(job.startAt ?? START) - START;
+  const [, startAt] = startOf(request);
   const releasedAt = job.after ? readyAt(journal, request) + NOTICE_MS : call.to;
   // The wait for `startAt` is rounded up to a second.
   const countedFrom = startAt > call.from ? Math.max(releasedAt, startAt) + 1_000 : releasedAt;
@@ -265,7 +287,7 @@ function* starts(journal: Journal): Iterable<string> {
     const [{ concurrency, rateLimit, ordered } = {}] = definitionsOf(journal, job.work);
     if (first === undefined || !stored?.isNew || first.runId.includes("rerun")) continue;
     if (concurrency || rateLimit || ordered || job.debounce || job.unique) continue;
-    const from = Math.max(readyAt(journal, request), Number(job.startAt ?? START) - START);
+    const from = Math.max(readyAt(journal, request), startOf(request)[1]);
     const to = from + NOTICE_MS;
     const busy = attempts.filter((one) => one.from < to && one.to > from).length;
     const hasSlot = isScript ? calls.some((call) => isWorking(call, from, to, busy)) : slots > busy;

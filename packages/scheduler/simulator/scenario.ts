@@ -45,7 +45,10 @@ type FunctionsOf<T> = { [K in keyof T]-?: T[K] extends CallableFunction ? K : ne
 type WithFlags<T, K extends keyof T> = Omit<T, K> & { readonly [Name in K]?: true };
 
 /** Its `input` is a schema that accepts any input, and its `middleware` wraps each error. */
-export type Definition = WithFlags<Omit<WorkDefinition, "handler">, "input" | "middleware">;
+export type Definition = WithFlags<
+  Omit<WorkDefinition, "handler">,
+  "input" | "middleware" | "onFailed"
+>;
 
 /** The code that a machine runs. The options that are left out here are always set. */
 export interface Release

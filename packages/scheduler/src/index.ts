@@ -4,10 +4,12 @@ export type { InNamespace, ScheduleScope } from "./api/arguments.ts";
 export type { FlowCalls, PauseOptions, WorkerView, WorkScope } from "./api/flow.ts";
 export type {
   BatchCalls,
+  DeleteCalls,
   Handlers,
   JobCalls,
   JobFor,
   ManageCalls,
+  PromoteCalls,
   TypedJobView,
 } from "./api/jobs.ts";
 export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts";
@@ -26,6 +28,7 @@ export { isCallError, isStoreError, PermanentError, StoreError } from "./model/e
 export type { SchedulerEvent } from "./model/events.ts";
 export type {
   CompleteOptions,
+  FailedJob,
   Handler,
   InputSchema,
   JobContext,

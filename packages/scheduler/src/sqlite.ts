@@ -51,10 +51,10 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
     sendWithin: database.sendWithin,
     notifyAfter: async (_, works) => database.notifyLater("jobs", works),
-    async insertWithin(transaction, jobs, { keepMs } = {}) {
+    async insertWithin(transaction, jobs, { kept } = {}) {
       const send = (...statement: Statement) => database.sendWithin(transaction, ...statement);
       // A synchronous transaction is over before a second round could use a freed id.
-      if (keepMs !== undefined) deleteIfExpired(send, jobs, { now: database.now(), keepMs });
+      if (kept !== undefined) deleteIfExpired(send, jobs, kept, database.now());
       const added = send(insert, [insertRows(jobs)]);
       if (added.length === jobs.length) endWrites(transaction);
       if (added.length > 0) database.notifyLater("jobs", worksOf(jobs));

@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import { isTerminalJob } from "@mesh/jobs";
 import { jobKey } from "./api/arguments.ts";
 import { type FlowCalls, flowCalls } from "./api/flow.ts";
-import type { BatchCalls, JobCalls, ManageCalls } from "./api/jobs.ts";
+import type { BatchCalls, DeleteCalls, JobCalls, ManageCalls, PromoteCalls } from "./api/jobs.ts";
 import { jobCalls, manageCalls } from "./api/jobs.ts";
 import { type ScheduleCalls, scheduleCalls } from "./api/schedules.ts";
 import { type SyncCalls, syncCalls } from "./api/sync.ts";
@@ -34,6 +34,8 @@ export interface TestScheduler<W extends JobHandlers>
     SyncCalls,
     JobCalls<W>,
     ManageCalls,
+    DeleteCalls,
+    PromoteCalls,
     BatchCalls<W>,
     FlowCalls<W>,
     WaitCalls {

@@ -2,6 +2,7 @@ import pg from "pg";
 import { describe, onTestFinished } from "vitest";
 import { postgresStore } from "../src/postgres.ts";
 import type { StoreAt } from "../test/contracts/flow.ts";
+import { jobOptionsContract } from "../test/contracts/job-options.ts";
 import { manyHandlersContract, virtualClockContract } from "../test/contracts/virtual-clock.ts";
 
 const connectionString = process.env.MESH_TEST_POSTGRES_URL;
@@ -19,4 +20,5 @@ describe.skipIf(connectionString === undefined)("on a virtual clock", () => {
   };
   virtualClockContract("PostgreSQL", postgres);
   manyHandlersContract("PostgreSQL", postgres);
+  jobOptionsContract("PostgreSQL", postgres);
 });

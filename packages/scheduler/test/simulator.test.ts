@@ -167,6 +167,7 @@ describe("a law detects an altered journal", () => {
         });
       },
     ],
+    ["hooks", (j) => j.hookCalls.push({ runId: "x", key: "k" })],
     ["concurrency", (_, x) => Object.assign(x, { to: 5_000 })],
     ["rates", (_, x, y) => Object.assign(y, { from: x.from + 500 })],
     ["order", (j, x) => j.attempts.push(again(x))],

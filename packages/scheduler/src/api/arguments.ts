@@ -59,6 +59,8 @@ const OPTIONS = {
   whyJob: { namespace },
   job: { namespace },
   retry: { namespace },
+  promote: { namespace },
+  delete: { namespace },
   cancel: { namespace },
 } satisfies Record<string, Record<string, Check>>;
 

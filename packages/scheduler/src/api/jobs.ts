@@ -6,13 +6,22 @@ import type { EnqueuedJob, JobView } from "../jobs/enqueue.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "../jobs/enqueue.ts";
 import { type Enqueued, insertJobs, lockOf } from "../jobs/insert.ts";
 import { loadUnreserved, sendEvents } from "../jobs/transitions.ts";
-import { type BulkFilter, cancelMatching, retryMatching } from "../manage/bulk.ts";
+import {
+  type BulkFilter,
+  cancelMatching,
+  deleteMatching,
+  promoteMatching,
+  retryMatching,
+} from "../manage/bulk.ts";
 import { retryJobs } from "../manage/retry.ts";
+import { deletion, rewriteJobs } from "../manage/rewrite.ts";
 import { rangeError, unknownJob } from "../model/errors.ts";
+import { jobEvent } from "../model/events.ts";
 import type { Handler, InputSchema, JobHandlers, Snoozed } from "../model/handler.ts";
 import { readJob } from "../model/job-state.ts";
-import type { JobRecord } from "../model/records.ts";
+import type { JobKey, JobRecord } from "../model/records.ts";
 import type { Stored } from "../model/values.ts";
+import { promotion } from "../model/writes.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { checkPart } from "../stores/optional.ts";
@@ -112,13 +121,13 @@ export function jobCalls<W extends JobHandlers>(
       if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
       if (transaction !== undefined) {
         const [result] = await insertJobs(runtime, [record], { transaction });
-        return viewOf((await result) as Enqueued);
+        return viewOf(runtime, record, (await result) as Enqueued);
       }
       insertShared ??= batched(
         (records, isMixed) => insertJobs(runtime, records, { batch: isMixed ? "mixed" : "shared" }),
         lockOf,
       );
-      return viewOf(await insertShared(record));
+      return viewOf(runtime, record, await insertShared(record));
     },
     async enqueueMany(jobs, options) {
       checkCallOptions("enqueueMany", options);
@@ -135,7 +144,8 @@ export function jobCalls<W extends JobHandlers>(
         if (checking) await checking;
         if (possibleOwner(record.id)) await checkNoOwner(runtime.store, record, transaction);
       }
-      return (await Promise.all(await insertJobs(runtime, records, { transaction }))).map(viewOf);
+      const results = await Promise.all(await insertJobs(runtime, records, { transaction }));
+      return results.map((result, i) => viewOf(runtime, records[i] as JobRecord, result));
     },
     async job(id, options) {
       const key = jobKey("job", id, options);
@@ -174,8 +184,33 @@ export interface ManageCalls {
   cancelMany(filter: BulkFilter): Promise<{ readonly count: number }>;
 }
 
+/** The scheduler's methods for deleting finished Jobs before their retention ends. */
+export interface DeleteCalls {
+  /** Deletes a finished Job, which frees its id. Returns false if it has not finished. */
+  delete(jobId: string, options?: InNamespace): Promise<boolean>;
+  /** Deletes the matching finished Jobs, in batches. */
+  deleteMany(filter: BulkFilter): Promise<{ readonly count: number }>;
+}
+
+/** The scheduler's methods for starting Jobs early. Limits and pauses still hold. */
+export interface PromoteCalls {
+  /** Makes a delayed, snoozed or backing-off Job due now. Returns false for any other Job. */
+  promote(jobId: string, options?: InNamespace): Promise<boolean>;
+  /** Promotes the matching Jobs, in batches. */
+  promoteMany(filter: BulkFilter): Promise<{ readonly count: number }>;
+}
+
 /** `onCancelled` lets this process's worker abort its handlers without a notification. */
-export function manageCalls(ready: () => Promise<Runtime>, onCancelled?: () => void): ManageCalls {
+export function manageCalls(
+  ready: () => Promise<Runtime>,
+  onCancelled?: () => void,
+): ManageCalls & DeleteCalls & PromoteCalls {
+  const load = async (key: JobKey): Promise<readonly [Runtime, readonly JobRecord[]]> => {
+    const runtime = await ready();
+    const records = await runtime.store.loadJobs([key]);
+    if (records.length === 0) throw unknownJob(key);
+    return [runtime, records];
+  };
   return {
     async jobs(query = {}) {
       checkFilter("jobs", query);
@@ -186,10 +221,7 @@ export function manageCalls(ready: () => Promise<Runtime>, onCancelled?: () => v
       return countJobs((await ready()).store, options.namespace);
     },
     async retry(id, options) {
-      const key = jobKey("retry", id, options);
-      const runtime = await ready();
-      const records = await runtime.store.loadJobs([key]);
-      if (records.length === 0) throw unknownJob(key);
+      const [runtime, records] = await load(jobKey("retry", id, options));
       const { count, refusals } = await retryJobs(runtime, records);
       if (refusals.length > 0)
         throw rangeError("conflict", `${id} cannot be retried: ${refusals[0]}`);
@@ -204,6 +236,22 @@ export function manageCalls(ready: () => Promise<Runtime>, onCancelled?: () => v
       const count = await cancelMatching(await ready(), filter);
       onCancelled?.();
       return { count };
+    },
+    async promote(id, options) {
+      const [{ store }, records] = await load(jobKey("promote", id, options));
+      return (await rewriteJobs(store, records, (job) => promotion(job, store.now()))) > 0;
+    },
+    async promoteMany(filter, extra?: unknown) {
+      checkFilter("promoteMany", filter, extra);
+      return { count: await promoteMatching(await ready(), filter) };
+    },
+    async delete(id, options) {
+      const [{ store }, records] = await load(jobKey("delete", id, options));
+      return (await rewriteJobs(store, records, deletion)) > 0;
+    },
+    async deleteMany(filter, extra?: unknown) {
+      checkFilter("deleteMany", filter, extra);
+      return { count: await deleteMatching(await ready(), filter) };
     },
   };
 }
@@ -220,6 +268,17 @@ function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecor
   return record;
 }
 
-function viewOf({ record: { id, namespace, work, status }, isNew }: Enqueued): JobView {
+/** Warns if the request got a Job of another handler, because its own work is then not done. */
+function viewOf(
+  { emit, store }: Runtime,
+  request: JobRecord,
+  { record, isNew }: Enqueued,
+): JobView {
+  const { id, namespace, work, status } = record;
+  if (work !== request.work) {
+    const what = `no Job for ${request.work} was enqueued, because ${id} is a Job of ${work}`;
+    const message = `${what}: all handlers share one set of ids, so add a prefix or use unique`;
+    emit(jobEvent("job.problem", record, { at: store.now(), message }));
+  }
   return { id, namespace, work, status: status as JobView["status"], isNew };
 }

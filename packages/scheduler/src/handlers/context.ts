@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
 import { type Instant, mapOf, numberFrom } from "@mesh/input";
-import { currentTask } from "@mesh/jobs";
+import { currentTask, isLastAttempt } from "@mesh/jobs";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import type { JobContext, Snoozed } from "../model/handler.ts";
+import { decodeInput } from "../model/input.ts";
 import { factsOf, readJob, type WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE, type JobRecord, type JobWrite } from "../model/records.ts";
 import { checkPart } from "../stores/optional.ts";
@@ -34,6 +35,14 @@ const IDEMPOTENCY_KEY: PropertyDescriptor = {
   configurable: true,
   get(this: WithSource): string {
     return idempotencyKeyOf(this[SOURCE].attempt.record);
+  },
+};
+const IS_LAST_ATTEMPT: PropertyDescriptor = {
+  enumerable: true,
+  configurable: true,
+  get(this: WithSource): boolean {
+    const { attempt, runtime } = this[SOURCE];
+    return isLastAttempt(readJob(attempt.record), runtime.store.now());
   },
 };
 
@@ -88,17 +97,25 @@ export function contextOf(source: AttemptSource, ownsFunctions: boolean): JobCon
   const context: { -readonly [K in keyof JobContext]: JobContext[K] } = ownsFunctions
     ? functionsOf(source)
     : Object.create(INHERITED);
-  context.input = source.spec.input;
+  context.input = decodeInput(source.spec).input;
   context.runId = runIdOf(record);
   context.namespace = record.namespace;
   context.work = record.work;
   context.attempt = attemptNumber(record);
+  context.group = source.spec.group;
+  context.priority = source.spec.priority ?? 0;
+  context.enqueuedAt = new Date(record.createdAt);
   context.scheduledAt = scheduledAt === undefined ? undefined : new Date(scheduledAt);
   context.missed = standsFor && { since: new Date(standsFor.firstAt), count: standsFor.count };
   Object.defineProperty(context, SOURCE, { value: source });
   Object.defineProperty(context, "idempotencyKey", IDEMPOTENCY_KEY);
+  Object.defineProperty(context, "isLastAttempt", IS_LAST_ATTEMPT);
   return Object.defineProperty(context, "signal", SIGNAL);
 }
+
+/** The Job of a context that `contextOf` made. */
+export const recordOf = (context: JobContext): JobRecord =>
+  (context as JobContext & WithSource)[SOURCE].attempt.record;
 
 /** An id is one Job's within its namespace only, and may itself look like one with a namespace. */
 function runIdOf({ namespace, id }: JobRecord): string {

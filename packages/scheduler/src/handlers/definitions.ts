@@ -1,13 +1,7 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { typeError } from "../model/errors.ts";
-import type {
-  AnyHandler,
-  JobDefaults,
-  JobHandlers,
-  Middleware,
-  WorkDefinition,
-} from "../model/handler.ts";
+import type { JobDefaults, JobHandlers, Middleware, WorkDefinition } from "../model/handler.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Definitions } from "../runtime/context.ts";
 import type { HandlerRecord, WorkerRecord } from "../stores/flow.ts";
@@ -15,6 +9,7 @@ import { checkPart, partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { checkInput } from "../validation/schema.ts";
 import { composeHandler } from "./execute.ts";
+import { withFailureHooks } from "./failure-hook.ts";
 
 /** How long a process relies on the defaults that workers stored. */
 const CACHE_MS = 1_000;
@@ -30,13 +25,16 @@ export function definitionsOf(
 ): Definitions {
   const { now } = store;
   const { flow } = partsOf(store);
-  const entries = Object.entries(work) as [string, AnyHandler][];
+  const entries = withFailureHooks(work);
   const definitions = entries.map(
     ([name, given]) =>
       [name, typeof given === "function" ? { handler: given, input: undefined } : given] as const,
   );
   const records = definitions.map(([name, definition]) => handlerRecord(name, definition));
   if (records.some(({ limits }) => limits)) checkPart(store, "flow");
+  const ownHooks = worksWithHook(records);
+  if (ownHooks.size > 0) checkPart(store, "storesFollowUps");
+  let storedHooks: typeof ownHooks = new Set();
   const schemas = new Map(definitions.map(([name, { input }]) => [name, input]));
   const own = defaultsByWork(records);
   let stored: typeof own = new Map();
@@ -44,6 +42,7 @@ export function definitionsOf(
   let reading: Promise<void> | undefined;
   const keep = (records: readonly HandlerRecord[]): undefined => {
     stored = defaultsByWork(records);
+    storedHooks = worksWithHook(records);
     readAt = performance.now();
   };
   const read = async (transaction?: unknown): Promise<void> =>
@@ -89,6 +88,7 @@ export function definitionsOf(
         return limit === undefined ? [] : [[work, limit]];
       }),
     ),
+    hasOnFailed: (name) => (own.has(name) ? ownHooks : storedHooks).has(name),
     names: () => [...new Set([...own.keys(), ...stored.keys()])],
     async declare(emit, select = async (works) => works) {
       if (records.length === 0) return;
@@ -150,15 +150,24 @@ export function decideOwnership({ self, workers, isStarting, now }: OwnershipFac
   };
 }
 
+/** Any process can fail a Job at its deadline, so all must know whether `onFailed` follows. */
+type StoredDefaults = JobDefaults & { readonly hasOnFailed?: true };
+
+const storedDefaultsOf = ({ defaults = "{}" }: HandlerRecord): StoredDefaults =>
+  JSON.parse(defaults);
+
+const worksWithHook = (records: readonly HandlerRecord[]): ReadonlySet<string> =>
+  new Set(records.filter((one) => storedDefaultsOf(one).hasOnFailed).map(({ work }) => work));
+
 function handlerRecord(
   work: string,
   definition: Omit<WorkDefinition, "handler" | "input">,
 ): HandlerRecord {
-  const { concurrency, rateLimit, ordered, defaults = {} } = definition;
+  const { concurrency, rateLimit, ordered, defaults, onFailed } = definition;
   const json = (value: object): string | undefined =>
     JSON.stringify(value).replace(/^\{\}$/, "") || undefined;
   const limits = json({ concurrency, rateLimit, ordered: ordered || undefined });
-  return { work, limits, defaults: json(defaults) };
+  return { work, limits, defaults: json({ ...defaults, hasOnFailed: onFailed && true }) };
 }
 
 const describe = ({ limits = "{}", defaults = "{}" }: HandlerRecord): string =>
@@ -167,5 +176,10 @@ const describe = ({ limits = "{}", defaults = "{}" }: HandlerRecord): string =>
 function defaultsByWork(
   records: readonly HandlerRecord[],
 ): ReadonlyMap<string, JobDefaults | undefined> {
-  return new Map(records.map(({ work, defaults }) => [work, defaults && JSON.parse(defaults)]));
+  return new Map(
+    records.map((record) => {
+      const { hasOnFailed: _, ...defaults } = storedDefaultsOf(record);
+      return [record.work, Object.keys(defaults).length === 0 ? undefined : defaults];
+    }),
+  );
 }

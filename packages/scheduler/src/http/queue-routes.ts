@@ -1,7 +1,7 @@
 import { mapOf, oneOf } from "@mesh/input";
 import type { ChartRange } from "@mesh/views";
 import type { FlowCalls } from "../api/flow.ts";
-import type { ManageCalls } from "../api/jobs.ts";
+import type { DeleteCalls, ManageCalls, PromoteCalls } from "../api/jobs.ts";
 import { cached } from "../inspect/cache.ts";
 import { DASHBOARD_FIELDS, FILTER_FIELDS } from "../inspect/filter.ts";
 import { type Naming, readQueueJob } from "../inspect/job-page.ts";
@@ -75,7 +75,7 @@ const MONITOR_ROUTES: readonly Route[] = [
 
 /** The routes that only the library's handler serves. `jobs/NAME` would hide a Job with that id. */
 export function queueRoutes(
-  calls: ManageCalls & FlowCalls<JobHandlers>,
+  calls: ManageCalls & DeleteCalls & PromoteCalls & FlowCalls<JobHandlers>,
   onCancelled: () => void,
 ): readonly Route[] {
   return [
@@ -95,6 +95,18 @@ export function queueRoutes(
     post(/^jobs\/([^/]+)\/retry$/, NAMESPACE, async (_, id, query) => ({
       retried: await calls.retry(id, query),
     })),
+    post(/^jobs\/([^/]+)\/promote$/, NAMESPACE, async (_, id, query) => ({
+      promoted: await calls.promote(id, query),
+    })),
+    post(/^jobs\/([^/]+)\/delete$/, NAMESPACE, async (_, id, query) => ({
+      deleted: await calls.delete(id, query),
+    })),
+    post(/^promote-many$/, Object.keys(FILTER_FIELDS.promoteMany), (_, __, query) =>
+      calls.promoteMany(bulkFilterOf(query)),
+    ),
+    post(/^delete-many$/, Object.keys(FILTER_FIELDS.deleteMany), (_, __, query) =>
+      calls.deleteMany(bulkFilterOf(query)),
+    ),
     post(/^retry-many$/, Object.keys(FILTER_FIELDS.retryMany), (_, __, query) =>
       calls.retryMany(bulkFilterOf(query)),
     ),

@@ -44,6 +44,7 @@ function summarizeError(message: string, spec: string): ErrorSummary {
 function oneLine(text: string): string {
   const [first = "", ...rest] = text
     .replace(/\n +code: .*/, "")
+    .replace(/\n +\{ \w+: .*\}\s*$/, "")
     .trim()
     .split(/\s*\n\s*/);
   if (/[[{]$/.test(first)) return [first, ...rest].join(" ");

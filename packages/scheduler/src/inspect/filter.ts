@@ -3,7 +3,7 @@ import { flag, isInstant, mapOf, oneOf, quote, wholeNumber } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import { typeError } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
-import { storedState } from "../model/job-state.ts";
+import { factsOf, storedState } from "../model/job-state.ts";
 import { queuedStateOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -14,11 +14,13 @@ import { lastErrorOf } from "./error-pattern.ts";
 
 /** Selects the Jobs that match every given field. */
 export interface JobsFilter {
-  /** All namespaces if omitted, or `default` with a `group`. */
+  /** All namespaces if omitted, or `default` with a `group` or `unique`. */
   readonly namespace?: string | undefined;
   readonly work?: string | undefined;
   readonly status?: JobStatus | undefined;
   readonly group?: string | undefined;
+  /** The `unique` key with which a Job was enqueued. */
+  readonly unique?: string | undefined;
   /** Inclusive bounds on the creation time, or on the failure time if the status is `failed`. */
   readonly since?: When | undefined;
   readonly until?: When | undefined;
@@ -51,6 +53,7 @@ const FILTER = {
   namespace: namespaceName,
   work: text,
   group: text,
+  unique: text,
   since: anyValue,
   until: anyValue,
   search: text,
@@ -67,6 +70,8 @@ export const FILTER_FIELDS: Readonly<Record<FilterCall, Readonly<Record<string, 
   counts: { namespace: namespaceName },
   retryMany: { ...FILTER, status: oneOf(["failed"]), dryRun: flag },
   cancelMany: { ...FILTER, status: oneOf(["pending", "running"]), dryRun: flag },
+  promoteMany: { ...FILTER, status: oneOf(["pending"]), dryRun: flag },
+  deleteMany: { ...FILTER, status: oneOf(["succeeded", "failed", "cancelled"]), dryRun: flag },
 };
 
 export const DASHBOARD_FIELDS: Readonly<Record<string, Check>> = {
@@ -77,7 +82,7 @@ export const DASHBOARD_FIELDS: Readonly<Record<string, Check>> = {
   cursor: anyValue,
 };
 
-type FilterCall = "jobs" | "counts" | "retryMany" | "cancelMany";
+type FilterCall = "jobs" | "counts" | "retryMany" | "cancelMany" | "promoteMany" | "deleteMany";
 
 /** `extra` is a second argument: ignoring a `dryRun` there would change Jobs. */
 export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown): void {
@@ -91,7 +96,7 @@ export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown):
 }
 
 export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilter): Selection {
-  const { work, status, group, error, waiting, asOf } = filter;
+  const { work, status, group, unique, error, waiting, asOf } = filter;
   if (waiting !== undefined && status !== "pending") {
     throw typeError("invalidArgument", "waiting applies to queued Jobs: add status=pending");
   }
@@ -109,10 +114,11 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
   const hasError = (record: JobRecord): boolean =>
     error === undefined ||
     lastErrorOf(storedState(record), record.spec, redactor?.textOf(record)).pattern === error;
+  const namespace = unique === undefined ? filter.namespace : namespaceOf(filter);
   return {
     scan: {
       // A group's key contains its namespace.
-      namespace: group === undefined ? filter.namespace : undefined,
+      namespace: group === undefined ? namespace : undefined,
       groupKey: group && groupKeyOf(namespaceOf(filter), group),
       work,
       status,
@@ -122,6 +128,7 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
       hint: redactor ? undefined : filter.search && hintOf(filter.search),
     },
     matches: (record) =>
+      (unique === undefined || factsOf(record).unique === unique) &&
       (!usesFailureTime || isInSpan(storedState(record).job?.completedAt ?? record.createdAt)) &&
       (asOf === undefined || hadStatusAt(record, asOf)) &&
       (waiting === undefined || queuedStateOf(record, now) === waiting) &&

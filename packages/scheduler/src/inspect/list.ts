@@ -1,12 +1,20 @@
-import type { JobStatus } from "@mesh/jobs";
+import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import type { JobRow } from "@mesh/views";
 import { sumOf } from "../model/collections.ts";
+import { flowColumns } from "../model/flow-keys.ts";
 import { byKeyText, type JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobFilter, JobScan, ScannedJobs } from "../stores/listing.ts";
+import {
+  isInScan,
+  type JobFilter,
+  type JobPosition,
+  type JobScan,
+  type ScannedJobs,
+} from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
-import type { DashboardFilter, JobsFilter } from "./filter.ts";
+import { namespaceOf } from "../validation/input.ts";
+import type { DashboardFilter, JobsFilter, Selection } from "./filter.ts";
 import { formatCursor, parseCursor, selectionOf } from "./filter.ts";
 import { jobRow, type Naming } from "./job-page.ts";
 import { type JobDetails, jobDetails } from "./views.ts";
@@ -52,6 +60,8 @@ export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<Jobs
   return { items, cursor: formatCursor(next), ...(items.length < limit && { isPartial: true }) };
 }
 
+type FindQuery = DashboardFilter & { readonly cursor?: string | undefined; readonly limit: number };
+
 interface FindOptions extends Partial<Pick<JobScan, "order" | "after" | "createdUntil">> {
   /** How many Jobs beyond the limit may be read. */
   readonly extra?: number;
@@ -60,11 +70,50 @@ interface FindOptions extends Partial<Pick<JobScan, "order" | "after" | "created
 /** Matching Jobs, unredacted, from a bounded read. A `limit` of `Infinity` returns all it finds. */
 export async function findJobs(
   runtime: Runtime,
-  query: DashboardFilter & { readonly cursor?: string | undefined; readonly limit: number },
-  { extra = EXTRA_CANDIDATES, ...bounds }: FindOptions = {},
+  query: FindQuery,
+  options: FindOptions = {},
 ): Promise<ScannedJobs> {
-  const { cursor, limit } = query;
-  const { scan, matches } = selectionOf(runtime, query);
+  const { cursor, limit, unique, status } = query;
+  const selection = selectionOf(runtime, query);
+  if (unique === undefined) return scanJobs(runtime, query, selection, options);
+  // An index finds the unfinished Jobs of a key, however old they are, so they come first.
+  const isFirstPage = (cursor ?? options.after) === undefined;
+  const holders = isFirstPage ? await findHolders(runtime, query, selection) : [];
+  if (status === "pending" || status === "running") return { records: holders };
+  const matches = (job: JobRecord): boolean =>
+    isTerminalJob(job.status as JobStatus) && selection.matches(job);
+  const rest = { ...query, limit: Math.max(0, limit - holders.length) };
+  const { records, next } = await scanJobs(runtime, rest, { ...selection, matches }, options);
+  return { records: [...holders, ...records], next };
+}
+
+/** The selected Jobs that hold the filter's unique key: at most one for each handler. */
+async function findHolders(
+  { store, redactor }: Runtime,
+  filter: JobsFilter,
+  { scan, matches }: Selection,
+): Promise<readonly JobRecord[]> {
+  const namespace = namespaceOf(filter);
+  const { uniqueKey = "" } = flowColumns(namespace, {}, filter) ?? {};
+  const works = filter.work ? [filter.work] : Object.keys(await countJobs(store, namespace));
+  const keys = works.map((work) => ({ work, uniqueKey }));
+  if (keys.length === 0) return [];
+  const found = await partsOf(store).flow.transact((tx) => tx.findByKey(keys));
+  await redactor?.prepare(found);
+  return found
+    .filter((job) => isInScan(job, scan) && matches(job))
+    .sort((a, b) => b.createdAt - a.createdAt);
+}
+
+/** A position from which a scan in descending order reads every Job. */
+const BEFORE_NEWEST: JobPosition = { createdAt: Date.UTC(9999, 0), namespace: "z", id: "z" };
+
+async function scanJobs(
+  runtime: Runtime,
+  { cursor, limit }: FindQuery,
+  { scan, matches }: Selection,
+  { extra = EXTRA_CANDIDATES, ...bounds }: FindOptions,
+): Promise<ScannedJobs> {
   const found: JobRecord[] = [];
   let after = cursor === undefined ? bounds.after : parseCursor(cursor);
   let size = Number.isFinite(limit) ? limit + 1 : 100;
@@ -80,7 +129,7 @@ export async function findJobs(
     });
     await runtime.redactor?.prepare(page.records);
     found.push(...page.records.filter(matches));
-    after = found.length > limit ? found[limit - 1] : page.next;
+    after = found.length > limit ? (found[limit - 1] ?? BEFORE_NEWEST) : page.next;
     if (found.length > limit || page.records.length < size) break;
     const bytes = sumOf(page.records, bytesOf);
     jobsLeft -= size;

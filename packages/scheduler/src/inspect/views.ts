@@ -2,6 +2,7 @@ import type { ScheduleSpec, ScheduleState } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
 import { logOf } from "../handlers/progress.ts";
+import { decodeInput } from "../model/input.ts";
 import { factsOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import type { JobRecord, ScheduleRecord } from "../model/records.ts";
 import { type JobTemplate, scheduleFields } from "../model/schedule.ts";
@@ -45,7 +46,7 @@ export function scheduleView(record: ScheduleRecord): ScheduleView {
     spec,
     ...(key !== undefined && { ...declared, id: name, spec: { ...spec, ...declared } }),
     ...present({ owner }),
-    jobTemplate: JSON.parse(template) as JobTemplate,
+    jobTemplate: decodeInput(JSON.parse(template) as JobTemplate),
     createdAt: new Date(createdAt),
     ...(wakeAt === undefined || waitsForRun ? {} : { nextAt: new Date(wakeAt) }),
     waitsForRun,
@@ -127,7 +128,7 @@ export function jobDetails(record: JobRecord): JobDetails {
   const { namespace, id, work, createdAt } = record;
   const { status, attempts = 0, message, ...times } = summaryOf(record);
   const [startedAt, endedAt] = [dateOf(times.lastStartedAt), dateOf(times.endedAt)];
-  const { input, group, priority } = readJob(record).job.spec;
+  const { input, group, priority } = decodeInput(readJob(record).job.spec);
   const { value: result, error: resultError } = decodeOutcome(record.result);
   return {
     namespace,

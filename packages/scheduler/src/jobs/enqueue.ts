@@ -3,6 +3,7 @@ import { isLabel, parseInstant, quote } from "@mesh/input";
 import { createJob, type JobPolicy } from "@mesh/jobs";
 import { deadlineWithDelay } from "@mesh/jobs/deadlines";
 import { rangeError, typeError } from "../model/errors.ts";
+import { encodeInput } from "../model/input.ts";
 import { newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import { asBlocked } from "../model/phase.ts";
 import type { JobKey, JobRecord, ScheduleRecord } from "../model/records.ts";
@@ -15,12 +16,14 @@ import { optionalInstantOf, type When } from "../validation/instants.ts";
 export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   /** The name of a handler. */
   readonly work: string;
-  /** Plain data for the handler, at most 256 KiB as JSON. */
+  /** Plain data and `Date`s for the handler, at most 256 KiB as JSON. */
   readonly input?: unknown;
   /** Deduplicates the Job for as long as it is retained. Generated if omitted. */
   readonly id?: string | undefined;
   /** The earliest start time. */
   readonly startAt?: When | undefined;
+  /** The same as a delay from now, by the database's clock. */
+  readonly delaySeconds?: number | undefined;
   /** Whether an attempt lost with its worker counts against `backoffLimit`. */
   readonly countsLost?: boolean | undefined;
   /** Higher starts first, among the due Jobs of its handler and group. 0 by default. */
@@ -56,15 +59,20 @@ export function recordOfJob(
   const {
     id = runtime.newId(),
     startAt,
+    delaySeconds,
     unique,
     debounce,
     after: given,
     ...rest
-  } = runtime.definitions?.withDefaults(job) ?? job;
+  } = encodeInput(runtime.definitions?.withDefaults(job) ?? job);
   const now = runtime.store.now();
   const at = debounce
     ? debouncedDueAt(debounce, { firstAt: now, lastAt: now })
-    : optionalInstantOf(startAt, "startAt", now);
+    : optionalInstantOf(
+        delaySeconds ? now + Math.ceil(delaySeconds * 1000) : startAt,
+        "startAt",
+        now,
+      );
   checkIdIsFree(id);
   const after = given?.length ? [...new Set(given)] : undefined;
   const spec: WorkSpec = Object.assign(rest, { name: nameOf(rest.work) });

@@ -6,7 +6,7 @@ import { StoreError } from "../model/errors.ts";
 import { factsOf, flowOf, readJob } from "../model/job-state.ts";
 import { dueAtOf, isActive, isBlocked } from "../model/phase.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
-import { expiryOf, removal } from "../model/writes.ts";
+import { expiryOf, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import { partsOf } from "../stores/optional.ts";
@@ -78,7 +78,7 @@ async function insertWithIds(
   if ((batch ?? transaction) === undefined && requests.length > 1)
     await byId(runtime, writer, requests);
   const offered = withoutRepeats(requests);
-  const options = { isOneCall: batch !== "mixed", keepMs: retention.jobSeconds * 1000 };
+  const options = { isOneCall: batch !== "mixed", kept: keptJobsOf(retention) };
   const keys = new Set((await store.insertJobs(offered, transaction, options)).map(keyText));
   const added = new Set(offered.filter((job) => keys.has(keyText(job))));
   const left = requests.filter((job) => !added.has(job));

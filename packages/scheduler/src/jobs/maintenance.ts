@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import { jobEvent } from "../model/events.ts";
 import { replayJob } from "../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
-import { advanceJob, expiryOf, isOver, removal } from "../model/writes.ts";
+import { advanceJob, expiryOf, isOver, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
 import { type RetentionProgress, sweepRetention } from "./retention.ts";
@@ -51,17 +51,20 @@ const DELETE_PAGE = 5_000;
 const RETENTION_PAUSE_MS = 1_000;
 const MAX_RETENTION_PAUSE_MS = 30_000;
 
+/** How long a service leaves an expired Job, so that a pending `waitFor` in any process reads it. */
+export const EXPIRY_LAG_MS = 2_000;
+
 /** A slow pass, as over the dead rows that an old snapshot keeps, is followed by a longer wait. */
 const retentionPauseMs = (tookMs: number): number =>
   Math.min(Math.max(10 * tookMs, RETENTION_PAUSE_MS), MAX_RETENTION_PAUSE_MS);
 
 /** Applies deadlines and deletes expired Jobs. Returns when to run again. */
-export async function passTime(runtime: Runtime): Promise<number | undefined> {
+export async function passTime(runtime: Runtime, lagMs = 0): Promise<number | undefined> {
   const { store } = runtime;
   const hasMoreDeadlines = await passDeadlines(runtime);
   const now = store.now();
   // Last, so that its failure delays no deadline.
-  const retention = await passRetention(runtime);
+  const retention = await passRetention(runtime, lagMs);
   if (hasMoreDeadlines || retention === "more") return now;
   const next = await store.nextWakeAt();
   if (retention === "done" && (next === undefined || next > now)) return next;
@@ -76,10 +79,10 @@ export async function applyDeadlines(runtime: Runtime): Promise<Instant | undefi
 }
 
 /** Deletes a page of what has expired. Returns when to run again, which may be a little late. */
-export async function applyRetention(runtime: Runtime): Promise<Instant | undefined> {
+export async function applyRetention(runtime: Runtime, lagMs = 0): Promise<Instant | undefined> {
   const { store } = runtime;
   const beganAt = store.now();
-  const retention = await passRetention(runtime);
+  const retention = await passRetention(runtime, lagMs);
   if (retention === "more") return store.now();
   // The next wake may be a deadline, but finding the next expiry could read every deadline.
   const next = retention === "busy" ? store.now() : await store.nextWakeAt();
@@ -95,12 +98,12 @@ async function passDeadlines(runtime: Runtime): Promise<boolean> {
   return due.length === PAGE;
 }
 
-async function passRetention(runtime: Runtime): Promise<RetentionProgress> {
+async function passRetention(runtime: Runtime, lagMs: number): Promise<RetentionProgress> {
   const { store, retention } = runtime;
-  const keepMs = retention.jobSeconds * 1000;
-  const page = await store.deleteExpired?.({ keepMs, limit: DELETE_PAGE });
+  const page = await store.deleteExpired?.({ ...keptJobsOf(retention), limit: DELETE_PAGE, lagMs });
   if (page?.isBusy) return "busy";
-  const due = page?.undecided ?? (await store.wakingJobs(PAGE, "expiries"));
+  const isPastLag = ({ wakeAt = 0 }: JobRecord): boolean => wakeAt + lagMs <= store.now();
+  const due = page?.undecided ?? (await store.wakingJobs(PAGE, "expiries")).filter(isPastLag);
   await wakeJobs(runtime, due);
   // The sweep waits for the end of a backlog, all of which it would otherwise read.
   return (page?.hasMore ?? due.length === PAGE) ? "more" : sweepRetention(runtime);

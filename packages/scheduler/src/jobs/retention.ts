@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { readJob } from "../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
-import { expiryOf } from "../model/writes.ts";
+import { expiryOf, keptJobsOf, type Retention } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
 
@@ -35,7 +35,7 @@ export async function sweepRetention(runtime: Runtime): Promise<RetentionProgres
     after: undefined,
   };
   progressOf.set(runtime, progress);
-  const shortestMs = Math.min(retention.jobSeconds * 1000, keep.ledgerMs, keep.evidenceMs);
+  const shortestMs = Math.min(shortestKeepMs(retention), keep.ledgerMs, keep.evidenceMs);
   const intervalMs = Math.max(MIN_INTERVAL_MS, Math.min(shortestMs / 10, MAX_INTERVAL_MS));
   if (progress.sweptAt !== undefined && Math.abs(now - progress.sweptAt) < intervalMs)
     return "done";
@@ -50,11 +50,14 @@ export async function sweepRetention(runtime: Runtime): Promise<RetentionProgres
   return "done";
 }
 
+const shortestKeepMs = (retention: Retention): number =>
+  Math.min(...Object.values(keptJobsOf(retention)));
+
 async function shortenExpiries(
   { store, retention }: Runtime,
   progress: Progress,
 ): Promise<RetentionProgress> {
-  const query = { keepMs: retention.jobSeconds * 1000, after: progress.after, limit: SWEEP_PAGE };
+  const query = { keepMs: shortestKeepMs(retention), after: progress.after, limit: SWEEP_PAGE };
   const records = await partsOf(store).longKeptJobs(query);
   const writes = records.flatMap((before): JobWrite[] => {
     if (retention.mayShorten?.(before.work) === false) return [];

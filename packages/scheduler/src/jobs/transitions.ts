@@ -3,8 +3,9 @@ import type { Instant } from "@mesh/input";
 import { currentTask, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
 import { groupBy } from "../model/collections.ts";
 import { jobEvent, jobEvents, withError } from "../model/events.ts";
+import { hookJobOf } from "../model/failure-hook.ts";
 import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
-import { isLeased } from "../model/phase.ts";
+import { isFinished, isLeased } from "../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { errorOf } from "../model/values.ts";
@@ -54,6 +55,7 @@ export async function sendEvents(
     const byJob = groupBy(left, ({ pending }) => keyText(pending.record));
     let jobs = Array.from(byJob.values(), (items) => advance(items, retention));
     if (jobs.some(needsArchive)) jobs = await Promise.all(jobs.map((job) => archive(store, job)));
+    if (jobs.some(failsForGood)) jobs = await withHooks(runtime, jobs);
     const writes = jobs.map(({ write }) => write).filter((write) => write !== undefined);
     const keys = writes.length === 0 ? [] : await store.saveJobs(writes);
     const written = keys.length === writes.length ? undefined : new Set(keys.map(keyText));
@@ -84,7 +86,8 @@ export function prepareEvent(
 ): { readonly write: JobWrite; publish(): void } | undefined {
   if (pending.record.scheduleUid !== undefined) return undefined;
   const job = advance([{ pending, index: 0 }], runtime.retention);
-  const write = needsArchive(job) ? undefined : job.write;
+  const needsHook = failsForGood(job) && runtime.definitions?.hasOnFailed(pending.record.work);
+  const write = needsHook || needsArchive(job) ? undefined : job.write;
   return write && { write, publish: () => publish(runtime, job, [], runtime.store.now()) };
 }
 
@@ -107,6 +110,26 @@ function advance(items: readonly Item[], retention: Retention): Advanced {
   const { steps, write } = advanceByAll(record, state, events, retention);
   const returned = items.find((item, i) => item.pending.result && steps[i]?.outcome === "advanced");
   return { items, steps, write: withResult(write, returned?.pending.result) };
+}
+
+/** A Job that fails at its deadline counts only once its attempt has stopped. */
+function failsForGood({ write }: Advanced): boolean {
+  return write?.next?.status === "failed" && isFinished(write.next) && !isFinished(write.before);
+}
+
+/** Adds the Job that calls `onFailed` to each write that needs it. */
+async function withHooks(runtime: Runtime, jobs: readonly Advanced[]): Promise<Advanced[]> {
+  const { definitions, newId, store } = runtime;
+  await definitions?.refresh(
+    jobs.filter(failsForGood).map(({ write }) => write?.before.work ?? ""),
+  );
+  return jobs.map((job) => {
+    const { write } = job;
+    if (!write?.next || !failsForGood(job) || !definitions?.hasOnFailed(write.next.work))
+      return job;
+    const followUp = hookJobOf(readJob(write.next), newId(), store.now());
+    return { ...job, write: { ...write, followUp } };
+  });
 }
 
 function needsArchive({ items }: Advanced): boolean {

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { isStateError, type JobStatus } from "@mesh/jobs";
+import { isStateError } from "@mesh/jobs";
 import type { BulkStep } from "@mesh/views";
 import type { DashboardFilter, JobsFilter } from "../inspect/filter.ts";
 import { formatCursor, parseCursor, selectionOf } from "../inspect/filter.ts";
@@ -8,23 +8,37 @@ import { type PendingEvent, sendEvents } from "../jobs/transitions.ts";
 import { sumOf } from "../model/collections.ts";
 import { readJob } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
+import { promotion } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobPosition, JobScan } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
+import { deletion, MAX_ROUNDS, rewriteJobs, type WriteOf, writesOf } from "./rewrite.ts";
 
-/** The argument of `retryMany` and `cancelMany`. */
+/** The argument of `retryMany`, `cancelMany`, `promoteMany` and `deleteMany`. */
 export interface BulkFilter extends JobsFilter {
   /** Counts the Jobs that the call would change, and changes none. */
   readonly dryRun?: boolean | undefined;
 }
 
 const BATCH = 500;
-/** How often a Job that keeps changing is tried. */
-const MAX_ROUNDS = 10;
 
-export const retryMatching = (runtime: Runtime, filter: BulkFilter): Promise<number> =>
-  changeMatching(runtime, { ...filter, status: "failed" }, "failed");
+/** Changes a batch. Returns how many of its Jobs changed, or would in a dry run. */
+type Change = (records: readonly JobRecord[]) => Promise<number>;
+
+export function retryMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
+  const filter = { ...given, status: "failed" } as const;
+  return changeMatching(runtime, filter, "asc", retrying(runtime, filter));
+}
+
+export function promoteMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
+  const filter = { ...given, status: "pending" } as const;
+  const change = rewriting(runtime, filter, (job) => promotion(job, runtime.store.now()));
+  return changeMatching(runtime, filter, "asc", change);
+}
+
+export const deleteMatching = (runtime: Runtime, filter: BulkFilter): Promise<number> =>
+  changeMatching(runtime, filter, "asc", rewriting(runtime, filter, deletion));
 
 /** Cancels waiting Jobs first and from the back, so that no cancellation lets another one start. */
 export async function cancelMatching(runtime: Runtime, filter: BulkFilter): Promise<number> {
@@ -33,7 +47,12 @@ export async function cancelMatching(runtime: Runtime, filter: BulkFilter): Prom
   const lastPass = filter.status || filter.dryRun ? [] : (["pending"] as const);
   let count = 0;
   for (const status of [...passes, ...lastPass]) {
-    count += await changeMatching(runtime, filter, status);
+    count += await changeMatching(
+      runtime,
+      { ...filter, status },
+      "desc",
+      cancelling(runtime, filter),
+    );
   }
   return count;
 }
@@ -47,7 +66,7 @@ export async function bulkStep(
   query: DashboardFilter &
     BulkFilter & { readonly asOf: Instant; readonly cursor?: string | undefined },
 ): Promise<BulkStep> {
-  const { status, dryRun, cursor, search, error, waiting, since, until } = query;
+  const { status, dryRun, cursor, search, unique, error, waiting, since, until } = query;
   const order = orderOf(query);
   const step = (count: number, next: JobPosition | undefined): BulkStep => ({
     count,
@@ -55,8 +74,11 @@ export async function bulkStep(
     asOf: new Date(query.asOf).toISOString(),
   });
   const isIndexed =
-    (search ?? error ?? waiting ?? (status === "failed" ? (since ?? until) : undefined)) ===
-    undefined;
+    (search ??
+      unique ??
+      error ??
+      waiting ??
+      (status === "failed" ? (since ?? until) : undefined)) === undefined;
   if (dryRun && isIndexed) {
     const after = cursor === undefined ? undefined : parseCursor(cursor);
     const { scan } = selectionOf(runtime, query);
@@ -65,7 +87,8 @@ export async function bulkStep(
   }
   const limit = dryRun ? Infinity : BATCH;
   const { records, next } = await findJobs(runtime, { ...query, limit }, { order });
-  return step(dryRun ? records.length : await changeBatch(runtime, records, query), next);
+  const change = (status === "failed" ? retrying : cancelling)(runtime, query);
+  return step(dryRun ? records.length : await change(records), next);
 }
 
 /** Failed Jobs are retried oldest first, so that they run again in their original order. */
@@ -75,36 +98,40 @@ const orderOf = ({ status }: JobsFilter): JobScan["order"] =>
 /** Visits each Job at most once and none newer than the newest at the start, so it always ends. */
 async function changeMatching(
   runtime: Runtime,
-  given: BulkFilter,
-  status: JobStatus,
+  filter: BulkFilter,
+  order: JobScan["order"],
+  change: Change,
 ): Promise<number> {
-  const filter = { ...given, status };
   const { scan } = selectionOf(runtime, filter);
   const last = { ...scan, hint: undefined, order: "desc", limit: 1 } as const;
   const [newest] = (await partsOf(runtime.store).manage.scan(last)).records;
   if (newest === undefined) return 0;
-  const bounds = { order: orderOf(filter), createdUntil: newest.createdAt };
-  const plannedKeys = new Map<string, string>();
+  const bounds = { order, createdUntil: newest.createdAt };
   let count = 0;
   let after: JobPosition | undefined;
   do {
     const page = await findJobs(runtime, { ...filter, limit: BATCH }, { ...bounds, after });
-    count += await changeBatch(runtime, page.records, given, plannedKeys);
+    count += await change(page.records);
     after = page.next;
   } while (after !== undefined);
   return count;
 }
 
-/** Retries or cancels a batch. Returns how many of its Jobs changed, or would in a dry run. */
-async function changeBatch(
-  runtime: Runtime,
-  records: readonly JobRecord[],
-  { status, dryRun }: BulkFilter,
-  plannedKeys = new Map<string, string>(),
-): Promise<number> {
-  if (status !== "failed") return dryRun ? records.length : cancelBatch(runtime, records, status);
-  if (dryRun) return (await planRetries(runtime, records, plannedKeys)).retries.length;
-  return (await retryJobs(runtime, records)).count;
+function retrying(runtime: Runtime, { dryRun }: BulkFilter): Change {
+  const plannedKeys = new Map<string, string>();
+  return async (records) =>
+    dryRun
+      ? (await planRetries(runtime, records, plannedKeys)).retries.length
+      : (await retryJobs(runtime, records)).count;
+}
+
+function cancelling(runtime: Runtime, { status, dryRun }: BulkFilter): Change {
+  return async (records) => (dryRun ? records.length : cancelBatch(runtime, records, status));
+}
+
+function rewriting({ store }: Runtime, { dryRun }: BulkFilter, writeOf: WriteOf): Change {
+  return async (records) =>
+    dryRun ? writesOf(records, writeOf).length : rewriteJobs(store, records, writeOf);
 }
 
 /** A reserved Job may have started, so it is cancelled only once that is known. */

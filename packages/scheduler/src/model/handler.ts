@@ -1,4 +1,5 @@
 import type { FlowLimits } from "@mesh/concurrency";
+import type { JobReason } from "@mesh/jobs";
 import type { WorkSpec } from "./job-state.ts";
 import type { JobRecord } from "./records.ts";
 import type { Stored } from "./values.ts";
@@ -30,6 +31,13 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
   readonly idempotencyKey: string;
   /** The name of the handler. */
   readonly work: string;
+  /** Whether an ordinary error now fails the Job. Optional only in a context built by a test. */
+  readonly isLastAttempt?: boolean;
+  /** When the Job was created. Optional only in a context built by a test. */
+  readonly enqueuedAt?: Date;
+  /** 0 unless the Job has another. Optional only in a context built by a test. */
+  readonly priority?: number;
+  readonly group?: string | undefined;
   /**
    * Runs `run` and stores its result as JSON. Later attempts get that result without running it.
    */
@@ -77,6 +85,25 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
   readonly defaults?: JobDefaults | undefined;
   /** Runs inside the scheduler's own middleware. */
   readonly middleware?: readonly Middleware[] | undefined;
+  /** Runs at least once after a Job has failed for good, also at a deadline or after a crash. */
+  onFailed?(job: FailedJob<Given>): unknown;
+}
+
+/** The argument of `onFailed`. */
+export interface FailedJob<Input = unknown> {
+  readonly id: string;
+  readonly namespace: string;
+  readonly work: string;
+  /** As it was enqueued: the schema may have refused it. */
+  readonly input: Input;
+  /** The name and message of the last error, with all that was stored of it as its `stack`. */
+  readonly error: Error;
+  readonly reason: JobReason;
+  /** How many attempts have started. */
+  readonly attempts: number;
+  /** A UUID that all calls for this failure share. */
+  readonly idempotencyKey: string;
+  readonly signal: AbortSignal;
 }
 
 /** Returns its argument, with the types of the input and the result inferred. */

@@ -1,6 +1,14 @@
 import type { Debounce, Interval, ScheduleState } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import type { FailurePolicy, JobEvent, JobPolicy, JobState, Task, Transition } from "@mesh/jobs";
+import type {
+  FailurePolicy,
+  JobEvent,
+  JobPolicy,
+  JobReason,
+  JobState,
+  Task,
+  Transition,
+} from "@mesh/jobs";
 import { currentTask, parseJobState, transitionJob } from "@mesh/jobs";
 import { deadlineWithoutDelay, type StartTimes } from "@mesh/jobs/deadlines";
 import { flowColumns, NO_GROUP } from "./flow-keys.ts";
@@ -43,6 +51,17 @@ export interface RunFacts {
    * has a `backoffLimit`, and so cannot tell whether the caller gave one.
    */
   readonly awaitsDefaults?: "all" | "exceptBackoffLimit" | undefined;
+  /** Set for a Job that calls `onFailed`. */
+  readonly failure?: FailureReport | undefined;
+}
+
+/** What `onFailed` is told. It is a copy, because the failed Job may be deleted or retried. */
+export interface FailureReport {
+  readonly id: string;
+  readonly attempts: number;
+  readonly reason: JobReason;
+  /** The text that `messageOf` wrote, or else why the Job failed. */
+  readonly error: string;
 }
 
 export interface RunHistory {

@@ -72,6 +72,8 @@ export interface JobWrite {
   readonly isAbandoned?: boolean | undefined;
   /** What the ledger keeps of a run that failed, or whose record is removed. */
   readonly final?: FinalResult | undefined;
+  /** A new Job that is stored if and only if this write is, by a store with `storesFollowUps`. */
+  readonly followUp?: JobRecord | undefined;
 }
 
 export interface FinalResult {
@@ -158,6 +160,14 @@ export interface Pause {
   readonly since: Instant;
   readonly until: Instant;
   readonly because?: string | undefined;
+}
+
+/** How long a finished Job without a TTL of its own is kept, in milliseconds. */
+export interface KeptJobs {
+  readonly keepMs: number;
+  /** These replace `keepMs` for the Jobs of one status. */
+  readonly succeededMs?: number | undefined;
+  readonly failedMs?: number | undefined;
 }
 
 /** How long a schedule's records are kept, in milliseconds. */

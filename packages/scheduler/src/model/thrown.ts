@@ -26,8 +26,8 @@ const PRIVATE_FIELDS = [
 ];
 
 /**
- * A thrown value as at most 4 KiB of text: its message, `code`, first stack frames, `errors` and
- * chain of causes. Other fields of an `Error` are left out. Never throws.
+ * A thrown value as at most 4 KiB of text: its message, `code`, own fields, first stack frames,
+ * `errors` and chain of causes. Never throws.
  */
 export function messageOf(error: unknown): string {
   const own = [...describe(error, "", ""), ...framesOf(error)];
@@ -41,6 +41,16 @@ export function messageOf(error: unknown): string {
 export function headlineOf(error: unknown): { readonly name: string; readonly message: string } {
   const [message = ""] = truncate(headOf(error), MESSAGE_BYTES).split("\n", 1);
   return { name: nameOf(error), message };
+}
+
+/** Where the message ends in the text of `messageOf`. */
+const DETAILS = /\n(?: +(?:at |code: |\{ |errors)|Caused by: )/;
+
+/** An error with the name and message in a text of `messageOf`, and that text as its stack. */
+export function errorFrom(text: string): Error {
+  const [head = ""] = text.split(DETAILS, 1);
+  const [, name = "Error", message = head] = /^([\w$.]+): (.*)$/s.exec(head) ?? [];
+  return Object.assign(new Error(message), { name, stack: text });
 }
 
 function nestedLines(error: unknown, indent: string, seen: Set<unknown>): string[] {
@@ -67,11 +77,23 @@ function describe(value: unknown, label: string, indent: string): readonly strin
   const lines = [`${indent}${label}${headOf(value)}`];
   const code = fieldOf(value, "code");
   if (typeof code === "string" || typeof code === "number") lines.push(`${indent}  code: ${code}`);
-  if (typeof fieldOf(value, "message") === "string" && isPlain(value)) {
-    const fields = fieldsOf(value, 1, ["name", "message", "stack", "code", "cause", "errors"]);
+  if (typeof fieldOf(value, "message") === "string") {
+    const fields = fieldsOf(value, 1, [...DESCRIBED, ...(isPlain(value) ? [] : bulkyKeys(value))]);
     if (fields !== "") lines.push(`${indent}  ${fields}`);
   }
   return lines;
+}
+
+const DESCRIBED = ["name", "message", "stack", "code", "exitCode", "cause", "errors"];
+const MAX_FIELD_LENGTH = 200;
+
+/** An error's fields other than flags, numbers and short strings, such as a response or a query. */
+function bulkyKeys(error: unknown): readonly string[] {
+  return keysOf(error).filter((key) => {
+    const value = fieldOf(error, key);
+    if (typeof value === "string") return value.length > MAX_FIELD_LENGTH;
+    return typeof value !== "number" && typeof value !== "boolean";
+  });
 }
 
 function headOf(value: unknown): string {

@@ -1,26 +1,53 @@
 import type { Instant } from "@mesh/input";
-import type { RetryEvent, Transition, TransitionEvent } from "@mesh/jobs";
+import type { JobStatus, RetryEvent, Transition, TransitionEvent } from "@mesh/jobs";
 import {
   assignableAt,
   currentTask,
   isTerminalJob,
   isTerminalTask,
+  promoteJob,
   transitionJob,
 } from "@mesh/jobs";
-import { factsOf, readJob, storedState, type WorkSpec, type WorkState } from "./job-state.ts";
-import { dueAtOf, isRemote, remoteMark } from "./phase.ts";
-import type { JobRecord, JobWrite } from "./records.ts";
+import { ttlSecondsOf } from "@mesh/jobs/deadlines";
+import {
+  factsOf,
+  readJob,
+  startsOf,
+  storedState,
+  type WorkSpec,
+  type WorkState,
+} from "./job-state.ts";
+import { dueAtOf, isClaimed, isRemote, remoteMark } from "./phase.ts";
+import type { JobRecord, JobWrite, KeptJobs } from "./records.ts";
 
 /** How long ended Jobs are kept. */
 export interface Retention {
   readonly jobSeconds: number;
+  /** These replace `jobSeconds` for the Jobs of one status. */
+  readonly succeededSeconds?: number | undefined;
+  readonly failedSeconds?: number | undefined;
   /** Whether this process may shorten the stored retention of a handler's Jobs; true if absent. */
   readonly mayShorten?: ((work: string) => boolean) | undefined;
 }
 
+/** How long a Job with this status is kept, unless it has a TTL of its own. */
+export function keepSecondsOf(retention: Retention, status: JobStatus): number {
+  const { jobSeconds, succeededSeconds = jobSeconds, failedSeconds = jobSeconds } = retention;
+  if (status === "succeeded") return succeededSeconds;
+  return status === "failed" ? failedSeconds : jobSeconds;
+}
+
+/** The retention as a store takes it. */
+export const keptJobsOf = (retention: Retention): KeptJobs => ({
+  keepMs: retention.jobSeconds * 1000,
+  succeededMs: keepSecondsOf(retention, "succeeded") * 1000,
+  failedMs: keepSecondsOf(retention, "failed") * 1000,
+});
+
 /** When a finished Job is deleted. Its own TTL wins over the scheduler's retention. */
-export function expiryOf({ job }: WorkState, { jobSeconds }: Retention): Instant {
-  return (job.completedAt ?? 0) + (job.spec.ttlSecondsAfterFinished ?? jobSeconds) * 1000;
+export function expiryOf({ job }: WorkState, retention: Retention): Instant {
+  const seconds = ttlSecondsOf(job.spec, job.status) ?? keepSecondsOf(retention, job.status);
+  return (job.completedAt ?? 0) + seconds * 1000;
 }
 
 /** A transition and its write, which is absent if the event was ignored. */
@@ -87,7 +114,11 @@ function transitionKeepingFailure(state: WorkState, event: TransitionEvent): Tra
   const { job } = state;
   if (step.state !== undefined || event.type !== "timeReached" || isTerminalJob(job.status))
     return step;
-  const spec = { ...job.spec, ttlSecondsAfterFinished: undefined };
+  const spec = {
+    ...job.spec,
+    ttlSecondsAfterFinished: undefined,
+    ttlSecondsAfterFailed: undefined,
+  };
   const kept = transitionJob<WorkSpec>({ ...state, job: { ...job, spec } }, event);
   const failed = kept.state ?? state;
   return { ...kept, state: { ...failed, job: { ...failed.job, spec: job.spec } } };
@@ -157,6 +188,14 @@ export function rewoundDelay(
   return { before, next: { ...before, version: before.version + 1, dueAt } };
 }
 
+/** The write that makes a queued Job due now, unless it already is. */
+export function promotion(before: JobRecord, now: Instant): JobWrite | undefined {
+  if ((dueAtOf(before) ?? now) <= now) return undefined;
+  const state = promoteJob(readJob(before), now);
+  const history = state === undefined ? before.history : historyText(state);
+  return { before, next: { ...before, version: before.version + 1, dueAt: now, history } };
+}
+
 /** Adds the handler's result to a write that makes its Job succeed. */
 export function withResult(
   write: JobWrite | undefined,
@@ -215,7 +254,7 @@ function nextRecord(
   // A Job's times never go back. If the clock did, its delay is counted from now.
   const delayedTo = until ?? now + Math.max(0, (notBefore ?? -Infinity) - job.updatedAt);
   const startable = assignable && Math.min(assignable, Math.max(delayedTo, now));
-  const { startAt = 0 } = factsOf(record);
+  const startAt = remainingStartOf(record, state);
   return {
     ...base,
     // The worker keeps its lease until it reports the end.
@@ -227,6 +266,13 @@ function nextRecord(
     endedAt: undefined,
     history: historyText(state),
   };
+}
+
+/** `startAt`, or 0 once the Job has been claimed or promoted. */
+function remainingStartOf(record: JobRecord, state: WorkState): Instant {
+  const { startAt } = factsOf(record);
+  if (startAt === undefined || isClaimed(record) || startsOf(state).count > 0) return 0;
+  return Math.min(startAt, dueAtOf(record) ?? startAt);
 }
 
 /** The state without its spec, as the `history` column stores it. */

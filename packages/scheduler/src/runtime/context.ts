@@ -83,6 +83,8 @@ export interface Definitions {
     job: { readonly work: string; readonly input?: unknown },
     index?: number,
   ): Promise<unknown> | undefined;
+  /** Whether the handler has `onFailed`, in this process or else as its workers declared it. */
+  hasOnFailed(work: string): boolean;
   names(): readonly string[];
   /**
    * Stores the limits and defaults of this process, and reports those that change. If any stored

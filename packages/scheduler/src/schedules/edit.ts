@@ -18,6 +18,7 @@ import { createJob } from "@mesh/jobs";
 import { FOREVER } from "@mesh/views";
 import { rangeError } from "../model/errors.ts";
 import { passedOverEvent } from "../model/events.ts";
+import { encodeInput } from "../model/input.ts";
 import type { WorkSpec } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import type {
@@ -121,7 +122,7 @@ export function prepareSchedule(
 ): PreparedSchedule {
   checkCronJob(cronJob);
   const { kind: _, jobTemplate, key, ...spec } = cronJob;
-  const template = checkTemplate(jobTemplate);
+  const template = checkTemplate(encodeInput(jobTemplate));
   const errors = checkSchedule(spec, { zones }).filter(({ severity }) => severity === "error");
   if (errors.length > 0) throw new ScheduleSpecError(errors);
   // Refuses epoch seconds, which would be valid instants in 1970.

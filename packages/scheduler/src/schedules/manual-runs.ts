@@ -12,6 +12,7 @@ import { createJob } from "@mesh/jobs";
 import { blockRuns } from "../jobs/blocked-runs.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
 import { rangeError } from "../model/errors.ts";
+import { decodeInput } from "../model/input.ts";
 import {
   factsOf,
   flowOf,
@@ -200,9 +201,9 @@ export function repeatNames(id: string, count: number): readonly string[] {
 /** A new Job with the work of one that no schedule made. */
 export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<string> {
   const { id, namespace, spec } = record;
-  const { name: _, ...job } = JSON.parse(spec) as WorkSpec;
+  const { name: _, ...job } = decodeInput(JSON.parse(spec) as WorkSpec);
   const { store } = runtime;
-  const { unique, debounce, after } = factsOf(record);
+  const { unique, debounce, after, failure } = factsOf(record);
   if (after !== undefined && startsOf(readJob(record)).count === 0) {
     throw rangeError(
       "conflict",
@@ -213,6 +214,7 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
   for (const again of repeatNames(id, MAX_RUNS)) {
     const fields = { id: again, unique, activeDeadlineSeconds };
     let next = recordOfJob(runtime, { ...job, ...fields }, namespace);
+    if (failure) next = { ...next, run: JSON.stringify({ ...factsOf(next), failure }) };
     // It takes its turn among the Jobs of the key, but replaces no newer request.
     if (debounce !== undefined) {
       const run = JSON.stringify({ ...factsOf(next), debounce });

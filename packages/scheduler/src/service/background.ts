@@ -1,5 +1,5 @@
 import { startResolver } from "../jobs/dependencies.ts";
-import { applyDeadlines, applyRetention, unknownWork } from "../jobs/maintenance.ts";
+import { applyDeadlines, applyRetention, EXPIRY_LAG_MS, unknownWork } from "../jobs/maintenance.ts";
 import type { Handler } from "../model/handler.ts";
 import { systemClock, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -79,7 +79,7 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
   );
   const resolver = startResolver(runtime);
   const deadlines = startLoop(runtime, () => applyDeadlines(runtime));
-  const retention = startLoop(runtime, () => applyRetention(runtime));
+  const retention = startLoop(runtime, () => applyRetention(runtime, EXPIRY_LAG_MS));
   const unknown = startLoop(runtime, unknownWork(runtime, handlers));
   const endGauges = runtime.telemetry?.observe?.(runtime);
   return {

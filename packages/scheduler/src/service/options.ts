@@ -1,12 +1,22 @@
 import { checkFlowLimits } from "@mesh/concurrency";
 import type { ZoneSource } from "@mesh/cron";
 import type { Check, Diagnostic } from "@mesh/input";
-import { flag, isPlainMap, listOf, mapOf, numberFrom, quote, wholeNumber } from "@mesh/input";
+import {
+  flag,
+  isPlainMap,
+  listOf,
+  mapOf,
+  numberFrom,
+  problem,
+  quote,
+  wholeNumber,
+} from "@mesh/input";
 import { createJob, type JobSpecError } from "@mesh/jobs";
 import type { Handlers } from "../api/jobs.ts";
 import type { Authorize } from "../http/routes.ts";
 import { typeError } from "../model/errors.ts";
 import type { SchedulerEvent } from "../model/events.ts";
+import { ownerOfHook } from "../model/failure-hook.ts";
 import type { JobHandlers, Middleware, WorkDefinition } from "../model/handler.ts";
 import type { Store } from "../stores/store.ts";
 import {
@@ -41,6 +51,9 @@ export interface SchedulerOptions<W extends JobHandlers = Handlers> {
   readonly keepDays?:
     | {
         readonly jobs?: number | undefined;
+        /** These replace `jobs` for the Jobs of one status. */
+        readonly succeeded?: number | undefined;
+        readonly failed?: number | undefined;
         readonly ledger?: number | undefined;
         readonly evidence?: number | undefined;
       }
@@ -63,6 +76,11 @@ const handlers: Check = (value, pointer, problems) => {
   for (const [name, handler] of Object.entries(value ?? {})) {
     workName(name, pointer, problems);
     (isPlainMap(handler) ? definition : callable)(handler, `${pointer}/${name}`, problems);
+    const owner = ownerOfHook(name);
+    if (owner !== name && Object(value)[owner]?.onFailed !== undefined) {
+      const taken = `is the name under which onFailed of ${owner} runs`;
+      problems.push(problem("name.invalid", `${pointer}/${name}`, taken, { help: "rename it" }));
+    }
   }
 };
 
@@ -91,7 +109,10 @@ const optionsShape = mapOf(
     title: nameUpTo(100),
     redact: listOf(fieldPath),
     onEvent: callable,
-    keepDays: mapOf({}, { jobs: days, ledger: days, evidence: days }),
+    keepDays: mapOf(
+      {},
+      { jobs: days, succeeded: days, failed: days, ledger: days, evidence: days },
+    ),
     leaseSeconds: seconds,
     graceSeconds: numberFrom(0, 1_000_000),
     zones: satisfying(
@@ -127,6 +148,7 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
       ...limitFields,
       input: schema,
       middleware: listOf(callable),
+      onFailed: callable,
       defaults: mapOf({}, defaultFields),
     },
   )(value, pointer, problems);

@@ -1,5 +1,5 @@
 import { resolveDependencies, startResolver } from "../jobs/dependencies.ts";
-import { passTime } from "../jobs/maintenance.ts";
+import { EXPIRY_LAG_MS, passTime } from "../jobs/maintenance.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
@@ -23,17 +23,24 @@ export interface RunDueResult {
 
 const PASS_MS = 1_000;
 
-/** Decides due schedules and runs Jobs until none may start. The caller stops the worker. */
+/**
+ * Decides due schedules and runs Jobs until none may start. The caller stops the worker. `isWaiting`
+ * tells whether a `waitFor` of this process has yet to read a Job.
+ */
 export async function runUntilIdle(
   runtime: Runtime,
   worker: Worker,
+  isWaiting: () => boolean,
   maxSeconds = Infinity,
 ): Promise<RunDueResult> {
   const { now } = runtime.store;
   let isOver = false;
   /** Returns whether more is due at once. */
   const pass = async (): Promise<boolean> => {
-    const wakes = [await decideDue(runtime), await passTime(runtime)];
+    const wakes = [
+      await decideDue(runtime),
+      await passTime(runtime, isWaiting() ? EXPIRY_LAG_MS : 0),
+    ];
     const hasMore = (await resolveDependencies(runtime)) === "more";
     return hasMore || wakes.some((at) => at !== undefined && at <= now());
   };

@@ -1,4 +1,5 @@
 import type { SchedulerEvent } from "../model/events.ts";
+import { ownerOfHook } from "../model/failure-hook.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { withTelemetry } from "../monitor/telemetry.ts";
@@ -22,8 +23,9 @@ export function runtimeOf({
   SchedulerOptions<JobHandlers>,
   "store" | "onEvent" | "keepDays" | "zones" | "work"
 >): Runtime {
-  const { jobs = 7, ledger = 90, evidence = 30 } = keepDays;
+  const { jobs = 7, succeeded = jobs, failed = jobs, ledger = 90, evidence = 30 } = keepDays;
   const hasHandlers = Object.keys(work).length > 0;
+  const setsRetention = (keepDays.jobs ?? keepDays.succeeded ?? keepDays.failed) !== undefined;
   const watchers = new Set<() => void>();
   const listener = onEvent && eventListener(onEvent);
   return {
@@ -31,9 +33,13 @@ export function runtimeOf({
     zones,
     retention: {
       jobSeconds: Math.round(jobs * DAY),
+      succeededSeconds: Math.round(succeeded * DAY),
+      failedSeconds: Math.round(failed * DAY),
       // One service must not delete what another one on the same store is set to keep.
       mayShorten: (name) =>
-        Object.hasOwn(work, name) || (!hasHandlers && keepDays.jobs !== undefined),
+        Object.hasOwn(work, name) ||
+        Object.hasOwn(work, ownerOfHook(name)) ||
+        (!hasHandlers && setsRetention),
     },
     keep: {
       ledgerMs: Math.round(ledger * DAY) * 1000,

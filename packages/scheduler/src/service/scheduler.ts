@@ -1,5 +1,12 @@
 import { type FlowCalls, flowCalls } from "../api/flow.ts";
-import type { BatchCalls, Handlers, JobCalls, ManageCalls } from "../api/jobs.ts";
+import type {
+  BatchCalls,
+  DeleteCalls,
+  Handlers,
+  JobCalls,
+  ManageCalls,
+  PromoteCalls,
+} from "../api/jobs.ts";
 import { jobCalls, manageCalls } from "../api/jobs.ts";
 import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
 import { type SyncCalls, syncCalls } from "../api/sync.ts";
@@ -30,6 +37,8 @@ export interface Scheduler<W extends JobHandlers = Handlers>
     SyncCalls,
     JobCalls<W>,
     ManageCalls,
+    DeleteCalls,
+    PromoteCalls,
     BatchCalls<W>,
     FlowCalls<W>,
     WaitCalls {
@@ -120,7 +129,7 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
       const worker = inNeutralContext(() => startEnlisted(ready, own));
       temporary.add(worker);
       try {
-        return await runUntilIdle(ready, worker, maxSeconds);
+        return await runUntilIdle(ready, worker, waiter.isWaiting, maxSeconds);
       } finally {
         await withinGrace(worker.stop(0), options.graceSeconds);
         temporary.delete(worker);

@@ -18,7 +18,8 @@ export function notificationsOf(writes: readonly JobWrite[]): readonly Topic[] {
   // A waiting Job that ends may have been the first of an ordered group.
   if (
     writes.some(
-      ({ before, next }) => (next && isQueued(next)) || (isQueued(before) && !next?.worker),
+      ({ before, next, followUp }) =>
+        followUp || (next && isQueued(next)) || (isQueued(before) && !next?.worker),
     )
   )
     topics.push("jobs");

@@ -16,6 +16,7 @@ import type { ListedRun, Occurrence, OldRunFilter } from "./listing.ts";
 import type { Store } from "./store.ts";
 
 type Part = "flow" | "jobData" | "manage" | "monitor";
+type Feature = Part | "editSchedules" | "storesFollowUps";
 type Method =
   | "editSchedules"
   | "loadSchedules"
@@ -57,16 +58,17 @@ export function partsOf(store: Store): Parts {
 }
 
 /** Throws unless the store has this part, for a call that must fail before it does anything. */
-export function checkPart(store: Store, part: Part | "editSchedules"): void {
+export function checkPart(store: Store, part: Feature): void {
   if (store[part] === undefined) refusal(part)();
 }
 
-const LIMITATIONS: Readonly<Record<Part | "editSchedules", string>> = {
+const LIMITATIONS: Readonly<Record<Feature, string>> = {
   flow: "does not support flow control",
   jobData: "does not support steps, progress or dependencies",
   manage: "cannot list or count Jobs",
   monitor: "has no queue statistics",
   editSchedules: "does not support sync",
+  storesFollowUps: "does not support onFailed",
 };
 
 const refusal = (part: keyof typeof LIMITATIONS) => (): never => {

@@ -4,6 +4,7 @@ import type {
   JobKey,
   JobRecord,
   JobWrite,
+  KeptJobs,
   KeptRecords,
   LedgerRecord,
   Pause,
@@ -46,6 +47,8 @@ export interface Store {
   readonly manage?: ManageStore | undefined;
   readonly monitor?: MonitorStore | undefined;
   readonly jobData?: JobDataStore | undefined;
+  /** Whether `saveJobs` stores `JobWrite.followUp`, which `onFailed` needs. */
+  readonly storesFollowUps?: boolean | undefined;
   /** Creates or migrates the tables. Refuses those of a newer release. */
   open(): Promise<void>;
   /**
@@ -108,9 +111,12 @@ export interface Store {
   nextWakeAt(only?: "deadlines"): Promise<Instant | undefined>;
   /**
    * Deletes up to `limit` finished Jobs whose `wakeAt` has come, as `saveJobs` would. One that its
-   * own TTL, or else `keepMs`, keeps for longer is postponed instead.
+   * own TTL, or else the query, keeps for longer is postponed instead. With `lagMs`, it acts as
+   * it would have that long ago.
    */
-  deleteExpired?(query: { readonly keepMs: number; readonly limit: number }): Promise<{
+  deleteExpired?(
+    query: KeptJobs & { readonly limit: number; readonly lagMs?: number | undefined },
+  ): Promise<{
     /** Another process is deleting, so nothing was done. */
     readonly isBusy: boolean;
     readonly hasMore: boolean;
@@ -232,7 +238,7 @@ export interface InsertOptions {
   /** All ids were just generated, so the store need not check for conflicts. */
   readonly hasNewIds?: boolean | undefined;
   /** The store may first delete the Jobs with these ids that have expired under this retention. */
-  readonly keepMs?: number | undefined;
+  readonly kept?: KeptJobs | undefined;
 }
 
 /** A waiting Job, and the remote worker that is to run it. */

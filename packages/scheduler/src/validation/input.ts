@@ -15,6 +15,7 @@ import {
   wholeNumber,
 } from "@mesh/input";
 import { rangeError, typeError } from "../model/errors.ts";
+import { MAX_INPUT_DEPTH } from "../model/input.ts";
 import type { WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE } from "../model/records.ts";
 
@@ -65,6 +66,8 @@ export const TEMPLATE = {
   activeDeadlineSeconds: anyValue,
   attemptDeadlineSeconds: anyValue,
   ttlSecondsAfterFinished: anyValue,
+  ttlSecondsAfterSucceeded: anyValue,
+  ttlSecondsAfterFailed: anyValue,
   failurePolicy: anyValue,
   countsLost: flag,
   priority: wholeNumber(-(2 ** 31), 2 ** 31 - 1),
@@ -89,6 +92,7 @@ const jobFields = mapOf(
     ...TEMPLATE,
     id: keyName,
     startAt: anyValue,
+    delaySeconds,
     unique: keyName,
     after: dependencyIds,
     debounce: mapOf({ key: keyName, seconds: delaySeconds }, { maxSeconds: delaySeconds }),
@@ -98,8 +102,14 @@ const jobFields = mapOf(
 const jobShape: Check = (value, pointer, problems) => {
   jobFields(value, pointer, problems);
   const job = value as { readonly debounce?: Debounce; readonly [field: string]: unknown };
+  if (problems.length === 0 && job.delaySeconds !== undefined && job.startAt !== undefined) {
+    const help = "remove one of them: both set the earliest start";
+    problems.push(
+      problem("shape.type", "/delaySeconds", "cannot be combined with startAt", { help }),
+    );
+  }
   if (problems.length > 0 || job.debounce === undefined) return;
-  for (const field of ["id", "unique", "startAt", "after"].filter(
+  for (const field of ["id", "unique", "startAt", "delaySeconds", "after"].filter(
     (name) => job[name] !== undefined,
   )) {
     const help = "remove one of them: debounce decides which Job runs, and when";
@@ -143,15 +153,12 @@ export function checkSize(json: string, of: string): void {
 function checkRoughSize(input: unknown, of: string): void {
   let room = 0;
   try {
-    room = roomAfter(input, 2 * MAX_BYTES, MAX_DEPTH);
+    room = roomAfter(input, 2 * MAX_BYTES, MAX_INPUT_DEPTH);
   } catch {
     // `createJob` says which part cannot be read.
   }
   if (room < 0) throw inputTooLarge(of, `more than ${(2 * MAX_BYTES) / 1024}`);
 }
-
-/** `createJob` refuses deeper data, such as a cycle, and all that is not plain. */
-const MAX_DEPTH = 32;
 
 /** At most how much of `room` the JSON of plain data leaves. NaN for data that is too deep. */
 function roomAfter(value: unknown, room: number, depth: number): number {

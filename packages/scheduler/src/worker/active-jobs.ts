@@ -1,5 +1,5 @@
 import { crashIsolationMs, currentTask } from "@mesh/jobs";
-import { attemptLimits } from "@mesh/jobs/deadlines";
+import { attemptLimits, ttlSecondsOf } from "@mesh/jobs/deadlines";
 import { runHandler } from "../handlers/execute.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { endOf, isSameJob, isStartedAnew, LOST, sendEvents } from "../jobs/transitions.ts";
@@ -11,7 +11,7 @@ import { leaseEndOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
 import { errorOf } from "../model/values.ts";
-import { firstSuccess } from "../model/writes.ts";
+import { firstSuccess, keepSecondsOf } from "../model/writes.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
 import { recordAttempt } from "./pace.ts";
 import type { Queue } from "./queues.ts";
@@ -34,7 +34,7 @@ export function startAttempt(
 ): Running {
   const attempt: Running = {
     record,
-    ttlSeconds: spec.ttlSecondsAfterFinished,
+    ttlSeconds: ttlSecondsOf(spec, "succeeded"),
     controller: undefined,
     abortReason: undefined,
     startedAt,
@@ -133,7 +133,7 @@ const isFirstSuccess = (
  */
 function storeFirstSuccess(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
   const { store, retention, emit } = worker.runtime;
-  const { record, ttlSeconds = retention.jobSeconds } = attempt;
+  const { record, ttlSeconds = keepSecondsOf(retention, "succeeded") } = attempt;
   const at = store.now();
   const write = firstSuccess(record, { at, keepSeconds: ttlSeconds, result: ending.result });
   worker.write({

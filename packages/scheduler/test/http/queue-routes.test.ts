@@ -37,6 +37,16 @@ it("pauses, retries, explains, cancels and resumes", async () => {
   await reaches("two", "failed");
 });
 
+it("promotes and deletes Jobs", async () => {
+  const { send } = await serve(true);
+  expect(await send("POST", "jobs/one/promote")).toEqual({ promoted: false });
+  expect(await send("POST", "promote-many?unique=k")).toEqual({ count: 0 });
+  expect(await send("POST", "jobs/one/delete")).toEqual({ deleted: true });
+  expect(await send("POST", "jobs/one/delete")).toBe(404);
+  expect(await send("POST", "delete-many?status=pending")).toBe(400);
+  expect(await send("POST", "delete-many?status=failed")).toEqual({ count: 1 });
+});
+
 it("read-only access lists everything and changes nothing", async () => {
   const { send } = await serve("read");
   const { cursor } = (await send("GET", "job-list?status=failed&limit=1")) as { cursor: string };
@@ -48,6 +58,10 @@ it("read-only access lists everything and changes nothing", async () => {
     "jobs/one/retry",
     "retry-many",
     "cancel-many",
+    "jobs/one/promote",
+    "jobs/one/delete",
+    "promote-many",
+    "delete-many",
     "work/a/pause",
     "work/a/resume",
   ])

@@ -33,6 +33,11 @@ it.each<[string, unknown, RegExp]>([
   ["errors by field", { errors: { age: new Error("too low") } }, /errors\[age]: Error: too low/],
   ["a plain object", { status: 502, body: { a: [1n] } }, /^{ status: 502, body: { a: \[1] } }$/],
   ["fields beside a message", { message: "a", status: 502 }, /^Error: a\n {2}{ status: 502 }$/],
+  [
+    "an error's flags, numbers and short strings",
+    Object.assign(new Error("a"), { status: 502, body: long, url: "/b", isFatal: false }),
+    /^Error: a\n {2}{ status: 502, url: "\/b", isFatal: false }\n +at /,
+  ],
   ["an object of another realm", runInNewContext("({ a: { b: 1 } })"), /^{ a: { b: 1 } }$/],
   ["a field after a long one", { body: long, status: 502 }, /status: 502/],
   ["the cause of a long message", chain(1), /ж\.\.\.\n +at .*ECONNREFUSED$/s],
@@ -51,7 +56,7 @@ it("the stored message omits an HTTP client's request and headers", () => {
     config: { data: "private" },
     response: { headers: { "x-session": "private" }, apiKey: "private" },
   };
-  const error = Object.assign(new Error("502"), fields, { sent: "private" });
+  const error = Object.assign(new Error("502"), fields, { sent: ["private"], token: "private" });
   for (const thrown of [error, fields, new Error("a", { cause: fields })]) {
     expect(messageOf(thrown)).toContain("BAD_GATEWAY");
     expect(messageOf(thrown)).not.toContain("private");

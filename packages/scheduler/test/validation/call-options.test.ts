@@ -162,7 +162,7 @@ describe("options", () => {
 
 describe("input", () => {
   it.each<[RegExp, unknown]>([
-    [/of Date\s+help: .*toISOString/, runInNewContext("new Date()")],
+    [/value is an invalid Date/, new Date(Number.NaN)],
     [/of Map\s+help: .*fromEntries/, new Map()],
     [/of Set\s+help: .*\.\.\.value/, new Set()],
     [/BigInt\s+help: .*toString/, 1n],

@@ -45,6 +45,7 @@ export function memoryStore(now: () => Instant): Store {
     close: async () => {},
     now,
     writers: 1,
+    storesFollowUps: true,
     onNews: listen,
     ...ofJobs,
     jobData: memoryJobData(tables, ofJobs.saveJobs),
@@ -69,6 +70,8 @@ function jobMethods(
     );
   const saveJobs: Store["saveJobs"] = async (writes) => {
     const written = writes.filter((write) => writeJob({ jobs, ...tables }, write));
+    const followUps = written.flatMap(({ followUp }) => followUp ?? []);
+    if (followUps.length > 0) void insertJobs(followUps);
     const ended = new Set(
       written.flatMap(({ endsRun, before }) => (endsRun ? (before.scheduleUid ?? []) : [])),
     );

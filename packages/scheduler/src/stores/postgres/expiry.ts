@@ -1,5 +1,5 @@
 import type { Database, Dialect } from "../database.ts";
-import { INDEX_ORDER } from "../sql/builder.ts";
+import { INDEX_ORDER, keptValues } from "../sql/builder.ts";
 import type { ExpiryDriver } from "../sql/dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import { START } from "./cursors.ts";
@@ -19,11 +19,11 @@ export function postgresExpiry(database: Database, isClockReal: boolean): Expiry
   // Each page of a backlog continues where the last one ended, because an old snapshot keeps the
   // deleted rows in the index. The next backlog is read from the start.
   let cursor = START;
-  return async ({ keepMs, limit }, now) => {
+  return async ({ limit, ...kept }, now) => {
     const from = cursor;
     cursor = START;
     try {
-      const rows = await database.run(text, [now, keepMs, limit, lockName, from]);
+      const rows = await database.run(text, [now, from, limit, lockName, ...keptValues(kept)]);
       const hasMore = rows[0]?.has_more === true;
       if (hasMore) cursor = Number(rows[0]?.next_from ?? START);
       return {
@@ -40,10 +40,10 @@ export function postgresExpiry(database: Database, isClockReal: boolean): Expiry
 }
 
 /**
- * $1 is now, $2 the retention, $3 the limit, $4 the name of the lock, $5 the cursor. It has the
- * effect of `expiryOf` and `removal` in model/writes.ts. Related rows are found for each deleted
- * Job, in an order that only the intended index has, so that stale statistics cannot change the
- * plan.
+ * $1 is now, $2 the cursor, $3 the limit, $4 the name of the lock, $5 to $7 the `keptValues`. It
+ * has the effect of `expiryOf` and `removal` in model/writes.ts. Related rows are found for each
+ * deleted Job, in an order that only the intended index has, so that stale statistics cannot change
+ * the plan.
  */
 function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): string {
   // This process may not have noticed yet that the clock was set back.
@@ -55,26 +55,30 @@ function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): strin
   return `with turn as materialized (
       select pg_try_advisory_xact_lock(hashtextextended($4, 0)) as is_locked),
     due as materialized (
-      select ctid, spec, history, run, schedule_uid, created_at, ended_at, wake_at,
+      select ctid, status, spec, history, run, schedule_uid, created_at, ended_at, wake_at,
         ${IS_CLAIMED} as is_claimed,
         octet_length(spec) + coalesce(octet_length(history), 0)
           + coalesce(octet_length(result), 0) as bytes
       from ${jobs} j
-      where wake_at between $5 and ${now} and ${IS_FINISHED} and (select is_locked from turn)
+      where wake_at between $2 and ${now} and ${IS_FINISHED} and (select is_locked from turn)
       order by wake_at
       limit $3
       for update skip locked),
     parsed as materialized (
       select ctid, created_at, ended_at, wake_at, is_claimed,
-        case when strpos(spec, '"ttlSecondsAfterFinished"') > 0
-          then (${json("spec")} ->> 'ttlSecondsAfterFinished')::bigint * 1000 end as ttl_ms,
+        case when strpos(spec, '"ttlSecondsAfter') > 0 then 1000 * coalesce(
+          ${json("spec")} ->> case status
+            when 'succeeded' then 'ttlSecondsAfterSucceeded'
+            when 'failed' then 'ttlSecondsAfterFailed' end,
+          ${json("spec")} ->> 'ttlSecondsAfterFinished')::bigint end as ttl_ms,
+        case status when 'succeeded' then $5::bigint when 'failed' then $6 else $7 end as keep_ms,
         ${json("history")} -> 'job' as job,
         case when schedule_uid is not null then ${json("run")} end as run
       from (select *, sum(bytes) over (rows unbounded preceding) - bytes as start from due) sized
       where start < ${PAGE_BYTES}),
     page as materialized (
       select *, case when not is_claimed
-        then coalesce(ended_at, (job ->> 'completedAt')::bigint) + coalesce(ttl_ms, $2) end
+        then coalesce(ended_at, (job ->> 'completedAt')::bigint) + coalesce(ttl_ms, keep_ms) end
           as expires_at
       from parsed),
     postponed as (

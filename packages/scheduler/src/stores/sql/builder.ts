@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import type { KeptJobs } from "../../model/records.ts";
 import type { Columns, Dialect, Row, Rows, Run, Statement } from "../database.ts";
 
 // The column lists and fragments of the shared SQL.
@@ -122,3 +123,9 @@ export function firstInstant([row]: readonly Row[]): Instant | undefined {
 export const INDEX_ORDER = "/* index order */";
 
 export const quoteName = (name: string): string => `"${name.replaceAll('"', '""')}"`;
+
+/** The retention of succeeded, failed and cancelled Jobs, as three parameters. */
+export function keptValues(kept: KeptJobs): readonly number[] {
+  const { keepMs, succeededMs = keepMs, failedMs = keepMs } = kept;
+  return [succeededMs, failedMs, keepMs];
+}

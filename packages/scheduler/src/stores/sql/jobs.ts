@@ -33,7 +33,11 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
   const { run, now } = database;
   const announce = (writes: readonly JobWrite[]): void => {
     for (const topic of notificationsOf(writes)) {
-      void database.notify(topic, undefined, worksOf(writes.map(({ before }) => before)));
+      void database.notify(
+        topic,
+        undefined,
+        worksOf(writes.flatMap(({ before, followUp = [] }) => [before, followUp].flat())),
+      );
     }
   };
   const exchange: Exchange = async (request) => {
@@ -58,6 +62,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
   } satisfies Partial<Store>;
   return {
     ...replaced,
+    storesFollowUps: true,
     queues: {
       exchange,
       replaces: replaced,
@@ -116,7 +121,10 @@ async function saveJobs(
   writes: readonly JobWrite[],
 ): Promise<readonly JobKey[]> {
   const watched = writes.filter(({ endsRun, before }) => endsRun && before.scheduleUid);
-  if (watched.length === 0 && writes.every(({ next, final }) => next && final === undefined)) {
+  if (
+    watched.length === 0 &&
+    writes.every(({ next, final, followUp }) => next && !final && !followUp)
+  ) {
     const jobs = writes.map(({ next }) => next as JobRecord).sort(byKey);
     const completed = jobs.length === 0 ? [] : await driver.complete?.(jobs);
     return completed?.map(keyOf) ?? writeJobs(database.run, sql, writes);
@@ -163,13 +171,14 @@ export async function writeJobs(
     }
   }
   const written = updated.concat(deleted).map(keyOf);
-  if (writes.some(({ final }) => final !== undefined)) {
+  if (writes.some(({ final, followUp }) => final ?? followUp)) {
     const known = new Set(written.map(keyText));
-    const items = writes.flatMap(({ before, final }) =>
-      final !== undefined && known.has(keyText(before)) ? [final] : [],
-    );
+    const stored = writes.filter(({ before }) => known.has(keyText(before)));
+    const items = stored.flatMap(({ final }) => final ?? []);
     const columns = [...RUN_KEY, ...RUN_RESULT];
     if (items.length > 0) await run(sql.recordFinalResults, [{ columns, items }]);
+    const followUps = stored.flatMap(({ followUp }) => followUp ?? []);
+    if (followUps.length > 0) await run(sql.insert, [insertRows(followUps)]);
   }
   return written;
 }

@@ -20,11 +20,12 @@ export function retentionMethods(
     wakingJobs,
     nextWakeAt: async (only) => firstInstant(await run(sql.nextWake[only ?? "all"], [])),
     async deleteExpired(this: Store | undefined, query) {
+      const at = now() - (query.lagMs ?? 0);
       // A wrapper with its own `saveJobs` must see every deletion, and may pass no `this`.
-      const page = this?.saveJobs === saveJobs ? await deletePage(query, now()) : undefined;
+      const page = this?.saveJobs === saveJobs ? await deletePage(query, at) : undefined;
       if (page !== undefined) return page;
       const limit = Math.min(query.limit, UNDECIDED);
-      const undecided = await wakingJobs(limit, "expiries");
+      const undecided = (await run(sql.waking.expiries, [at, limit])).map(jobOf);
       return { isBusy: false, hasMore: undecided.length === limit, undecided };
     },
     async longKeptJobs({ keepMs, after, limit }) {

@@ -1,7 +1,8 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
-import type { JobKey, JobRecord } from "../../model/records.ts";
+import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Database, Row, Statement } from "../database.ts";
+import { keptValues } from "../sql/builder.ts";
 import type { ExpiryDriver } from "../sql/dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 
@@ -11,7 +12,7 @@ const BATCH = 100;
 
 /** Deletes a page of expired Jobs in one transaction. */
 export function sqliteExpiry({ transact }: Database): ExpiryDriver {
-  return ({ keepMs, limit }, now) =>
+  return ({ limit, ...kept }, now) =>
     transact(async (run) => {
       const endAt = performance.now() + PAGE_MS;
       let undecided: readonly JobRecord[] = [];
@@ -19,7 +20,7 @@ export function sqliteExpiry({ transact }: Database): ExpiryDriver {
       let left = limit;
       do {
         const size = Math.min(BATCH, left);
-        const due = await run(LIST_DUE, [now, keepMs, size]);
+        const due = await run(LIST_DUE, [now, size, ...keptValues(kept)]);
         const known = due.filter((row) => row.expires_at !== null);
         const expired = known.filter((row) => (row.expires_at as number) <= now);
         const postponed = known.filter((row) => (row.expires_at as number) > now);
@@ -42,31 +43,37 @@ const rowids = (rows: readonly Row[]): string => JSON.stringify(rows.map(({ rowi
 export function deleteIfExpired(
   send: (...statement: Statement) => readonly Row[],
   keys: readonly JobKey[],
-  { now, keepMs }: { readonly now: Instant; readonly keepMs: number },
+  kept: KeptJobs,
+  now: Instant,
 ): void {
   const pairs = JSON.stringify(keys.map(({ namespace, id }) => [namespace, id]));
-  const expired = send(LIST_EXPIRED, [now, keepMs, pairs]);
+  const expired = send(LIST_EXPIRED, [now, pairs, ...keptValues(kept)]);
   if (expired.length > 0) for (const text of DELETE) send(text, [rowids(expired)]);
 }
 
-/** `expiryOf` in model/writes.ts, or null. $2 is the retention. */
+/** `expiryOf` in model/writes.ts, or null. $3 to $5 are the `keptValues`. */
 const EXPIRES_AT = `case when not ${IS_CLAIMED} and json_valid(spec)
       and (history is null or json_valid(history)) and (run is null or json_valid(run))
     then coalesce(ended_at, json_extract(history, '$.job.completedAt'))
-      + coalesce(json_extract(spec, '$.ttlSecondsAfterFinished') * 1000, $2) end`;
+      + coalesce(
+        1000 * json_extract(spec, case status
+          when 'succeeded' then '$.ttlSecondsAfterSucceeded'
+          when 'failed' then '$.ttlSecondsAfterFailed' end),
+        1000 * json_extract(spec, '$.ttlSecondsAfterFinished'),
+        case status when 'succeeded' then $3 when 'failed' then $4 else $5 end) end`;
 
-/** $1 is now, $3 a JSON array of namespaces with ids. */
+/** $1 is now, $2 a JSON array of namespaces with ids. */
 const LIST_EXPIRED = `select j.rowid as rowid
-  from json_each($3) pair cross join mesh_jobs j
+  from json_each($2) pair cross join mesh_jobs j
     on j.namespace = json_extract(pair.value, '$[0]') and j.id = json_extract(pair.value, '$[1]')
   where wake_at <= $1 and ${IS_FINISHED} and ${EXPIRES_AT} <= $1`;
 
-/** $1 is now, $3 the limit. */
+/** $1 is now, $2 the limit. */
 const LIST_DUE = `select rowid as rowid, ${EXPIRES_AT} as expires_at
   from mesh_jobs j indexed by mesh_jobs_wake
   where wake_at <= $1 and ${IS_FINISHED}
   order by wake_at
-  limit $3`;
+  limit $2`;
 
 const POSTPONE = "update mesh_jobs set wake_at = $1, version = version + 1 where rowid = $2";
 

@@ -1,0 +1,29 @@
+import { PermanentError } from "../model/errors.ts";
+import { hookNameOf } from "../model/failure-hook.ts";
+import type { AnyHandler, JobContext, JobHandlers, WorkDefinition } from "../model/handler.ts";
+import { factsOf } from "../model/job-state.ts";
+import { errorFrom } from "../model/thrown.ts";
+import { recordOf } from "./context.ts";
+
+/** The handlers by name, and after each one with `onFailed` the handler that calls it. */
+export function withFailureHooks(work: JobHandlers): readonly (readonly [string, AnyHandler])[] {
+  return (Object.entries(work) as [string, AnyHandler][]).flatMap(([name, given]) =>
+    typeof given === "function" || given.onFailed === undefined
+      ? [[name, given] as const]
+      : [[name, given] as const, [hookNameOf(name), hookHandler(name, given)] as const],
+  );
+}
+
+function hookHandler(work: string, definition: WorkDefinition): AnyHandler {
+  return (context: JobContext): unknown => {
+    const { input, namespace, signal, idempotencyKey } = context;
+    const report = factsOf(recordOf(context)).failure;
+    if (report === undefined) {
+      throw new PermanentError(`${hookNameOf(work)} cannot be enqueued: enqueue ${work} instead`);
+    }
+    const { id, attempts, reason } = report;
+    const error = errorFrom(report.error);
+    const job = { id, namespace, work, input, attempts, reason, error };
+    return definition.onFailed?.({ ...job, signal, idempotencyKey });
+  };
+}

@@ -1,0 +1,56 @@
+import type { Instant } from "@mesh/input";
+import { createJob, currentTask, explainJobReason, failureReasonOf } from "@mesh/jobs";
+import { ttlSecondsOf } from "@mesh/jobs/deadlines";
+import { copyOfInput } from "./input.ts";
+import {
+  type FailureReport,
+  newRecord,
+  startsOf,
+  type WorkSpec,
+  type WorkState,
+} from "./job-state.ts";
+import type { JobRecord } from "./records.ts";
+
+// A definition's `onFailed` runs as a Job of its own, which is stored in the same transaction as
+// the failure. So it survives a crash, is retried, and shows in every list like any other Job.
+
+const SUFFIX = ".onFailed";
+
+/** The name of the handler that calls this handler's `onFailed`. */
+export const hookNameOf = (work: string): string => work + SUFFIX;
+
+/** The inverse of `hookNameOf`, and the name itself for any other handler. */
+export const ownerOfHook = (work: string): string =>
+  work.endsWith(SUFFIX) ? work.slice(0, -SUFFIX.length) : work;
+
+/** The 20 retries take about nine hours. */
+const RETRIES = {
+  backoffLimit: 20,
+  backoff: { kind: "Exponential", delaySeconds: 1, maxSeconds: 3600 },
+} as const;
+
+/** With a generated id after it, this much of the failed Job's id fits into an id. */
+const MAX_PREFIX = 150;
+
+/** The Job that reports this failure to its handler's `onFailed`. */
+export function hookJobOf(state: WorkState, uid: string, now: Instant): JobRecord {
+  const { id, namespace, spec, reason = "backoffLimit" } = state.job;
+  const { message } = currentTask(state);
+  const cause = failureReasonOf(state);
+  const failure: FailureReport = {
+    id,
+    attempts: startsOf(state).count,
+    reason,
+    error: (cause === undefined && message) || `Error: ${explainJobReason(cause ?? reason)}`,
+  };
+  const hook: WorkSpec = {
+    ...RETRIES,
+    ...copyOfInput(spec),
+    name: "on-failed",
+    work: hookNameOf(spec.work),
+    // Once it has done its work, the copy of the input is kept no longer than the original.
+    ttlSecondsAfterSucceeded: ttlSecondsOf(spec, "failed"),
+  };
+  const jobId = `${id.slice(0, MAX_PREFIX).replace(/\p{Cs}$/u, "")}-failed-${uid}`;
+  return newRecord(createJob(hook, { jobId, namespace, now }), { failure });
+}

@@ -1,0 +1,348 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import {
+  createScheduler,
+  defineWork,
+  type FailedJob,
+  type JobContext,
+  PermanentError,
+  type SchedulerEvent,
+  type SchedulerOptions,
+  type Store,
+} from "../../src/index.ts";
+
+const START = Date.parse("2027-01-04T00:00Z");
+const DAY = 86_400;
+const fail = (): never => {
+  throw Object.assign(new TypeError("no such file"), { status: 404 });
+};
+
+type MakeStore = (now: () => number) => Store;
+
+/** A store on a clock that only `pass` moves, and a scheduler with these handlers. */
+function worldOf(make: MakeStore, work: object, options: Partial<SchedulerOptions> = {}) {
+  const clock = { now: START };
+  const store = make(() => clock.now);
+  const events: SchedulerEvent[] = [];
+  const connect = (own: object = {}, more: Partial<SchedulerOptions> = {}) => {
+    const onEvent = (event: SchedulerEvent) => void events.push(event);
+    const shared = { ...store, close: async () => {} };
+    return createScheduler({ store: shared, onEvent, ...more, work: own as Record<string, never> });
+  };
+  onTestFinished(() => store.close());
+  const scheduler = connect(work, options) as ReturnType<typeof createScheduler>;
+  const pass = async (seconds: number) => {
+    clock.now += seconds * 1000;
+    return (await scheduler.runDue()).count;
+  };
+  const ids = async (query = {}) => (await scheduler.jobs(query)).items.map(({ id }) => id);
+  return { store, clock, events, scheduler, connect, pass, ids };
+}
+
+/** What users of other queues expect of a Job, on every store. */
+export function jobOptionsContract(name: string, make: MakeStore): void {
+  describe(`the context on ${name}`, () => contexts(make));
+  describe(`delaySeconds and promote on ${name}`, () => promoting(make));
+  describe(`retention by outcome on ${name}`, () => retaining(make));
+  describe(`delete on ${name}`, () => deleting(make));
+  describe(`keys and ids on ${name}`, () => finding(make));
+  describe(`onFailed on ${name}`, () => hooks(make));
+}
+
+function contexts(make: MakeStore): void {
+  it("tells the last attempt, also where a rule ignores a failure", async () => {
+    const seen: unknown[] = [];
+    const w = ({ isLastAttempt, group, priority, enqueuedAt }: JobContext) => {
+      seen.push([isLastAttempt, group, priority, enqueuedAt]);
+      fail();
+    };
+    const { scheduler, pass } = worldOf(make, { w });
+    const rules = [{ action: "Ignore", onExitCodes: { in: [1] } }] as const;
+    const failurePolicy = { rules, maxIgnored: 1 };
+    await scheduler.enqueue({ work: "w", group: "g", priority: 2, backoffLimit: 1, failurePolicy });
+    await pass(5);
+    expect(seen).toEqual([false, false, true].map((is) => [is, "g", 2, new Date(START)]));
+  });
+
+  it("has the Dates of an input, also in a rerun, a debounced Job and a run", async () => {
+    const inputs: unknown[] = [];
+    const { scheduler, store, pass } = worldOf(make, {
+      w: ({ input }: JobContext) => inputs.push(input),
+    });
+    const at = new Date(START);
+    const input = { at, list: [{ at }], text: at.toJSON(), link: new URL("https://example.com/") };
+    const expected = { ...input, link: "https://example.com/" };
+    const { id } = await scheduler.enqueue({ work: "w", input });
+    const [record] = await store.loadJobs([{ namespace: "default", id }]);
+    expect(JSON.parse(record?.spec ?? "").input).toEqual(JSON.parse(JSON.stringify(input)));
+    expect((await scheduler.job(id))?.input).toEqual(expected);
+    await scheduler.rerun(id);
+    const debounce = { key: "k", seconds: 1 };
+    for (const input of [{ text: at }, expected]) {
+      await scheduler.enqueue({ work: "w", input, debounce });
+    }
+    await scheduler.apply({ name: "s", schedule: "* * * * *", jobTemplate: { work: "w", input } });
+    expect((await scheduler.schedules())[0]?.jobTemplate).toEqual({ work: "w", input: expected });
+    await pass(60);
+    expect(inputs).toEqual(Array(4).fill(expected));
+  });
+
+  it.each([new Date(Number.NaN), Buffer.from("a"), new Map()])("refuses %o", async (value) => {
+    const { scheduler } = worldOf(make, {});
+    const input = { at: new Date(), value };
+    await expect(scheduler.enqueue({ work: "w", input })).rejects.toThrow("/input/value");
+  });
+}
+
+function promoting(make: MakeStore): void {
+  it("starts a Job after its delay, which excludes other start times", async () => {
+    const { scheduler, pass } = worldOf(make, { w() {} });
+    const job = { work: "w", delaySeconds: 30, activeDeadlineSeconds: 5 };
+    await scheduler.enqueue(job);
+    expect([await pass(29), await pass(1)]).toEqual([0, 1]);
+    const debounce = { key: "k", seconds: 1 };
+    for (const wrong of [{ startAt: START }, { debounce }, { delaySeconds: -1 }]) {
+      await expect(scheduler.enqueue({ ...job, ...wrong })).rejects.toThrow("delaySeconds");
+    }
+  });
+
+  it.each([{}, { group: "g" }])("ends a delay, a backoff and a snooze of %o", async (fields) => {
+    const behaviours = [fail, ({ snooze }: JobContext) => snooze({ seconds: DAY }), () => {}];
+    const handler = (context: JobContext) => behaviours.shift()?.(context);
+    const { scheduler, pass } = worldOf(make, { w: { handler, ordered: true } });
+    const backoff = { kind: "Constant", delaySeconds: DAY } as const;
+    const job = { work: "w", delaySeconds: DAY, backoffLimit: 1, backoff, ...fields };
+    const { id } = await scheduler.enqueue(job);
+    for (const _ of [...behaviours]) {
+      expect(await pass(1)).toBe(0);
+      expect([await scheduler.promote(id), await scheduler.promote(id)]).toEqual([true, false]);
+      expect(await pass(0)).toBe(1);
+    }
+    const ended = { status: "succeeded", attempts: 2, endedAt: new Date(START + 3_000) };
+    expect(await scheduler.job(id)).toMatchObject(ended);
+    expect(await scheduler.promote(id)).toBe(false);
+  });
+
+  it("does not make the retries of a promoted Job wait for its old start", async () => {
+    const { scheduler, pass } = worldOf(make, { fail });
+    const { id } = await scheduler.enqueue({ work: "fail", delaySeconds: DAY, backoffLimit: 1 });
+    await scheduler.promote(id);
+    expect(await pass(0)).toBe(2);
+    await scheduler.retry(id);
+    expect(await pass(0)).toBe(2);
+  });
+
+  it("promotes the matching Jobs, within their pause and dependencies", async () => {
+    const { scheduler, pass } = worldOf(make, { w() {}, other() {} });
+    const later = { work: "w", delaySeconds: DAY };
+    await scheduler.enqueueMany([later, later, { ...later, work: "other", id: "first" }]);
+    await scheduler.enqueueMany([{ ...later, after: ["first"] }, { work: "w" }]);
+    await scheduler.pauseWork("w");
+    expect(await scheduler.promoteMany({ work: "w", dryRun: true })).toEqual({ count: 2 });
+    expect(await scheduler.promoteMany({ work: "w" })).toEqual({ count: 2 });
+    expect(await pass(0)).toBe(0);
+    await scheduler.resumeWork("w");
+    expect(await pass(0)).toBe(3);
+  });
+}
+
+function retaining(make: MakeStore): void {
+  const keepDays = { jobs: 3, succeeded: 1, failed: 2 };
+  const all = { ttlSecondsAfterFinished: 30, ttlSecondsAfterSucceeded: 10 };
+
+  it.each([
+    ["ok", {}, DAY],
+    ["fail", {}, 2 * DAY],
+    ["cancelled", {}, 3 * DAY],
+    ["ok", { ttlSecondsAfterFinished: 5 * DAY }, 5 * DAY],
+    ["ok", { ttlSecondsAfterFailed: 20 }, DAY],
+    ["ok", all, 10],
+    ["fail", all, 30],
+    ["fail", { ...all, ttlSecondsAfterFailed: 40 }, 40],
+    ["cancelled", { ...all, ttlSecondsAfterFailed: 40 }, 30],
+  ])("keeps a Job of %s with %o for %i s", async (work, ttls, seconds) => {
+    const { scheduler, pass, ids } = worldOf(make, { ok() {}, fail }, { keepDays });
+    await scheduler.enqueue({ work, id: "a", ...ttls });
+    if (work === "cancelled") await scheduler.cancel("a");
+    await pass(0);
+    await pass(seconds - 1);
+    expect(await ids()).toEqual(["a"]);
+    await pass(1);
+    expect(await ids()).toEqual([]);
+  });
+
+  it("applies a changed setting to the stored Jobs of its status", async () => {
+    const work = { ok() {}, fail };
+    const { scheduler, connect, clock, pass, ids } = worldOf(make, work);
+    await scheduler.enqueueMany(["ok", "fail"].map((work) => ({ work, id: work })));
+    await pass(0);
+    const changed = connect(work, { keepDays: { succeeded: 1, failed: 9 } });
+    for (const left of [["fail"], ["fail"], []]) {
+      clock.now += 4 * DAY * 1000;
+      await changed.runDue();
+      expect(await ids()).toEqual(left);
+    }
+  });
+
+  it("shows the outcome of a Job that is not kept to waitFor and to dependents", async () => {
+    const w = defineWork({ defaults: { ttlSecondsAfterSucceeded: 0 }, handler: () => 7 });
+    const { scheduler, pass, ids } = worldOf(make, { w });
+    await scheduler.enqueue({ work: "w", id: "a" });
+    await scheduler.enqueue({ work: "w", after: ["a"] });
+    const waiting = scheduler.waitFor("a");
+    expect(await pass(0)).toBe(2);
+    expect(await waiting).toMatchObject({ status: "succeeded", result: 7 });
+    await pass(0);
+    expect(await ids()).toEqual([]);
+  });
+}
+
+function deleting(make: MakeStore): void {
+  it("deletes only finished Jobs, with their steps, and frees their ids", async () => {
+    let steps = 0;
+    const ok = ({ step }: JobContext) => step("count", () => ++steps);
+    const { scheduler, pass, ids } = worldOf(make, { ok, fail });
+    await scheduler.enqueueMany(["ok", "fail", "idle"].map((work) => ({ work, id: work })));
+    await pass(0);
+    expect([await scheduler.delete("ok"), await scheduler.delete("idle")]).toEqual([true, false]);
+    await expect(scheduler.delete("ok")).rejects.toMatchObject({ code: "notFound" });
+    await scheduler.enqueue({ work: "ok", id: "ok" });
+    await pass(0);
+    expect(steps).toBe(2);
+    expect(await scheduler.deleteMany({ dryRun: true })).toEqual({ count: 2 });
+    expect(await scheduler.deleteMany({ status: "failed" })).toEqual({ count: 1 });
+    await expect(scheduler.deleteMany({ status: "pending" })).rejects.toThrow("status");
+    expect(await scheduler.deleteMany({})).toEqual({ count: 1 });
+    expect(await ids()).toEqual(["idle"]);
+  });
+
+  it("spares a Job that was retried after it was read", async () => {
+    const { scheduler, store, connect, pass } = worldOf(make, { fail });
+    const { id } = await scheduler.enqueue({ work: "fail" });
+    await pass(0);
+    const saveJobs: Store["saveJobs"] = (writes) =>
+      scheduler.retry(id).then(() => store.saveJobs(writes));
+    const racing = connect({}, { store: { ...store, saveJobs } });
+    expect(await racing.deleteMany({})).toEqual({ count: 0 });
+    expect((await scheduler.job(id))?.status).toBe("pending");
+  });
+
+  it("keeps a run's result in the ledger, and cancels what waits for a failed Job", async () => {
+    const { scheduler, pass } = worldOf(make, { ok() {}, fail });
+    await scheduler.apply({ name: "s", schedule: "1 0 * * *", jobTemplate: { work: "ok" } });
+    await scheduler.enqueue({ work: "fail", id: "a" });
+    await scheduler.enqueue({ work: "ok", id: "b", after: ["a"] });
+    await pass(60);
+    expect(await scheduler.deleteMany({})).toEqual({ count: 2 });
+    await pass(1);
+    expect(await scheduler.runs()).toMatchObject([{ status: "succeeded" }]);
+    expect((await scheduler.job("b"))?.status).toBe("cancelled");
+  });
+}
+
+function finding(make: MakeStore): void {
+  it("lists the holders of a unique key, and then its finished Jobs", async () => {
+    const { scheduler, pass, ids } = worldOf(make, { w() {} });
+    await scheduler.enqueue({ work: "idle", id: "old", unique: "k" });
+    await pass(1);
+    await scheduler.enqueue({ work: "w", id: "done", unique: "k" });
+    await pass(1);
+    await scheduler.enqueue({ work: "w", id: "new", unique: "k" });
+    await scheduler.enqueue({ work: "w", unique: "other" });
+    await scheduler.enqueue({ work: "w", unique: "k" }, { namespace: "other" });
+    expect(await ids({ unique: "k" })).toEqual(["new", "old", "done"]);
+    expect(await ids({ unique: "k", work: "w", status: "pending" })).toEqual(["new"]);
+    const { items, cursor } = await scheduler.jobs({ unique: "k", limit: 2 });
+    expect([items.length, await ids({ unique: "k", cursor })]).toEqual([2, ["done"]]);
+    expect(await scheduler.cancelMany({ unique: "k" })).toEqual({ count: 2 });
+  });
+
+  it("warns when an id belongs to a Job of another handler", async () => {
+    const { scheduler, events } = worldOf(make, {});
+    await scheduler.enqueueMany(["a", "a"].map((work) => ({ work, id: "x" })));
+    expect(events).toEqual([]);
+    expect(await scheduler.enqueue({ work: "b", id: "x" })).toMatchObject({ work: "a" });
+    expect(events).toMatchObject([{ type: "job.problem", jobId: "x" }]);
+  });
+}
+
+function hooks(make: MakeStore): void {
+  function hooked(handler: (context: JobContext) => unknown = fail, hook = (): unknown => null) {
+    const calls: FailedJob[] = [];
+    const w = defineWork({ handler, onFailed: (job) => calls.push(job) && hook() });
+    return { calls, ...worldOf(make, { w }) };
+  }
+
+  it("runs once after each final failure, even of a Job that is not kept", async () => {
+    const { scheduler, pass, calls, ids } = hooked();
+    const input = { at: new Date(START) };
+    await scheduler.enqueue({ work: "w", id: "a", input, backoffLimit: 2 });
+    await pass(0);
+    expect(calls).toMatchObject([{ id: "a", input, attempts: 3, reason: "backoffLimit" }]);
+    expect(String(calls[0]?.error)).toBe("TypeError: no such file");
+    expect(calls[0]?.error.stack).toContain("{ status: 404 }");
+    await scheduler.retry("a");
+    await pass(0);
+    expect(new Set(calls.map(({ idempotencyKey }) => idempotencyKey)).size).toBe(2);
+    await scheduler.deleteMany({});
+    await scheduler.enqueue({ work: "w", id: "b", ttlSecondsAfterFailed: 0 });
+    await pass(0);
+    expect([calls.map(({ id }) => id), await ids()]).toEqual([["a", "a", "b"], []]);
+  });
+
+  it("runs for a schedule's run, and not after a success or a cancellation", async () => {
+    const { scheduler, pass, calls } = hooked(({ scheduledAt }) => scheduledAt && fail());
+    await scheduler.apply({ name: "s", schedule: "1 0 * * *", jobTemplate: { work: "w" } });
+    await scheduler.enqueueMany([{ work: "w" }, { work: "w", id: "a" }]);
+    await scheduler.cancel("a");
+    await pass(60);
+    expect(calls).toMatchObject([{ id: "s-202701040001" }]);
+  });
+
+  it("runs after a process without the handler has applied the deadline", async () => {
+    const { scheduler, connect, clock, pass, calls } = hooked();
+    await pass(0);
+    await scheduler.enqueue({ work: "w", activeDeadlineSeconds: 5, ttlSecondsAfterFailed: 0 });
+    clock.now += 5_000;
+    await connect().runDue();
+    expect(Object.keys(await scheduler.counts())).toEqual(["w.onFailed"]);
+    await pass(0);
+    expect(calls).toMatchObject([{ attempts: 0, reason: "deadlineExceeded" }]);
+    expect(calls[0]?.error.message).toBe("the deadline has passed");
+  });
+
+  it("runs after the last attempt was lost with its worker", async () => {
+    const { scheduler, store, pass, calls } = hooked();
+    await scheduler.enqueue({ work: "w", countsLost: true });
+    await store.claimJobs({ works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
+    await pass(120);
+    await pass(120);
+    expect(calls.map(({ error }) => error.message)).toEqual(["the node was lost"]);
+  });
+
+  it("is retried, and then fails as a Job of its own", async () => {
+    const errors = [new Error("later"), new PermanentError("never")];
+    const { scheduler, pass, calls, ids } = hooked(fail, () => Promise.reject(errors.shift()));
+    await scheduler.enqueue({ work: "w", id: "a" });
+    await pass(0);
+    await pass(1);
+    expect(calls.map(({ idempotencyKey }) => idempotencyKey)).toEqual(
+      Array(2).fill(calls[0]?.idempotencyKey),
+    );
+    expect((await scheduler.jobs({ work: "w.onFailed" })).items).toMatchObject([
+      { status: "failed", message: expect.stringContaining("never") },
+    ]);
+    errors.push(new Error("again"));
+    await scheduler.rerun((await ids({ work: "w.onFailed" }))[0] as string);
+    await pass(0);
+    expect(calls.map(({ id }) => id)).toEqual(["a", "a", "a"]);
+  });
+
+  it("is refused for a taken name, and on a store that would drop it", async () => {
+    const { connect, store } = worldOf(make, {});
+    await store.open();
+    const w = { handler() {}, onFailed() {} };
+    expect(() => connect({ w, "w.onFailed"() {} })).toThrow("onFailed of w");
+    const older = { ...store, storesFollowUps: undefined };
+    expect(() => connect({ w }, { store: older })).toThrow("does not support onFailed");
+  });
+}
