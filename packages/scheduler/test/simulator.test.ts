@@ -32,7 +32,9 @@ const brokenLaws = (journal: Journal) =>
 
 describe("the simulator", () => {
   it("generates every method of a scheduler", () => {
-    const actions = fc.sample(scenarios, 60).flatMap(({ steps }) => steps.map((one) => one.action));
+    const actions = fc
+      .sample(scenarios, { seed: 1, numRuns: 300 })
+      .flatMap(({ steps }) => steps.map((one) => one.action));
     const generated = actions.flatMap((one) =>
       one.kind === "call" ? one.method : one.kind === "deploy" ? ["start", "stop"] : [],
     );

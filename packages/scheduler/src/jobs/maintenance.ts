@@ -51,7 +51,7 @@ const DELETE_PAGE = 5_000;
 const RETENTION_PAUSE_MS = 1_000;
 const MAX_RETENTION_PAUSE_MS = 30_000;
 
-/** How long a service leaves an expired Job, so that a pending `waitFor` in any process reads it. */
+/** How long an expired Job is left, so that a pending `waitFor` in any process reads it. */
 export const EXPIRY_LAG_MS = 2_000;
 
 /** A slow pass, as over the dead rows that an old snapshot keeps, is followed by a longer wait. */

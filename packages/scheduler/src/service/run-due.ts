@@ -24,8 +24,8 @@ export interface RunDueResult {
 const PASS_MS = 1_000;
 
 /**
- * Decides due schedules and runs Jobs until none may start. The caller stops the worker. `isWaiting`
- * tells whether a `waitFor` of this process has yet to read a Job.
+ * Decides due schedules and runs Jobs until none may start. The caller stops the worker.
+ * `isWaiting` tells whether a `waitFor` of this process has yet to read a Job.
  */
 export async function runUntilIdle(
   runtime: Runtime,
