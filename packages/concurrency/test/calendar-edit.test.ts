@@ -101,3 +101,15 @@ it("an edit or a restore keeps a run that waits for its delayed start, unless it
   const moved = edit(state, { ...daily, schedule: "0 7 * * *" }, now);
   expect([dueAfter(moved), moved.passedOver?.firstAt]).toEqual([[], occurrence]);
 });
+
+it.each([
+  ["11-30T23:00", "12-30T10:00", { schedule: "0 9 * * *", monthlyPosition: -2 }, "12-29T09:00"],
+  ["12-29T12:00", "12-30T10:00", { schedule: "0 9 * * *", monthlyPosition: -2 }, undefined],
+])("created at %s, a second edit takes no excluded date for a run", (created, time, rule, ran) => {
+  const now = at(time);
+  const state = create({ ...rule, excludedDates: without(30) }, at(created));
+  const { schedule } = edit(state, { ...rule, monthlyPosition: -1 }, now);
+  expect(schedule.lastScheduleAt).toBe(ran && at(ran));
+  const { ran: due, warnings = [] } = edit(schedule, { ...rule, monthlyPosition: -3 }, now);
+  expect([due, warnings.map(({ code }) => code)]).toEqual([[], ran ? [] : ["timing.run-lost"]]);
+});

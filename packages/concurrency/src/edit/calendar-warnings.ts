@@ -1,6 +1,7 @@
 import { localTime, timetable, type ZoneSource } from "@mesh/cron";
 import { type Diagnostic, type Instant, problem } from "@mesh/input";
 import type { ScheduleSpec } from "../model/spec.ts";
+import { baseOf, type ScheduleState } from "../model/state.ts";
 import { MINUTE } from "../model/window.ts";
 
 // An edit applies only to the future. If it moves the day that `monthlyPosition` selects across the
@@ -35,6 +36,28 @@ export function calendarWarnings(edit: CalendarEdit): readonly Diagnostic[] {
     .map((date) => date.slice(0, 7));
   const months = [...new Set([present, ...later])].slice(0, MAX_MONTHS);
   return months.flatMap((month) => warningFor(month, edit) ?? []);
+}
+
+/**
+ * The edited schedule, with a checkpoint that the next edit cannot mistake for a run: if it lies on
+ * a date that is no longer excluded, it moves back to the last occurrence. The base stays.
+ */
+export function withoutStaleCheckpoint(
+  edited: ScheduleState,
+  before: ScheduleSpec,
+  zones: ZoneSource | undefined,
+): ScheduleState {
+  const { lastScheduleAt: at, ...rest } = edited;
+  const { spec, createdAt } = edited;
+  if (at === undefined || (before.monthlyPosition ?? spec.monthlyPosition) === undefined) {
+    return edited;
+  }
+  const excludes = (one: ScheduleSpec): boolean | undefined =>
+    one.excludedDates?.includes(localOf(one, at, zones).slice(0, 10));
+  if (!excludes(before) || excludes(spec)) return edited;
+  const lastScheduleAt = timetable(before, { zones }).last(createdAt, at);
+  const schedule = { ...rest, effectiveFrom: baseOf(edited) };
+  return lastScheduleAt === undefined ? schedule : { ...schedule, lastScheduleAt };
 }
 
 function warningFor(month: string, edit: CalendarEdit): Diagnostic | undefined {

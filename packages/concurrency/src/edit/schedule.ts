@@ -5,7 +5,7 @@ import { baseOf, type ScheduleState, spreadOffsetMs } from "../model/state.ts";
 import { type Interval, intervalOf, openWindow } from "../model/window.ts";
 import { ScheduleSpecError } from "../parse/errors.ts";
 import { admitSpec } from "../parse/spec.ts";
-import { calendarWarnings } from "./calendar-warnings.ts";
+import { calendarWarnings, withoutStaleCheckpoint } from "./calendar-warnings.ts";
 
 /** The result of an edit. Store the schedule and what was skipped in one transaction. */
 export interface ScheduleEdit {
@@ -76,7 +76,8 @@ export function updateSchedule(
   const backlog = { after: baseOf(state), through: now, zones };
   const keepsBacklog =
     !resumes && sameTiming(state.spec, next) && sameOccurrences(state.spec, next, backlog);
-  const edit = keepsBacklog ? { schedule: edited } : passOver(state, edited, now, zones);
+  const moved = keepsBacklog ? { schedule: edited } : passOver(state, edited, now, zones);
+  const edit = { ...moved, schedule: withoutStaleCheckpoint(moved.schedule, state.spec, zones) };
   const warnings = calendarWarnings({
     before: state.spec,
     after: next,
