@@ -51,14 +51,14 @@ export async function compareSchedulers(
 }
 
 /**
- * The scenario without what the manual leaves open: jitter and spread, which depend on generated
- * ids, and which of several groups is first to get a start of their common rate limit.
+ * The scenario without what the manual leaves open: jitter, spread and searches, which depend on
+ * generated ids, and which of several groups is first to get a start of their common rate limit.
  */
 function withoutChance(scenario: Scenario, marginSeconds: number): Scenario {
   const definitions = Object.values(scenario.release.work);
   const sharesRate = definitions.some(({ rateLimit }) => rateLimit && !rateLimit.perGroup);
   const replace = (key: string, value: number): number | undefined => {
-    if (key === "jitter" || key === "spreadSeconds" || (key === "group" && sharesRate))
+    if (["jitter", "spreadSeconds", "search"].includes(key) || (key === "group" && sharesRate))
       return undefined;
     return key === "perSeconds" ? value - marginSeconds : value;
   };
