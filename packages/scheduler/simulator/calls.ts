@@ -58,7 +58,7 @@ export async function makeCall(
     call.transaction = rollsBack ? "rollback" : "commit";
     const { client, commit, rollBack } = await host.begin();
     try {
-      const result = await send([resolved[0], { ...options, transaction: client }]);
+      const result = await send([resolved[0], { ...(resolved[1] as object), transaction: client }]);
       await new Promise<void>((resolve) => host.process.after(ms, resolve));
       return rollsBack ? undefined : await commit().then(() => result);
     } finally {

@@ -223,7 +223,7 @@ export const CALLS: {
     job,
     some({ namespace, timeoutSeconds: one(1, 5), signal: yes }, 0.2, ["timeoutSeconds"]),
   ],
-  cancel: [6, job, inNamespace],
+  cancel: [6, job, some({ namespace, transaction }, 0.2)],
   retry: [4, job, inNamespace],
   rerun: [2, job, inNamespace],
   jobs: [1, some({ ...filter, limit: count, cursor: yes })],

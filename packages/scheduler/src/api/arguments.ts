@@ -61,7 +61,7 @@ const OPTIONS = {
   retry: { namespace },
   promote: { namespace },
   delete: { namespace },
-  cancel: { namespace },
+  cancel: { namespace, transaction: anyValue },
 } satisfies Record<string, Record<string, Check>>;
 
 export type Call = keyof typeof OPTIONS;

@@ -13,6 +13,7 @@ import {
   promoteMatching,
   retryMatching,
 } from "../manage/bulk.ts";
+import { writeWithin } from "../manage/in-transaction.ts";
 import { retryJobs } from "../manage/retry.ts";
 import { deletion, rewriteJobs } from "../manage/rewrite.ts";
 import { rangeError, unknownJob } from "../model/errors.ts";
@@ -21,7 +22,7 @@ import type { Handler, InputSchema, JobHandlers, Snoozed } from "../model/handle
 import { readJob } from "../model/job-state.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import type { Stored } from "../model/values.ts";
-import { promotion } from "../model/writes.ts";
+import { advanceJob, promotion } from "../model/writes.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { checkPart } from "../stores/optional.ts";
@@ -79,8 +80,11 @@ export interface JobCalls<W extends JobHandlers> {
   ): Promise<TypedJobView<ResultOf<W[K]>>>;
   /** Returns a Job's status, or `undefined` if it does not exist or is no longer retained. */
   job(jobId: string, options?: InNamespace): Promise<(JobDetails & JobReports) | undefined>;
-  /** Cancels a Job. Returns false if it had already finished. */
-  cancel(jobId: string, options?: InNamespace): Promise<boolean>;
+  /** Cancels a Job. Returns false if it had already finished. A `transaction` must commit for it. */
+  cancel(
+    jobId: string,
+    options?: InNamespace & { readonly transaction?: unknown },
+  ): Promise<boolean>;
 }
 
 /** The scheduler's methods for many Jobs at once. */
@@ -155,11 +159,20 @@ export function jobCalls<W extends JobHandlers>(
     },
     async cancel(id, options) {
       const { namespace } = jobKey("cancel", id, options);
-      const runtime = await ready();
-      const [record] = await loadUnreserved(runtime.store, [{ namespace, id }]);
+      const transaction = options?.transaction;
+      const runtime = await ready(transaction);
+      const { store, retention } = runtime;
+      const request = () => ({ type: "cancelRequested", at: store.now() }) as const;
+      if (transaction !== undefined) {
+        const writeOf = (job: JobRecord) =>
+          advanceJob(job, readJob(job), request(), retention).write;
+        return writeWithin(store, { key: { namespace, id }, transaction }, writeOf);
+      }
+      const [record] = await loadUnreserved(store, [{ namespace, id }]);
       if (record === undefined) throw unknownJob({ namespace, id });
-      const event = { type: "cancelRequested", at: runtime.store.now() } as const;
-      const [sent] = await sendEvents(runtime, [{ record, state: readJob(record), event }]);
+      const [sent] = await sendEvents(runtime, [
+        { record, state: readJob(record), event: request() },
+      ]);
       worker()?.renewSoon();
       return sent !== undefined && !sent.wasIgnored;
     },

@@ -228,12 +228,13 @@ const RESERVATION_POLLS_MS = [5, 10, 20, 40, 80, 160, 320, 365];
 export async function loadUnreserved(
   store: Store,
   keys: readonly JobKey[],
+  transaction?: unknown,
 ): Promise<readonly JobRecord[]> {
-  let records = await store.loadJobs(keys);
+  let records = await store.loadJobs(keys, transaction);
   for (const delayMs of RESERVATION_POLLS_MS) {
     if (records.every(({ reservedUntil = -Infinity }) => reservedUntil <= store.now())) break;
     await setTimeout(delayMs);
-    records = await store.loadJobs(keys);
+    records = await store.loadJobs(keys, transaction);
   }
   return records;
 }

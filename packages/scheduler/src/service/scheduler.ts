@@ -92,6 +92,7 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
     ...flowCalls<W>(open),
     ...jobs,
     apply: boundToTransaction(options.store, schedules.apply),
+    cancel: boundToTransaction(options.store, jobs.cancel),
     remove: boundToTransaction(options.store, schedules.remove),
     enqueue: boundToTransaction(options.store, jobs.enqueue),
     enqueueMany: boundToTransaction(options.store, jobs.enqueueMany),

@@ -113,7 +113,7 @@ describe("options", () => {
   ] as const)("%s ignores nothing", async (name) => {
     const call = fresh()[name] as (...given: unknown[]) => Promise<unknown>;
     await expect(call("a", { namspace: "a" })).rejects.toMatchObject(invalid(/write namespace/));
-    const refusal = /^(remove)$/.test(name) ? { code: "notFound" } : invalid(/not support/);
+    const refusal = /^(remove|cancel)$/.test(name) ? { code: "notFound" } : invalid(/not support/);
     await expect(call("a", { transaction: {} })).rejects.toMatchObject(refusal);
     await expect(call("a", "shop")).rejects.toMatchObject(invalid(/found "shop"/));
     await expect(call("a", null)).rejects.toMatchObject(invalid(/found null/));

@@ -2,6 +2,7 @@ import { groupBy } from "../../model/collections.ts";
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Row, Run } from "../database.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
+import { notificationsOf } from "../notifications.ts";
 import { select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { EDGE } from "./job-data-statements.ts";
@@ -36,7 +37,11 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     async saveWithin(transaction, change) {
       const own = database.within(transaction);
       await driver.checkOpen(transaction);
-      return (await writeAndWake(database, own, ofJobs, [change])).length > 0;
+      if ((await writeAndWake(database, own, ofJobs, [change])).length === 0) return false;
+      for (const topic of notificationsOf([change])) {
+        await database.notify(topic, own, [change.before.work]);
+      }
+      return true;
     },
     unfinished: (keys) => byKeys(sql.unfinished, keys),
     dependencies: (jobs) => byKeys(sql.dependencies, jobs),

@@ -2,6 +2,7 @@ import { DatabaseSync } from "@photostructure/sqlite";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, defineWork, type Scheduler } from "../../../src/index.ts";
 import { type SqliteDatabase, sqliteStore } from "../../../src/sqlite.ts";
+import { cancelInTransactionContract } from "../../contracts/cancel-in-transaction.ts";
 import { connectionTo, newFile } from "../../support/sqlite.ts";
 
 vi.setConfig({ testTimeout: 30_000 });
@@ -179,6 +180,13 @@ it("a synchronous callback gets the existing Job of an id, and stored defaults",
   expect(own.prepare("select spec ->> 'backoffLimit' as n from mesh_jobs").all()).toEqual([
     { n: 7 },
   ]);
+});
+
+cancelInTransactionContract("SQLite", async () => {
+  const file = newFile();
+  const own = connectionTo(file);
+  const send = (text: string) => own.exec(text === "begin" ? "begin immediate" : text);
+  return { store: sqliteStore(file), transaction: own, send };
 });
 
 it("remove takes effect only when its transaction commits", async () => {

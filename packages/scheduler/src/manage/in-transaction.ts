@@ -1,0 +1,30 @@
+import { loadUnreserved } from "../jobs/transitions.ts";
+import { StoreError, unknownJob } from "../model/errors.ts";
+import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
+import { partsOf } from "../stores/optional.ts";
+import type { Store } from "../stores/store.ts";
+
+/** A round repeats only if the Job changed between the read and the write. */
+const MAX_ROUNDS = 20;
+
+/**
+ * Changes one Job in a caller's transaction, and returns false if `writeOf` has no write for it.
+ * The caller may still roll back, so no event reports the change.
+ */
+export async function writeWithin(
+  store: Store,
+  { key, transaction }: { readonly key: JobKey; readonly transaction: unknown },
+  writeOf: (record: JobRecord) => JobWrite | undefined,
+): Promise<boolean> {
+  for (let round = 0; round < MAX_ROUNDS; round += 1) {
+    // Where a transaction locks the whole database, no reservation can end while it is open.
+    const [record] = await (store.bindCall === undefined
+      ? loadUnreserved(store, [key], transaction)
+      : store.loadJobs([key], transaction));
+    if (record === undefined) throw unknownJob(key);
+    const write = writeOf(record);
+    if (write === undefined) return false;
+    if (await partsOf(store).jobData.saveWithin(transaction, write)) return true;
+  }
+  throw new StoreError("failed", `the Job ${key.id} keeps changing`, "repeat the call");
+}

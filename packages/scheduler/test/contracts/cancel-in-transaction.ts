@@ -1,0 +1,64 @@
+import { describe, expect, it } from "vitest";
+import type { JobContext, Store } from "../../src/index.ts";
+import { started } from "../support/started.ts";
+import { eventually } from "../support/time.ts";
+
+/** A store, and a connection to its database. */
+export type Connect = () => Promise<{
+  readonly store: Store;
+  readonly transaction: unknown;
+  send(text: string): unknown;
+}>;
+
+export function cancelInTransactionContract(name: string, connect: Connect): void {
+  async function setUp() {
+    const { store, transaction, send } = await connect();
+    const aborts: string[] = [];
+    const slow = ({ signal }: JobContext) =>
+      new Promise((_, reject) => {
+        signal.addEventListener("abort", () => {
+          aborts.push(signal.reason.code);
+          reject(signal.reason);
+        });
+      });
+    // No heartbeat falls into a test, so only a notification can abort the handler.
+    const service = await started({ slow }, { store, leaseSeconds: 3_600 });
+    const cancel = async (id: string, end: string): Promise<boolean> => {
+      await send("begin");
+      return service.scheduler.cancel(id, { transaction }).finally(() => send(end));
+    };
+    return { ...service, transaction, cancel, aborts };
+  }
+
+  describe(`cancel in a transaction on ${name}`, () => {
+    it("ends a waiting Job and its dependents only with the commit", async () => {
+      const { scheduler, cancel, events, reaches } = await setUp();
+      await scheduler.enqueue({ work: "other", id: "a" });
+      await scheduler.enqueue({ work: "other", id: "b", after: ["a"] });
+      expect(await cancel("a", "rollback")).toBe(true);
+      expect(await scheduler.job("a")).toMatchObject({ status: "pending" });
+      expect(events).toEqual([]);
+      expect([await cancel("a", "commit"), await cancel("a", "commit")]).toEqual([true, false]);
+      await reaches("a", "cancelled");
+      await eventually(async () => (await scheduler.counts()).other?.pending).toBe(0);
+    });
+
+    it("aborts a running handler after the commit", async () => {
+      const { scheduler, cancel, aborts, reaches } = await setUp();
+      await scheduler.enqueue({ work: "slow", id: "a" });
+      await reaches("a", "running");
+      await cancel("a", "rollback");
+      expect([(await scheduler.job("a"))?.status, aborts]).toEqual(["running", []]);
+      await cancel("a", "commit");
+      await eventually(() => aborts).toEqual(["cancelled"]);
+    });
+
+    it("refuses an unknown Job, and a connection without a transaction", async () => {
+      const { scheduler, cancel, transaction } = await setUp();
+      await expect(cancel("a", "commit")).rejects.toMatchObject({ code: "notFound" });
+      await scheduler.enqueue({ work: "other", id: "a" });
+      const refusal = { code: "invalidTransaction" };
+      await expect(scheduler.cancel("a", { transaction })).rejects.toMatchObject(refusal);
+    });
+  });
+}
