@@ -80,7 +80,7 @@ export interface JobCalls<W extends JobHandlers> {
   ): Promise<TypedJobView<ResultOf<W[K]>>>;
   /** Returns a Job's status, or `undefined` if it does not exist or is no longer retained. */
   job(jobId: string, options?: InNamespace): Promise<(JobDetails & JobReports) | undefined>;
-  /** Cancels a Job. Returns false if it had already finished. A `transaction` must commit for it. */
+  /** Cancels a Job, if a given `transaction` commits. Returns false if it had already finished. */
   cancel(
     jobId: string,
     options?: InNamespace & { readonly transaction?: unknown },
