@@ -19,7 +19,7 @@ export {
 } from "./decide/clock-recovery.ts";
 export { decideSchedule, replayDecision, stopRequest } from "./decide/decide.ts";
 export type { DecideOptions, DueSet } from "./decide/evidence.ts";
-export { dueSet } from "./decide/evidence.ts";
+export { dueSet, nextOccurrenceOf } from "./decide/evidence.ts";
 export { policyBesideRequestedRun, startableRuns } from "./decide/policy.ts";
 export type { SimulatedStep } from "./decide/simulate.ts";
 export { simulate } from "./decide/simulate.ts";

@@ -3,6 +3,7 @@ import {
   createSchedule,
   decideSchedule,
   dueSet,
+  nextOccurrenceOf,
   resetCheckpoint,
   resumeSchedule,
   suspendSchedule,
@@ -20,6 +21,7 @@ describe("arguments that are no instant are named", () => {
     ["suspendSchedule", "now", () => suspendSchedule(state, { now: bad })],
     ["resumeSchedule", "now", () => resumeSchedule(state, { now: bad })],
     ["resetCheckpoint", "at", () => resetCheckpoint(state, { at: bad })],
+    ["nextOccurrenceOf", "now", () => nextOccurrenceOf(state, { now: bad })],
     ["dueSet", "now", () => dueSet(state, { now: bad })],
     ["decideSchedule", "now", () => decideSchedule(state, [], { now: bad })],
   ])("%s: %s", (_, argument, call) => {

@@ -30,7 +30,7 @@ export interface Pause {
 
 /** `GET schedules`: in the order of namespace and name; `after` is the last `namespace/name`. */
 export interface ScheduleRow {
-  /** Both are set for a schedule with a key. Routes and `after` accept `id` as its name. */
+  /** Set with a key, or if the name is not a short DNS label. Routes and `after` accept it. */
   readonly id?: string | undefined;
   readonly key?: string | undefined;
   readonly uid: string;
@@ -53,6 +53,8 @@ export interface ScheduleRow {
     readonly suspended?: boolean | undefined;
   };
   readonly createdAt: At;
+  /** The next occurrence; absent if it is suspended, has ended or cannot be read. */
+  readonly nextRunAt?: At | undefined;
   /** When it is decided next; absent while it waits for the end of a run, or is suspended. */
   readonly nextAt?: At | undefined;
   readonly waitsForRun: boolean;

@@ -54,6 +54,23 @@ export function dueSet(
   return { baseAt, due: due.slice(0, window.limit), truncated: due.length > window.limit };
 }
 
+/**
+ * The first occurrence that has not come due by `now`; `undefined` if the schedule is suspended or
+ * has ended. With `spreadSeconds` it can be in the past while its run waits for its delayed start.
+ *
+ * @example
+ * nextOccurrenceOf(schedule, { now });
+ */
+export function nextOccurrenceOf(
+  state: ScheduleState,
+  options: { now: Instant; zones?: ZoneSource | undefined },
+): Instant | undefined {
+  const now = checkInstant(options.now, "now");
+  if (state.spec.suspended) return undefined;
+  const after = Math.max(now - spreadOffsetMs(state), baseOf(state));
+  return following(openWindow(state.spec, options.zones), after);
+}
+
 /** Evidence that is not complete yet. */
 type Facts = { -readonly [K in keyof Evidence]: Evidence[K] };
 

@@ -8,7 +8,8 @@ type Spec = ScheduleRow["spec"];
 export const TIMELINE_STEPS = 280;
 
 /** A schedule's description and its future occurrences, computed as the server does. */
-export function timingOf({ spec, nextAt }: Pick<ScheduleRow, "spec" | "nextAt">, now: number) {
+export function timingOf(row: Pick<ScheduleRow, "spec" | "nextAt" | "nextRunAt">, now: number) {
+  const { spec, nextRunAt = row.nextAt } = row;
   try {
     const times = timetable(spec);
     const next = times.first(now);
@@ -25,7 +26,7 @@ export function timingOf({ spec, nextAt }: Pick<ScheduleRow, "spec" | "nextAt">,
     // An old browser may not know a new zone: then only the server can say what is next.
     return {
       words: () => describeTiming(spec, { keepExpression: true }),
-      next: nextAt === undefined ? undefined : Date.parse(nextAt),
+      next: nextRunAt === undefined ? undefined : Date.parse(nextRunAt),
       hasEnded: false,
       upcoming: () => [],
       marks: () => [],

@@ -1,12 +1,11 @@
 import {
   type ActiveRun,
+  nextOccurrenceOf,
   parseEvidence,
   parseScheduleState,
   replayDecision,
-  spreadOffsetMs,
   triggerName,
 } from "@mesh/concurrency";
-import { timetable } from "@mesh/cron";
 import { activeRun } from "@mesh/jobs";
 import type { CronJobView, DecisionView } from "@mesh/protocol";
 import type { JobTemplate } from "@mesh/scheduler";
@@ -173,11 +172,7 @@ function scheduleOf(
   const stored = readStored<CronJobView["schedule"]>(state, nothing);
   try {
     const schedule = parseScheduleState(stored);
-    const { spec, lastScheduleAt = 0 } = schedule;
-    const after = Math.max(scheduler.now() - spreadOffsetMs(schedule), lastScheduleAt);
-    const nextAt = spec.suspended
-      ? undefined
-      : timetable(spec, { zones: scheduler.zones }).first(after);
+    const nextAt = nextOccurrenceOf(schedule, { now: scheduler.now(), zones: scheduler.zones });
     const problem = known === undefined ? {} : { problem: known };
     return { schedule, ...(nextAt === undefined ? {} : { nextAt }), ...problem };
   } catch (error) {

@@ -66,8 +66,8 @@ export interface ScheduleCalls {
   ): Promise<string>;
   /**
    * Lists schedules by namespace and name, at most `limit` (100). `after` gives the next page: the
-   * last name of a namespace, or the last `namespace/name` of all. For a schedule with a key, use
-   * its `id` as the name there.
+   * last name of a namespace, or the last `namespace/name` of all. If a schedule has an `id`, use
+   * that as the name there.
    */
   schedules(
     options?: InNamespace & {
@@ -215,11 +215,11 @@ function listCalls(ready: () => Promise<Runtime>): Pick<ScheduleCalls, "schedule
       const { namespace, name: declaredName, key, after, limit = 100 } = options;
       checkKeyHasName(key, declaredName, "name");
       checkLimit(limit);
-      const { store } = await ready();
+      const runtime = await ready();
       const from = after === undefined ? undefined : keyAfter(after, namespace);
       const name = key && declaredName && identityOf(namespaceOf(options), declaredName, key).name;
       const filter = { namespace, name, declaredName, after: from, limit };
-      return (await store.listSchedules(filter)).map(scheduleView);
+      return (await runtime.store.listSchedules(filter)).map((one) => scheduleView(one, runtime));
     },
     async runs(options = {}) {
       checkCallOptions("runs", options);
@@ -265,7 +265,7 @@ function keyAfter(after: string, namespace?: string): ScheduleKey {
       `after must name a schedule in ${namespace}, found ${after}`,
     );
   }
-  if (namespace !== undefined) return { namespace, name: name ?? first };
-  if (name !== undefined) return { namespace: first, name };
+  if (namespace !== undefined) return identityOf(namespace, name ?? first);
+  if (name !== undefined) return identityOf(first, name);
   throw typeError("invalidArgument", "after must be namespace/name where no namespace is given");
 }

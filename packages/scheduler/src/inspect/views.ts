@@ -1,12 +1,13 @@
-import type { ScheduleSpec, ScheduleState } from "@mesh/concurrency";
+import { nextOccurrenceOf, type ScheduleSpec, type ScheduleState } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
 import { logOf } from "../handlers/progress.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import type { JobRecord, ScheduleRecord } from "../model/records.ts";
-import { type JobTemplate, scheduleFields } from "../model/schedule.ts";
+import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
+import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
@@ -18,13 +19,21 @@ export interface ScheduleView {
   readonly namespace: string;
   readonly name: string;
   readonly key?: string | undefined;
-  /** Set with `key`: it stands for the name and key in run ids and in the `after` cursor. */
+  /**
+   * Set with `key`, or if the name is not a DNS label of at most 40 characters. It stands for the
+   * name and key in run ids and in the `after` cursor.
+   */
   readonly id?: string | undefined;
   /** Whose `sync` manages it. */
   readonly owner?: string | undefined;
   readonly spec: ScheduleSpec;
   readonly jobTemplate: JobTemplate;
   readonly createdAt: Date;
+  /**
+   * The next occurrence, without the delay of `spreadSeconds`; absent if the schedule is suspended,
+   * has ended or cannot be read.
+   */
+  readonly nextRunAt?: Date | undefined;
   /** The next evaluation time; absent while suspended or waiting for a run to finish. */
   readonly nextAt?: Date | undefined;
   readonly waitsForRun: boolean;
@@ -32,26 +41,35 @@ export interface ScheduleView {
   readonly problem?: string | undefined;
 }
 
-export function scheduleView(record: ScheduleRecord): ScheduleView {
+export function scheduleView(record: ScheduleRecord, runtime: Runtime): ScheduleView {
   const { uid, namespace, name, template, wakeAt, waitsForRun, problem } = record;
-  const { declaredName = name, key, owner } = record;
+  const { declaredName, key, owner } = record;
 
   // As it is stored: one that cannot be decided is listed, too, with its problem.
   const { spec, createdAt } = JSON.parse(record.state) as ScheduleState;
-  const declared = { name: declaredName, key };
+  const declared = { name: declaredName ?? name, ...present({ key }) };
   return {
     uid,
     namespace,
     name,
     spec,
-    ...(key !== undefined && { ...declared, id: name, spec: { ...spec, ...declared } }),
-    ...present({ owner }),
+    ...(declaredName !== undefined && { ...declared, id: name, spec: { ...spec, ...declared } }),
+    ...present({ owner, nextRunAt: nextRunAt(record, runtime) }),
     jobTemplate: decodeInput(JSON.parse(template) as JobTemplate),
     createdAt: new Date(createdAt),
     ...(wakeAt === undefined || waitsForRun ? {} : { nextAt: new Date(wakeAt) }),
     waitsForRun,
     ...(problem === undefined ? {} : { problem }),
   };
+}
+
+function nextRunAt(record: ScheduleRecord, { store, zones }: Runtime): Date | undefined {
+  try {
+    return dateOf(nextOccurrenceOf(stateOf(record), { now: store.now(), zones }));
+  } catch {
+    // Its next evaluation stores the error as its `problem`.
+    return undefined;
+  }
 }
 
 /** The outcome of one occurrence, or of consecutive occurrences without a run. */

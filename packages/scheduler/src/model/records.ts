@@ -13,7 +13,7 @@ export const keyText = ({ namespace, id }: JobKey): string => `${namespace}/${id
 /** What a schedule is found by. */
 export interface ScheduleKey {
   readonly namespace: string;
-  /** Unique in the namespace. For a schedule with a key, it is derived from the next two fields. */
+  /** Unique in the namespace. With a `declaredName`, it is derived from that and the key. */
   readonly name: string;
   readonly declaredName?: string | undefined;
   readonly key?: string | undefined;

@@ -1,23 +1,35 @@
 import { createHash } from "node:crypto";
 import { parseScheduleState, type ScheduleState } from "@mesh/concurrency";
-import type { Instant } from "@mesh/input";
+import { type Instant, isLabel } from "@mesh/input";
 import type { WorkSpec } from "./job-state.ts";
 import type { JobKey, ScheduleFacts, ScheduleKey, ScheduleRecord } from "./records.ts";
 
-/** With the separator, these fill the 40 characters that a name may have. */
+export const MAX_SCHEDULE_NAME = 100;
+const MAX_STORED_NAME = 40;
+/** With the separator, these fill a stored name. */
 const PREFIX_LENGTH = 22;
 const HASH_LENGTH = 16;
 
+/** Whether the library accepts this as the name of a schedule. */
+export const isScheduleName = (name: unknown): name is string =>
+  typeof name === "string" &&
+  name.length <= MAX_SCHEDULE_NAME &&
+  /^[A-Za-z0-9](?:[\w.-]*[A-Za-z0-9])?$/.test(name);
+
 /**
- * The stored identity of a schedule. With a key, the stored name is a valid schedule name that ends
- * in a hash, so run ids are distinct and an older release can decide the schedule. The derivation
- * is part of the storage format.
+ * The stored identity of a schedule. With a key, or a name that is not a short DNS label, the stored
+ * name is such a label that ends in a hash, so run ids are valid and distinct and an older release
+ * can decide the schedule. The derivation is part of the storage format.
  */
 export function identityOf(namespace: string, name: string, key?: string): ScheduleKey {
-  if (key === undefined) return { namespace, name };
-  const hash = createHash("sha256").update(`${name}\0${key}`).digest("hex");
-  const stored = `${name.slice(0, PREFIX_LENGTH)}-k${hash.slice(0, HASH_LENGTH)}`;
-  return { namespace, name: stored, declaredName: name, key };
+  const needsId = key !== undefined || (isScheduleName(name) && !isLabel(name, MAX_STORED_NAME));
+  if (!needsId) return { namespace, name };
+  const hash = createHash("sha256")
+    .update(`${name}\0${key ?? ""}`)
+    .digest("hex");
+  const prefix = name.slice(0, PREFIX_LENGTH).toLowerCase().replace(/[._]/g, "-");
+  const stored = `${prefix}-k${hash.slice(0, HASH_LENGTH)}`;
+  return { namespace, name: stored, declaredName: name, ...(key !== undefined && { key }) };
 }
 
 type Names = Omit<ScheduleKey, "namespace">;
@@ -27,12 +39,12 @@ export function scheduleFields({ name, declaredName = name, key }: Names): {
   readonly schedule: string;
   readonly key?: string;
 } {
-  return key === undefined ? { schedule: name } : { schedule: declaredName, key };
+  return key === undefined ? { schedule: declaredName } : { schedule: declaredName, key };
 }
 
 /** A schedule's name and key, for messages. */
 export function scheduleLabel({ name, declaredName = name, key }: Names): string {
-  return key === undefined ? name : `${declaredName} (${key})`;
+  return key === undefined ? declaredName : `${declaredName} (${key})`;
 }
 
 /** The Job that each run of a schedule creates. The schedule supplies its name. */

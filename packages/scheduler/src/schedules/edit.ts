@@ -13,7 +13,7 @@ import {
   suspendSchedule,
   updateSchedule,
 } from "@mesh/concurrency";
-import type { Diagnostic, Instant } from "@mesh/input";
+import { type Diagnostic, type Instant, problem, quote } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { FOREVER } from "@mesh/views";
 import { rangeError } from "../model/errors.ts";
@@ -29,13 +29,23 @@ import type {
   ScheduleKey,
   ScheduleRecord,
 } from "../model/records.ts";
-import { identityOf, type JobTemplate, scheduleLabel, stateOf, utc } from "../model/schedule.ts";
+import {
+  identityOf,
+  isScheduleName,
+  type JobTemplate,
+  MAX_SCHEDULE_NAME,
+  scheduleLabel,
+  stateOf,
+  utc,
+} from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { checkCronJob, checkSize } from "../validation/input.ts";
 import { instantOf, optionalInstantOf, type When } from "../validation/instants.ts";
 
 /** A schedule and what each of its runs does: the fields of a CronJob manifest. */
 export interface CronJob extends ScheduleSpec {
+  /** At most 100 letters, digits, and inner dots, underscores and hyphens. Case-sensitive. */
+  readonly name: string;
   readonly kind?: "CronJob" | undefined;
   /** Distinguishes schedules of one name, such as a customer id; at most 200 characters. */
   readonly key?: string | undefined;
@@ -43,7 +53,10 @@ export interface CronJob extends ScheduleSpec {
 }
 
 /** What `apply` accepts: a {@link CronJob}, which needs no `schedule` if it has `everySeconds`. */
-export interface CronJobInput extends ScheduleInput, Omit<CronJob, keyof ScheduleSpec> {}
+export interface CronJobInput extends ScheduleInput, Omit<CronJob, keyof ScheduleSpec> {
+  /** At most 100 letters, digits, and inner dots, underscores and hyphens. Case-sensitive. */
+  readonly name: string;
+}
 
 /** The result of `apply`. */
 export interface Applied {
@@ -121,16 +134,26 @@ export function prepareSchedule(
   namespace: string,
 ): PreparedSchedule {
   checkCronJob(cronJob);
-  const { kind: _, jobTemplate, key, ...spec } = cronJob;
+  const { kind: _, jobTemplate, key, ...declared } = cronJob;
   const template = checkTemplate(encodeInput(jobTemplate));
-  const errors = checkSchedule(spec, { zones }).filter(({ severity }) => severity === "error");
+  const { name } = declared;
+  const identity = identityOf(namespace, name, isScheduleName(name) ? key : undefined);
+  const spec = { ...declared, name: identity.name };
+  const errors = checkSchedule(spec, { zones })
+    .filter(({ severity }) => severity === "error")
+    .map((error) => (error.code === "name.invalid" ? invalidName(name) : error));
   if (errors.length > 0) throw new ScheduleSpecError(errors);
   // Refuses epoch seconds, which would be valid instants in 1970.
   for (const field of ["startAt", "endAt"] as const)
     optionalInstantOf(spec[field], field, store.now());
-  const identity = identityOf(namespace, spec.name, key);
-  const { name } = identity;
-  return { identity, spec: { ...spec, name }, template, work: jobTemplate.work };
+  return { identity, spec, template, work: jobTemplate.work };
+}
+
+/** The library accepts more names than `checkSchedule`, whose message describes a stored name. */
+function invalidName(name: string): Diagnostic {
+  const message = `must be a name of at most ${MAX_SCHEDULE_NAME} characters`;
+  const help = "use letters, digits, and inner dots, underscores and hyphens only";
+  return problem("name.invalid", "/name", message, { found: quote(name), help });
 }
 
 export interface PlannedEdit extends Omit<Edited, "warnings"> {
@@ -155,8 +178,9 @@ export function planEdit(
     return { outcome: "created", after: state.spec, change: { record } };
   }
   const { record } = facts;
-  // A rollback of the migration leaves a schedule without its key, which this edit puts back.
-  if (record.key !== undefined && record.key !== identity.key) {
+  const hasSameNames = record.declaredName === identity.declaredName && record.key === identity.key;
+  // A rollback of the migration leaves a schedule with only its id, and this edit restores the rest.
+  if (record.declaredName !== undefined && !hasSameNames) {
     const what = `${identity.name} is the id of the schedule ${scheduleLabel(record)}`;
     throw rangeError("invalidArgument", `${what}: use its name and key, or another name`);
   }
@@ -164,7 +188,7 @@ export function planEdit(
   const before = { spec: known.spec, template: record.template };
   const edit = updateSchedule(known, spec, { now, zones });
   const after = edit.schedule.spec;
-  if (edit.schedule === known && record.template === template && record.key === identity.key) {
+  if (edit.schedule === known && record.template === template && hasSameNames) {
     return { outcome: "unchanged", before, after };
   }
   const change = editChange({ ...facts, record: { ...record, ...identity, template } }, edit, now);

@@ -34,7 +34,87 @@ export function timingContract(name: string, storeAt: StoreAt): void {
     };
   }
 
+  describe(`schedule names on ${name}`, () => {
+    const minutely = { schedule: "* * * * *" };
+
+    it("keeps names apart that differ in dots, underscores or capitals", async () => {
+      const { scheduler, sync, runAt } = setUp();
+      const names = ["lib-scan", "lib.scan", "lib_scan", "Lib.Scan", "n".repeat(100)];
+      const list = names.map((name) => ({ name, ...minutely }));
+      expect(await sync(...list)).toMatchObject({ created: 5 });
+      expect(await sync(...list)).toMatchObject({ unchanged: 5 });
+      expect(await runAt(60)).toHaveLength(5);
+      for (const name of names) {
+        const found = await scheduler.schedules({ name });
+        expect(found).toMatchObject([{ name, spec: { name } }]);
+        expect(found[0]).not.toHaveProperty("key");
+        const jobId = `${found[0]?.id ?? name}-202610230001`;
+        expect(await scheduler.runs({ schedule: name })).toMatchObject([{ schedule: name, jobId }]);
+      }
+      const all = await scheduler.schedules();
+      const rest = await scheduler.schedules({ namespace: "default", after: all[1]?.name });
+      expect(rest).toEqual(all.slice(2));
+    });
+
+    it("derives ids that are part of the storage format", async () => {
+      const { scheduler, apply } = setUp();
+      await apply({ name: "Library.scan_all", ...minutely });
+      await apply({ name: "Library.scan_all", key: "ada", ...minutely });
+      await apply({ name: "plain", ...minutely });
+      const ids = (await scheduler.schedules()).map(({ id }) => id);
+      expect(ids).toEqual([
+        "library-scan-all-k43b00a3251641408",
+        "library-scan-all-k6445ced3f0f5c71d",
+        undefined,
+      ]);
+    });
+
+    it("manages a schedule by such a name", async () => {
+      const { scheduler, apply, runAt } = setUp();
+      const name = "library.scan";
+      await apply({ name, ...minutely });
+      await scheduler.suspend(name);
+      expect(await runAt(60)).toEqual([]);
+      await scheduler.resume(name);
+      const [id = ""] = await scheduler.backfill(name, { from: at(60), to: at(60) });
+      await scheduler.rerun(id);
+      await scheduler.trigger(name);
+      expect(await runAt(61)).toEqual([60, 60, 60]);
+      const [{ id: storedName = "" } = {}] = await scheduler.schedules();
+      await expect(apply({ name: storedName, ...minutely })).rejects.toThrow(
+        "is the id of the schedule library.scan",
+      );
+      await scheduler.remove(name);
+      await expect(scheduler.why(name)).rejects.toThrow("there is no schedule library.scan");
+    });
+
+    it.each(["a b", "a/b", ".a", "a_", "é", "n".repeat(101)])("refuses %s", async (name) => {
+      const { scheduler, apply } = setUp();
+      await expect(apply({ name, ...minutely })).rejects.toMatchObject({
+        diagnostics: [
+          { code: "name.invalid", pointer: "/name", help: expect.stringContaining("dots") },
+        ],
+      });
+      expect(await scheduler.schedules()).toEqual([]);
+    });
+  });
+
   describe(`timing on ${name}`, () => {
+    it("lists the next occurrence right after apply, and none while suspended or ended", async () => {
+      const { scheduler, apply, runAt } = setUp();
+      const next = async () => (await scheduler.schedules())[0]?.nextRunAt;
+      await apply({ schedule: "0 8 1 7 *" });
+      expect(await next()).toEqual(new Date("2027-07-01T08:00Z"));
+      await apply({ schedule: "0 9 * * *", excludedDates: ["2026-10-23"], endAt: at(2 * DAY) });
+      await runAt(1);
+      expect(await next()).toEqual(at(DAY + 9 * 3600));
+      await scheduler.suspend("s");
+      expect(await next()).toBeUndefined();
+      await scheduler.resume("s");
+      await runAt(DAY + 9 * 3600);
+      expect(await next()).toBeUndefined();
+    });
+
     it("runs and explains each occurrence within a minute, also after an edit", async () => {
       const { scheduler, apply, runAt } = setUp();
       await apply({ everySeconds: 15 });

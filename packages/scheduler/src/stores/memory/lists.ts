@@ -66,10 +66,16 @@ export function listMethods(tables: Tables) {
           row.firstAt <= (until ?? Infinity);
         if (!isWanted) return [];
         const { namespace: of, name, declaredName, key } = schedule;
-        const keyed = key !== undefined && { declaredName, key };
+        const declared = { ...(declaredName && { declaredName }), ...(key && { key }) };
         const job = jobs.get(keyText({ namespace: of, id: row.jobId ?? "" }));
         return [
-          { row, namespace: of, schedule: name, ...keyed, ...(job === undefined ? {} : { job }) },
+          {
+            row,
+            namespace: of,
+            schedule: name,
+            ...declared,
+            ...(job === undefined ? {} : { job }),
+          },
         ];
       });
       if (after !== undefined) {

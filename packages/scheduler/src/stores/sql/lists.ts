@@ -186,7 +186,8 @@ function listedRunOf(row: Row): ListedRun {
     row: recordOf<LedgerRecord>(LEDGER, row),
     namespace: row.schedule_namespace as string,
     schedule: row.schedule as string,
-    ...(row.key !== null && { declaredName: row.declared_name as string, key: row.key as string }),
+    ...(row.declared_name !== null && { declaredName: row.declared_name as string }),
+    ...(row.key !== null && { key: row.key as string }),
     ...(job === undefined ? {} : { job }),
   };
 }
