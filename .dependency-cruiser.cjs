@@ -54,7 +54,7 @@ const libraries = {
  * the layers below it, so those that share a layer do not import each other.
  */
 const layers = {
-  "packages/cron": [".", "crontab", "timing", "search format", "parse zones", "model"],
+  "packages/cron": [".", "crontab", "timing", "dialects", "search format", "parse zones", "model"],
 
   "packages/jobs": [".", "lifecycle queries", "policy parse", "model"],
 

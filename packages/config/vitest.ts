@@ -21,7 +21,7 @@ const alias = [
  */
 const SLOW: Readonly<Record<string, readonly string[]>> = {
   scripts: ["releases", "boundaries", "not-built", "readme", "source-types", "test-cache"],
-  cron: ["zone-data", "crontab.prop", "laws.prop", "large-input"],
+  cron: ["zone-data", "crontab.prop", "dialects.prop", "laws.prop", "large-input"],
   jobs: ["explorer", "archive.prop", "large-input"],
   concurrency: ["explorer", "timing.prop", "large-input"],
   declaration: ["large-input", "manifest.prop", "apply.prop"],

@@ -82,6 +82,7 @@ export type {
   ScheduleInput,
   ScheduleSpec,
 } from "./model/spec.ts";
+export { mayHaveSeconds } from "./model/spec.ts";
 export type { ScheduleState } from "./model/state.ts";
 export { baseOf, spreadOffsetMs } from "./model/state.ts";
 export type { Interval } from "./model/window.ts";

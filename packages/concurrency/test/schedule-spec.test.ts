@@ -35,6 +35,7 @@ describe("specs (D1)", () => {
 
   it("every field that is given arrives unchanged, `undefined` is as absent", () => {
     const spec: Required<Omit<ScheduleSpec, "everySeconds">> = {
+      dialect: "vixie",
       monthlyPosition: -1,
       excludedDates: ["2027-12-31"],
       startAt: "2027-01-01T00:00:00.000Z",

@@ -3,6 +3,7 @@ export type { CrontabLine } from "./crontab/lines.ts";
 export { dialectStarts, type StartsOptions } from "./crontab/starts.ts";
 export { type ConvertedTiming, convertTimings, type TimingLine } from "./crontab/timing.ts";
 export type {
+  CronDialect,
   CronExpression,
   Diagnostic,
   Instant,

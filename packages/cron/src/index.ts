@@ -5,12 +5,14 @@
 //
 // The search never steps through minutes. It finds the next set bit of the masks on the wall
 // clock, converts that time to UTC, and starts again if the zone's offset changes before it.
-// `timetable` adds intervals, bounds and excluded dates on top of that search.
+// `timetable` adds dialects, intervals, bounds and excluded dates on top of that search.
 //
 // Start with `parse/parse.ts`, then follow `search/occurrences.ts` into `zoned.ts` and
 // `wall-clock.ts`.
 
 export type { Diagnostic, Instant, ParseResult, Position } from "@mesh/input";
+export type { DayRule } from "./dialects/days.ts";
+export { admitSchedule, type CronDialect, type Recurrence } from "./dialects/recurrence.ts";
 export { describeCron } from "./format/describe.ts";
 export { formatCron } from "./format/format.ts";
 export {

@@ -39,9 +39,24 @@ const EXPRESSION_OR_INTERVAL: Schema = {
     properties: {
       schedule: { const: "", description: "Leave it out with everySeconds.", examples: [""] },
     },
-    not: { required: ["monthlyPosition"] },
+    not: { anyOf: [{ required: ["monthlyPosition"] }, { required: ["dialect"] }] },
   },
-  else: { required: ["schedule"], properties: { schedule: { type: "string", ...schedule } } },
+  else: {
+    required: ["schedule"],
+    if: { required: ["dialect"] },
+    // biome-ignore lint/suspicious/noThenProperty: a keyword of JSON Schema
+    then: {
+      properties: {
+        schedule: {
+          type: "string",
+          minLength: 1,
+          description: "A cron expression in the syntax of the dialect.",
+          examples: ["0 9 * * MON-FRI", "@daily"],
+        },
+      },
+    },
+    else: { properties: { schedule: { type: "string", ...schedule } } },
+  },
 };
 
 /** The published schemas by file name: one for each kind of manifest, and one for all kinds. */

@@ -95,7 +95,19 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
       ...name("The schedule's name, at most 40 characters"),
       pattern: "^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$",
     },
-    schedule: { ...schedule, pattern: `^$|${schedule.pattern}` },
+    schedule: {
+      description:
+        "A cron expression. Without dialect it has five numeric fields, which must all match: " +
+        "minute, hour, day of month, month, weekday (0 is Sunday).",
+      examples: schedule.examples,
+      maxLength: 256,
+    },
+    dialect: {
+      description:
+        "Reads schedule as this program does, with its names, macros, seconds and rule for the " +
+        "two day fields. cron-parser is the library behind BullMQ and pg-boss.",
+      examples: ["cron-parser", "vixie"],
+    },
     everySeconds: {
       description: "An interval instead of schedule, counted from startAt or the Unix epoch.",
       examples: [15],
@@ -131,7 +143,8 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
     dst: {
       description:
         "What happens to a time that is skipped or repeated when clocks change. Literal: a " +
-        "skipped time does not occur, a repeated time occurs twice. Once: both occur once.",
+        "skipped time does not occur, a repeated time occurs twice. Once: both occur once, " +
+        "which is the default with the dialects cron-parser and vixie.",
       examples: ["Once"],
       default: "Literal",
     },
@@ -147,7 +160,7 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
     missed: {
       description:
         "Which missed runs are still started: All, only the Latest, or None. " +
-        "With everySeconds, the default is Latest.",
+        "With everySeconds or several runs a minute, the default is Latest.",
       examples: ["Latest"],
       default: "All",
     },

@@ -217,7 +217,7 @@ const POLICIES = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as
 export function cronJobManifests(): Arbitrary<CronJobManifest> {
   type TimingField = "everySeconds" | "monthlyPosition" | "excludedDates" | "startAt" | "endAt";
   return parts<
-    Omit<CronJobManifest, TimingField | "spreadSeconds">,
+    Omit<CronJobManifest, TimingField | "spreadSeconds" | "dialect">,
     "kind" | "name" | "schedule" | "jobTemplate"
   >(
     {

@@ -83,6 +83,7 @@ const TEMPLATE: Required<JobTemplate> = {
 };
 
 const SCHEDULE: Required<Omit<ScheduleSpec, "everySeconds">> = {
+  dialect: "vixie",
   monthlyPosition: -1,
   excludedDates: ["2027-12-31"],
   startAt: "2027-01-01T00:00Z",

@@ -1,4 +1,4 @@
-import { type CronExpression, formatCron, parseCron } from "@mesh/cron";
+import { admitSchedule, type CronExpression, formatCron, parseCron } from "@mesh/cron";
 import type { CronJobManifest } from "@mesh/declaration";
 import { jobSpec } from "./job.ts";
 import { LABELS } from "./pod.ts";
@@ -55,7 +55,38 @@ function scheduleOf(reporter: Reporter, manifest: CronJobManifest): string {
       help: "use only a cron expression, and check the time in the container",
     });
   }
-  return everySeconds === undefined ? cronText(reporter, ["schedule"], manifest.schedule) : "";
+  if (everySeconds !== undefined) return "";
+  if (manifest.dialect === undefined) return cronText(reporter, ["schedule"], manifest.schedule);
+  return manifest.dialect === "kubernetes"
+    ? manifest.schedule.trim()
+    : dialectText(reporter, manifest);
+}
+
+/** The schedule of another dialect, if five fields can express it. */
+function dialectText(reporter: Reporter, { schedule, dialect }: CronJobManifest): string {
+  const admitted = admitSchedule(schedule, { dialect });
+  const { expressions = [], seconds = [] } = admitted.ok ? admitted.value : {};
+  const [first, second, third] = expressions;
+  const isPlain = seconds.at(-1) === 0 && expressions.every((rule) => !rule.monthlyPosition);
+  if (isPlain && first && !second) return cronText(reporter, ["schedule"], first.cron.source);
+  if (
+    isPlain &&
+    first &&
+    second &&
+    !third &&
+    isEveryWeekday(first.cron) &&
+    isEveryDay(second.cron)
+  ) {
+    // Dates or weekdays, which is how Kubernetes reads two day fields without a `*`.
+    const fields = formatCron(first.cron).split(" ");
+    return fields.with(2, `${first.cron.dayOfMonth}`).with(4, `${second.cron.dayOfWeek}`).join(" ");
+  }
+  reporter.fail("kubernetes.schedule", ["schedule"], {
+    message: "Kubernetes has no equivalent of seconds, L and #",
+    found: JSON.stringify(schedule),
+    help: "use five plain fields, and check the time in the container",
+  });
+  return "";
 }
 
 /**

@@ -405,3 +405,18 @@ it.each([
     diagnostics: expect.arrayContaining([expect.objectContaining(error)]),
   });
 });
+
+it.each([
+  ["kubernetes", "@daily", "@daily"],
+  ["vixie", "0 9 * * SAT,7", "0 9 * * 0,6"],
+  ["vixie", "0 9 1,15 * MON", "0 9 1,15 * 1"],
+  ["quartz", "0 0 9 ? * 2", "0 9 * * 1"],
+] as const)("writes the %s schedule %j as %j", (dialect, schedule, expected) => {
+  expect(at(only(cronJob({ schedule, dialect })), "spec", "schedule")).toBe(expected);
+});
+
+it.each(["30 0 9 * * *", "0 9 L * *"])("refuses the cron-parser schedule %j", (schedule) => {
+  const { objects, diagnostics } = toKubernetes(cronJob({ schedule, dialect: "cron-parser" }));
+  expect(objects).toEqual([]);
+  expect(diagnostics[0]).toMatchObject({ code: "kubernetes.schedule", pointer: "/schedule" });
+});

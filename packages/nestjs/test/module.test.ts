@@ -63,6 +63,17 @@ it("calls @OnFailed on its provider, and refuses one without a handler", async (
   await expect(boot([Alerts])).rejects.toThrow("Alerts.report has no handler");
 });
 
+it("syncs a schedule with a dialect and the name of a method", async () => {
+  class Cleanup {
+    @Schedule({ name: "Cleanup.run", schedule: "0 0 09 1 JAN *", dialect: "cron-parser" })
+    run() {}
+  }
+  const { scheduler } = await boot([Cleanup]);
+  expect(await scheduler.schedules()).toMatchObject([
+    { name: "Cleanup.run", spec: { schedule: "0 0 09 1 JAN *", dialect: "cron-parser" } },
+  ]);
+});
+
 it("creates a request-scoped provider for each attempt", async () => {
   @Injectable()
   class Scoped {

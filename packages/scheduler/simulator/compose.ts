@@ -157,7 +157,7 @@ const calendar = some(
 /** One or two fields of another schedule, which do not conflict with any timing. */
 const edit = fc
   .tuple(schedule, fc.nat())
-  .map(([{ name, key, schedule, everySeconds, monthlyPosition, dst, ...rest }, index]) => {
+  .map(([{ name, key, schedule, dialect, everySeconds, monthlyPosition, dst, ...rest }, index]) => {
     const fields = Object.entries(rest);
     return Object.fromEntries(fields.slice(index % fields.length).slice(0, 2));
   });
@@ -178,9 +178,15 @@ const LIVES = [
     weight: 5,
     first: fc
       .tuple(schedule, one(undefined, 7, 20, 20), one(undefined, 15, 40))
-      .map(([{ schedule, monthlyPosition, dst, ...rest }, everySeconds, spreadSeconds]) =>
+      .map(([{ schedule, dialect, monthlyPosition, dst, ...rest }, everySeconds, spreadSeconds]) =>
         everySeconds === undefined
-          ? { ...rest, everySeconds, schedule: "* * * * *", spreadSeconds }
+          ? {
+              ...rest,
+              everySeconds,
+              schedule: dialect ? schedule : "* * * * *",
+              dialect,
+              spreadSeconds,
+            }
           : { ...rest, everySeconds, spreadSeconds },
       ),
     edit: fc.oneof(edit, historyLimits, some({ suspended: fc.boolean() }, 1)),

@@ -101,12 +101,21 @@ export const jobFields: Generators<EnqueuedJob> = {
 
 const newJob = some(jobFields, 0.08, ["work", "input"]);
 
+/** Each occurs in every minute when a scenario begins, and is refused without its dialect. */
+const IN_DIALECT = {
+  "cron-parser": "10/20 * * L * FRI,SAT",
+  vixie: "* * 29,30 JAN 7",
+  kubernetes: "0/1 * ? * *",
+  quartz: "45 * * ? * *",
+};
+
 export const schedule: fc.Arbitrary<CronJobInput> = some<CronJobInput>(
   {
     kind: one("CronJob"),
     name,
     key,
     schedule: one("* * * * *", "*/2 * * * *", "0 0 * * *"),
+    dialect: one("cron-parser", "cron-parser", "vixie", "kubernetes", "quartz"),
     everySeconds: one(7, 20),
     timezone: one("Europe/Belgrade"),
     dst: one("Once"),
@@ -126,9 +135,16 @@ export const schedule: fc.Arbitrary<CronJobInput> = some<CronJobInput>(
   },
   0.2,
   ["name", "schedule", "jobTemplate"],
-).map(({ schedule, monthlyPosition, dst, ...rest }) =>
-  rest.everySeconds === undefined ? { ...rest, schedule, monthlyPosition, dst } : rest,
-);
+).map(({ schedule, dialect, monthlyPosition, dst, ...rest }) => {
+  if (rest.everySeconds !== undefined) return rest;
+  return {
+    ...rest,
+    schedule: dialect ? IN_DIALECT[dialect] : schedule,
+    dialect,
+    monthlyPosition,
+    dst,
+  };
+});
 
 const filter: Generators<JobsFilter> = {
   namespace,

@@ -1,5 +1,5 @@
 import { checkSchedule, spreadOffsetMs } from "@mesh/concurrency";
-import { localTime, type Timetable, timetable } from "@mesh/cron";
+import { admitSchedule, localTime, type Timetable, timetable } from "@mesh/cron";
 import { type Applied, type CronJobInput, isStoreError, type RunView } from "../src/index.ts";
 import { type Attempt, type Call, type Journal, runIdOf } from "./journal.ts";
 import { START } from "./scenario.ts";
@@ -119,7 +119,7 @@ function* reasons(history: History, journal: Journal): Iterable<string> {
 
 function isTrue(row: RunView, period: Period, history: History, journal: Journal): boolean {
   const { spec, isSuspended, isRemoved } = period;
-  const { concurrencyPolicy: policy, missed = spec.everySeconds ? "Latest" : "All" } = spec;
+  const { concurrencyPolicy: policy, missed = isFrequent(spec) ? "Latest" : "All" } = spec;
   const [at, decidedAt] = [Number(row.lastAt), Number(row.decidedAt)];
   const ageMs = decidedAt - at - offsetOf(history, period);
   const times = timesOf(spec);
@@ -271,7 +271,16 @@ function timesOf({ startAt, endAt, ...spec }: CronJobInput): Timetable {
 function timingOf(spec: CronJobInput): string {
   const { schedule, everySeconds, timezone, dst, monthlyPosition, excludedDates } = spec;
   const bounds = [spec.startAt, spec.endAt];
-  return [schedule, everySeconds, timezone, dst, monthlyPosition, excludedDates, bounds].join("|");
+  const expression = [schedule, spec.dialect];
+  return [expression, everySeconds, timezone, dst, monthlyPosition, excludedDates, bounds].join(
+    "|",
+  );
+}
+
+/** Whether it is an interval, or has several occurrences in a minute. */
+function isFrequent({ schedule = "", dialect }: CronJobInput): boolean {
+  const admitted = admitSchedule(schedule, { dialect });
+  return !admitted.ok || admitted.value.seconds.length > 1;
 }
 
 const offsetOf = ({ view }: History, { spec: { spreadSeconds } }: Period): number =>

@@ -33,7 +33,7 @@ const brokenLaws = (journal: Journal) =>
 describe("the simulator", () => {
   it("generates every method of a scheduler", () => {
     const actions = fc
-      .sample(scenarios, { seed: 1, numRuns: 300 })
+      .sample(scenarios, { seed: 1, numRuns: 1_000 })
       .flatMap(({ steps }) => steps.map((one) => one.action));
     const generated = actions.flatMap((one) =>
       one.kind === "call" ? one.method : one.kind === "deploy" ? ["start", "stop"] : [],

@@ -39,6 +39,8 @@ export interface ScheduleRow {
   readonly spec: {
     /** Empty with `everySeconds`. */
     readonly schedule: string;
+    /** The program whose reading of `schedule` applies; absent for the five strict fields. */
+    readonly dialect?: "cron-parser" | "vixie" | "kubernetes" | "quartz" | undefined;
     readonly everySeconds?: number | undefined;
     readonly monthlyPosition?: number | undefined;
     readonly excludedDates?: readonly string[] | undefined;

@@ -76,7 +76,7 @@ function minimumGapMs(
   { namespace, schedule = "" }: AttentionView,
 ): Promise<number> {
   return client.cronJob(namespace, schedule).then(
-    (view) => (view.schedule.spec.everySeconds ?? 60) * 1000,
+    ({ schedule: { spec } }) => (spec.everySeconds ?? (spec.dialect ? 1 : 60)) * 1000,
     () => 1000,
   );
 }

@@ -1,5 +1,5 @@
 import { explainDecision } from "@mesh/concurrency";
-import { describeTiming, safeParseCron, timetable } from "@mesh/cron";
+import { admitSchedule, describeTiming, timetable } from "@mesh/cron";
 import type { AboutView, CronJobView, DecisionView, RunView } from "@mesh/protocol";
 import { runColumns } from "../output/columns.ts";
 import { printable } from "../output/paint.ts";
@@ -25,7 +25,7 @@ export function cronJobLines(
 ): readonly string[] {
   const { paint, reader } = context;
   const { spec } = view.schedule;
-  const cron = safeParseCron(spec.schedule);
+  const cron = admitSchedule(spec.schedule, spec);
   const both = (at: number | undefined) => (at === undefined ? undefined : bothTexts(at, reader));
   return [
     ...fieldLines(
@@ -33,6 +33,7 @@ export function cronJobLines(
         ["name", spec.name],
         ["namespace", view.namespace],
         ["schedule", spec.schedule || describeTiming(spec, { keepExpression: true })],
+        ["dialect", spec.dialect],
         ["meaning", cron.ok ? `${describeTiming(spec)}.` : undefined],
         ["excluded dates", spec.excludedDates?.join(", ")],
         ["zone", spec.timezone ?? "UTC"],

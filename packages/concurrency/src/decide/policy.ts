@@ -2,6 +2,7 @@ import type { Instant } from "@mesh/input";
 import type { Evidence, Outcome } from "../model/decision.ts";
 import { occurrenceName, secondsSuffix } from "../model/names.ts";
 import type { ScheduleSpec } from "../model/spec.ts";
+import { mayHaveSeconds } from "../model/spec.ts";
 import type { ScheduleState } from "../model/state.ts";
 import type { Interval } from "../model/window.ts";
 
@@ -120,7 +121,7 @@ function createRuns(evidence: Evidence, count: number, outcomes: Outcome[]): boo
 
 function nameOfRun({ spec }: ScheduleState, at: Instant): string {
   const name = occurrenceName(spec.name, at);
-  return spec.everySeconds === undefined ? name : name + secondsSuffix(at);
+  return mayHaveSeconds(spec) ? name + secondsSuffix(at) : name;
 }
 
 function isNameTaken({ namesInUse, schedule }: Evidence, at: Instant): boolean {

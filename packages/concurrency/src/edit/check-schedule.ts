@@ -1,10 +1,9 @@
 import {
-  type CronExpression,
   checkTiming,
   engineZones,
   localTime,
-  occurrencesBetween,
-  parseCron,
+  type Recurrence,
+  type Timetable,
   timetable,
   type ZoneSource,
 } from "@mesh/cron";
@@ -20,8 +19,8 @@ const YEAR = 366 * 1440 * MINUTE;
  * first: `createSchedule` throws for them. An empty list means that there are none.
  * There is a warning if the expression restricts both day fields. With `now` there is also one for
  * each clock change of the next 366 days that affects the schedule. It says when the schedule runs
- * that day with each setting of `dst`. A schedule without an occurrence after `now` gets a warning
- * too: it can be updated, but created only with `allowEnded`.
+ * that day with each setting of `dst`, and in its dialect if that differs. A schedule without an
+ * occurrence after `now` gets a warning too: it can be updated, but created only with `allowEnded`.
  *
  * @example
  * checkSchedule({ name: "report", schedule: "0 0 1 * 1" }, { now }).map(({ code }) => code);
@@ -32,12 +31,13 @@ export function checkSchedule(
 ): readonly Diagnostic[] {
   const { now, zones = engineZones() } = options;
   if (now !== undefined) checkInstant(now, "now");
-  const { copy, problems, warnings } = inspectSpec(spec, zones);
+  const { copy, problems, warnings, recurrence } = inspectSpec(spec, zones);
   if (problems.length > 0 || now === undefined) return [...problems, ...warnings];
   const ended = checkTiming(copy, { after: now, zones }).map(
     (found): Diagnostic => ({ ...found, severity: "warning" }),
   );
-  return [...warnings, ...ended, ...clockChanges(copy, now, zones)];
+  const changes = recurrence ? clockChanges(copy, recurrence, { now, zones }) : [];
+  return [...warnings, ...ended, ...changes];
 }
 
 interface Change {
@@ -46,51 +46,73 @@ interface Change {
   readonly jump: number;
 }
 
-function clockChanges(spec: ScheduleSpec, now: Instant, zones: ZoneSource): readonly Diagnostic[] {
-  if (spec.everySeconds !== undefined) return [];
+function clockChanges(
+  spec: ScheduleSpec,
+  { expressions: [rule], dst }: Recurrence,
+  { now, zones }: { readonly now: Instant; readonly zones: ZoneSource },
+): readonly Diagnostic[] {
   const timeZone = spec.timezone ?? "UTC";
-  const cron = parseCron(spec.schedule);
-  // A schedule that runs in every hour, or every few hours, needs no warning.
-  const [, hour = ""] = spec.schedule.trim().split(/[ \t]+/);
-  if (timeZone === "UTC" || hour.includes("*") || cron.hour.length === 24) return [];
+  if (timeZone === "UTC" || rule === undefined) return [];
+  // A schedule that runs in every hour, or every few hours, needs no warning about its own rule.
+  const [, hour = ""] = rule.cron.source.trim().split(/[ \t]+/);
+  const isHourly = hour.includes("*") || rule.cron.hour.length === 24;
+  if (isHourly && spec.dialect !== "quartz") return [];
   const offsets = zones.zoneOffsets(timeZone, { from: now, through: now + YEAR });
   return offsets.slice(1).flatMap(({ at, offsetSeconds }, i) => {
     const jump = (offsetSeconds - (offsets[i]?.offsetSeconds ?? offsetSeconds)) * 1000;
     const local = at + offsetSeconds * 1000;
     // The times on the wall clock that the change skips or repeats.
-    const affected = wallTimes(cron, jump > 0 ? local - jump : local, Math.abs(jump));
-    if (affected.length === 0 || isLeftOut(spec, { at, jump }, zones)) return [];
-    return [warning(spec, cron, { at, jump }, affected, zones)];
+    const affected = wallTimes(spec, jump > 0 ? local - jump : local, Math.abs(jump));
+    if (affected.length === 0 || isOutOfBounds(spec, { at, jump })) return [];
+    const found = warning({ ...spec, dst: spec.dst ?? dst }, { at, jump }, affected, zones);
+    const difference = differenceOf(spec, { at, jump });
+    if (difference === undefined) return isHourly ? [] : [found];
+    const message = `${found.message}; ${difference}`;
+    return [{ ...found, code: "schedule.dialect-clock-change", message }];
   });
 }
 
-/** Whether bounds, excluded dates or the monthly position rule out a run around a clock change. */
-function isLeftOut(spec: ScheduleSpec, { at, jump }: Change, zones: ZoneSource): boolean {
-  const dayFields = spec.schedule
-    .trim()
-    .split(/[ \t]+/)
-    .slice(2);
-  const allDay = timetable({ ...spec, schedule: `* * ${dayFields.join(" ")}` }, { zones });
-  return allDay.first(at - Math.abs(jump) - 1, at + Math.abs(jump)) === undefined;
+/** What the dialect does at a clock change, if no setting of `dst` does the same. */
+function differenceOf({ dialect }: ScheduleSpec, { jump }: Change): string | undefined {
+  if (dialect === "quartz" && jump < 0) return "Quartz runs only the second of two equal times";
+  if (dialect !== "cron-parser" || jump < 0) return undefined;
+  return "cron-parser moves a skipped time to the same minute of the next hour";
+}
+
+function isOutOfBounds({ startAt, endAt }: ScheduleSpec, { at, jump }: Change): boolean {
+  const minutes = timetable({ schedule: "* * * * *", startAt, endAt });
+  return minutes.first(at - Math.abs(jump) - 1, at + Math.abs(jump)) === undefined;
 }
 
 /** The matching minutes in a part of the day. The wall clock is read as if it were UTC. */
-function wallTimes(cron: CronExpression, from: number, length: number): readonly string[] {
-  const window = { after: from - MINUTE, through: from + length - MINUTE };
-  return occurrencesBetween(cron, window, { limit: 60 }).map(timeOf);
+function wallTimes(spec: ScheduleSpec, from: number, length: number): readonly string[] {
+  const wall = timetable({ ...spec, timezone: "UTC", startAt: undefined, endAt: undefined });
+  return minutesOf(wall, from, from + length, 60).map(timeOf);
+}
+
+/** The first minutes that have an occurrence, from `from` until before `to`. */
+function minutesOf(times: Timetable, from: Instant, to: Instant, limit: number): Instant[] {
+  const minutes: Instant[] = [];
+  for (let next = from; minutes.length < limit; ) {
+    const at = times.first(next - 1, to - 1);
+    if (at === undefined) break;
+    const minute = Math.floor(at / MINUTE) * MINUTE;
+    minutes.push(minute);
+    next = minute + MINUTE;
+  }
+  return minutes;
 }
 
 function warning(
   spec: ScheduleSpec,
-  cron: CronExpression,
   { at, jump }: Change,
   affected: readonly string[],
   zones: ZoneSource,
 ): Diagnostic {
-  const timeZone = spec.timezone ?? "UTC";
+  const { schedule, dialect, timezone: timeZone = "UTC" } = spec;
   const describeRuns = (dst: DaylightSaving): string => {
-    const window = { after: at - Math.abs(jump) - MINUTE, through: at + Math.abs(jump) - MINUTE };
-    const all = occurrencesBetween(cron, window, { timeZone, dst, zones });
+    const runs = timetable({ schedule, dialect, timezone: timeZone, dst }, { zones });
+    const all = minutesOf(runs, at - Math.abs(jump), at + Math.abs(jump), 100);
     const near = all.filter((run) => jump < 0 || run === at);
     const times = near.map((run) => {
       const { local, offset } = localTime(run, { timeZone, zones });
@@ -115,7 +137,7 @@ function warning(
     help:
       literal === once
         ? "choose a time that no clock change skips or repeats"
-        : `set dst to the behaviour that you want; it is ${spec.dst ?? "Literal"} now`,
+        : `set dst to the behaviour that you want; it is ${spec.dst} now`,
   };
 }
 

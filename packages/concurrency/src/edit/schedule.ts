@@ -1,4 +1,4 @@
-import { type CronExpression, checkTiming, parseCron, type ZoneSource } from "@mesh/cron";
+import { admitSchedule, checkTiming, type ZoneSource } from "@mesh/cron";
 import { checkInstant, checkText, type Diagnostic, type Instant, problem } from "@mesh/input";
 import { MAX_LIMIT, type ScheduleInput, type ScheduleSpec } from "../model/spec.ts";
 import { baseOf, type ScheduleState, spreadOffsetMs } from "../model/state.ts";
@@ -52,9 +52,9 @@ export function createSchedule(
  * The schedule with another spec. If the expression, the zone or `dst` changes, or the schedule is
  * resumed, the new spec applies only after `now`: what was due until then is not started, and
  * `passedOver` lists it. After any other change it stays due.
- * `everySeconds` and `monthlyPosition` count as the expression. Bounds and excluded dates do so
- * only if they change what is due. With `monthlyPosition`, `warnings` names each month that loses
- * its run (`timing.run-lost`) or gets a second one (`timing.run-repeated`).
+ * `everySeconds`, `monthlyPosition` and `dialect` count as the expression. Bounds and excluded
+ * dates do so only if they change what is due. With `monthlyPosition`, `warnings` names each month
+ * that loses its run (`timing.run-lost`) or gets a second one (`timing.run-repeated`).
  * If the new spec has no `suspended`, a suspended schedule stays suspended; `false` resumes it. An
  * equal spec changes nothing.
  * Throws a `ScheduleSpecError` that lists every problem. The name cannot change, because the names
@@ -202,12 +202,15 @@ function sameTiming(a: ScheduleSpec, b: ScheduleSpec): boolean {
     a.monthlyPosition === b.monthlyPosition &&
     (a.timezone ?? "UTC") === (b.timezone ?? "UTC") &&
     (a.dst ?? "Literal") === (b.dst ?? "Literal") &&
-    (a.schedule === b.schedule || sameFields(parseCron(a.schedule), parseCron(b.schedule)))
+    ((a.schedule === b.schedule && a.dialect === b.dialect) || meaningOf(a) === meaningOf(b))
   );
 }
 
-function sameFields(a: CronExpression, b: CronExpression): boolean {
-  return (["minute", "hour", "dayOfMonth", "month", "dayOfWeek"] as const).every(
-    (field) => a[field].join() === b[field].join(),
-  );
+/** The values of a spec's expression, whatever their spelling and dialect. */
+function meaningOf({ schedule, dialect }: ScheduleSpec): string {
+  const admitted = admitSchedule(schedule, { dialect });
+  if (!admitted.ok) return schedule;
+  const { expressions, seconds } = admitted.value;
+  const values = expressions.map(({ cron, ...rule }) => ({ ...cron, ...rule, source: undefined }));
+  return JSON.stringify([seconds, values]);
 }

@@ -1,7 +1,7 @@
 import { describeTiming, timetable, type ZoneSource } from "@mesh/cron";
 import { checkInstant, type Instant } from "@mesh/input";
 import type { Decision, Outcome, OutcomeReason } from "../model/decision.ts";
-import type { ScheduleSpec } from "../model/spec.ts";
+import { mayHaveSeconds, type ScheduleSpec } from "../model/spec.ts";
 import { type Interval, MINUTE } from "../model/window.ts";
 import { formatDuration, formatInZone, formatUtc, LATE_MS } from "./time.ts";
 
@@ -140,7 +140,7 @@ export function explainOccurrence(
 
 /**
  * The instant that a question about `at` refers to: the start of its minute, or with `everySeconds`
- * the latest occurrence of that minute up to `at`, else the first one.
+ * or a dialect the latest occurrence of that minute up to `at`, else the first one.
  */
 export function resolveOccurrence(
   spec: ScheduleSpec,
@@ -148,7 +148,7 @@ export function resolveOccurrence(
   options: { zones?: ZoneSource | undefined } = {},
 ): Instant {
   const minute = Math.floor(checkInstant(at, "at") / MINUTE) * MINUTE;
-  if (spec.everySeconds === undefined) return minute;
+  if (!mayHaveSeconds(spec)) return minute;
   const times = timetable({ ...spec, excludedDates: undefined, endAt: undefined }, options);
   return times.last(minute - 1, at) ?? times.first(at, minute + MINUTE - 1) ?? minute;
 }

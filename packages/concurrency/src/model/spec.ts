@@ -24,17 +24,17 @@ export type DaylightSaving = "Literal" | "Once";
 export interface ScheduleSpec extends Timing {
   /** A DNS-1123 label of at most 40 characters. The names of the runs begin with it. */
   readonly name: string;
-  /** A cron expression whose five fields must all match. Empty with `everySeconds`. */
+  /** Five cron fields that must all match, or the `dialect`'s syntax. Empty with `everySeconds`. */
   readonly schedule: string;
   /** An IANA name, such as `Europe/Belgrade`; `UTC` if absent. */
   readonly timezone?: string | undefined;
-  /** `Literal` if absent. */
+  /** If absent, `Once` with the dialects `cron-parser` and `vixie`, and otherwise `Literal`. */
   readonly dst?: DaylightSaving | undefined;
   /** Delays every run by a stable offset of less than this, at most 86 400. */
   readonly spreadSeconds?: number | undefined;
   /** `Allow` if absent. */
   readonly concurrencyPolicy?: ConcurrencyPolicy | undefined;
-  /** `All` if absent; `Latest` with `everySeconds`. */
+  /** `All` if absent; `Latest` with `everySeconds` or several occurrences in a minute. */
   readonly missed?: MissedRuns | undefined;
   /** The maximum number of occurrences in one decision; 100 if absent or not positive. */
   readonly missedScheduleLimit?: number | undefined;
@@ -57,6 +57,7 @@ export interface ScheduleInput extends Omit<ScheduleSpec, "schedule" | "startAt"
 }
 
 export const POLICIES = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;
+export const DIALECTS = ["cron-parser", "vixie", "kubernetes", "quartz"] as const;
 export const MISSED = ["All", "Latest", "None"] as const;
 
 /** The default of `missedScheduleLimit`. */
@@ -69,4 +70,9 @@ export const MAX_COUNT = 1e9;
 export function limitOf(spec: ScheduleSpec): number {
   const limit = spec.missedScheduleLimit ?? DEFAULT_LIMIT;
   return limit > 0 ? limit : DEFAULT_LIMIT;
+}
+
+/** Whether occurrences may fall between whole minutes, so that the names of runs need seconds. */
+export function mayHaveSeconds(spec: Timing): boolean {
+  return spec.everySeconds !== undefined || spec.dialect !== undefined;
 }

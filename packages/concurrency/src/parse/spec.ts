@@ -1,4 +1,11 @@
-import { admitCron, admitTimeZone, checkTiming, type Timing, type ZoneSource } from "@mesh/cron";
+import {
+  admitSchedule,
+  admitTimeZone,
+  checkTiming,
+  type Recurrence,
+  type Timing,
+  type ZoneSource,
+} from "@mesh/cron";
 import {
   type Check,
   type Diagnostic,
@@ -19,6 +26,7 @@ import {
 import { MAX_SCHEDULE_NAME } from "../model/names.ts";
 import {
   DEFAULT_LIMIT,
+  DIALECTS,
   MAX_COUNT,
   MAX_LIMIT,
   MAX_SPREAD_SECONDS,
@@ -38,12 +46,14 @@ export function admitSpec(
   spec: ScheduleInput,
   { zones, suspended }: { zones: ZoneSource | undefined; suspended: boolean },
 ): ScheduleSpec {
-  const { copy, problems } = inspectSpec(spec, zones);
+  const { copy, problems, recurrence } = inspectSpec(spec, zones);
   if (problems.length > 0) throw new ScheduleSpecError(problems);
   const dates = [...new Set(copy.excludedDates)].sort();
+  const isFrequent = recurrence === undefined || recurrence.seconds.length > 1;
   return {
     name: copy.name,
     schedule: copy.schedule ?? "",
+    ...defined("dialect", copy.dialect),
     ...defined("everySeconds", copy.everySeconds),
     ...defined("monthlyPosition", copy.monthlyPosition),
     ...defined("excludedDates", dates.length === 0 ? undefined : dates),
@@ -51,9 +61,9 @@ export function admitSpec(
     ...defined("endAt", copy.endAt),
     ...defined("spreadSeconds", copy.spreadSeconds || undefined),
     timezone: copy.timezone ?? "UTC",
-    dst: copy.dst ?? "Literal",
+    dst: copy.dst ?? recurrence?.dst ?? "Literal",
     concurrencyPolicy: copy.concurrencyPolicy ?? "Allow",
-    missed: copy.missed ?? (copy.everySeconds === undefined ? "All" : "Latest"),
+    missed: copy.missed ?? (isFrequent ? "Latest" : "All"),
     missedScheduleLimit: copy.missedScheduleLimit ?? DEFAULT_LIMIT,
     ...defined("startingDeadlineSeconds", copy.startingDeadlineSeconds),
     suspended: copy.suspended ?? suspended,
@@ -70,14 +80,20 @@ export function inspectSpec(
   readonly copy: ScheduleSpec;
   readonly problems: readonly Diagnostic[];
   readonly warnings: readonly Diagnostic[];
+  /** Absent for an interval, and if the expression is refused. */
+  readonly recurrence: Recurrence | undefined;
 } {
   const { copy, problems } = readPlain(normalizeBounds(spec), specShape);
   const warnings: Diagnostic[] = [];
   // `Object` makes this safe for null and for numbers, which have no fields.
-  const { schedule, timezone } = Object(copy) as Partial<ScheduleSpec>;
-  if (typeof schedule === "string" && schedule !== "") {
+  const { schedule, dialect, timezone } = Object(copy) as Partial<ScheduleSpec>;
+  let recurrence: Recurrence | undefined;
+  // The text cannot be judged in a dialect that the shape has refused.
+  const isReadable = dialect === undefined || DIALECTS.includes(dialect);
+  if (typeof schedule === "string" && schedule !== "" && isReadable) {
     // This also refuses an expression that no date can match.
-    const admitted = admitCron(schedule);
+    const admitted = admitSchedule(schedule, { dialect });
+    if (admitted.ok) recurrence = admitted.value;
     const found = admitted.ok ? admitted.warnings : admitted.diagnostics;
     (admitted.ok ? warnings : problems).push(...at("/schedule", found));
   }
@@ -86,7 +102,7 @@ export function inspectSpec(
     if (!admitted.ok) problems.push(...at("/timezone", admitted.diagnostics));
   }
   if (problems.length === 0) problems.push(...checkTiming(copy as Timing, { zones }));
-  return { copy: copy as ScheduleSpec, problems, warnings };
+  return { copy: copy as ScheduleSpec, problems, warnings, recurrence };
 }
 
 const name: Check = (value, pointer, problems) => {
@@ -120,6 +136,7 @@ export const specShape: Check = /* @__PURE__ */ later(() => {
     startAt: text,
     endAt: text,
     spreadSeconds: wholeNumber(0, MAX_SPREAD_SECONDS),
+    dialect: oneOf(DIALECTS),
   };
   const anyString: Check = (value, pointer, problems) => {
     if (value !== "") text(value, pointer, problems);

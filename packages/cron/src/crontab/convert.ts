@@ -1,6 +1,6 @@
 import { argumentRangeError, argumentTypeError } from "@mesh/input";
+import { after, notesOfLine } from "../dialects/notes.ts";
 import { type CrontabLine, type ReadLine, readKubernetes, readQuartz, readVixie } from "./lines.ts";
-import { after, notesOfLine } from "./notes.ts";
 
 /** The dialect of a crontab, and whether its lines name a user. */
 export interface CrontabOptions {

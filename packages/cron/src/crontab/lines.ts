@@ -1,18 +1,18 @@
 import type { Diagnostic } from "@mesh/input";
-import type { CronExpression } from "../model/expression.ts";
-import { FIELD_ORDER } from "../model/field-rules.ts";
-import { admitTimeZone } from "../zones/names.ts";
-import { type Dialect, KUBERNETES, QUARTZ, VIXIE } from "./fields.ts";
+import { type Dialect, KUBERNETES, QUARTZ, VIXIE } from "../dialects/fields.ts";
 import {
   type AddNote,
   after,
   type Note,
   noteRewritten,
+  noteWrongFields,
   type Part,
   splitWords,
   upTo,
-} from "./notes.ts";
-import { convertFields, convertMacro } from "./schedule.ts";
+} from "../dialects/notes.ts";
+import { convertFields, convertMacro, datesOfWeek, splitQuartz } from "../dialects/schedule.ts";
+import type { CronExpression } from "../model/expression.ts";
+import { admitTimeZone } from "../zones/names.ts";
 
 /** The result for one line. You can also pass it as the options of `nextOccurrence`. */
 export interface CrontabLine {
@@ -194,28 +194,15 @@ export function readKubernetes(): ReadLine {
 
 /** Reads schedules of Quartz: seconds, the five fields, and sometimes a year. */
 export const readQuartz: ReadLine = (line, addNote) => {
-  const words = splitWords(line, 8);
-  const [second, , , dayOfMonth, , dayOfWeek, year] = words;
-  if (!second || !dayOfMonth || !dayOfWeek || words.length > 7) {
-    return noteWrongFields(line, "six or seven fields", addNote, `second, ${FIELD_ORDER}, year`);
-  }
-  if (!/^00?$/.test(second.text)) {
+  const [second] = splitWords(line, 1);
+  const count = splitWords(line, 8).length;
+  if (second && (count === 6 || count === 7) && !/^00?$/.test(second.text)) {
     const message = `the seconds are ${second.text}, but a schedule always starts at second 0 here`;
     return addNote(second, { code: "no-equal", message, help: "write 0 for the seconds" });
   }
-  if (year && year.text !== "*") {
-    const message = `the year is ${year.text}, but a schedule applies to every year here`;
-    const help = "leave out the year, and remove the schedule when that year is over";
-    return addNote(year, { code: "no-equal", message, help });
-  }
-  const marks = words.filter(({ text }) => text.includes("?"));
-  const [mark] = marks;
-  if (marks.length !== 1 || mark?.text !== "?" || (mark !== dayOfMonth && mark !== dayOfWeek)) {
-    const message = "Quartz requires ? in exactly one of the two day fields";
-    const help = "write ? in the day field that does not matter, or use another dialect";
-    return addNote(line, { code: "syntax", message, help });
-  }
-  const schedule = after(upTo(line, dayOfWeek), second.text.length);
+  const words = splitQuartz(line, addNote);
+  if (words === undefined) return undefined;
+  const schedule = after(upTo(line, words[5]), words[0].text.length);
   const fields = convertNthWeekday(words.slice(1, 6), addNote);
   const expressions = convertFields(schedule, fields, QUARTZ, addNote);
   return { schedule: line.text, expressions };
@@ -229,8 +216,7 @@ function convertNthWeekday(fields: readonly Part[], addNote: AddNote): readonly 
   const [minute, hour, date, month, weekday] = fields as readonly [Part, Part, Part, Part, Part];
   const [, day, count] = /^([^#,]+)#([1-5])$/.exec(weekday.text) ?? [];
   if (day === undefined) return fields;
-  const last = Number(count) * 7;
-  const dates = `${last - 6}-${Math.min(last, 31)}`;
+  const dates = datesOfWeek(Number(count));
   const written = `day of month ${dates} and Quartz weekday ${day}`;
   noteRewritten(weekday, written, "use both fields: a day must match both", addNote);
   return [minute, hour, { ...date, text: dates }, month, { ...weekday, text: day }];
@@ -238,21 +224,8 @@ function convertNthWeekday(fields: readonly Part[], addNote: AddNote): readonly 
 
 function convertSchedule(schedule: Part, dialect: Dialect, addNote: AddNote) {
   return schedule.text.startsWith("@")
-    ? convertMacro(schedule, addNote)
+    ? convertMacro(schedule, dialect, addNote)
     : convertFields(schedule, splitWords(schedule, 5), dialect, addNote);
-}
-
-function noteWrongFields(
-  part: Part,
-  wanted: string,
-  addNote: AddNote,
-  order = FIELD_ORDER,
-): undefined {
-  return addNote(part, {
-    code: "fields",
-    message: `expected ${wanted}`,
-    help: `the fields are ${order}`,
-  });
 }
 
 /** How many time zones a crontab may name. The search for suggestions for a wrong one is slow. */

@@ -1,10 +1,10 @@
+import { type Dialect, KUBERNETES, readField, VIXIE } from "../dialects/fields.ts";
+import { notesOfLine, splitWords } from "../dialects/notes.ts";
 import { monthOf } from "../model/calendar.ts";
 import { type FieldRule, MACROS } from "../model/field-rules.ts";
 import { minuteOf, type When } from "../model/instant.ts";
 import type { Zoned } from "../search/occurrences.ts";
 import { seek, zoneIn } from "../zones/zone.ts";
-import { type Dialect, KUBERNETES, readField, VIXIE } from "./fields.ts";
-import { notesOfLine, splitWords } from "./notes.ts";
 
 /** Whole UTC minutes, both ends included. */
 export interface Window {

@@ -43,6 +43,18 @@ export function describeCron(cron: CronExpression): string {
   return bits.possible ? `${sentence}.` : `Never: no such date exists (${lowerFirst(sentence)}).`;
 }
 
+/** A description of minutes, extended by the seconds of each at which a schedule occurs. */
+export function describeSeconds(minutes: string, seconds: Values): string {
+  if (seconds.at(-1) === 0) return minutes;
+  const step = stepOf(seconds);
+  if (step === undefined)
+    return `${minutes}, at ${count("second", seconds)} ${list(seconds, String)}`;
+  const every = step === 1 ? "very second" : `very ${step} seconds`;
+  return minutes.startsWith("Every minute")
+    ? minutes.replaceAll("very minute", every)
+    : `${minutes}, e${every} of that minute`;
+}
+
 function describeTimes(minute: Values, hour: Values): string {
   const everyHour = hour.length === 24;
   const step = stepOf(minute);
@@ -65,7 +77,7 @@ function describeTimes(minute: Values, hour: Values): string {
   return `At ${count("minute", minute)} ${list(minute, String)} of ${hoursText}`;
 }
 
-/** The step of minutes that start at 0 and divide the hour evenly, else `undefined`. */
+/** The step of minutes or seconds that start at 0 and divide 60 evenly, else `undefined`. */
 function stepOf(minute: Values): number | undefined {
   const step = 60 / minute.length;
   return minute.length > 1 && minute.every((value, index) => value === index * step)
@@ -113,6 +125,6 @@ function clock(hour: number, minute: number): string {
   return `${String(hour).padStart(2, "0")}:${String(minute).padStart(2, "0")}`;
 }
 
-function lowerFirst(text: string): string {
+export function lowerFirst(text: string): string {
   return text.charAt(0).toLowerCase() + text.slice(1);
 }

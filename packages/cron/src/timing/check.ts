@@ -16,7 +16,7 @@ const MAX_EXCLUDED_DATES = 1000;
 /**
  * The errors of a timing, each with a JSON pointer: invalid values, conflicting fields, or no
  * occurrence later than `after` (since 1970 if absent). The fields must have their declared types,
- * and the expression and zone must have passed `admitCron` and `admitTimeZone`.
+ * and the expression and zone must have passed `admitSchedule` and `admitTimeZone`.
  */
 export function checkTiming(
   timing: Timing,
@@ -48,14 +48,15 @@ const NEVER = {
   ],
 } as const;
 
-function findConflicts({ schedule, everySeconds, monthlyPosition, dst }: Timing): Diagnostic[] {
+function findConflicts(timing: Timing): Diagnostic[] {
+  const { schedule, dialect, everySeconds, monthlyPosition, dst } = timing;
   if (everySeconds === undefined) {
     const help = "set schedule to a cron expression, or set everySeconds";
     if (schedule === "")
       return [problem("shape.empty", "/schedule", "must not be empty", { help })];
     return schedule ? [] : [problem("shape.missing", "/schedule", "schedule is missing", { help })];
   }
-  const conflicts = { schedule, monthlyPosition, dst: dst === "Once" };
+  const conflicts = { schedule, dialect, monthlyPosition, dst: dst === "Once" };
   return Object.entries(conflicts)
     .filter(([, value]) => value)
     .map(([field]) =>

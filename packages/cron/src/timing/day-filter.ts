@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import type { DayRule } from "../dialects/days.ts";
 import { matchingDays, monthOf } from "../model/calendar.ts";
 import type { CronExpression } from "../model/expression.ts";
 import { bitsOf } from "../parse/parse.ts";
@@ -53,18 +54,31 @@ export function filterDays(
   };
 }
 
-/** Whether `day` has this position among the days of its month that match and are not excluded. */
-export function hasPosition(
-  cron: CronExpression,
+/**
+ * Whether one of the rules selects `day`. With a `position`, the day must also have that position
+ * among the selected days of its month that are not excluded.
+ */
+export function isSelectedDay(
+  rules: readonly DayRule[],
   day: number,
-  position: number,
+  position?: number,
   excluded?: ReadonlySet<number>,
 ): boolean {
   const { month, first, length } = monthOf(day);
-  const mask = matchingDays(bitsOf(cron), month, first, length);
-  const days: number[] = [];
-  for (let i = 0; i < length; i++) {
-    if (mask & (2 << i) && !excluded?.has(first + i)) days.push(first + i);
+  let mask = 0;
+  for (const { cron, monthlyPosition } of rules) {
+    mask |= pick(matchingDays(bitsOf(cron), month, first, length), monthlyPosition);
   }
-  return days.at(position > 0 ? position - 1 : position) === day;
+  for (let i = 0; excluded !== undefined && i < length; i++) {
+    if (excluded.has(first + i)) mask &= ~(2 << i);
+  }
+  return (pick(mask, position) & (2 << (day - first))) !== 0;
+}
+
+/** Only the nth set bit of a mask, counted from the highest if negative; all without a position. */
+function pick(mask: number, position: number | undefined): number {
+  if (position === undefined) return mask;
+  const bits: number[] = [];
+  for (let rest = mask; rest !== 0; rest &= rest - 1) bits.push(rest & -rest);
+  return bits.at(position > 0 ? position - 1 : position) ?? 0;
 }

@@ -1,10 +1,11 @@
-import { describeCron } from "../format/describe.ts";
-import { parseCron } from "../parse/parse.ts";
+import type { DayRule } from "../dialects/days.ts";
+import { parseSchedule, type Recurrence } from "../dialects/recurrence.ts";
+import { describeCron, describeSeconds, lowerFirst } from "../format/describe.ts";
 import type { Timing } from "./timing.ts";
 
 /**
  * A timing in English, without its time zone. With `keepExpression`, a cron expression is shown as
- * written and only the other fields are described.
+ * written, with its dialect, and only the other fields are described.
  *
  * @example describeTiming({ everySeconds: 90 }) // "every 90 seconds"
  */
@@ -13,9 +14,10 @@ export function describeTiming(
   options: { readonly keepExpression?: boolean | undefined } = {},
 ): string {
   const { schedule = "", everySeconds, monthlyPosition, excludedDates = [] } = timing;
-  const { startAt, endAt, spreadSeconds } = timing;
+  const { dialect, startAt, endAt, spreadSeconds } = timing;
+  const written = dialect === undefined ? schedule : `${schedule} (${dialect})`;
   const expression = () =>
-    options.keepExpression ? schedule : describeCron(parseCron(schedule)).replace(/\.$/, "");
+    options.keepExpression ? written : describeRecurrence(parseSchedule(schedule, dialect));
   const dates =
     excludedDates.length > 2 ? `${excludedDates.length} dates` : excludedDates.join(" and ");
   const parts = [
@@ -29,6 +31,21 @@ export function describeTiming(
     spreadSeconds && `delayed by up to ${duration(spreadSeconds)}`,
   ];
   return parts.filter(Boolean).join(", ");
+}
+
+function describeRecurrence({ expressions, seconds }: Recurrence): string {
+  const text = expressions
+    .map(describeRule)
+    .map((sentence, index) => (index === 0 ? sentence : lowerFirst(sentence)))
+    .join(", and ");
+  return describeSeconds(text, seconds);
+}
+
+function describeRule({ cron, monthlyPosition }: DayRule): string {
+  const text = describeCron(cron).replace(/\.$/, "");
+  if (monthlyPosition === undefined) return text;
+  const day = cron.dayOfWeek.length === 7 ? "day" : "such day";
+  return `${text}, only on the ${position(monthlyPosition)} ${day} of the month`;
 }
 
 /** Hours are the largest unit, because a calendar day does not always have 24 of them. */

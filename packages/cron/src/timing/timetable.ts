@@ -1,4 +1,6 @@
 import { argumentRangeError, type Instant, isInstant, quote } from "@mesh/input";
+import type { DayRule } from "../dialects/days.ts";
+import { checkDialect, parseSchedule } from "../dialects/recurrence.ts";
 import type { CronExpression } from "../model/expression.ts";
 import { parseCron } from "../parse/parse.ts";
 import {
@@ -8,7 +10,7 @@ import {
   type Zoned,
 } from "../search/occurrences.ts";
 import type { ZoneSource } from "../zones/source.ts";
-import { filterDays, hasPosition } from "./day-filter.ts";
+import { filterDays, isSelectedDay } from "./day-filter.ts";
 import { boundOf, DAY_MS, dayOfDate, type Sequence, type Timing } from "./timing.ts";
 
 /** The occurrences of a {@link Timing}. `after` is exclusive and `through` inclusive. */
@@ -24,7 +26,8 @@ const POSITION_HORIZON_MS = 50 * 366 * DAY_MS;
 
 /**
  * The occurrences of a timing, such as the spec of a schedule. Validate user input with
- * `checkTiming` first: this throws only for a field that it cannot read. With `monthlyPosition`, a
+ * `admitSchedule` and `checkTiming` first: this throws only for a field that it cannot read, such
+ * as a `CronSyntaxError` for the schedule. With `monthlyPosition`, `L` or either-day matching, a
  * search without an end stops after 50 years.
  *
  * @example timetable({ schedule: "0 9 * * 1-5", monthlyPosition: -1 }).first(1791882000000)
@@ -33,27 +36,35 @@ export function timetable(
   timing: Timing,
   options?: { readonly zones?: ZoneSource | undefined },
 ): Timetable {
-  const { everySeconds, monthlyPosition: position, excludedDates } = timing;
-  const zoned = { timeZone: timing.timezone, dst: timing.dst, zones: options?.zones };
+  const { everySeconds, dialect, monthlyPosition: position, excludedDates } = timing;
+  checkDialect(dialect);
+  const recurrence =
+    everySeconds === undefined ? parseSchedule(timing.schedule ?? "", dialect) : undefined;
+  const { expressions: rules = [], seconds = [0], dst } = recurrence ?? {};
+  const zoned = { timeZone: timing.timezone, dst: timing.dst ?? dst, zones: options?.zones };
   const start = boundOf(timing.startAt, "startAt");
   const end = boundOf(timing.endAt, "endAt");
-  const cron = everySeconds === undefined ? parseCron(timing.schedule ?? "") : undefined;
+  const cron = candidatesOf(rules);
   const source = cron ? cronTimetable(cron, zoned) : interval(everySeconds as number, start ?? 0);
-  if (position === undefined && excludedDates === undefined) return clamp(source, start, end);
+  const finish = (minutes: Timetable) => clamp(atSeconds(minutes, seconds), start, end);
+  const selectsDays = cron !== undefined && (position !== undefined || !isPlain(rules));
+  if (!selectsDays && excludedDates === undefined) return finish(source);
 
   const days = new Set(excludedDates?.map(readDate).sort((a, b) => a - b));
   const isSelected = (day: number, excluded?: ReadonlySet<number>): boolean =>
-    position === undefined || cron === undefined || hasPosition(cron, day, position, excluded);
+    !selectsDays || isSelectedDay(rules, day, position, excluded);
   const onDays = (accepts: (day: number) => boolean, horizonMs?: number): Timetable => {
     const { first, last } = filterDays(source, accepts, { ...zoned, cron });
-    const bounded = fromSequence({
-      first: (after, through) => first(after, through ?? (horizonMs && after + horizonMs)),
-      last,
-    });
-    return clamp(bounded, start, end);
+    return finish(
+      fromSequence({
+        first: (after, through) => first(after, through ?? (horizonMs && after + horizonMs)),
+        last,
+      }),
+    );
   };
+  const horizonMs = selectsDays ? POSITION_HORIZON_MS : undefined;
   return {
-    ...onDays((day) => !days.has(day) && isSelected(day, days), position && POSITION_HORIZON_MS),
+    ...onDays((day) => !days.has(day) && isSelected(day, days), horizonMs),
     excluded: (after, through) =>
       [...days].flatMap((day) => {
         // In every zone, a local date lies within a day of the same date in UTC.
@@ -68,6 +79,38 @@ export function timetable(
         return removed.first(after) === undefined ? [] : [removed];
       }),
   };
+}
+
+/** Whether a single expression selects the days by itself. */
+const isPlain = ([rule, other]: readonly DayRule[]): boolean =>
+  other === undefined && rule?.monthlyPosition === undefined;
+
+/** An expression that matches at least the minutes of all rules. */
+function candidatesOf([rule, other]: readonly DayRule[]): CronExpression | undefined {
+  if (rule === undefined || other === undefined) return rule?.cron;
+  const [minute, hour, , month] = rule.cron.source.split(" ");
+  return parseCron(`${minute} ${hour} * ${month} *`);
+}
+
+/** The given seconds of each of the whole minutes. */
+function atSeconds(minutes: Timetable, seconds: readonly number[]): Timetable {
+  if (seconds.at(-1) === 0) return minutes;
+  const offsets = seconds.map((second) => second * 1000);
+  const [earliest, latest] = [offsets[0] as number, offsets.at(-1) as number];
+  return fromSequence({
+    first(after, through) {
+      const minute = minutes.first(after - latest, through);
+      if (minute === undefined) return undefined;
+      const at = minute + (offsets.find((offset) => minute + offset > after) as number);
+      return at <= (through ?? at) ? at : undefined;
+    },
+    last(after, through) {
+      const minute = minutes.last(after - latest, through - earliest);
+      if (minute === undefined) return undefined;
+      const at = minute + (offsets.findLast((offset) => minute + offset <= through) as number);
+      return at > after ? at : undefined;
+    },
+  });
 }
 
 const noExclusions = (): readonly Timetable[] => [];

@@ -1,9 +1,12 @@
 import { argumentRangeError, type Instant, parseInstant } from "@mesh/input";
+import type { CronDialect } from "../dialects/recurrence.ts";
 
 /** When a schedule occurs: a cron expression or an interval, and the fields that restrict it. */
 export interface Timing {
   /** A cron expression. Absent or empty with `everySeconds`. */
   readonly schedule?: string | undefined;
+  /** Reads `schedule` as this program does, instead of as five strict fields. */
+  readonly dialect?: CronDialect | undefined;
   /**
    * An interval of elapsed time instead of `schedule`: 1 to 1 000 000 000 whole seconds. It counts
    * from `startAt`, rounded up to a whole second, or else from the Unix epoch.
@@ -11,7 +14,7 @@ export interface Timing {
   readonly everySeconds?: number | undefined;
   /** An IANA name; `UTC` if absent. */
   readonly timezone?: string | undefined;
-  /** `Literal` if absent. */
+  /** If absent, `Once` with the dialects `cron-parser` and `vixie`, and otherwise `Literal`. */
   readonly dst?: "Literal" | "Once" | undefined;
   /**
    * Of the days in each month that match `schedule` and are not excluded, only the nth: 1 to 31,

@@ -1,4 +1,4 @@
-import { describeTiming, isTimeZone, type Timetable, timetable } from "@mesh/cron";
+import { admitSchedule, describeTiming, isTimeZone, type Timetable, timetable } from "@mesh/cron";
 import type { Mark, ScheduleRow } from "@mesh/views";
 import { dateTime, HOUR, MINUTE, SECOND } from "./times.ts";
 
@@ -35,9 +35,22 @@ export function timingOf(row: Pick<ScheduleRow, "spec" | "nextAt" | "nextRunAt">
 }
 
 /** Whether occurrences can fall between whole minutes. */
-export const needsSeconds = ({ everySeconds, startAt }: Spec): boolean =>
-  everySeconds !== undefined &&
-  (everySeconds % 60 !== 0 || (startAt !== undefined && Date.parse(startAt) % MINUTE !== 0));
+export function needsSeconds(spec: Spec): boolean {
+  const { everySeconds, startAt } = spec;
+  if (everySeconds === undefined) return secondsOf(spec).at(-1) !== 0;
+  return everySeconds % 60 !== 0 || (startAt !== undefined && Date.parse(startAt) % MINUTE !== 0);
+}
+
+/** The seconds of each matching minute at which an expression occurs. */
+function secondsOf({ schedule, dialect }: Spec): readonly number[] {
+  try {
+    const admitted = dialect && admitSchedule(schedule, { dialect });
+    return admitted?.ok ? admitted.value.seconds : [0];
+  } catch {
+    // A newer release may have stored a dialect that this one does not know.
+    return [0];
+  }
+}
 
 /** The zone of the times and dates in a description. A plain interval has none. */
 export function describedZone(spec: Spec): string | undefined {
@@ -60,11 +73,12 @@ function upcomingMarks(times: Timetable, spec: Spec, span: Span, after: number):
   if (after >= span.to) return [];
   const stepMs = Math.ceil((span.to - span.from) / TIMELINE_STEPS);
   const marks: Drawn[] = [];
+  const limit = Math.ceil(stepMs / MINUTE) * secondsOf(spec).length;
   for (let firstAt = times.first(after, span.to); firstAt !== undefined; ) {
     const lastAt = times.last(firstAt, Math.min(span.to, firstAt + stepMs - 1)) ?? firstAt;
     const further =
       spec.everySeconds === undefined
-        ? times.between(firstAt, lastAt, Math.ceil(stepMs / MINUTE)).length
+        ? times.between(firstAt, lastAt, limit).length
         : (lastAt - firstAt) / (spec.everySeconds * SECOND);
     marks.push({ kind: "soon", firstAt, lastAt, count: 1 + further });
     firstAt = times.first(lastAt, span.to);

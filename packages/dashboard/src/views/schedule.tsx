@@ -104,9 +104,13 @@ function Known(props: {
       {spec.schedule === "" ? null : (
         <p class="quiet">
           <code>{spec.schedule}</code> ·{" "}
-          <a href={to.try(spec.schedule, timezone, spec.dst)}>
-            {isFiltered ? "try the expression alone" : "try it"}
-          </a>
+          {spec.dialect === undefined ? (
+            <a href={to.try(spec.schedule, timezone, spec.dst)}>
+              {isFiltered ? "try the expression alone" : "try it"}
+            </a>
+          ) : (
+            `${spec.dialect} dialect`
+          )}
         </p>
       )}
       {problem === undefined ? null : <ErrorMessage error={new Error(problem)} />}

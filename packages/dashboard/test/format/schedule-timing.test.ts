@@ -7,6 +7,8 @@ const daily = { schedule: "0 9 * * *" };
 
 it.each([
   [{ schedule: "", everySeconds: 15 }, "Every 15 seconds"],
+  [{ schedule: "*/5 * * * * *", dialect: "cron-parser" as const }, "Every 5 seconds"],
+  [{ schedule: "0 9 * * MON", dialect: "vixie" as const }, "At 09:00 on Monday"],
   [{ ...daily, monthlyPosition: -1 }, "At 09:00, only on the last matching day of the month"],
   [{ ...daily, excludedDates: ["2027-01-07"] }, "09:00 every day, except on 2027-01-07"],
   [{ ...daily, spreadSeconds: 300 }, "09:00 every day, delayed by up to 5 minutes"],
@@ -27,6 +29,7 @@ it.each([
   [{ schedule: "", everySeconds: 1 }, 86_400],
   [{ schedule: "* * * * *" }, 1_440],
   [{ schedule: "* 9 * * *" }, 60],
+  [{ schedule: "*/5 * 9 * * *", dialect: "cron-parser" as const }, 720],
   [{ schedule: "", everySeconds: 15, endAt: "2027-01-01T01:00Z" }, 240],
   [{ ...daily, excludedDates: ["2027-01-01"] }, 0],
   [{ ...daily, suspended: true }, 0],
@@ -46,6 +49,8 @@ it.each([
 it.each([
   [{ everySeconds: 90 }, true],
   [{ everySeconds: 120 }, false],
+  [{ schedule: "30 0 9 * * *", dialect: "cron-parser" as const }, true],
+  [{ schedule: "0 0 9 * * *", dialect: "cron-parser" as const }, false],
   [{ everySeconds: 120, startAt: "2027-01-01T00:00:30Z" }, true],
   [{ ...daily, startAt: "2027-01-01T00:00:30Z" }, false],
 ])("the times of %j need seconds: %s", (spec, expected) => {

@@ -1,5 +1,5 @@
 import { admitCron } from "@mesh/cron";
-import { type Diagnostic, type Path, quote } from "@mesh/input";
+import { type Diagnostic, type ParseResult, type Path, quote } from "@mesh/input";
 import type { Findings, Problem } from "../model/finding.ts";
 import { hasForbiddenCharacter } from "../values/environment.ts";
 import { checkTarget } from "../values/paths.ts";
@@ -7,10 +7,14 @@ import { memoryWarning, type QuantityKind, readQuantity } from "../values/quanti
 
 /**
  * Checks a cron expression. It is an error if no date can match, and a warning if both day fields
- * are restricted.
+ * are restricted. A CronJob passes the result of its own reading as `admitted`.
  */
-export function checkSchedule(findings: Findings, path: Path, text: string): void {
-  const admitted = admitCron(text);
+export function checkSchedule(
+  findings: Findings,
+  path: Path,
+  text: string,
+  admitted: ParseResult<unknown> = admitCron(text),
+): void {
   const help = /^\s*@reboot\b/i.test(text) ? { help: AT_START } : {};
   for (const diagnostic of admitted.ok ? admitted.warnings : admitted.diagnostics) {
     findings.add(path, { ...problemOf(diagnostic), ...innerOf(text, diagnostic), ...help });

@@ -1,4 +1,4 @@
-import { admitTimeZone, checkTiming } from "@mesh/cron";
+import { admitSchedule, admitTimeZone, checkTiming } from "@mesh/cron";
 import { type Path, quote } from "@mesh/input";
 import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";
 import type { CronJobManifest, JobManifest, JobTemplate } from "../model/manifest.ts";
@@ -37,7 +37,9 @@ export function checkCronJob(manifest: CronJobManifest): readonly Finding[] {
   const findings = collectFindings();
   findings.add(["name"], checkLabel(manifest.name, "a schedule's name", MAX_SCHEDULE_NAME));
   const before = findings.all.length;
-  if (manifest.schedule) checkSchedule(findings, ["schedule"], manifest.schedule);
+  const { schedule, dialect } = manifest;
+  if (schedule)
+    checkSchedule(findings, ["schedule"], schedule, admitSchedule(schedule, { dialect }));
   if (manifest.timezone !== undefined) {
     findings.add(["timezone"], checkTimeZone(manifest.timezone));
   }

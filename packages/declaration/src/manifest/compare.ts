@@ -1,4 +1,4 @@
-import { parseCron } from "@mesh/cron";
+import { admitSchedule, parseCron } from "@mesh/cron";
 import { isPlainMap, parseInstant, setOwn } from "@mesh/input";
 import type { Resources } from "@mesh/jobs";
 import { resourceKey } from "../model/declaration.ts";
@@ -36,12 +36,12 @@ export function compareManifests(before: Manifest, after: Manifest): ManifestCom
   }
   const { suspended, ...others } = before as { readonly suspended?: boolean };
   const kept = "suspended" in after && after.suspended !== undefined ? { suspended } : {};
-  const defaults = after.kind === "CronJob" ? { ...CRONJOB, missed: defaultMissed(after) } : JOB;
-  // Each side has its own default if only one is an interval.
-  const missed =
-    defaultMissed(before) === defaultMissed(after) ? {} : { missed: defaultMissed(before) };
+  const [was, is] = [timingDefaults(before), timingDefaults(after)];
+  const defaults = after.kind === "CronJob" ? { ...CRONJOB, ...is } : JOB;
+  // Each side has its own default where the two differ.
+  const own = Object.entries(was).filter(([field, value]) => fieldOf(is, field) !== value);
   const aligned = align(changes, {
-    before: { ...missed, ...others, ...kept },
+    before: { ...Object.fromEntries(own), ...others, ...kept },
     after,
     defaults,
     path: [],
@@ -49,8 +49,14 @@ export function compareManifests(before: Manifest, after: Manifest): ManifestCom
   return { changes, before: aligned as Manifest };
 }
 
-const defaultMissed = (manifest: Manifest) =>
-  manifest.kind === "CronJob" && manifest.everySeconds !== undefined ? "Latest" : "All";
+/** The defaults that depend on a CronJob's interval or dialect. */
+function timingDefaults(manifest: Manifest): Fields {
+  if (manifest.kind !== "CronJob") return {};
+  const admitted = admitSchedule(manifest.schedule ?? "", manifest);
+  if (!admitted.ok) return { missed: "Latest", dst: "Literal" };
+  const { seconds, dst } = admitted.value;
+  return { missed: seconds.length > 1 ? "Latest" : "All", dst };
+}
 
 /** The defaults of absent fields. A test compares them with what the other packages fill in. */
 const JOB = {
@@ -61,7 +67,6 @@ const JOB = {
 };
 const CRONJOB = {
   timezone: "UTC",
-  dst: "Literal",
   concurrencyPolicy: "Allow",
   spreadSeconds: 0,
   missedScheduleLimit: 100,
@@ -80,6 +85,8 @@ interface Pair {
   readonly after: unknown;
   readonly defaults: unknown;
   readonly path: readonly string[];
+  /** Whether another spelling counts as a change. */
+  readonly isVerbatim?: boolean;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -89,7 +96,7 @@ function align(changes: ManifestChange[], pair: Pair): unknown {
   const { before, after, defaults, path } = pair;
   if (isPlainMap(before ?? after) && isPlainMap(after ?? before)) return alignMap(changes, pair);
   const [was, is] = [before ?? defaults, after ?? defaults];
-  if (sameValue(was, is, path)) return after;
+  if (pair.isVerbatim ? was === is : sameValue(was, is, path)) return after;
   changes.push({ path, ...defined("before", was), ...defined("after", is) });
   return before;
 }
@@ -103,6 +110,8 @@ function alignMap(changes: ManifestChange[], { before, after, defaults, path }: 
       before: fieldOf(was, key),
       after: fieldOf(is, key),
       defaults: fieldOf(defaults, key),
+      // In a dialect, even `*` and `1-31` can differ in meaning.
+      isVerbatim: key === "schedule" && (was.dialect ?? is.dialect) !== undefined,
     };
     const childPath = [...path, key];
     const value =

@@ -183,6 +183,7 @@ export const cronJobSchema = closedMap("CronJob", {
   kind: v.optional(v.literal("CronJob")),
   name: nonEmpty,
   schedule: nonEmpty,
+  dialect: v.optional(v.picklist(["cron-parser", "vixie", "kubernetes", "quartz"])),
   everySeconds: v.optional(whole(1, MAX_SECONDS)),
   monthlyPosition: v.optional(whole(-31, 31)),
   excludedDates: v.optional(v.array(text)),

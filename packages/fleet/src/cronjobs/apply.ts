@@ -44,8 +44,10 @@ export async function applyCronJob(
   const { before: known, after, passedOver } = edited;
   const { secrets } = manifest.jobTemplate;
   const missing = await missingSecrets(fleet, namespace, secrets, "/jobTemplate");
-  // The manifest's own warnings are in `found`; only the stored schedule shows these.
-  const ofEdit = edited.warnings.filter(({ code }) => code.startsWith("timing.run-"));
+  // The manifest's own warnings are in `found`; these need the stored schedule or the date.
+  const ofEdit = edited.warnings.filter(
+    ({ code }) => code.startsWith("timing.run-") || code === "schedule.dialect-clock-change",
+  );
   const warnings = [...found, ...ofEdit, ...missing, ...zoneWarnings(fleet, after)];
   const now = fleet.scheduler.now();
   const { zones } = fleet.scheduler;

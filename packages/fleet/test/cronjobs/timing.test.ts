@@ -22,3 +22,25 @@ it("runs an interval, and sees no change in a manifest that it has normalized", 
   expect((await mesh.cronJob("default", "report")).nextAt).toBe(NOON + 35_000);
   expect((await mesh.applyCronJob("default", minutely)).outcome).toBe("updated");
 });
+
+it("runs a schedule in its dialect, and compares manifests by that dialect's defaults", async () => {
+  const bench = await startBench();
+  const { mesh } = bench;
+  const apply = (fields: object) => mesh.applyCronJob("default", { ...minutely, ...fields });
+  const typed = { schedule: "5/20 * * * JAN-DEC ?", dialect: "cron-parser" };
+  expect((await apply(typed)).next?.after).toEqual([NOON + 5000, NOON + 25_000, NOON + 45_000]);
+  expect((await apply(typed)).outcome).toBe("unchanged");
+  await bench.advance(5000);
+  expect(await created(bench)).toEqual([NOON + 5000]);
+  expect((await mesh.cronJob("default", "report")).schedule.spec).toMatchObject(typed);
+
+  // The strict grammar reads these two alike.
+  await apply({ schedule: "30 2 * * 0", dialect: "cron-parser" });
+  const daily = { schedule: "30 2 1-31 * 0", dialect: "cron-parser" };
+  expect((await apply(daily)).outcome).toBe("updated");
+  const { warnings } = await apply({ ...daily, timezone: "Europe/Belgrade" });
+  expect(warnings.map(({ code }) => code)).toContain("schedule.dialect-clock-change");
+  await expect(apply({ schedule: "@daily" })).rejects.toMatchObject({
+    error: { diagnostics: [{ help: expect.stringContaining("set dialect to") }] },
+  });
+});

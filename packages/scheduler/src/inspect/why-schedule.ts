@@ -4,6 +4,7 @@ import {
   explainOccurrence,
   explainReason,
   explainWait,
+  mayHaveSeconds,
   parseEvidence,
   replayDecision,
   resolveOccurrence,
@@ -89,7 +90,7 @@ async function rowsAt({ store, zones }: Runtime, record: ScheduleRecord, at: Ins
   // An interval can enclose other rows, such as an excluded date: the innermost ends first.
   const run = decided.find(({ row }) => row.firstAt <= minute && minute <= row.lastAt);
   const isRelated = ({ row }: ListedRun) =>
-    spec.everySeconds === undefined || row.lastAt === minute || row.origin.startsWith("trigger:");
+    !mayHaveSeconds(spec) || row.lastAt === minute || row.origin.startsWith("trigger:");
   return { minute, run, others: rows.filter((one) => !decided.includes(one) && isRelated(one)) };
 }
 

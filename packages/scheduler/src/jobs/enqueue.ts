@@ -1,4 +1,4 @@
-import { type Debounce, debouncedDueAt, scheduleOfRun } from "@mesh/concurrency";
+import { type Debounce, debouncedDueAt, mayHaveSeconds, scheduleOfRun } from "@mesh/concurrency";
 import { isLabel, parseInstant, quote } from "@mesh/input";
 import { createJob, type JobPolicy } from "@mesh/jobs";
 import { deadlineWithDelay } from "@mesh/jobs/deadlines";
@@ -163,7 +163,9 @@ export async function checkNoOwner(
   // Unlike a list, an edit can read on the caller's connection, which may be the pool's last.
   const exists = await store.editSchedule(
     { namespace, name },
-    (facts) => ({ answer: facts !== undefined && (!SECONDS.test(id) || isInterval(facts.record)) }),
+    (facts) => ({
+      answer: facts !== undefined && (!SECONDS.test(id) || usesSeconds(facts.record)),
+    }),
     transaction,
   );
   if (exists) throw reserved(id);
@@ -178,8 +180,7 @@ export function possibleOwner(runId: string): string | undefined {
   return parseInstant(id.slice(-12).replace(STAMP, "$1-$2-$3T$4:$5Z")).ok ? name : undefined;
 }
 
-const isInterval = ({ state }: ScheduleRecord): boolean =>
-  JSON.parse(state).spec.everySeconds !== undefined;
+const usesSeconds = ({ state }: ScheduleRecord): boolean => mayHaveSeconds(JSON.parse(state).spec);
 
 function reserved(id: string): Error {
   const rule = "which is named <schedule>-<YYYYMMDDhhmm>";

@@ -17,9 +17,9 @@ export const isScheduleName = (name: unknown): name is string =>
   /^[A-Za-z0-9](?:[\w.-]*[A-Za-z0-9])?$/.test(name);
 
 /**
- * The stored identity of a schedule. With a key, or a name that is not a short DNS label, the stored
- * name is such a label that ends in a hash, so run ids are valid and distinct and an older release
- * can decide the schedule. The derivation is part of the storage format.
+ * The stored identity of a schedule. With a key, or a name that is not a short DNS label, the
+ * stored name is such a label that ends in a hash, so run ids are valid and distinct and an older
+ * release can decide the schedule. The derivation is part of the storage format.
  */
 export function identityOf(namespace: string, name: string, key?: string): ScheduleKey {
   const needsId = key !== undefined || (isScheduleName(name) && !isLabel(name, MAX_STORED_NAME));

@@ -179,7 +179,7 @@ export function planEdit(
   }
   const { record } = facts;
   const hasSameNames = record.declaredName === identity.declaredName && record.key === identity.key;
-  // A rollback of the migration leaves a schedule with only its id, and this edit restores the rest.
+  // A rollback of the migration leaves a schedule with only its id. This edit restores the rest.
   if (record.declaredName !== undefined && !hasSameNames) {
     const what = `${identity.name} is the id of the schedule ${scheduleLabel(record)}`;
     throw rangeError("invalidArgument", `${what}: use its name and key, or another name`);

@@ -1,6 +1,7 @@
 import {
   backfillName,
   baseOf,
+  mayHaveSeconds,
   rerunName,
   scheduleOfRun,
   secondsSuffix,
@@ -77,7 +78,7 @@ export function trigger(runtime: Runtime, key: ScheduleKey, id: string): Promise
 function rerun(runtime: Runtime, key: ScheduleKey, at: Instant, id: string): Promise<string> {
   const trace = runtime.telemetry?.trace();
   return editSchedule(runtime, key, (facts, now) => {
-    const hasSeconds = stateOf(facts.record).spec.everySeconds !== undefined;
+    const hasSeconds = mayHaveSeconds(stateOf(facts.record).spec);
     const run = requestedRun("rerun", key.name, { id, at, hasSeconds });
     return {
       answer: run.jobId,

@@ -99,6 +99,39 @@ export function timingContract(name: string, storeAt: StoreAt): void {
     });
   });
 
+  describe(`dialects on ${name}`, () => {
+    const dialect = "cron-parser";
+
+    it("stores the text as typed, and names, explains and repeats runs by their second", async () => {
+      const { scheduler, sync, runAt } = setUp();
+      const typed = { schedule: "10/20 * * 1 * fri", dialect } as const;
+      await sync(typed);
+      expect(await sync(typed)).toMatchObject({ unchanged: 1 });
+      expect(await scheduler.schedules()).toMatchObject([
+        { spec: { ...typed, dst: "Once", missed: "Latest" }, nextRunAt: at(10) },
+      ]);
+      expect([await runAt(10), await runAt(51)]).toEqual([[10], [50]]);
+      expect(await scheduler.why("s", { at: at(12) })).toContain("created s-202610230000s10");
+      await scheduler.rerun("s-202610230000s10");
+      expect(await scheduler.backfill("s", { from: at(0), to: at(51) })).toHaveLength(1);
+      expect(await runAt(52)).toEqual([10, 30]);
+      await expect(scheduler.enqueue({ work: "a", id: "s-202610230001s10" })).rejects.toThrow(
+        "could belong to a schedule's run",
+      );
+    });
+
+    it("refuses a text without its dialect, and an unknown dialect, and stores nothing", async () => {
+      const { scheduler, apply } = setUp();
+      await expect(apply({ schedule: "*/5 * * * * *" })).rejects.toThrow(
+        'set dialect to "cron-parser"',
+      );
+      await expect(apply({ schedule: "@daily", dialect: "bull" as never })).rejects.toMatchObject({
+        diagnostics: [{ pointer: "/dialect", allowed: expect.arrayContaining([dialect]) }],
+      });
+      expect(await scheduler.schedules()).toEqual([]);
+    });
+  });
+
   describe(`timing on ${name}`, () => {
     it("lists the next occurrence right after apply, and none while suspended or ended", async () => {
       const { scheduler, apply, runAt } = setUp();

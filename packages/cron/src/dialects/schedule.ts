@@ -1,34 +1,86 @@
 import { formatValues } from "../format/format.ts";
 import type { CronExpression } from "../model/expression.ts";
-import { FIELDS, type FieldRule, MACROS } from "../model/field-rules.ts";
+import { FIELD_ORDER, FIELDS, type FieldRule } from "../model/field-rules.ts";
 import { isSatisfiable, macroAdvice } from "../parse/admit.ts";
 import { parseCron, safeParseCron } from "../parse/parse.ts";
-import { type Dialect, readField, VIXIE } from "./fields.ts";
-import { type AddNote, noteRewritten, type Part } from "./notes.ts";
+import { type Dialect, readField } from "./fields.ts";
+import {
+  type AddNote,
+  type Note,
+  noteRewritten,
+  noteWrongFields,
+  type Part,
+  splitWords,
+} from "./notes.ts";
 
 /** The greatest length of a schedule, both as it was found and after it is converted. */
-const MAX_SCHEDULE = 256;
+export const MAX_SCHEDULE = 256;
 
 /** The expression for a word such as `@daily`. Empty, with a note, if there is none. */
-export function convertMacro(macro: Part, addNote: AddNote): readonly CronExpression[] {
-  const { text } = macro;
-  const source = MACROS[text];
-  if (source !== undefined) {
-    noteRewritten(macro, source, "write the five fields", addNote);
-    return [parseCron(source)];
-  }
-  const advice = macroAdvice(text.split(/[ \t]+/));
-  if (advice !== undefined) {
-    addNote(macro, { code: "no-equal", ...advice });
-  } else {
-    const allowed = Object.keys(MACROS);
-    const near = allowed.find((known) => known === text.toLowerCase());
-    const message = `${text.slice(0, 40)} is not a known word`;
-    const help = `write ${near ?? "the five fields, or one of the known words"}`;
-    addNote(macro, { code: "syntax", message, help, allowed });
-  }
-  return [];
+export function convertMacro(
+  macro: Part,
+  dialect: Dialect,
+  addNote: AddNote,
+): readonly CronExpression[] {
+  const source = expandMacro(macro, dialect, addNote);
+  if (source === undefined) return [];
+  noteRewritten(macro, source, "write the five fields", addNote);
+  return [parseCron(source)];
 }
+
+/** The fields for which a word such as `@daily` stands. `undefined`, with a note, if none. */
+export function expandMacro(
+  macro: Part,
+  { macros }: Dialect,
+  addNote: AddNote,
+): string | undefined {
+  const { text } = macro;
+  const source = macros[text];
+  if (source !== undefined) return source;
+  const advice = macroAdvice(text.split(/[ \t]+/));
+  if (advice !== undefined) return addNote(macro, { code: "no-equal", ...advice });
+  const allowed = Object.keys(macros);
+  const near = allowed.find((known) => known === text.toLowerCase());
+  const message = `${text.slice(0, 40)} is not a known word`;
+  const help = `write ${near ?? "the five fields, or one of the known words"}`;
+  return addNote(macro, { code: "syntax", message, help, allowed });
+}
+
+/** The seconds and the five fields. */
+export type SixFields = readonly [Part, Part, Part, Part, Part, Part];
+
+/** The fields of a Quartz schedule without its year. `undefined`, with a note, if it is refused. */
+export function splitQuartz(whole: Part, addNote: AddNote): SixFields | undefined {
+  const words = splitWords(whole, 8);
+  const [, , , dayOfMonth, , dayOfWeek, year] = words;
+  if (!dayOfWeek || words.length > 7) {
+    return noteWrongFields(whole, "six or seven fields", addNote, `second, ${FIELD_ORDER}, year`);
+  }
+  if (year && year.text !== "*") {
+    const message = `the year is ${year.text}, but a schedule applies to every year here`;
+    const help = "leave out the year, and remove the schedule when that year is over";
+    return addNote(year, { code: "no-equal", message, help });
+  }
+  const marks = words.filter(({ text }) => text.includes("?"));
+  const [mark] = marks;
+  if (marks.length !== 1 || mark?.text !== "?" || (mark !== dayOfMonth && mark !== dayOfWeek)) {
+    const message = "Quartz requires ? in exactly one of the two day fields";
+    const help = "write ? in the day field that does not matter, or use another dialect";
+    return addNote(whole, { code: "syntax", message, help });
+  }
+  return words.slice(0, 6) as unknown as SixFields;
+}
+
+/** The dates on which the nth Monday, or any other weekday, of a month can fall: `15-21`. */
+export function datesOfWeek(nth: number): string {
+  return `${nth * 7 - 6}-${Math.min(nth * 7, 31)}`;
+}
+
+export const NEVER: Note = {
+  code: "never",
+  message: "no date ever matches: none of the months has such a day",
+  help: "use a day that one of the months has",
+};
 
 /** The values that the dialect reads from a field, and the text that means the same here. */
 interface Field {
@@ -62,8 +114,7 @@ export function convertFields(
   if (sources.some(({ length }) => length > MAX_SCHEDULE)) return noteTooLong(whole, addNote);
   const expressions = sources.map((source) => parseCron(source)).filter(isSatisfiable);
   if (expressions.length === 0) {
-    const message = "no date ever matches: none of the months has such a day";
-    addNote(whole, { code: "never", message, help: "use a day that one of the months has" });
+    addNote(whole, NEVER);
   } else if (either) {
     const written = expressions.map(({ source }) => source).join(" and ");
     const why = "because one matching day field is enough";
@@ -86,13 +137,19 @@ function readFields(
     readField(part, dialect.fields[index] as FieldRule, dialect, addNote),
   );
   if (read.includes(undefined)) return undefined;
-  // Around a clock change, a fixed time starts only once. For Vixie cron a time is fixed if neither
-  // the minute nor the hour begins with `*`. Here neither may contain one, so it is replaced.
-  const fixed = dialect === VIXIE && !parts.slice(0, 2).some(({ text }) => text.startsWith("*"));
+  // Around a clock change, a fixed time starts only once. Here a time is fixed if neither the
+  // minute nor the hour contains `*`, so stars are removed or added to agree with the dialect.
+  const [minute, hour] = parts as readonly [Part, Part];
+  const hours = read[1] as readonly number[];
+  const fixed = dialect.isFixedTime?.(minute.text, hour.text, hours);
+  const needsStar = fixed === false && !`${minute.text}${hour.text}`.includes("*");
   const fields = parts.map((part, index): Field => {
     const values = read[index] as readonly number[];
-    const withoutStar = fixed && index < 2;
-    const text = writeField(part, values, FIELDS[index] as FieldRule, withoutStar, addNote);
+    const withoutStar = fixed === true && index < 2;
+    const text =
+      needsStar && index === 1
+        ? writeValues(values, FIELDS[1])
+        : writeField(part, values, FIELDS[index] as FieldRule, withoutStar, addNote);
     return { values, text, anyDay: dialect.anyDay.test(part.text) };
   });
   return fields as unknown as FiveFields;
@@ -107,7 +164,7 @@ function writeField(
   addNote: AddNote,
 ): string {
   const { text } = part;
-  if (text === "*") return text;
+  if (text === "*" && !withoutStar) return text;
   if (!(withoutStar && text.includes("*")) && hasSameValues(text, values, rule)) return text;
   const written = withoutStar ? formatValues(values) : writeValues(values, rule);
   noteRewritten(part, written, howToWrite(text, rule), addNote);
@@ -159,7 +216,7 @@ function eitherDay(date: Field, weekday: Field): readonly (readonly [string, str
   ];
 }
 
-function noteTooLong(whole: Part, addNote: AddNote): readonly CronExpression[] {
+export function noteTooLong(whole: Part, addNote: AddNote): readonly CronExpression[] {
   const message = `the schedule has over ${MAX_SCHEDULE} characters`;
   addNote(whole, { code: "too-long", message, help: "use ranges and steps, or several lines" });
   return [];

@@ -1,4 +1,4 @@
-import { FIELDS, type FieldRule, valueOfName } from "../model/field-rules.ts";
+import { FIELDS, type FieldRule, MACROS, valueOfName } from "../model/field-rules.ts";
 import { splitRange } from "../parse/corrected-field.ts";
 import type { AddNote, Note, Part } from "./notes.ts";
 
@@ -14,41 +14,76 @@ export interface Dialect {
   readonly wraps: boolean;
   /** Matches a day field with which the other day field alone decides. */
   readonly anyDay: RegExp;
+  /** The fields for which each word such as `@daily` stands. */
+  readonly macros: Readonly<Record<string, string>>;
+  /**
+   * Whether the dialect starts the times of these minute and hour fields only once around a clock
+   * change. Absent if it treats all times alike.
+   */
+  readonly isFixedTime?: (minute: string, hour: string, hours: readonly number[]) => boolean;
 }
 
 /** What Debian's cron and cronie have in common. */
 export const VIXIE: Dialect = {
   name: "cron",
-  fields: fieldsWithWeekdays(0, 7),
-  item: itemPattern("\\*"),
+  fields: /* @__PURE__ */ fieldsWithWeekdays(0, 7),
+  item: /* @__PURE__ */ itemPattern("\\*"),
   stepsFromValue: false,
   wraps: false,
   // Only the first character counts: `*/2` matches, but `1,*` does not.
   anyDay: /^\*/,
+  macros: MACROS,
+  isFixedTime: (minute, hour) => !minute.startsWith("*") && !hour.startsWith("*"),
 };
 
 /** robfig/cron 3. */
 export const KUBERNETES: Dialect = {
   name: "Kubernetes",
   fields: FIELDS,
-  item: itemPattern("[*?]"),
+  item: /* @__PURE__ */ itemPattern("[*?]"),
   stepsFromValue: true,
   wraps: false,
   // Any item counts, but not one with a step: `1,*` matches, but `*/2` does not.
   anyDay: /(^|,)[*?](\/0*1)?(,|$)/,
+  macros: MACROS,
 };
 
 /** Quartz 2. Its weekdays are 1 (Sunday) to 7. */
 export const QUARTZ: Dialect = {
   name: "Quartz",
-  fields: fieldsWithWeekdays(1, 7),
+  fields: /* @__PURE__ */ fieldsWithWeekdays(1, 7),
   // Quartz ignores what follows a name, so a name with a step or a number is refused here.
-  item: itemPattern("[*?]|(?=/)", "(?![a-z][a-z-]*[\\d/]|\\d+-[a-z])"),
+  item: /* @__PURE__ */ itemPattern("[*?]|(?=/)", "(?![a-z][a-z-]*[\\d/]|\\d+-[a-z])"),
   stepsFromValue: true,
   wraps: true,
   // One of the two is always `?`, so the other one alone decides.
   anyDay: /^/,
+  macros: {},
 };
+
+/** cron-parser 5, with which BullMQ and pg-boss read expressions. */
+export const CRON_PARSER: Dialect = {
+  name: "cron-parser",
+  fields: /* @__PURE__ */ fieldsWithWeekdays(0, 7),
+  item: /* @__PURE__ */ itemPattern("[*?]"),
+  stepsFromValue: true,
+  wraps: false,
+  // Only the whole field counts: neither `*/1` nor `1,*` matches.
+  anyDay: /^[*?]$/,
+  macros: /* @__PURE__ */ cronParserMacros(),
+  isFixedTime: (_minute, _hour, hours) => hours.length < 24,
+};
+
+function cronParserMacros(): Dialect["macros"] {
+  const { "@midnight": _, ...common } = MACROS;
+  return {
+    ...common,
+    "@secondly": "* * * * * *",
+    "@minutely": "* * * * *",
+    "@weekdays": "0 0 * * 1-5",
+    "@weekends": "0 0 * * 0,6",
+  };
+}
 
 function fieldsWithWeekdays(min: number, max: number): readonly FieldRule[] {
   return FIELDS.map((field) => (field.key === "dayOfWeek" ? { ...field, min, max } : field));

@@ -1,4 +1,5 @@
 import type { Diagnostic } from "@mesh/input";
+import { FIELD_ORDER } from "../model/field-rules.ts";
 
 /** A part of a crontab. `at` is its offset in the whole text. */
 export interface Part {
@@ -54,6 +55,20 @@ export function notesOfLine(
     return undefined;
   };
   return { addNote, notes };
+}
+
+/** Adds the error that a schedule has the wrong number of fields. */
+export function noteWrongFields(
+  part: Part,
+  wanted: string,
+  addNote: AddNote,
+  order = FIELD_ORDER,
+): undefined {
+  return addNote(part, {
+    code: "fields",
+    message: `expected ${wanted}`,
+    help: `the fields are ${order}`,
+  });
 }
 
 /** Adds the warning that a part is written in another way here. */

@@ -1,0 +1,87 @@
+import { describe, expect, it } from "vitest";
+import {
+  checkSchedule,
+  createSchedule,
+  decideSchedule,
+  nextOccurrenceOf,
+  parseEvidence,
+  replayDecision,
+  type ScheduleInput,
+  spreadOffsetMs,
+  updateSchedule,
+} from "../src/index.ts";
+
+/** A Friday. */
+const START = Date.parse("2027-01-01T00:00Z");
+const DAY = 86_400_000;
+type Fields = Omit<ScheduleInput, "name">;
+const create = (fields: Fields) =>
+  createSchedule({ name: "s", ...fields }, { uid: "u", now: START });
+
+describe("a schedule with a dialect", () => {
+  it.each<[Fields, string, string]>([
+    [{ schedule: "@daily", dialect: "vixie" }, "Once", "All"],
+    [{ schedule: "@daily", dialect: "vixie", dst: "Literal" }, "Literal", "All"],
+    [{ schedule: "@daily", dialect: "kubernetes" }, "Literal", "All"],
+    [{ schedule: "30 0 9 * * *", dialect: "cron-parser" }, "Once", "All"],
+    [{ schedule: "0/5 * * * * ?", dialect: "quartz" }, "Literal", "Latest"],
+  ])("%j has dst %s and missed %s", (fields, dst, missed) => {
+    expect(create(fields).spec).toMatchObject({ ...fields, dst, missed });
+  });
+
+  it("names its runs by their second, also when its evidence is replayed", () => {
+    const state = create({ schedule: "*/30 * * * * *", dialect: "cron-parser", missed: "All" });
+    const decision = decideSchedule(state, [], { now: START + 60_000 });
+    expect(decision.outcomes).toMatchObject([
+      { runName: "s-202701010000s30" },
+      { runName: "s-202701010001" },
+    ]);
+    const stored = parseEvidence(JSON.parse(JSON.stringify(decision.evidence)));
+    expect(replayDecision(stored)).toEqual(decision);
+  });
+
+  it.each<[Fields, Fields, number | undefined]>([
+    [{ schedule: "0 9 * * 5" }, { schedule: "0 0 9 ? * 6", dialect: "quartz" }, undefined],
+    [{ schedule: "0 9 1 * 5" }, { schedule: "0 9 1 * 5", dialect: "kubernetes" }, 1],
+    [{ schedule: "0 9 * * 5" }, { schedule: "1 0 9 ? * 6", dialect: "quartz" }, 1],
+  ])("an edit from %j to %j skips a backlog only if it changes the times", (from, to, count) => {
+    const edit = updateSchedule(create(from), { name: "s", ...to }, { now: START + DAY });
+    expect(edit.schedule.spec).toMatchObject(to);
+    expect(edit.passedOver?.count).toBe(count);
+  });
+
+  const [same, differs] = ["schedule.clock-change", "schedule.dialect-clock-change"];
+  const warningsOf = (fields: Fields) =>
+    checkSchedule({ name: "s", timezone: "Europe/Belgrade", ...fields }, { now: START });
+
+  it.each<[Fields, string[]]>([
+    [{ schedule: "30 2 * * SUN", dialect: "vixie" }, [same, same]],
+    [{ schedule: "*/10 30 2 L * 7L", dialect: "cron-parser" }, [differs, same]],
+    [{ schedule: "30 2 1 * MON", dialect: "cron-parser" }, []],
+    [{ schedule: "* * * * * *", dialect: "cron-parser" }, []],
+    [{ schedule: "0 30 2 * * ?", dialect: "quartz" }, [same, differs]],
+    [{ schedule: "0 30 * * * ?", dialect: "quartz" }, [differs]],
+  ])("%j gets the warnings %j for clock changes", (fields, codes) => {
+    expect(warningsOf(fields).map(({ code }) => code)).toEqual(codes);
+  });
+
+  it("says what its dialect does at a clock change that no dst equals", () => {
+    expect(warningsOf({ schedule: "15 30 2 * * *", dialect: "cron-parser" })[0]).toMatchObject({
+      message:
+        "on 2027-03-28 the clocks of Europe/Belgrade change, and 02:30 does not exist: " +
+        "with dst Literal it is left out, with dst Once it runs at 03:00+02:00; " +
+        "cron-parser moves a skipped time to the same minute of the next hour",
+      help: "set dst to the behaviour that you want; it is Once now",
+    });
+  });
+});
+
+describe("nextOccurrenceOf", () => {
+  it("keeps an occurrence until its delayed start, but none from before the creation", () => {
+    const state = create({ schedule: "0 0 * * *", spreadSeconds: 3_600 });
+    const dueAt = START + DAY + spreadOffsetMs(state);
+    const found = [START, dueAt - 1, dueAt].map((now) => nextOccurrenceOf(state, { now }));
+    expect(spreadOffsetMs(state)).toBeGreaterThan(0);
+    expect(found).toEqual([START + DAY, START + DAY, START + 2 * DAY]);
+  });
+});
