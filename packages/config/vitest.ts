@@ -44,6 +44,10 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "stores/sqlite/transactions",
     "monitor/outcomes",
     "jobs/job-options",
+    "flow/stores",
+    "flow/changes",
+    "exchange/stores",
+    "schedules/timing",
   ],
   fleet: [
     "observability/health",
@@ -75,6 +79,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "commands/problems",
     "commands/recovery",
     "commands/get",
+    "commands/describe",
     "released-journal",
     "cron-main",
     "commands/nodes",

@@ -248,7 +248,7 @@ export const CALLS: {
   cancelMany: [1, bulk],
   promote: [2, job, inNamespace],
   promoteMany: [1, bulk],
-  delete: [2, job, inNamespace],
+  delete: [2, job, some({ namespace, transaction }, 0.2)],
   deleteMany: [1, bulk],
   pauseWork: [6, work, some({ namespace, group, until: instant, reason }, 0.4)],
   resumeWork: [3, work, some({ namespace, group }, 0.4)],

@@ -298,7 +298,7 @@ describe("what is accepted arrives whole (R5)", () => {
       startAt: "2030-01-01T00:00:00.000Z",
       endAt: "2040-01-01T00:00:00.000Z",
       spreadSeconds: 60,
-    } as const satisfies Required<Omit<ScheduleSpec, "everySeconds">>;
+    } as const satisfies Required<Omit<ScheduleSpec, "everySeconds" | "dialect">>;
     await mesh.createCronJob("default", { kind: "CronJob", ...timing, jobTemplate: work });
     const view = await mesh.cronJob("default", "all");
     expect(view.schedule.spec).toEqual(timing);

@@ -107,7 +107,8 @@ export interface VolumeClaim {
 }
 
 /** A container that runs to completion. */
-export interface JobSpec extends JobPolicy {
+export interface JobSpec
+  extends Omit<JobPolicy, "ttlSecondsAfterSucceeded" | "ttlSecondsAfterFailed"> {
   readonly image: string;
   /** If absent, `:latest` is pulled again with the local copy as fallback, other images once. */
   readonly imagePullPolicy?: ImagePullPolicy | undefined;

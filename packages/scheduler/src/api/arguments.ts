@@ -60,7 +60,7 @@ const OPTIONS = {
   job: { namespace },
   retry: { namespace },
   promote: { namespace },
-  delete: { namespace },
+  delete: { namespace, transaction: anyValue },
   cancel: { namespace, transaction: anyValue },
 } satisfies Record<string, Record<string, Check>>;
 

@@ -200,7 +200,10 @@ export interface ManageCalls {
 /** The scheduler's methods for deleting finished Jobs before their retention ends. */
 export interface DeleteCalls {
   /** Deletes a finished Job, which frees its id. Returns false if it has not finished. */
-  delete(jobId: string, options?: InNamespace): Promise<boolean>;
+  delete(
+    jobId: string,
+    options?: InNamespace & { readonly transaction?: unknown },
+  ): Promise<boolean>;
   /** Deletes the matching finished Jobs, in batches. */
   deleteMany(filter: BulkFilter): Promise<{ readonly count: number }>;
 }
@@ -215,7 +218,7 @@ export interface PromoteCalls {
 
 /** `onCancelled` lets this process's worker abort its handlers without a notification. */
 export function manageCalls(
-  ready: () => Promise<Runtime>,
+  ready: (transaction?: unknown) => Promise<Runtime>,
   onCancelled?: () => void,
 ): ManageCalls & DeleteCalls & PromoteCalls {
   const load = async (key: JobKey): Promise<readonly [Runtime, readonly JobRecord[]]> => {
@@ -259,7 +262,12 @@ export function manageCalls(
       return { count: await promoteMatching(await ready(), filter) };
     },
     async delete(id, options) {
-      const [{ store }, records] = await load(jobKey("delete", id, options));
+      const key = jobKey("delete", id, options);
+      const transaction = options?.transaction;
+      if (transaction !== undefined) {
+        return writeWithin((await ready(transaction)).store, { key, transaction }, deletion);
+      }
+      const [{ store }, records] = await load(key);
       return (await rewriteJobs(store, records, deletion)) > 0;
     },
     async deleteMany(filter, extra?: unknown) {

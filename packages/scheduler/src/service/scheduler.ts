@@ -84,15 +84,17 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
   const onCancelled = (): void => running?.worker.renewSoon();
   const schedules = scheduleCalls(open, works);
   const jobs = jobCalls<W>(open, () => running?.worker, openNow);
+  const manage = manageCalls(open, onCancelled);
   const calls = {
     waitFor: waiter.waitFor,
     ...schedules,
-    ...manageCalls(open, onCancelled),
+    ...manage,
     ...syncCalls(open),
     ...flowCalls<W>(open),
     ...jobs,
     apply: boundToTransaction(options.store, schedules.apply),
     cancel: boundToTransaction(options.store, jobs.cancel),
+    delete: boundToTransaction(options.store, manage.delete),
     remove: boundToTransaction(options.store, schedules.remove),
     enqueue: boundToTransaction(options.store, jobs.enqueue),
     enqueueMany: boundToTransaction(options.store, jobs.enqueueMany),

@@ -27,7 +27,7 @@ export function cancelInTransactionContract(name: string, connect: Connect): voi
       await send("begin");
       return service.scheduler.cancel(id, { transaction }).finally(() => send(end));
     };
-    return { ...service, transaction, cancel, aborts };
+    return { ...service, transaction, send, cancel, aborts };
   }
 
   describe(`cancel in a transaction on ${name}`, () => {
@@ -51,6 +51,18 @@ export function cancelInTransactionContract(name: string, connect: Connect): voi
       expect([(await scheduler.job("a"))?.status, aborts]).toEqual(["running", []]);
       await cancel("a", "commit");
       await eventually(() => aborts).toEqual(["cancelled"]);
+    });
+
+    it("has a counterpart in delete", async () => {
+      const { scheduler, transaction, send } = await setUp();
+      await scheduler.enqueue({ work: "other", id: "a" });
+      await scheduler.cancel("a");
+      for (const [end, status] of [["rollback", "cancelled"], ["commit"]] as const) {
+        await send("begin");
+        expect(await scheduler.delete("a", { transaction })).toBe(true);
+        await send(end);
+        expect((await scheduler.job("a"))?.status).toBe(status);
+      }
     });
 
     it("refuses an unknown Job, and a connection without a transaction", async () => {
