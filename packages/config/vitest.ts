@@ -16,8 +16,9 @@ const alias = [
 ];
 
 /**
- * Files that explore a state space, run many Jobs or the compiler, start processes or wait in real
- * time, by workspace. `npm test` leaves them to `npm run test:slow`; plain `vitest` runs all.
+ * Files that explore a state space, run many Jobs or the compiler, start processes, wait in real
+ * time or start a server for each test, by workspace. `npm test` leaves them to
+ * `npm run test:slow`; plain `vitest` runs all.
  */
 const SLOW: Readonly<Record<string, readonly string[]>> = {
   scripts: ["releases", "boundaries", "not-built", "readme", "source-types", "test-cache"],
@@ -44,48 +45,21 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "stores/sqlite/transactions",
     "monitor/outcomes",
     "jobs/job-options",
+    "stores/stores",
     "flow/stores",
     "flow/changes",
     "exchange/stores",
     "schedules/timing",
   ],
   fleet: [
-    "observability/health",
+    "{cronjobs,db,http,nodes,notifications,server,upgrade,webhooks}/*",
+    "jobs/manage",
     "laws.prop",
-    "db/backup",
-    "db/cost",
-    "upgrade/released-data",
-    "http/openapi",
+    "observability/health",
     "placement/many-jobs",
-    "upgrade/upgrade-folder",
-    "http/large-requests",
-    "server/tls",
-    "db/paging",
-    "http/access",
-    "notifications/notifier",
-    "webhooks/request",
   ],
-  host: [
-    "engine/raw-exec/engine",
-    "engine/raw-exec/errors",
-    "engine/raw-exec/process",
-    "containers/log-collector",
-    "modules/restart.prop",
-    "modules/node-state.prop",
-  ],
-  cli: [
-    "dev/session",
-    "commands/run",
-    "commands/problems",
-    "commands/recovery",
-    "commands/get",
-    "commands/describe",
-    "released-journal",
-    "cron-main",
-    "commands/nodes",
-    "commands/watch",
-    "output/line-diff",
-  ],
+  host: ["{engine/raw-exec,modules}/*", "containers/log-collector"],
+  cli: ["{commands,import}/*", "dev/session", "released-journal", "cron-main", "output/line-diff"],
 };
 
 function selection(name: string): NonNullable<ViteUserConfig["test"]> {

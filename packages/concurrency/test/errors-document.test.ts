@@ -57,6 +57,8 @@ A diagnostic also carries what was found and, where they are few, the allowed va
 
 \`ScheduleSpecError\` lists every problem of a spec; \`ScheduleStateError\` every problem of stored data (\`version.unsupported\`, \`state.invariant\` and the shape codes).
 An expression can also have any of the \`cron.*\` codes of \`@mesh/cron\`, \`cron.never\` among them, and a zone its \`timezone.unknown\`; both come with their pointer.
+With a \`dialect\`, an expression has the [\`crontab.*\` errors](cron.md#notes-of-convertcrontab) instead.
+\`checkSchedule\` warns with \`schedule.clock-change\` of a time that a clock change skips or repeats, and with \`schedule.dialect-clock-change\` if no \`dst\` setting treats it as the dialect does.
 
 | code | pointer | message | help |
 | --- | --- | --- | --- |
