@@ -10,7 +10,7 @@ import { transitionJob } from "@mesh/jobs";
 import { deadlineStartAt } from "@mesh/jobs/deadlines";
 import { factsOf, readJob, startTimesOf, storedState } from "../model/job-state.ts";
 import { asBlocked, isActive, isBlocked, isFinished } from "../model/phase.ts";
-import type { JobRecord, JobWrite, ScheduleFacts } from "../model/records.ts";
+import type { JobRecord, JobWrite, ScheduleChange, ScheduleFacts } from "../model/records.ts";
 import { historyText } from "../model/writes.ts";
 import type { Store } from "../stores/store.ts";
 
@@ -42,15 +42,30 @@ export async function unblockDuringPause(store: Store, writes: readonly JobWrite
     writes.flatMap(({ endsRun, before }) => (endsRun && before.scheduleUid) || []),
   );
   if (uids.size === 0 || (await store.pause()) === undefined) return;
+  const changeOf = (facts: ScheduleFacts): ScheduleChange => ({
+    record: facts.record,
+    writes: unblockUndecided(facts, store.now()),
+  });
   for (const uid of uids) {
     const [schedule] = await store.listSchedules({ uid, limit: 1 });
-    if (schedule === undefined) continue;
-    await store.editSchedule(schedule, (facts) => ({
-      answer: undefined,
-      change: facts?.runs.some(isBlocked)
-        ? { record: facts.record, writes: unblockUndecided(facts, store.now()) }
-        : undefined,
-    }));
+    if (schedule !== undefined) {
+      await store.editSchedule(schedule, (facts) => ({
+        answer: undefined,
+        change: facts?.runs.some(isBlocked) ? changeOf(facts) : undefined,
+      }));
+      continue;
+    }
+    // Only the edit that `sync` uses reaches a removed schedule. No schedule has an empty owner.
+    for (const { namespace, name } of await store.listSchedules({
+      uid,
+      isRemoved: true,
+      limit: 1,
+    })) {
+      await store.editSchedules?.({ namespace, owner: "", names: [name] }, (stored) => ({
+        answer: undefined,
+        changes: stored.filter(({ record }) => record.uid === uid).map(changeOf),
+      }));
+    }
   }
 }
 

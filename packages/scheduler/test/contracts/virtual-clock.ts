@@ -215,6 +215,13 @@ export function virtualClockContract(name: string, make: MakeStore): void {
       expect(await batches()).toEqual(oneByOne);
     });
 
+    it("continues after remove while all schedules are suspended", async () => {
+      const { service, batches, oneByOne } = await backfilled({});
+      await service.suspendAll();
+      await service.remove("hourly");
+      expect(await batches()).toEqual(oneByOne);
+    });
+
     it.each(["Skip", "Supersede"])(
       "under %s neither loses nor costs a run",
       async (concurrencyPolicy) => {
