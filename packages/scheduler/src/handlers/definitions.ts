@@ -2,6 +2,7 @@ import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { typeError } from "../model/errors.ts";
 import type { JobDefaults, JobHandlers, Middleware, WorkDefinition } from "../model/handler.ts";
+import { decodeInput, encodeInput } from "../model/input.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Definitions } from "../runtime/context.ts";
 import type { HandlerRecord, WorkerRecord } from "../stores/flow.ts";
@@ -55,7 +56,11 @@ export function definitionsOf(
       const schema = schemas.get(job.work);
       if (schema === undefined) return undefined;
       const prefix = index === undefined ? "" : `jobs[${index}]: `;
-      return checkInput(schema, job, (message) => typeError("invalidArgument", prefix + message));
+      // The handler will get what is stored, so that is what the schema must accept.
+      const stored = decodeInput(encodeInput({ work: job.work, input: job.input }));
+      return checkInput(schema, stored, (message) =>
+        typeError("invalidArgument", prefix + message),
+      );
     },
     refresh(works, transaction) {
       if (works?.every(isKnown)) return undefined;

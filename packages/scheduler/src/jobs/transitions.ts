@@ -3,9 +3,8 @@ import type { Instant } from "@mesh/input";
 import { currentTask, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
 import { groupBy } from "../model/collections.ts";
 import { jobEvent, jobEvents, withError } from "../model/events.ts";
-import { hookJobOf } from "../model/failure-hook.ts";
 import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
-import { isFinished, isLeased } from "../model/phase.ts";
+import { isLeased } from "../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { errorOf } from "../model/values.ts";
@@ -14,6 +13,7 @@ import type { Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory } from "./attempts.ts";
 import { unblockDuringPause } from "./blocked-runs.ts";
+import { failsForGood, withFollowUp } from "./follow-up.ts";
 import { applyHistoryLimits } from "./history-limits.ts";
 
 /** A Job with the event that is to be sent to it. */
@@ -55,7 +55,7 @@ export async function sendEvents(
     const byJob = groupBy(left, ({ pending }) => keyText(pending.record));
     let jobs = Array.from(byJob.values(), (items) => advance(items, retention));
     if (jobs.some(needsArchive)) jobs = await Promise.all(jobs.map((job) => archive(store, job)));
-    if (jobs.some(failsForGood)) jobs = await withHooks(runtime, jobs);
+    if (jobs.some(({ write }) => failsForGood(write))) jobs = await withHooks(runtime, jobs);
     const writes = jobs.map(({ write }) => write).filter((write) => write !== undefined);
     const keys = writes.length === 0 ? [] : await store.saveJobs(writes);
     const written = keys.length === writes.length ? undefined : new Set(keys.map(keyText));
@@ -86,7 +86,8 @@ export function prepareEvent(
 ): { readonly write: JobWrite; publish(): void } | undefined {
   if (pending.record.scheduleUid !== undefined) return undefined;
   const job = advance([{ pending, index: 0 }], runtime.retention);
-  const needsHook = failsForGood(job) && runtime.definitions?.hasOnFailed(pending.record.work);
+  const needsHook =
+    failsForGood(job.write) && runtime.definitions?.hasOnFailed(pending.record.work);
   const write = needsHook || needsArchive(job) ? undefined : job.write;
   return write && { write, publish: () => publish(runtime, job, [], runtime.store.now()) };
 }
@@ -112,24 +113,11 @@ function advance(items: readonly Item[], retention: Retention): Advanced {
   return { items, steps, write: withResult(write, returned?.pending.result) };
 }
 
-/** A Job that fails at its deadline counts only once its attempt has stopped. */
-function failsForGood({ write }: Advanced): boolean {
-  return write?.next?.status === "failed" && isFinished(write.next) && !isFinished(write.before);
-}
-
 /** Adds the Job that calls `onFailed` to each write that needs it. */
 async function withHooks(runtime: Runtime, jobs: readonly Advanced[]): Promise<Advanced[]> {
-  const { definitions, newId, store } = runtime;
-  await definitions?.refresh(
-    jobs.filter(failsForGood).map(({ write }) => write?.before.work ?? ""),
-  );
-  return jobs.map((job) => {
-    const { write } = job;
-    if (!write?.next || !failsForGood(job) || !definitions?.hasOnFailed(write.next.work))
-      return job;
-    const followUp = hookJobOf(readJob(write.next), newId(), store.now());
-    return { ...job, write: { ...write, followUp } };
-  });
+  const failing = jobs.flatMap(({ write }) => (write && failsForGood(write) ? write.before : []));
+  await runtime.definitions?.refresh(failing.map(({ work }) => work));
+  return jobs.map((job) => ({ ...job, write: job.write && withFollowUp(runtime, job.write) }));
 }
 
 function needsArchive({ items }: Advanced): boolean {

@@ -10,6 +10,7 @@ import {
   type WorkState,
 } from "./job-state.ts";
 import type { JobRecord } from "./records.ts";
+import { keepSecondsOf, type Retention } from "./writes.ts";
 
 // A definition's `onFailed` runs as a Job of its own, which is stored in the same transaction as
 // the failure. So it survives a crash, is retried, and shows in every list like any other Job.
@@ -33,7 +34,14 @@ const RETRIES = {
 const MAX_PREFIX = 150;
 
 /** The Job that reports this failure to its handler's `onFailed`. */
-export function hookJobOf(state: WorkState, uid: string, now: Instant): JobRecord {
+export function hookJobOf(
+  state: WorkState,
+  {
+    uid,
+    now,
+    retention,
+  }: { readonly uid: string; readonly now: Instant; readonly retention: Retention },
+): JobRecord {
   const { id, namespace, spec, reason = "backoffLimit" } = state.job;
   const { message } = currentTask(state);
   const cause = failureReasonOf(state);
@@ -49,7 +57,8 @@ export function hookJobOf(state: WorkState, uid: string, now: Instant): JobRecor
     name: "on-failed",
     work: hookNameOf(spec.work),
     // Once it has done its work, the copy of the input is kept no longer than the original.
-    ttlSecondsAfterSucceeded: ttlSecondsOf(spec, "failed"),
+    ttlSecondsAfterSucceeded:
+      ttlSecondsOf(spec, "failed") ?? Math.min(keepSecondsOf(retention, "failed"), 366 * 86_400),
   };
   const jobId = `${id.slice(0, MAX_PREFIX).replace(/\p{Cs}$/u, "")}-failed-${uid}`;
   return newRecord(createJob(hook, { jobId, namespace, now }), { failure });

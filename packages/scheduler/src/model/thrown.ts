@@ -86,12 +86,15 @@ function describe(value: unknown, label: string, indent: string): readonly strin
 
 const DESCRIBED = ["name", "message", "stack", "code", "exitCode", "cause", "errors"];
 const MAX_FIELD_LENGTH = 200;
+/** A URL with credentials or a query, or a command line with options. */
+const MAY_HOLD_SECRET = /\/\/.*@|\?.*=|\s-/;
 
 /** An error's fields other than flags, numbers and short strings, such as a response or a query. */
 function bulkyKeys(error: unknown): readonly string[] {
   return keysOf(error).filter((key) => {
     const value = fieldOf(error, key);
-    if (typeof value === "string") return value.length > MAX_FIELD_LENGTH;
+    if (typeof value === "string")
+      return value.length > MAX_FIELD_LENGTH || MAY_HOLD_SECRET.test(value);
     return typeof value !== "number" && typeof value !== "boolean";
   });
 }

@@ -7,6 +7,7 @@ import {
   isActiveRequestedRun,
   unblockRuns,
 } from "../jobs/blocked-runs.ts";
+import { withFollowUp } from "../jobs/follow-up.ts";
 import { endOf, LOST } from "../jobs/transitions.ts";
 import type { RecordedOutcome, SchedulerEvent } from "../model/events.ts";
 import { jobEvents, outcomesOf } from "../model/events.ts";
@@ -70,7 +71,7 @@ export function decideFacts(
       ? advance(runtime, run, { type: stopRequest(decision), at: now })
       : run,
   );
-  const writes = runsNow.flatMap(({ write }) => write ?? []);
+  const writes = runsNow.flatMap(({ write }) => (write ? withFollowUp(runtime, write) : []));
   // Occurrences go first: blocked runs fill the gaps between them.
   const blocked = runs.filter(isBlocked);
   const released = unblockRuns(schedule, blocked, { active: active.length + created.length, now });

@@ -202,7 +202,9 @@ export function repeatNames(id: string, count: number): readonly string[] {
 /** A new Job with the work of one that no schedule made. */
 export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<string> {
   const { id, namespace, spec } = record;
-  const { name: _, ...job } = decodeInput(JSON.parse(spec) as WorkSpec);
+  // An earlier release copies `hasOnFailed` into a spec, with the stored defaults of its handler.
+  const stored = JSON.parse(spec) as WorkSpec & { readonly hasOnFailed?: true };
+  const { name: _, hasOnFailed: __, ...job } = decodeInput(stored);
   const { store } = runtime;
   const { unique, debounce, after, failure } = factsOf(record);
   if (after !== undefined && startsOf(readJob(record)).count === 0) {

@@ -319,6 +319,19 @@ function hooks(make: MakeStore): void {
     expect(calls.map(({ error }) => error.message)).toEqual(["the node was lost"]);
   });
 
+  it("runs when a decision of its schedule finds the run lost", async () => {
+    const { scheduler, store, clock, pass, calls } = hooked();
+    const jobTemplate = { work: "w", countsLost: true };
+    await scheduler.apply({ name: "s", schedule: "1,5 0 * * *", jobTemplate });
+    await scheduler.pauseWork("w");
+    await pass(60);
+    await scheduler.resumeWork("w");
+    await store.claimJobs({ works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
+    clock.now += 240_000;
+    await pass(0);
+    expect(calls.map(({ id }) => id).sort()).toEqual(["s-202701040001", "s-202701040005"]);
+  });
+
   it("is retried, and then fails as a Job of its own", async () => {
     const errors = [new Error("later"), new PermanentError("never")];
     const { scheduler, pass, calls, ids } = hooked(fail, () => Promise.reject(errors.shift()));

@@ -56,7 +56,13 @@ it("the stored message omits an HTTP client's request and headers", () => {
     config: { data: "private" },
     response: { headers: { "x-session": "private" }, apiKey: "private" },
   };
-  const error = Object.assign(new Error("502"), fields, { sent: ["private"], token: "private" });
+  const error = Object.assign(new Error("502"), fields, {
+    sent: ["private"],
+    token: "private",
+    input: "postgres://u:private@h",
+    url: "/a?key=private",
+    cmd: "psql -W private",
+  });
   for (const thrown of [error, fields, new Error("a", { cause: fields })]) {
     expect(messageOf(thrown)).toContain("BAD_GATEWAY");
     expect(messageOf(thrown)).not.toContain("private");

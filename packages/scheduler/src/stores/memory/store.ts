@@ -70,8 +70,6 @@ function jobMethods(
     );
   const saveJobs: Store["saveJobs"] = async (writes) => {
     const written = writes.filter((write) => writeJob({ jobs, ...tables }, write));
-    const followUps = written.flatMap(({ followUp }) => followUp ?? []);
-    if (followUps.length > 0) void insertJobs(followUps);
     const ended = new Set(
       written.flatMap(({ endsRun, before }) => (endsRun ? (before.scheduleUid ?? []) : [])),
     );
@@ -139,12 +137,13 @@ const isUnchanged = (read: JobRecord, stored: JobRecord | undefined): boolean =>
   stored.createdAt === read.createdAt &&
   (stored.worker === read.worker || !stored.worker || !read.worker);
 
-function writeJob(tables: Tables, { before, next, final }: JobWrite): boolean {
+function writeJob(tables: Tables, { before, next, final, followUp }: JobWrite): boolean {
   const { jobs, ledger } = tables;
   const key = keyText(before);
   if (!isUnchanged(before, jobs.get(key))) return false;
   if (before.status === "failed" && next?.status === "pending" && isKeyTaken(jobs, next))
     return false;
+  if (followUp !== undefined) jobs.set(keyText(followUp), followUp);
   if (next !== undefined) jobs.set(key, next);
   else {
     jobs.delete(key);
