@@ -179,17 +179,16 @@ describe("the output of a raw-exec process", () => {
     const [printed, released] = [join(folder, "printed"), join(folder, "released")];
     const pause = `touch "${printed}"; until [ -e "${released}" ]; do sleep 0.05; done`;
     const id = await run(specOf(`${much}; ${pause}; printf 'the end'`));
-    const following = follow(id);
     // The file is emptied only while the process runs.
     const size = () => statSync(join(folder, "raw", id, "output")).size;
     await expect.poll(() => existsSync(printed), POLL).toBe(true);
+    // What the process printed while the file is emptied would not be counted, so it pauses.
+    const following = follow(id);
     await expect.poll(size, POLL).toBeLessThanOrEqual(16 * 1024 * 1024);
     writeFileSync(released, "");
     const found = await following;
     expect(found.end).toBe("the end");
-    // A little may be lost at the very moment in which the file is emptied.
-    expect(found.length + found.missed).toBeGreaterThan(39_000_000);
-    expect(found.length + found.missed).toBeLessThanOrEqual(40_000_007);
+    expect(found.length + found.missed).toBe(40_000_007);
     expect(size()).toBeLessThan(17_000_000);
     expect(await engine.outputTail(id, 4096)).toMatch(/^x{4089}the end$/);
     expect(await follow(id, found.next)).toMatchObject({ length: 0 });
