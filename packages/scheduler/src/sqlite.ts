@@ -2,6 +2,7 @@ import { type Instant, mapOf, quote } from "@mesh/input";
 import { typeError } from "./model/errors.ts";
 import type { Statement } from "./stores/database.ts";
 import { worksOf } from "./stores/notifications.ts";
+import type { JobDriver } from "./stores/sql/dialect.ts";
 import { jobStatements } from "./stores/sql/job-statements.ts";
 import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";
@@ -43,6 +44,11 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
   const database = sqliteDatabase(file, options.now ?? Date.now, options.driver);
   const { insert } = jobStatements(database);
   const lastLimits = new Map<string, unknown>();
+  // A synchronous transaction is over before a second round could use a freed id.
+  const freeIdsWithin: JobDriver["freeIdsWithin"] = (transaction, keys, kept) => {
+    const send = (...statement: Statement) => database.sendWithin(transaction, ...statement);
+    deleteIfExpired(send, keys, kept, database.now());
+  };
   const store = sqlStore(database, {
     deleteExpired: sqliteExpiry(database),
     exchange: sqliteExchange(database, lastLimits),
@@ -50,12 +56,11 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
     wakeGroups: turnStatements(database).wakeGroups,
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
     sendWithin: database.sendWithin,
+    freeIdsWithin,
     notifyAfter: async (_, works) => database.notifyLater("jobs", works),
     async insertWithin(transaction, jobs, { kept } = {}) {
-      const send = (...statement: Statement) => database.sendWithin(transaction, ...statement);
-      // A synchronous transaction is over before a second round could use a freed id.
-      if (kept !== undefined) deleteIfExpired(send, jobs, kept, database.now());
-      const added = send(insert, [insertRows(jobs)]);
+      if (kept !== undefined) freeIdsWithin(transaction, jobs, kept);
+      const added = database.sendWithin(transaction, insert, [insertRows(jobs)]);
       if (added.length === jobs.length) endWrites(transaction);
       if (added.length > 0) database.notifyLater("jobs", worksOf(jobs));
       return added;

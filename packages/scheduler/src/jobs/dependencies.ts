@@ -21,16 +21,21 @@ const PAGE = 500;
 
 /**
  * The requests with a dependency that neither exists nor is earlier in the list, each with the id
- * of the first such one. Refusing them also rules out cycles.
+ * of the first such one. Refusing them also rules out cycles. Of the requests' own ids only those
+ * of `existing` count, because any other is about to name a new Job.
  */
 export async function findUnknownDependencies(
   tx: FlowTransaction,
   requests: readonly JobRecord[],
+  existing: readonly JobKey[],
 ): Promise<ReadonlyMap<JobRecord, string>> {
   const unknown = new Map<JobRecord, string>();
-  const wanted = byKeyText(requests.flatMap(dependencyKeys));
-  if (wanted.size === 0) return unknown;
-  const known = new Set((await tx.load([...wanted.values()])).map(keyText));
+  const own = new Set(requests.map(keyText));
+  const others = byKeyText(
+    requests.flatMap(dependencyKeys).filter((key) => !own.has(keyText(key))),
+  );
+  const found = others.size === 0 ? [] : await tx.load([...others.values()]);
+  const known = new Set([...existing, ...found].map(keyText));
   for (const request of requests) {
     const missing = dependencyKeys(request).find((key) => !known.has(keyText(key)));
     if (missing !== undefined) unknown.set(request, missing.id);
@@ -50,17 +55,19 @@ export function unknownDependency(
 }
 
 /**
- * The rows for the new Jobs. A request whose unique key was taken stands for the Job that has it.
+ * The rows for the new Jobs. For the rest of its list, a request whose unique key was taken stands
+ * for the Job that has it.
  */
 export function edgesOf(
   requests: readonly JobRecord[],
   results: readonly { readonly record: JobRecord; readonly isNew: boolean }[],
 ): readonly Edge[] {
-  const resolved = new Map(requests.map((request, i) => [keyText(request), results[i]?.record.id]));
-  return results.flatMap(({ record, isNew }) => {
+  const resolved = new Map<string, string>();
+  return results.flatMap(({ record, isNew }, i) => {
     const ids = isNew
       ? dependencyKeys(record).map((key) => resolved.get(keyText(key)) ?? key.id)
       : [];
+    resolved.set(keyText(requests[i] as JobRecord), record.id);
     return Array.from(new Set(ids), (afterId) => ({
       namespace: record.namespace,
       id: record.id,

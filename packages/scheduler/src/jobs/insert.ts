@@ -14,7 +14,7 @@ import { edgesOf, findUnknownDependencies, unknownDependency } from "./dependenc
 
 // Stores new Jobs. A request whose id or key is taken gets the Job that has it.
 
-/** A round repeats only if the Job with an id or key started, ended or expired meanwhile. */
+/** A round is futile only if the Job with an id or key started, ended or expired meanwhile. */
 const MAX_ROUNDS = 20;
 
 /** What became of a request: its own Job, or the one that had its id or key. */
@@ -50,9 +50,10 @@ export async function insertJobs(
     const locks = batch === undefined ? locksOf(requests) : [];
     const insert = async (tx: FlowTransaction): Promise<readonly Enqueued[]> => {
       if (locks.length > 0 && tx.lockKeys) await tx.lockKeys(locks);
-      return insertWithKeys(runtime, tx, requests);
+      return insertWithKeys(runtime, tx, requests, { transaction, batch });
     };
-    return partsOf(store).flow.transact(insert, transaction, options);
+    const kept = requests.some(hasOwnId) ? keptJobsOf(runtime.retention) : undefined;
+    return partsOf(store).flow.transact(insert, transaction, { ...options, kept });
   }
   if (!requests.some(hasOwnId)) {
     await store.insertJobs(requests, transaction, { ...options, hasNewIds: true });
@@ -74,8 +75,7 @@ async function insertWithIds(
     save: (writes) => partsOf(store).saveWithin(writes, transaction),
   };
   const finders: readonly Finder[] = [(left) => byId(runtime, writer, left)];
-  // Without a transaction, a list is stored by one statement, so its expired ids are freed first.
-  if ((batch ?? transaction) === undefined && requests.length > 1)
+  if (freesIdsFirst(runtime, requests, { transaction, batch }))
     await byId(runtime, writer, requests);
   const offered = withoutRepeats(requests);
   const options = { isOneCall: batch !== "mixed", kept: keptJobsOf(retention) };
@@ -89,6 +89,19 @@ async function insertWithIds(
   return requests.map((record) =>
     added.has(record) ? { record, isNew: true } : later.then(() => found.get(record) as Enqueued),
   );
+}
+
+/**
+ * One statement stores a list whole and in order, so its expired ids are freed first. Where a
+ * caller's transaction can be synchronous, the store does that as part of the insert.
+ */
+function freesIdsFirst(
+  { store }: Runtime,
+  requests: readonly JobRecord[],
+  { transaction, batch }: InsertContext,
+): boolean {
+  const mayBeSynchronous = transaction !== undefined && store.bindCall !== undefined;
+  return batch === undefined && requests.length > 1 && !mayBeSynchronous;
 }
 
 /** The key or id for which the insert of this Job can wait, if another transaction has it. */
@@ -113,18 +126,23 @@ async function insertWithKeys(
   runtime: Runtime,
   tx: FlowTransaction,
   requests: readonly JobRecord[],
+  context: InsertContext,
 ): Promise<readonly Enqueued[]> {
   const finders: readonly Finder[] = [
     (left) => byId(runtime, tx, left),
     (left) => byUniqueKey(tx, left),
     (left, own) => byDebounceKey(tx, left, own),
   ];
-  // The dependencies of a repeated request may have expired since its Job was created.
   const repeated = new Map<JobRecord, Enqueued>();
   // Without dependencies nothing is awaited before the insert, as a synchronous transaction needs.
-  if (requests.some(isBlocked)) {
-    const unknown = await findUnknownDependencies(tx, requests);
-    await findExisting([...unknown.keys()], finders, new Set(), repeated);
+  const hasDependencies = requests.some(isBlocked);
+  if (hasDependencies || freesIdsFirst(runtime, requests, context)) {
+    await findExisting(requests, finders.slice(0, 1), new Set(), repeated);
+  }
+  if (hasDependencies) {
+    const unknown = await findUnknownDependencies(tx, requests, [...repeated.keys()]);
+    // The dependencies of a repeated request may have expired since its Job was created.
+    await findExisting([...unknown.keys()], finders.slice(1), new Set(), repeated);
     for (const [request, id] of unknown) {
       if (!repeated.has(request)) throw unknownDependency(requests, request, id);
     }
@@ -146,8 +164,9 @@ async function insertInRounds(
   const unresolved = (): readonly JobRecord[] => requests.filter((job) => !results.has(job));
   /** The keys of the Jobs that this call has created. */
   const own = new Set<string>();
-  for (let round = 0; results.size < requests.length; round += 1) {
-    if (round === MAX_ROUNDS) {
+  for (let futileRounds = 0; results.size < requests.length; ) {
+    const { size } = results;
+    if (futileRounds === MAX_ROUNDS) {
       throw new StoreError(
         "failed",
         "the Job that holds an id, unique key or debounce key keeps changing",
@@ -161,6 +180,7 @@ async function insertInRounds(
       if (added.has(keyText(record))) results.set(record, { record, isNew: true });
     }
     await findExisting(unresolved(), finders, own, results);
+    if (results.size === size) futileRounds += 1;
   }
   return requests.map((job) => results.get(job) as Enqueued);
 }
@@ -168,11 +188,15 @@ async function insertInRounds(
 /** The first request of each id and key. A store need not insert Jobs in the order of a list. */
 function withoutRepeats(requests: readonly JobRecord[]): readonly JobRecord[] {
   const seen = new Set<string>();
+  const postponed = new Set<string>();
   return requests.filter((job) => {
     const names = job.flow?.uniqueKey === undefined ? [keyText(job)] : [keyText(job), fullKey(job)];
-    if (names.some((name) => seen.has(name))) return false;
-    for (const name of names) seen.add(name);
-    return true;
+    // If an earlier request came to stand for this Job, the Job could depend on itself.
+    const isOffered = !names.some(
+      (name) => seen.has(name) || (isBlocked(job) && postponed.has(name)),
+    );
+    for (const name of names) (isOffered ? seen : postponed).add(name);
+    return isOffered;
   });
 }
 

@@ -1,6 +1,6 @@
 import type { FlowLimits, RateChange } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
+import type { JobKey, JobRecord, JobWrite, KeptJobs } from "../model/records.ts";
 import type { Edge } from "./job-data.ts";
 
 // The part of a store that flow control needs. `@mesh/concurrency` decides.
@@ -155,7 +155,7 @@ export interface FlowStore {
   transact<T>(
     work: (tx: FlowTransaction) => Promise<T>,
     transaction?: unknown,
-    insert?: { readonly isOneCall: boolean },
+    insert?: { readonly isOneCall: boolean; readonly kept?: KeptJobs | undefined },
   ): Promise<T>;
   handlers(transaction?: unknown): Promise<readonly HandlerRecord[]>;
   /** The same without waiting, or undefined if the driver is asynchronous. */

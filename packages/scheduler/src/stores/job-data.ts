@@ -41,6 +41,7 @@ export interface JobDataStore {
   settle(
     limit: number,
   ): Promise<{ readonly settled: readonly Edge[]; readonly hasMore: boolean } | undefined>;
+  /** Deletes settled edges, except those that a Job which is still blocked may need. */
   forget(edges: readonly Edge[]): Promise<void>;
 }
 

@@ -75,6 +75,66 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       expect(results.map(({ isNew }) => isNew)).toEqual([true, false, false]);
     });
 
+    it.each([
+      ["itself", [{ ...job, after: ["x"] }]],
+      ["a later Job of its list", [{ work: "a", after: ["x"] }, job]],
+      [
+        "a cycle",
+        [
+          { work: "a", id: "y", after: ["x"] },
+          { ...job, after: ["y"] },
+        ],
+      ],
+    ])("does not let a Job wait for %s", async (_, jobs) => {
+      const { scheduler, setTime, runAt } = setUp();
+      await scheduler.enqueue(job);
+      await runAt(0);
+      setTime(10);
+      await expect(scheduler.enqueueMany(jobs)).rejects.toThrow("after: there is no Job x");
+      expect((await scheduler.jobs({ status: "pending" })).items).toEqual([]);
+    });
+
+    it.each([{}, { unique: "k" }])("keeps its place in a list, with %j", async (fields) => {
+      const ran: string[] = [];
+      const handler = ({ runId }: JobContext) => void ran.push(runId);
+      const { scheduler, setTime, runAt } = setUp({ work: { a: { handler, ordered: true } } });
+      await scheduler.enqueue(job);
+      await runAt(0);
+      setTime(10);
+      await scheduler.enqueueMany([
+        { ...job, group: "g" },
+        { work: "a", id: "y", group: "g", ...fields },
+      ]);
+      await runAt(10);
+      expect(ran).toEqual(["x", "x", "y"]);
+    });
+
+    it.each(["pending", "succeeded"])(
+      "keeps a %s dependency that a slow pass has settled for the earlier Job",
+      async (status) => {
+        const { scheduler, store, connect, setTime, runAt, statusOf } = setUp();
+        const first = { work: "a", id: "first", ttlSecondsAfterFinished: 15 };
+        const second = { ...job, after: ["first"] };
+        await scheduler.enqueueMany([first, second]);
+        const jobData = store.jobData as JobDataStore;
+        const forget = vi.fn(jobData.forget).mockImplementationOnce(async (edges) => {
+          await runAt(0);
+          setTime(status === "pending" ? 15 : 10);
+          await scheduler.enqueueMany([{ ...first, delaySeconds: 1 }, second]);
+          await jobData.forget(edges);
+        });
+        const slow = connect({ store: { ...store, jobData: { ...jobData, forget } } });
+        await connect({
+          work: { a() {} },
+          store: { ...store, jobData: { ...jobData, settle: async () => undefined } },
+        }).runDue();
+        await slow.runDue();
+        await runAt(16);
+        expect(forget).toHaveBeenCalled();
+        expect(await statusOf("x")).toBe("succeeded");
+      },
+    );
+
     it("stays taken for a process whose retention is longer or shorter", async () => {
       const { scheduler, connect, setTime, runAt } = setUp({ keepDays: { jobs: 2 } });
       const plain = { work: "a", id: "x" };
@@ -100,6 +160,33 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       await expect(scheduler.enqueueMany([job, { work: "a", after: ["scan"] }])).rejects.toThrow(
         "jobs[1].after: there is no Job scan",
       );
+    });
+  });
+
+  describe(`${name}: an id that stands for the holder of a unique key`, () => {
+    it.each([
+      ["itself", [{ id: "x", after: ["x"] }]],
+      [
+        "a later Job",
+        [
+          { id: "y", after: ["x"] },
+          { id: "x", after: ["y"] },
+        ],
+      ],
+      [
+        "its own key",
+        [
+          { id: "x", unique: "l" },
+          { id: "y", unique: "l", after: ["x"] },
+        ],
+      ],
+    ])("does not let a Job wait for %s", async (_, jobs) => {
+      const { scheduler, runAt } = setUp();
+      await scheduler.enqueue({ work: "a", id: "holder", unique: "k" });
+      const list = [{ id: "x", unique: "k" }, ...jobs];
+      await scheduler.enqueueMany(list.map((job) => ({ work: "a", ...job })));
+      await runAt(0);
+      expect((await scheduler.jobs({ status: "pending" })).items).toEqual([]);
     });
   });
 

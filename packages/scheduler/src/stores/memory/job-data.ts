@@ -1,3 +1,4 @@
+import { isBlocked } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
 import type { Edge, EdgeState, JobDataEntry, JobDataStore } from "../job-data.ts";
 import { statusAfterRemoval } from "../job-data.ts";
@@ -49,7 +50,13 @@ export function memoryJobData(
       return edges.size === 0 ? undefined : { settled: settled.slice(0, limit), hasMore: false };
     },
     async forget(settled) {
-      for (const edge of settled) edges.delete(edgeKey(edge));
+      const open = states().filter(({ status }) => status !== "succeeded");
+      const [openEdges, waiting] = [new Set(open.map(edgeKey)), new Set(open.map(keyText))];
+      for (const edge of settled) {
+        const job = jobs.get(keyText(edge));
+        const isPartial = !openEdges.has(edgeKey(edge)) && waiting.has(keyText(edge));
+        if (job === undefined || !isBlocked(job) || isPartial) edges.delete(edgeKey(edge));
+      }
     },
   };
 }

@@ -2,7 +2,7 @@
 // database it runs on.
 
 import type { Instant } from "@mesh/input";
-import type { JobKey, JobRecord } from "../../model/records.ts";
+import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Columns, Database, Dialect, Row, Run } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import type { JobScan } from "../listing.ts";
@@ -94,6 +94,8 @@ export interface JobDriver {
   checkHoldsLocks?(run: Run): Promise<void>;
   /** Where the driver is synchronous, runs a statement in a caller's transaction at once. */
   sendWithin?(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
+  /** Where the driver is synchronous, deletes those of the Jobs that have expired at once. */
+  freeIdsWithin?(transaction: unknown, keys: readonly JobKey[], kept: KeptJobs): void;
   /** Wakes workers once a caller's transaction has committed. */
   notifyAfter(transaction: unknown, works: readonly string[]): Promise<void>;
   /** Excludes other transactions that claim for a handler; absent where only one runs at a time. */

@@ -3,7 +3,7 @@ import type { Instant } from "@mesh/input";
 import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import { factsOf } from "../../model/job-state.ts";
-import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
+import { type JobKey, type JobRecord, type KeptJobs, keyText } from "../../model/records.ts";
 import type { Columns, Row, Rows, Run } from "../database.ts";
 import {
   type FlowStore,
@@ -36,10 +36,11 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
     async transact(work, transaction, insert) {
       /** The handlers that have got a waiting Job. */
       const works = new Set<string>();
+      const kept = insert?.kept;
       const on = (send: Run): ReturnType<typeof work> =>
         work({
           ...claimOperations(send, sql, now, driver.lastLimits),
-          ...enqueueOperations(send, { database, driver, sql, ofJobs, works, transaction }),
+          ...enqueueOperations(send, { database, driver, sql, ofJobs, works, transaction, kept }),
           tryLock: async (name) => (await driver.tryLock?.(send, name)) ?? true,
         });
       const isOwn = transaction === undefined;
@@ -105,11 +106,12 @@ interface EnqueueContext {
   readonly ofJobs: JobStatements;
   readonly works: Set<string>;
   readonly transaction: unknown;
+  readonly kept: KeptJobs | undefined;
 }
 
 /** The operations of a `FlowTransaction` that concern ids and keys. */
 function enqueueOperations(send: Run, context: EnqueueContext) {
-  const { database, driver, sql, ofJobs, works, transaction } = context;
+  const { database, driver, sql, ofJobs, works, transaction, kept } = context;
   const noteWritten = (jobs: readonly JobRecord[], rows: readonly Row[]): readonly JobKey[] => {
     const keys = rows as unknown as readonly JobKey[];
     if (keys.length > 0) for (const job of jobs) works.add(job.work);
@@ -125,6 +127,7 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
   };
   return {
     async insert(jobs) {
+      if (transaction !== undefined && kept) driver.freeIdsWithin?.(transaction, jobs, kept);
       const statement = [ofJobs.insert, [insertRows(jobs)]] as const;
       // A synchronous transaction would be over before the second statement.
       const rows =

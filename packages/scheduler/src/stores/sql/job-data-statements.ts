@@ -102,8 +102,11 @@ export function jobDataStatements(dialect: SqlDialect) {
       where state <> 'watched' and state in ('succeeded', 'cancelled', 'expired')
       limit $1`,
 
+    /** A Job that is still blocked may be a later one with the same id, which needs its edges. */
     forget: `delete from ${edges} where (namespace, id, after_id) in (
-      select i."namespace", i."id", i."afterId" from ${rows(EDGE)} i)`,
+      select i."namespace", i."id", i."afterId" from ${rows(EDGE)} i
+      where (select status = 'pending' and due_at is null from ${jobs} j
+        where j.namespace = i."namespace" and j.id = i."id") is not true)`,
 
     removeData: `delete from ${data} where (namespace, id) in (
       select i."namespace", i."id" from ${rows(JOB_KEY)} i)`,

@@ -113,9 +113,9 @@ describe.each([
   });
 });
 
-it("a synchronous callback takes the id of an expired Job", async () => {
+it.each([{}, { unique: "k" }])("a synchronous callback takes an expired id: %j", async (fields) => {
   const { scheduler, own, between } = await setUp();
-  const job = { work: "mail", id: "a", ttlSecondsAfterFinished: 0 };
+  const job = { work: "mail", id: "a", ttlSecondsAfterFinished: 0, ...fields };
   await scheduler.enqueue(job);
   own.exec(`update mesh_jobs set status = 'succeeded', due_at = null, wake_at = 1,
     worker = 'w', claimed_at = created_at, ended_at = created_at`);
