@@ -1,60 +1,49 @@
-// `npm run types:src`: type-checks the sources, without the tests. `tsc` would check a pure package
-// again in every project that imports it; here each file is checked once, in the first project.
-import { createRequire } from "node:module";
-import { dirname, relative, resolve, sep } from "node:path";
-import { isWorkspaceSource } from "./checks/source-tree.mjs";
+// `npm run types:src`: type-checks the sources, without the tests, with TypeScript's native
+// compiler. That compiler has no `baseUrl`, which tsup and dependency-cruiser need, so each project
+// is checked through a temporary configuration that extends it.
+import { spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { tool } from "./steps.mjs";
 
-const ts = createRequire(import.meta.url)("typescript");
+/** The sources of each project that also includes tests. */
+const projects = {
+  "packages/config/tsconfig.pure.json": undefined,
+  "packages/dashboard/tsconfig.json": ["packages/dashboard/src"],
+  "tsconfig.json": ["packages", "apps", "docs/examples"].map((top) => `${top}/*/src/**/*.ts`),
+  "scripts/tsconfig.json": ["scripts/release", "scripts/own-database.ts"],
+};
 
-/** The pure packages come first, because their project has the fewest globals. */
-const projects = [
-  "packages/config/tsconfig.pure.json",
-  "packages/dashboard/tsconfig.json",
-  "tsconfig.json",
-  "scripts/tsconfig.json",
-];
+const base = JSON.parse(readFileSync("packages/config/tsconfig.base.json", "utf8"));
+const absolute = (paths) => paths?.map((path) => resolve(path));
+const compilerOptions = {
+  baseUrl: null,
+  paths: Object.fromEntries(
+    Object.entries(base.compilerOptions.paths).map(([name, paths]) => [name, absolute(paths)]),
+  ),
+  incremental: false,
+  tsBuildInfoFile: null,
+  // The default of TypeScript 5, which allows the dashboard's imports of style sheets.
+  noUncheckedSideEffectImports: false,
+};
 
-function isSource(file) {
-  const path = relative(".", file).replaceAll(sep, "/");
-  return isWorkspaceSource(path) || /^scripts\/(?!test\/|.*\.config\.ts$)/.test(path);
+mkdirSync(".turbo", { recursive: true });
+const folder = mkdtempSync(".turbo/source-types-");
+const config = join(folder, "tsconfig.json");
+
+// Projects share files, so the same diagnostic can come from several of them.
+const diagnostics = new Set();
+for (const [project, sources] of Object.entries(projects)) {
+  const include = absolute(sources);
+  writeFileSync(config, JSON.stringify({ extends: resolve(project), compilerOptions, include }));
+  // Parallel checkers repeat each other's work, and other steps use the other cores.
+  const args = ["--project", config, "--singleThreaded", "--pretty", "false"];
+  const { status, stdout, error } = spawnSync(tool("tsgo"), args, {
+    encoding: "utf8",
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  if (status !== 0) process.exitCode = 1;
+  for (const text of (error?.message ?? stdout).split(/^(?=\S)/m)) diagnostics.add(text);
 }
-
-const declarations = new Map();
-
-/** A compiler host that parses each declaration file once for all projects. */
-function createHost(options) {
-  const host = ts.createCompilerHost(options);
-  host.jsDocParsingMode = ts.JSDocParsingMode.ParseForTypeErrors;
-  const parse = host.getSourceFile;
-  host.getSourceFile = (path, ...rest) => {
-    const file = declarations.get(path) ?? parse(path, ...rest);
-    if (file?.isDeclarationFile) declarations.set(path, file);
-    return file;
-  };
-  return host;
-}
-
-const checked = new Set();
-
-function diagnosticsOf(project) {
-  const { config, error } = ts.readConfigFile(project, ts.sys.readFile);
-  if (error !== undefined) return [error];
-  const path = resolve(project);
-  const parsed = ts.parseJsonConfigFileContent(config, ts.sys, dirname(path), undefined, path);
-  const { options, fileNames, errors } = parsed;
-  const roots = fileNames.filter((name) => isSource(name) && !checked.has(name));
-  const program = ts.createProgram(roots, options, createHost(options));
-  const files = program.getSourceFiles().filter(({ fileName }) => !checked.has(fileName));
-  for (const { fileName } of files) checked.add(fileName);
-  return [
-    ...errors,
-    ...program.getOptionsDiagnostics(),
-    ...program.getGlobalDiagnostics(),
-    ...files.flatMap((file) => program.getSyntacticDiagnostics(file)),
-    ...files.flatMap((file) => program.getSemanticDiagnostics(file)),
-  ];
-}
-
-const diagnostics = projects.flatMap(diagnosticsOf);
-process.stdout.write(ts.formatDiagnostics(diagnostics, ts.createCompilerHost({})));
-process.exitCode = diagnostics.length === 0 ? 0 : 1;
+rmSync(folder, { recursive: true });
+process.stdout.write([...diagnostics].join(""));
