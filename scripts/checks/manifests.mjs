@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { builtinModules } from "node:module";
 import { join } from "node:path";
-import ts from "typescript";
+import { ts } from "./compiler.mjs";
 import {
   isCode,
   isData,

@@ -1,7 +1,7 @@
 // Purity of the pure packages: no clock, no dice, no input or output, nothing of the process.
 // What the compiler can refuse it refuses (lib ES2023, no types); this holds the rest.
 import { builtinModules } from "node:module";
-import ts from "typescript";
+import { ts } from "./compiler.mjs";
 import { isPureSource, listFiles, parseSource, problemAt, readText, walk } from "./source-tree.mjs";
 
 const ambientNames = new Set([

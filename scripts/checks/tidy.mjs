@@ -1,6 +1,6 @@
 // The measurable rules of style: file names, line width, forms to avoid.
 import { basename, dirname } from "node:path";
-import ts from "typescript";
+import { ts } from "./compiler.mjs";
 import {
   isCode,
   isData,
@@ -59,9 +59,11 @@ export function codeProblems(path, text) {
   const source = parseSource(path, text);
   const lines = text.split("\n");
   const problems = lineProblems(path, lines);
+  const rules = rulesFor(path);
   walk(source, (node) => {
-    for (const message of nodeProblems(path, node)) {
-      problems.push(problemAt(source, node, message));
+    for (const rule of rules) {
+      const message = rule(node);
+      if (message !== undefined) problems.push(problemAt(source, node, message));
     }
   });
   return problems;
@@ -72,7 +74,7 @@ function lineProblems(path, lines) {
     const at = { path, line: index + 1 };
     const found = [];
     // A test pins a message as a whole; the formatter breaks everything but such a literal.
-    if ([...line].length > maxColumns && !isTest(path)) {
+    if (line.length > maxColumns && [...line].length > maxColumns && !isTest(path)) {
       found.push({ ...at, message: `${[...line].length} columns; at most ${maxColumns}` });
     }
     const comment = /(\/\/|\/\*|^\s*\*)(.*)/.exec(line)?.[2] ?? "";
@@ -88,13 +90,12 @@ function lineProblems(path, lines) {
   });
 }
 
-function nodeProblems(path, node) {
+function rulesFor(path) {
   return [
-    isWorkspaceSource(path) ? exportProblem(node) : undefined,
-    isWorkspaceSource(path) ? formProblem(path, node) : undefined,
-    /\.[cm]?tsx?$/.test(path) ? spreadProblem(node) : undefined,
-    isTest(path) ? testProblem(path, node) : undefined,
-  ].filter((message) => message !== undefined);
+    ...(isWorkspaceSource(path) ? [exportProblem, (node) => formProblem(path, node)] : []),
+    ...(/\.[cm]?tsx?$/.test(path) ? [spreadProblem] : []),
+    ...(isTest(path) ? [(node) => testProblem(path, node)] : []),
+  ];
 }
 
 function exportProblem(node) {

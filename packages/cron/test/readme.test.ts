@@ -1,8 +1,11 @@
 import { readFileSync } from "node:fs";
-import ts from "typescript";
+import { createRequire } from "node:module";
 import { describe, expect, it } from "vitest";
 import { convertCrontab } from "../src/crontab.ts";
 import * as cron from "../src/index.ts";
+
+// An `import` would scan the whole compiler for its exports first.
+const ts: typeof import("typescript") = createRequire(import.meta.url)("typescript");
 
 const readme = ["../README.md", "../../../docs/pure/cron.md"]
   .map((path) => readFileSync(new URL(path, import.meta.url), "utf8"))

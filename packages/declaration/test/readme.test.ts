@@ -1,9 +1,12 @@
 import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { inspect } from "node:util";
-import ts from "typescript";
 import { describe, expect, it } from "vitest";
 import * as root from "../src/index.ts";
 import * as yaml from "../src/yaml.ts";
+
+// An `import` would scan the whole compiler for its exports first.
+const ts: typeof import("typescript") = createRequire(import.meta.url)("typescript");
 
 const text = ["../README.md", "../../../docs/pure/declaration.md"]
   .map((path) => readFileSync(new URL(path, import.meta.url), "utf8"))

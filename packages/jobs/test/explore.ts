@@ -103,7 +103,8 @@ export function explore(
     for (const event of eventsAt(before, spanSeconds)) {
       const step = transitionJob(before, event);
       visit(before, event, step);
-      if (step.state === undefined || seen.has(placeOf(step.state))) continue;
+      if (step.state === undefined || step.state === before) continue;
+      if (seen.has(placeOf(step.state))) continue;
       seen.add(placeOf(step.state));
       open.push(step.state);
     }

@@ -1,8 +1,11 @@
 import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import * as declaration from "@mesh/declaration";
-import ts from "typescript";
 import { describe, expect, it } from "vitest";
 import * as kubernetes from "../src/index.ts";
+
+// An `import` would scan the whole compiler for its exports first.
+const ts: typeof import("typescript") = createRequire(import.meta.url)("typescript");
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
 
