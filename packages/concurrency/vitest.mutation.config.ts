@@ -22,7 +22,7 @@ export default defineConfig({
   test: {
     include: ["test/**/*.test.ts"],
     exclude: ["test/*-document.test.ts", "test/{explorer,readme,simulate}.test.ts"],
-    setupFiles: [join(root, "packages/config/vitest-setup.ts")],
+    setupFiles: [join(root, "packages/config/vitest-seed.ts")],
     env: { FC_RUNS: "25" },
     testTimeout: 20_000,
   },

@@ -1,10 +1,21 @@
 import { fileURLToPath } from "node:url";
 import type { ViteUserConfig } from "vitest/config";
 
+interface Alias {
+  readonly find: RegExp;
+  readonly replacement: string;
+}
+
+declare module "vitest" {
+  interface ProvidedContext {
+    aliases: readonly Alias[];
+  }
+}
+
 const at = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
 /** Workspace names resolve to sources, so that a test sees the code as it stands, not a build. */
-const alias = [
+const SOURCES: readonly Alias[] = [
   {
     find: /^@mesh\/(cron|jobs|concurrency|declaration|scheduler)\/([a-z-]+)$/,
     replacement: at("../$1/src/$2.ts"),
@@ -79,18 +90,43 @@ function selection(name: string): NonNullable<ViteUserConfig["test"]> {
   };
 }
 
-/** The options of a workspace's unit and property tests; results go to `.results`. */
-export function testOptions(name: string): ViteUserConfig {
+interface Additions {
+  /** Take precedence over the workspace names. */
+  readonly aliases?: readonly Alias[] | undefined;
+  /** Run after the shared setup. */
+  readonly setupFiles?: readonly string[] | undefined;
+  /** Keeps Vite's module runner in `npm test` too. */
+  readonly needsVite?: boolean | undefined;
+}
+
+/**
+ * The options of a workspace's unit and property tests; results go to `.results`.
+ *
+ * In `npm test`, Node.js loads the modules itself. Vite's module runner, which watch mode and
+ * mutation tests need, asks the main process for each import and calls a getter for each use.
+ */
+export function testOptions(name: string, additions: Additions = {}): ViteUserConfig {
+  const aliases = [...(additions.aliases ?? []), ...SOURCES];
+  const isNative = process.env.MESH_SUITE === "quick" && !additions.needsVite;
   return {
-    resolve: { alias },
+    resolve: { alias: aliases },
     test: {
       name,
       ...selection(name),
-      // A process per file would load the dependencies again each time; see vitest-setup.ts.
+      // A process per file would load the dependencies again each time. Files thus share modules,
+      // so shared test code registers no hooks on import.
       isolate: false,
+      experimental: { viteModuleRunner: !isNative, nodeLoader: false },
+      provide: { aliases },
       // Tests allocate quickly, and a larger young generation saves a tenth of their time.
       execArgv: ["--max-semi-space-size=64"],
-      setupFiles: [at("./vitest-setup.ts")],
+      setupFiles: [
+        ...(isNative ? [at("./vitest-native.mjs")] : []),
+        at("./vitest-seed.ts"),
+        ...(additions.setupFiles ?? []),
+      ],
+      // The hooks must be registered before a TypeScript setup file loads.
+      sequence: { setupFiles: "list" },
       reporters: ["default", "json"],
       testTimeout: 60_000,
     },

@@ -1,4 +1,5 @@
 import { defineConfig } from "vitest/config";
 import { testOptions } from "../config/vitest.ts";
 
-export default defineConfig(testOptions("nestjs"));
+// Compiled decorators import helpers that only Vite provides.
+export default defineConfig(testOptions("nestjs", { needsVite: true }));
