@@ -101,7 +101,7 @@ export function explore(
   const open: State[] = [state];
   for (let before = open.pop(); before !== undefined; before = open.pop()) {
     for (const event of eventsAt(before, spanSeconds)) {
-      const step = transitionJob(before, event);
+      const step: Transition<JobPolicy> = transitionJob(before, event);
       visit(before, event, step);
       if (step.state === undefined || step.state === before) continue;
       if (seen.has(placeOf(step.state))) continue;
