@@ -21,7 +21,7 @@ export interface Runtime {
   readonly emit: (event: SchedulerEvent) => void;
   readonly listener?: EventListener | undefined;
   /** Called with everything that happens here. */
-  readonly watchers: Set<() => void>;
+  readonly watchers: Set<(event: SchedulerEvent) => void>;
   readonly newId: () => string;
   /** The passes that failed when they last ran: together they are one outage of the store. */
   readonly failing: Set<unknown>;

@@ -1,5 +1,6 @@
 import { resolveDependencies, startResolver } from "../jobs/dependencies.ts";
 import { EXPIRY_LAG_MS, passTime } from "../jobs/maintenance.ts";
+import type { SchedulerEvent } from "../model/events.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
@@ -22,6 +23,8 @@ export interface RunDueResult {
 }
 
 const PASS_MS = 1_000;
+/** A deadline or a lost lease ends an attempt or a Job without this worker starting anything. */
+const ENDINGS: readonly SchedulerEvent["type"][] = ["job.failed", "job.cancelled", "job.retried"];
 
 /**
  * Decides due schedules and runs Jobs until none may start. The caller stops the worker.
@@ -35,6 +38,11 @@ export async function runUntilIdle(
 ): Promise<RunDueResult> {
   const { now } = runtime.store;
   let isOver = false;
+  let endings = 0;
+  const countEnding = ({ type }: SchedulerEvent): void => {
+    if (ENDINGS.includes(type)) endings += 1;
+  };
+  const progress = (): number => worker.countStarted() + endings;
   /** Returns whether more is due at once. */
   const pass = async (): Promise<boolean> => {
     const wakes = [
@@ -46,11 +54,11 @@ export async function runUntilIdle(
   };
   const work = async (): Promise<void> => {
     while (!isOver) {
-      const before = worker.countStarted();
+      const before = progress();
       const hasMore = await pass();
       await idle();
       // The end of a run can make its schedule due again.
-      isOver ||= worker.isStopped() || (!hasMore && worker.countStarted() === before);
+      isOver ||= worker.isStopped() || (!hasMore && progress() === before);
     }
     await resolver.stop();
   };
@@ -68,11 +76,13 @@ export async function runUntilIdle(
     }
   };
   const resolver = startResolver(runtime, () => worker.wake());
+  runtime.watchers.add(countEnding);
   try {
     await waitAtMost(work(), maxSeconds * 1000);
     return { count: worker.countStarted(), timedOut: !isOver };
   } finally {
     isOver = true;
+    runtime.watchers.delete(countEnding);
     void resolver.stop();
   }
 }

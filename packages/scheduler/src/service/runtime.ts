@@ -26,7 +26,7 @@ export function runtimeOf({
   const { jobs = 7, succeeded = jobs, failed = jobs, ledger = 90, evidence = 30 } = keepDays;
   const hasHandlers = Object.keys(work).length > 0;
   const setsRetention = (keepDays.jobs ?? keepDays.succeeded ?? keepDays.failed) !== undefined;
-  const watchers = new Set<() => void>();
+  const watchers = new Set<(event: SchedulerEvent) => void>();
   const listener = onEvent && eventListener(onEvent);
   return {
     store,
@@ -48,7 +48,7 @@ export function runtimeOf({
     watchers,
     listener,
     emit(event) {
-      for (const watcher of watchers) watcher();
+      for (const watcher of watchers) watcher(event);
       if (listener === undefined) warn(event);
       else listener.call(event);
     },

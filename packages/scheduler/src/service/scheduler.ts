@@ -15,6 +15,7 @@ import { definitionsOf } from "../handlers/definitions.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { systemClock } from "../runtime/clock.ts";
+import { turns } from "../runtime/turns.ts";
 import { enlist } from "../worker/presence.ts";
 import type { Worker } from "../worker/worker.ts";
 import {
@@ -75,6 +76,7 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
   /** The workers of `runDue` calls in progress. */
   const temporary = new Set<Worker>();
 
+  /** Serializes `start` and `stop`. */
   const inTurn = turns();
 
   const runtime = withRecorder({ ...runtimeOf(options), definitions });
@@ -170,18 +172,5 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
         (before) => withinGrace(before, options.graceSeconds),
       );
     },
-  };
-}
-
-/** Serializes `start` and `stop`. */
-function turns() {
-  let last: Promise<unknown> = Promise.resolve();
-  return (
-    work: () => Promise<void>,
-    wait: (before: Promise<unknown>) => Promise<unknown> = (before) => before,
-  ): Promise<void> => {
-    const done = wait(last).then(work);
-    last = done.catch(() => undefined);
-    return done;
   };
 }

@@ -4,6 +4,7 @@ import { batched } from "../runtime/batcher.ts";
 import { every, sleep, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
+import { turns } from "../runtime/turns.ts";
 import type { Scope } from "../stores/flow.ts";
 import { abortAll, allStored } from "./active-jobs.ts";
 import { createExchanger } from "./exchange.ts";
@@ -102,8 +103,11 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const beat = (): Promise<Instant> => presence.beat(currentLeaseMs(worker));
   const beats = startLoop(runtime, () => listed.then(beat), clock);
   const rollups = startFlushing(runtime);
-  const watchers = [reclaimer, stallWatcher, groupWaker].map((pass) =>
-    startLoop(runtime, pass(worker), clock),
+  // A reclaim skips the rows that another is writing, so `idle` must not overtake the loop's.
+  const inTurn = turns();
+  const reclaim = reclaimer(worker);
+  const watchers = [() => inTurn(reclaim), stallWatcher(worker), groupWaker(worker)].map((pass) =>
+    startLoop(runtime, pass, clock),
   );
   const renewals = startLoop(runtime, () => renewLeases(worker), clock);
   const timers = [
@@ -132,7 +136,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     },
     listed,
     async idle() {
-      await Promise.all([reclaimer(worker)(), listed]);
+      await Promise.all([inTurn(reclaimer(worker)), listed]);
       while (!worker.isStopped) {
         await allStored(worker);
         const before = worker.countStarted;

@@ -1,3 +1,4 @@
+import { setTimeout } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import {
   createScheduler,
@@ -330,6 +331,39 @@ function hooks(make: MakeStore): void {
     clock.now += 240_000;
     await pass(0);
     expect(calls.map(({ id }) => id).sort()).toEqual(["s-202701040001", "s-202701040005"]);
+  });
+
+  it("runs in the same runDue while the write of the loss still holds its rows", async () => {
+    const { scheduler, connect, store, clock } = hooked();
+    const calls: string[] = [];
+    const w = defineWork({ handler() {}, onFailed: ({ id }) => calls.push(id) });
+    await scheduler.enqueue({ work: "w", id: "a", countsLost: true });
+    await store.claimJobs({ works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
+    clock.now += 2_000;
+    // As on PostgreSQL, a second reader skips the rows that the first one is writing.
+    let isLocked = false;
+    const slow: Store = {
+      ...store,
+      async lapsedJobs(...args) {
+        if (isLocked) return [];
+        isLocked = true;
+        const records = await store.lapsedJobs(...args);
+        await setTimeout(records.length * 100);
+        return records;
+      },
+      close: async () => {},
+    };
+    await connect({ w }, { store: slow }).runDue();
+    expect(calls).toEqual(["a"]);
+  });
+
+  it("lets the runDue that applies a run's deadline create the run that waited", async () => {
+    const { scheduler, pass, ids } = worldOf(make, {});
+    const jobTemplate = { work: "w", activeDeadlineSeconds: 90 };
+    const schedule = "1,2 0 * * *";
+    await scheduler.apply({ name: "s", schedule, concurrencyPolicy: "Forbid", jobTemplate });
+    for (const seconds of [60, 60, 40]) await pass(seconds);
+    expect(await ids({ status: "pending" })).toEqual(["s-202701040002"]);
   });
 
   it("is retried, and then fails as a Job of its own", async () => {
