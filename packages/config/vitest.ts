@@ -53,6 +53,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "stores/sqlite/durability",
     "stores/sqlite/exit",
     "stores/sqlite/prefetch",
+    "stores/sqlite/sharing",
     "stores/sqlite/transactions",
     "monitor/outcomes",
     "jobs/job-options",

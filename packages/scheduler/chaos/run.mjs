@@ -129,7 +129,7 @@ async function chaos(place, { seed, kills, crashes, roundTripMs, folder }) {
   writeFileSync(journal, "");
   const empty = await openTables(place);
   await createBalance(place, empty).finally(empty.end);
-  const size = place.kind === "sqlite" ? 1 : 4;
+  const size = 4;
   const isDelayed = place.kind === "postgres" && roundTripMs > 0;
   const link = isDelayed ? await startLinkProcess(place.url, roundTripMs) : undefined;
   const processes = crew({ place: { ...place, url: link?.url ?? place.url }, journal, seed, size });

@@ -46,7 +46,7 @@ async function openPool(url, options = {}) {
 export async function openTables(place) {
   if (place.kind === "sqlite") {
     const { DatabaseSync } = await import("@photostructure/sqlite");
-    const database = new DatabaseSync(place.file);
+    const database = new DatabaseSync(place.file, { timeout: 30_000 });
     return {
       table: (name) => `mesh_${name}`,
       read: async (text) => database.prepare(text).all(),

@@ -30,18 +30,25 @@ export interface SqliteOptions {
    * process has loaded, or else the first one that is installed.
    */
   readonly driver?: SqliteDriver | undefined;
+  /** True refuses a file that another process has open, and keeps others out. */
+  readonly exclusive?: boolean | undefined;
+  /** False refuses a file that is missing or needs a migration, and writes nothing on opening. */
+  readonly migrate?: boolean | undefined;
 }
 
 /**
  * Keeps schedules and Jobs in a SQLite file, in tables whose names begin with `mesh_`, beside those
- * of your own. One process uses a file at a time. A commit is on the disk when its call returns.
- * Node.js brings SQLite from 22.13 on; before, the package `better-sqlite3` is needed, or
+ * of your own. The processes of one machine can share a file. A commit is on the disk when its call
+ * returns. Node.js brings SQLite from 22.13 on; before, the package `better-sqlite3` is needed, or
  * `@photostructure/sqlite`, which needs no compiler.
  */
 export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
   checkFile(file);
   checkOptions(options);
-  const database = sqliteDatabase(file, options.now ?? Date.now, options.driver);
+  const database = sqliteDatabase(file, options.now ?? Date.now, options.driver, {
+    lock: options.exclusive ? "exclusive" : "shared",
+    mayMigrate: options.migrate ?? true,
+  });
   const { insert } = jobStatements(database);
   const lastLimits = new Map<string, unknown>();
   // A synchronous transaction is over before a second round could use a freed id.
@@ -78,7 +85,7 @@ export async function lockSqlite(file: string): Promise<Pick<SqliteDatabase, "cl
   const driver = await defaultDriver();
   const path = pathOf(file);
   if (openFiles().has(path)) throw usedByThisProcess(path);
-  return takeLock(driver, path);
+  return takeLock(driver, path, "exclusive");
 }
 
 function checkFile(file: unknown): void {
@@ -90,5 +97,7 @@ function checkOptions(options: unknown): void {
   const callable = (wanted: string) => satisfying((value) => typeof value === "function", wanted);
   const now = callable("a function, such as Date.now");
   const driver = callable("a database class, such as DatabaseSync of node:sqlite");
-  check(options, mapOf({}, { now, driver }), "invalid options of sqliteStore");
+  const flag = satisfying((value) => typeof value === "boolean", "true or false");
+  const fields = { now, driver, exclusive: flag, migrate: flag };
+  check(options, mapOf({}, fields), "invalid options of sqliteStore");
 }

@@ -15,7 +15,7 @@ async function keepsLaws(...more: readonly string[]): Promise<void> {
   expect(stdout).toMatch(/3 kills.*, \d+ occurrences, [1-9]\d* attempts.*every law kept/);
 }
 
-it("a SQLite file keeps every law, whenever its process is killed", () =>
+it("a SQLite file keeps every law, whichever of its four processes is killed", () =>
   keepsLaws("--store", "sqlite"));
 
 it.skipIf(url === undefined)(

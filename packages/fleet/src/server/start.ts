@@ -114,7 +114,7 @@ export async function openStore(
   if (dataDir !== undefined) {
     const file = openDataFolder(dataDir);
     const disk = openDisk(file);
-    return { store: sqliteStore(file, { now }), close: disk.close, disk };
+    return { store: sqliteStore(file, { now, exclusive: true }), close: disk.close, disk };
   }
   const { default: pg } = await import("pg");
   const pool = new pg.Pool({

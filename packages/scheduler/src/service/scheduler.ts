@@ -61,7 +61,7 @@ export interface Scheduler<W extends JobHandlers = Handlers>
 
 /**
  * Creates a scheduler that runs cron schedules and Jobs in this process and stores them in your
- * database. Any number of processes can share one PostgreSQL database.
+ * database. Any number of processes can share one PostgreSQL database or SQLite file.
  */
 export function createScheduler<W extends JobHandlers = JobHandlers>(
   options: SchedulerOptions<W>,

@@ -118,14 +118,14 @@ export function clockRecovery(
 }
 
 /**
- * Tells, every few seconds, whether `wakeAhead` has work. In a shared database a process writes by
- * the old time until it notices a step, which can be after the others have recovered from it.
+ * Tells, every few seconds, whether `wakeAhead` has work. Another process can store a time from
+ * before a step after this one has recovered from it.
  */
 function futureTimestampCheck(database: SqlDatabase, findAhead: string): () => Promise<boolean> {
   let notBefore = -Infinity;
   return async () => {
     const began = performance.now();
-    if (!database.isShared || began < notBefore) return false;
+    if (began < notBefore) return false;
     notBefore = began + MIN_SEARCH_INTERVAL_MS;
     const rows = await database.run(findAhead, [database.now() + SKEW_MS]);
     const waitMs = Math.min(

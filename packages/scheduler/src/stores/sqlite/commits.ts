@@ -1,106 +1,196 @@
+// SQLite lets one connection write at a time, and keeps no queue of those that wait. Its own wait
+// blocks the event loop, so the store polls for the write lock instead. A process that polls says
+// so, and one that writes without a pause then lets it in. Reads need no lock, and do not wait.
+
 import { performance } from "node:perf_hooks";
 import timers from "node:timers";
 import { StoreError } from "../../model/errors.ts";
+import type { Row, Run } from "../database.ts";
 import type { Connection } from "./connection.ts";
 import { explained, isBusy } from "./errors.ts";
 
 /** Copied on load: fake timers replace the globals, and some also patch `node:timers`. */
 export const realTimers = { ...timers };
 
-/**
- * A write that waits for a caller's transaction on the same file gives up after this. It polls: if
- * SQLite waited by itself, the caller could never commit.
- */
-const BUSY_MS = 5_000;
-const RETRY_MS = 5;
+/** When a call gives up. A transaction of this process may be waiting for that very call. */
+const TIMEOUT_MS = { thisProcess: 5_000, otherProcess: 30_000 };
+/** The delay between tries grows with the wait. */
+const RETRY_MS = { min: 1, max: 5 };
+/** How long a process keeps writing while another waits, and how long it then pauses. */
+const TURN_MS = 10;
+const GIVE_WAY_MS = 3;
 
-interface Item {
-  readonly work: () => Promise<unknown>;
-  readonly resolve: (result: unknown) => void;
-  readonly reject: (error: unknown) => void;
+/** A file whose write lock other connections may hold. */
+export interface Contended {
+  /** Throws a busy error while no statement may run. */
+  connection(): Connection;
+  /** Whether a connection of this process holds the write lock. Only Linux can tell. */
+  isLockedHere(): boolean;
+  /** Tells other processes that this one waits for the write lock. */
+  announceWait(): void;
+  /** Whether a process has announced a wait within this time. */
+  hasWaiter(withinMs: number): boolean;
 }
+
+interface Item<Work> {
+  readonly work: Work;
+  readonly since: number;
+  readonly resolve: (result: never) => void;
+  readonly reject: (error: unknown) => void;
+  /** Its transaction has failed, so it gets one of its own. */
+  readonly isRetry?: boolean;
+}
+
+type Write = Item<(run: Run) => Promise<unknown>>;
+type Read = Item<(connection: Connection) => readonly Row[]>;
 
 export interface Commits {
   /** Resolves once what `work` has written is on disk. `work` may be called more than once. */
-  add<T>(work: () => Promise<T>): Promise<T>;
+  add<T>(work: (run: Run) => Promise<T>): Promise<T>;
+  /** Runs a statement that writes nothing. It sees every commit that has resolved. */
+  readonly read: Run;
+  /** Whether `run` was passed to the `work` of `add`. */
+  isOwn(run: Run): boolean;
   isIdle(): boolean;
   /** Resolves when everything added so far has been committed or has failed. */
   settled(): Promise<unknown>;
 }
 
-/** One transaction, and one wait for the disk, for everything requested since the last one. */
-export function groupCommits(writable: () => Connection): Commits {
-  let waiting: Item[] = [];
+/** One transaction, and one wait for the disk, for all writes requested since the last one. */
+export function groupCommits(file: Contended): Commits {
+  let writes: Write[] = [];
+  let reads: Read[] = [];
   let running: Promise<void> | undefined;
-  let last: Promise<unknown> | undefined;
+  let writer: Connection;
+  let turnBeganAt = performance.now();
+  const pending = new Set<Promise<unknown>>();
+  const run: Run = async (text, values) => writer.all(text, values);
+
+  /** Returns the items that are left, and since when they have found the file busy. */
+  const attempt = async <T extends Item<unknown>>(
+    items: readonly T[],
+    send: (connection: Connection) => readonly T[] | Promise<readonly T[]>,
+  ): Promise<{ left: readonly T[]; since?: number | undefined }> => {
+    try {
+      return { left: items.length === 0 ? [] : await send(file.connection()) };
+    } catch (error) {
+      const next = isBusy(error) ? items.findIndex(({ since }) => !hasTimedOut(file, since)) : -1;
+      for (const { reject } of next < 0 ? items : items.slice(0, next)) reject(explained(error));
+      return { left: next < 0 ? [] : items.slice(next), since: items[next]?.since };
+    }
+  };
+  const mustGiveWay = (): boolean => {
+    if (performance.now() - turnBeganAt < TURN_MS) return false;
+    turnBeganAt = performance.now();
+    // Shorter than a turn, which leaves out this process's own announcements.
+    return file.hasWaiter(TURN_MS - 2);
+  };
   const runAll = async (): Promise<void> => {
-    while (waiting.length > 0) {
-      const items = waiting;
-      waiting = [];
-      await commit(writable, items).catch((error: unknown) => {
-        for (const { reject } of items) reject(explained(error));
+    while (writes.length + reads.length > 0) {
+      if (writes.length > 0 && mustGiveWay()) await sleep(GIVE_WAY_MS);
+      const batch = writes.splice(0, writes[0]?.isRetry ? 1 : Infinity);
+      const queries = reads.splice(0);
+      const written = await attempt(batch, (connection) => {
+        writer = connection;
+        return commit(connection, batch, run);
       });
-      await nextTurn();
+      const read = await attempt(queries, (connection) => readAll(connection, queries));
+      writes = written.left.concat(writes);
+      reads = read.left.concat(reads);
+      if (written.since !== undefined) {
+        file.announceWait();
+        turnBeganAt = performance.now();
+      }
+      const since = written.since ?? read.since;
+      // Callers must not resume in the middle of the next transaction.
+      await (since === undefined ? nextTurn() : sleep(retryMs(since)));
     }
     running = undefined;
   };
+  const enqueue = <Work, T>(items: Item<Work>[], work: Work): Promise<T> => {
+    const result = new Promise<T>((resolve, reject) => {
+      items.push({ work, since: performance.now(), resolve, reject });
+      running ??= nextTurn().then(runAll);
+    });
+    const forget = () => pending.delete(result);
+    pending.add(result);
+    result.then(forget, forget);
+    return result;
+  };
   return {
-    add<T>(work: () => Promise<T>): Promise<T> {
-      const result = new Promise<T>((resolve, reject) => {
-        waiting.push({ work, resolve: resolve as Item["resolve"], reject });
-        running ??= nextTurn().then(runAll);
-      });
-      last = result;
-      return result;
-    },
+    add: (work) => enqueue(writes, work),
+    read: (text, values) => enqueue(reads, (connection) => connection.all(text, values)),
+    isOwn: (other) => other === run,
     isIdle: () => running === undefined,
-    settled: async () => last?.catch(() => undefined),
+    settled: () => Promise.allSettled(pending),
   };
 }
 
-/** Calls `work` as soon as nobody else writes to the file. */
-export async function untilFree<T>(work: () => T): Promise<T> {
-  for (const until = performance.now() + BUSY_MS; ; ) {
+/** Calls `work` until it does not find the file busy, or `isOver` says to give up. */
+export async function untilFree<T>(work: () => T, isOver: (since: number) => boolean): Promise<T> {
+  for (const since = performance.now(); ; await sleep(retryMs(since))) {
     try {
       return work();
     } catch (error) {
-      const { cause = error } = error as { cause?: unknown };
-      if (!isBusy(cause) || performance.now() > until) throw error;
-      await new Promise((resolve) => realTimers.setTimeout(resolve, RETRY_MS));
+      if (!isBusy(error) || isOver(since)) throw error;
     }
   }
 }
 
-/** If something in the transaction fails, all is rolled back and each item is retried by itself. */
+/** Whether a call has waited for the write lock for too long. */
+export function hasTimedOut(file: Contended, since: number): boolean {
+  const waitedMs = performance.now() - since;
+  if (waitedMs <= TIMEOUT_MS.thisProcess) return false;
+  return waitedMs > TIMEOUT_MS.otherProcess || file.isLockedHere();
+}
+
+const retryMs = (since: number): number =>
+  Math.min(RETRY_MS.min + Math.floor((performance.now() - since) / 100), RETRY_MS.max);
+
+/** If something in the transaction fails, all is rolled back. Returns the items to try again. */
 async function commit(
-  writable: () => Connection,
-  items: readonly Item[],
-  isRetry = false,
-): Promise<void> {
-  const connection = await untilFree(() => {
-    const current = writable();
-    current.all("begin immediate", []);
-    return current;
-  });
+  connection: Connection,
+  items: readonly Write[],
+  run: Run,
+): Promise<readonly Write[]> {
+  connection.limitLog();
+  connection.all("begin immediate", []);
   const results: unknown[] = [];
   try {
-    for (const { work } of items) results.push(await work());
+    for (const { work } of items) results.push(await work(run));
     if (!connection.hasLog()) throw deletedDuringWrite();
     connection.all("commit", []);
   } catch (error) {
     rollBack(connection);
-    const mayRetry = !isRetry && (items.length > 1 || !connection.hasLog());
-    if (!mayRetry) return items[0]?.reject(explained(error));
-    for (const item of items) {
-      // Callers of the previous item must not resume in the middle of this transaction.
-      await nextTurn();
-      await commit(writable, [item], true);
-    }
-    return;
+    const mayRetry = !items[0]?.isRetry && (items.length > 1 || !connection.hasLog());
+    if (mayRetry) return items.map((item) => ({ ...item, isRetry: true }));
+    items[0]?.reject(explained(error));
+    return [];
   }
   const isDurable = connection.hasDatabase() && (connection.hasLog() || connection.saveLog());
   if (!isDurable) throw deletedDuringWrite();
-  for (const [i, { resolve }] of items.entries()) resolve(results[i]);
+  for (const [i, { resolve }] of items.entries()) resolve(results[i] as never);
+  return [];
+}
+
+/** Reads from one snapshot, because a statement over a batch runs once for each row. */
+function readAll(connection: Connection, items: readonly Read[]): readonly Read[] {
+  connection.all("begin", []);
+  for (const { work, resolve, reject } of items) {
+    try {
+      resolve(work(connection) as never);
+    } catch (error) {
+      if (!isBusy(error)) {
+        reject(explained(error));
+        continue;
+      }
+      // Another process is recovering the log, or closing the file.
+      rollBack(connection);
+      throw error;
+    }
+  }
+  rollBack(connection);
+  return [];
 }
 
 const deletedDuringWrite = (): StoreError =>
@@ -111,6 +201,7 @@ const deletedDuringWrite = (): StoreError =>
   );
 
 const nextTurn = () => new Promise((resolve) => realTimers.setImmediate(resolve));
+const sleep = (ms: number) => new Promise((resolve) => realTimers.setTimeout(resolve, ms));
 
 function rollBack(connection: Connection): void {
   try {

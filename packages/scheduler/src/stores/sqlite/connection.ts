@@ -32,13 +32,19 @@ export interface Connection {
   saveLog(): boolean;
   /** Whether other connections of this process use the deleted log. Also works after `close`. */
   isLogShared(): boolean;
+  /** Empties a log that has grown too large, unless another connection is using it. */
+  limitLog(): void;
+  /** Changes with each commit of another connection. */
+  dataVersion(): number;
+  /** Whether a connection of this process holds the write lock. Only Linux can tell. */
+  isLockedHere(): boolean;
   /** What a second copy of SQLite in this process is doing with the file. */
   secondCopy(): "absent" | "open" | "writing";
   close(): void;
 }
 
-/** How long SQLite itself waits for a lock, which blocks the event loop. */
-const BUSY_TIMEOUT_MS = 5;
+/** Four times the size at which SQLite copies the log into the database by itself. */
+const MAX_LOG_BYTES = 16 * 2 ** 20;
 /** Changes to a file within this time may get the same timestamp. */
 const TIMESTAMP_STEP_MS = 20;
 
@@ -46,13 +52,14 @@ export function connect(Driver: SqliteDriver, path: string): Connection {
   const database = new Driver(path);
   let reader: SqliteDatabase | undefined;
   try {
-    database.exec(`pragma busy_timeout = ${BUSY_TIMEOUT_MS}; pragma journal_mode = wal;
+    // SQLite's own wait for a lock would block the event loop.
+    database.exec(`pragma busy_timeout = 0; pragma journal_mode = wal;
       pragma synchronous = full; pragma cache_size = -16000; pragma schema_version`);
     // It is empty for a database in memory.
     const file = String(query(database, "pragma database_list")[0]?.file);
     if (file !== "") {
       reader = openReadOnly(Driver, file);
-      reader.exec(`pragma busy_timeout = ${BUSY_TIMEOUT_MS}; pragma schema_version`);
+      reader.exec("pragma busy_timeout = 0; pragma schema_version");
       // Connections of one copy share the log's index, even a deleted one.
       if (inodeAt(`${file}-wal`) && !inodeAt(`${file}-shm`)) throw logStillInUse(file);
     }
@@ -85,9 +92,24 @@ function connectionOver(
   const locked = descriptors.filter(holdsLock);
   const isOverwritten = (one: number) => lacksHeader(one) && isSameInode(inodeOf(one), main);
   const hasDatabase = () => isSameInode(at(""), main) && !descriptors.some(isOverwritten);
-  const secondCopy = secondCopyDetector(() => at("-shm"));
+  const indexDescriptors = descriptorFinder(() => at("-shm"));
+  const isLockedHere = () => indexDescriptors().some(holdsWriteLock);
+  const secondCopy: Connection["secondCopy"] = () => {
+    if (indexDescriptors().length < 2) return "absent";
+    return isLockedHere() ? "writing" : "open";
+  };
   let isOpen = true;
-  const hasLog = () => isOpen && isSameInode(at("-wal"), log) && isSameInode(at("-shm"), index);
+  let logBytes = 0;
+  const hasLog = (): boolean => {
+    const current = at("-wal");
+    logBytes = Number(current?.size ?? 0);
+    return isOpen && isSameInode(current, log) && isSameInode(at("-shm"), index);
+  };
+  const all: Connection["all"] = (text, values) => {
+    const send = statements.get(text) ?? prepare(database, text, values);
+    statements.set(text, send);
+    return send(values);
+  };
   const saveLog = (): boolean => {
     const current = at("-wal");
     // Pages of the old log would corrupt what somebody has written to a new one.
@@ -98,11 +120,7 @@ function connectionOver(
   };
   return {
     database,
-    all(text, values) {
-      const send = statements.get(text) ?? prepare(database, text, values);
-      statements.set(text, send);
-      return send(values);
-    },
+    all,
     hasDatabase,
     hasLog,
     hasLostLock: () => !locked.every(holdsLock),
@@ -112,6 +130,13 @@ function connectionOver(
       // A new file may have reused the inode number.
       return [log, index].flatMap(descriptorsOf).some((one) => inodeOf(one)?.nlink === 0n);
     },
+    limitLog() {
+      // SQLite starts the log anew only if nobody has written during a checkpoint. Its own ones do
+      // not hold the write lock, so beside a busy process the log would grow without end.
+      if (logBytes > MAX_LOG_BYTES) query(database, "pragma wal_checkpoint(truncate)");
+    },
+    dataVersion: () => Number(all("pragma data_version", [])[0]?.data_version),
+    isLockedHere,
     secondCopy,
     close() {
       if (!isOpen) return;
@@ -128,7 +153,7 @@ function connectionOver(
  * Each copy of SQLite opens the log's index once. A second copy also rebuilds it, so descriptors
  * are searched only when the index has a new timestamp.
  */
-function secondCopyDetector(currentIndex: () => Inode | undefined): Connection["secondCopy"] {
+function descriptorFinder(currentIndex: () => Inode | undefined): () => readonly number[] {
   let descriptors: readonly number[] = [];
   let timestamp: bigint | undefined;
   let changedAt = 0;
@@ -145,7 +170,6 @@ function secondCopyDetector(currentIndex: () => Inode | undefined): Connection["
     } else if (descriptors.length > 1) {
       descriptors = descriptors.filter((one) => isSameInode(inodeOf(one), index));
     }
-    if (descriptors.length < 2) return "absent";
-    return descriptors.some(holdsWriteLock) ? "writing" : "open";
+    return descriptors;
   };
 }

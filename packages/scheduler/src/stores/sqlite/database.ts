@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { LostRaceError, StoreError } from "../../model/errors.ts";
 import type { Database, Row, Run } from "../database.ts";
@@ -5,7 +7,8 @@ import { emitter, type NewsListener, type StoreWarning, type Topic } from "../no
 import { isRows } from "../sql/builder.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
 import type { Store } from "../store.ts";
-import { realTimers } from "./commits.ts";
+import { watchChanges } from "./changes.ts";
+import { realTimers, untilFree } from "./commits.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
 import {
   checkedDriver,
@@ -15,23 +18,26 @@ import {
   type SqliteDriver,
   withScratch,
 } from "./driver.ts";
-import { explained } from "./errors.ts";
-import { type FileUser, type OpenFile, openFile, openFiles } from "./file.ts";
+import { explained, explainingBusy } from "./errors.ts";
+import { type FileUser, type OpenFile, type OpenMode, openFile, openFiles } from "./file.ts";
 import { realPath } from "./inodes.ts";
-import { IN_MEMORY, usedByThisProcess } from "./lock.ts";
-import { makeTables } from "./migrate.ts";
-import { prepare, type SqliteDatabase } from "./statement.ts";
+import { IN_MEMORY, takeLock, usedByThisProcess } from "./lock.ts";
+import { checkMigrated, lockForWrite, makeTables, notMigrated } from "./migrate.ts";
+import { isRead, prepare, type SqliteDatabase } from "./statement.ts";
 import {
   atomically,
   bindCall,
   checkConnection,
   checkStillOpen,
+  isInTransaction,
   unbound,
   underlying,
 } from "./transaction.ts";
 
 /** When to poll for what a caller's transaction has written: nothing says when it commits. */
 const POLLS_MS = [0, 5, 20, 100, 500];
+/** A process that opens the file may hold its lock exclusively for a moment. */
+const SHARED_LOCK_WAIT_MS = 1_000;
 
 /** The real path of a file. `node:sqlite` also accepts a URI, which is left as it is. */
 export const pathOf = (file: string): string =>
@@ -49,8 +55,9 @@ export function sqliteDatabase(
   name: string,
   now: () => Instant,
   driver: SqliteDriver | undefined,
+  mode: OpenMode,
 ): FileDatabase {
-  const { current, opened, checked, isReady, ...lifecycle } = fileHandle(name, driver);
+  const { current, opened, checked, prepareWithin, ...lifecycle } = fileHandle(name, driver, mode);
   const broadcast = (topic: Topic, works?: readonly string[]): void => {
     for (const user of current()?.users ?? []) user.notify(topic, works);
   };
@@ -58,7 +65,7 @@ export function sqliteDatabase(
     for (const delay of POLLS_MS) realTimers.setTimeout(broadcast, delay, topic, works).unref();
   };
   const notify: Database["notify"] = async (topic, run, works) => {
-    if (run === undefined || run === current()?.run)
+    if (run === undefined || current()?.commits.isOwn(run))
       realTimers.setImmediate(broadcast, topic, works);
     else notifyLater(topic, works);
   };
@@ -67,25 +74,27 @@ export function sqliteDatabase(
     checkStillOpen(transaction, text);
     const send = prepare(own, text, values);
     const isBatch = isRows(values[0]) && values[0].items.length > 1;
-    const rows = isBatch ? atomically(own, () => send(values)) : send(values);
+    const rows = explainingBusy(() =>
+      isBatch ? atomically(own, () => send(values)) : send(values),
+    );
     current()?.verify();
     return rows;
   };
   const transact: Database["transact"] = async (work) => {
     for (;;) {
-      const { commits, run } = opened();
       try {
-        return await commits.add(() => work(run));
+        return await opened().commits.add(work);
       } catch (error) {
         if (!(error instanceof LostRaceError)) throw error;
       }
     }
   };
-  const run: Run = (text, values) => transact((send) => send(text, values));
+  const run: Run = async (text, values) =>
+    isRead(text) ? opened().commits.read(text, values) : transact((send) => send(text, values));
   return {
     ...SQLITE_DIALECT,
     ...lifecycle,
-    openWithin: async (transaction) => makeTables(checked(unbound(transaction)), name),
+    openWithin: async (transaction) => prepareWithin(checked(unbound(transaction))),
     now,
     writers: 1,
     run,
@@ -99,7 +108,7 @@ export function sqliteDatabase(
       const found = underlying(transaction);
       // A synchronous callback would be over after an await. Knex has none.
       const own = checked(unbound(found instanceof Promise ? await found : found));
-      if (!isReady()) makeTables(own, name);
+      prepareWithin(own);
       return bindCall(own, call);
     },
     within: (transaction) => async (text, values) => sendWithin(transaction, text, values),
@@ -111,7 +120,7 @@ export function sqliteDatabase(
 }
 
 /** One store's share of a file, which other stores of the process may have open too. */
-function fileHandle(name: string, given: SqliteDriver | undefined) {
+function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMode) {
   const topics = emitter<Parameters<NewsListener>>();
   const warnings = emitter<[StoreWarning]>();
   const user: FileUser = {
@@ -126,13 +135,37 @@ function fileHandle(name: string, given: SqliteDriver | undefined) {
   let migrated: OpenFile | undefined;
   const knownDriver = (path: string): SqliteDriver | undefined =>
     given ? checkedDriver(given) : openFiles().get(path)?.driver;
+  const opened = (): OpenFile => {
+    if (file !== undefined) return file;
+    throw new StoreError("notOpen", `${name} is not open`, "start the scheduler");
+  };
+  const attach = (driver: SqliteDriver, path: string): OpenFile => {
+    openFiles().get(path)?.closeIfDeleted();
+    const shared = openFiles().get(path);
+    if (shared === undefined) return openFile(driver, path, mode, user);
+    // Sharing is never silent: a store whose warnings nobody receives is refused.
+    const isRefused = !user.canWarn() || (mode.lock === "exclusive" && shared.lock === "shared");
+    if (isRefused) throw usedByThisProcess(path);
+    return join(shared, driver, path, user);
+  };
+  let stopWatching: (() => void) | undefined;
   return {
     current: () => file,
-    isReady: () => file !== undefined && file === migrated,
-    opened(): OpenFile {
-      if (file !== undefined) return file;
-      throw new StoreError("notOpen", `${name} is not open`, "start the scheduler");
-    },
+    opened,
+    /** Gives a checked connection the tables, and its transaction the write lock. */
+    prepareWithin: (own: SqliteDatabase): void =>
+      explainingBusy(() => {
+        if (file !== undefined && file === migrated) {
+          if (isInTransaction(own)) lockForWrite(own, false);
+          return;
+        }
+        atomically(own, () => {
+          lockForWrite(own, mode.mayMigrate);
+          // The store is not open yet, so this finds a process that has the file exclusively.
+          if (chosen && path && !openFiles().has(path)) takeLock(chosen, path, mode.lock).close();
+          (mode.mayMigrate ? makeTables : checkMigrated)(own, name);
+        });
+      }),
     /** Returns a caller's connection if it is safe to write with. */
     checked(own: SqliteDatabase): SqliteDatabase {
       path ??= pathOf(name);
@@ -143,19 +176,24 @@ function fileHandle(name: string, given: SqliteDriver | undefined) {
       return own;
     },
     async open(): Promise<void> {
-      path = pathOf(name);
-      const found = chosen ?? knownDriver(path) ?? (await defaultDriver());
+      const target = pathOf(name);
+      path = target;
+      const found = chosen ?? knownDriver(target) ?? (await defaultDriver());
       chosen ??= found;
       const driver = chosen;
-      openFiles().get(path)?.closeIfDeleted();
-      const shared = openFiles().get(path);
-      // Sharing is never silent: a store whose warnings nobody receives is refused.
-      if (shared !== undefined && !user.canWarn()) throw usedByThisProcess(path);
-      file = shared ? join(shared, driver, path, user) : openFile(driver, path, user);
+      const isMissing = !target.startsWith("file:") && !existsSync(target);
+      if (isMissing && !mode.mayMigrate) throw notMigrated(name, "does not exist");
+      const attached = await untilFree(
+        () => {
+          file = attach(driver, target);
+          return file;
+        },
+        (since) => mode.lock === "exclusive" || performance.now() - since > SHARED_LOCK_WAIT_MS,
+      );
       try {
-        await file.ready;
-        file.verify();
-        migrated = file;
+        await attached.ready;
+        attached.verify();
+        migrated = attached;
       } catch (error) {
         throw explained(error);
       }
@@ -169,7 +207,19 @@ function fileHandle(name: string, given: SqliteDriver | undefined) {
       await closing?.commits.settled();
       closing?.leave(user);
     },
-    onNews: topics.listen,
+    /** Other processes are watched only while somebody listens. */
+    onNews(listener: NewsListener): () => void {
+      const end = topics.listen(listener);
+      if (name === IN_MEMORY || mode.lock === "exclusive") return end;
+      const read: Run = async (text, values) => opened().commits.read(text, values);
+      stopWatching ??= watchChanges({ dataVersion: () => file?.dataVersion(), read }, topics.emit);
+      return () => {
+        end();
+        if (topics.hasListeners()) return;
+        stopWatching?.();
+        stopWatching = undefined;
+      };
+    },
     onWarning: warnings.listen,
   };
 }

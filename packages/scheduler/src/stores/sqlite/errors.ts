@@ -1,4 +1,4 @@
-import { StoreError, type StoreErrorCode } from "../../model/errors.ts";
+import { isStoreError, StoreError, type StoreErrorCode } from "../../model/errors.ts";
 
 /** The errors of a database file by SQLite's number and name, and how to fix each. */
 const FILE_ERRORS: readonly (readonly [
@@ -27,8 +27,27 @@ function fileErrorOf(error: unknown): (typeof FILE_ERRORS)[number] | undefined {
   return FILE_ERRORS.find(([known, name]) => known === number || isNamed(name));
 }
 
-/** Whether another connection has locked the file. */
-export const isBusy = (error: unknown): boolean => fileErrorOf(error)?.[1] === "BUSY";
+/** Whether the error, or its cause, says that another connection has locked the file. */
+export function isBusy(error: unknown): boolean {
+  const { cause = error } = error as { cause?: unknown };
+  return fileErrorOf(Object(cause))?.[1] === "BUSY";
+}
+
+/** Calls `work`, which uses a caller's connection, and explains why that found the file busy. */
+export function explainingBusy<T>(work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    if (isStoreError(error) || !isBusy(error)) throw error;
+    throw new StoreError(
+      "inUse",
+      "the transaction cannot write, because another connection is writing or has written " +
+        "since its first read",
+      'run "pragma busy_timeout = 5000" on your connection, and start with "begin immediate"',
+      error,
+    );
+  }
+}
 
 /** Wraps a file error in a `StoreError`, and returns any other unchanged. */
 export function explained(error: unknown): unknown {

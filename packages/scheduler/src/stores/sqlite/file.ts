@@ -1,11 +1,13 @@
 import { StoreError } from "../../model/errors.ts";
-import type { Run } from "../database.ts";
 import type { NewsListener, StoreWarning } from "../notifications.ts";
-import { type Commits, groupCommits, realTimers, untilFree } from "./commits.ts";
+import type { Commits, Contended } from "./commits.ts";
+import { groupCommits, hasTimedOut, realTimers, untilFree } from "./commits.ts";
 import { type Connection, connect, logStillInUse } from "./connection.ts";
 import type { SqliteDriver } from "./driver.ts";
-import { IN_MEMORY, takeLock } from "./lock.ts";
-import { migrateSqlite } from "./migrate.ts";
+import { IN_MEMORY, type Lock, type LockMode, takeLock } from "./lock.ts";
+import { checkMigrated, migrateSqlite } from "./migrate.ts";
+import type { SqliteDatabase } from "./statement.ts";
+import { query } from "./statement.ts";
 
 /** A store that has a file open. */
 export interface FileUser {
@@ -15,15 +17,23 @@ export interface FileUser {
   canWarn(): boolean;
 }
 
+/** How a store opens its file. */
+export interface OpenMode {
+  readonly lock: LockMode;
+  /** Otherwise opening writes nothing. */
+  readonly mayMigrate: boolean;
+}
+
 /** The lock, connection and commit queue that all stores of a process share for one file. */
 export interface OpenFile {
   readonly driver: SqliteDriver;
+  readonly lock: LockMode;
   readonly users: Set<FileUser>;
   /** Resolves when the tables are up to date. */
   readonly ready: Promise<void>;
   readonly commits: Commits;
-  /** Sends a statement in the transaction that `commits` has begun. */
-  readonly run: Run;
+  /** Changes with each commit of another connection. Undefined if it cannot be read now. */
+  dataVersion(): number | undefined;
   /** Throws unless a write on another connection of the same driver would reach the disk. */
   verify(): void;
   /** Makes way for a new database at the same path. Calls of the current users keep failing. */
@@ -33,10 +43,12 @@ export interface OpenFile {
 }
 
 /** The number changes with `OpenFile` or the schema: other releases may be in the process. */
-const REGISTRY = /* @__PURE__ */ Symbol.for("@mesh/scheduler/sqlite-files/2");
+const REGISTRY = /* @__PURE__ */ Symbol.for("@mesh/scheduler/sqlite-files/3");
 /** How often an idle store checks its lock and its log. */
 const CHECK_MS = 1_000;
-/** Leases and reservations ended with the process that had the file. Remote assignments did not. */
+const FIND_CLAIMED = `select 1 from mesh_jobs where lease_expires_at > 0
+  union all select 1 from mesh_jobs where reserved_until > 0 limit 1`;
+/** Leases and reservations end with their process. Remote assignments do not. */
 const FREE_CLAIMED = `
   update mesh_jobs set lease_expires_at = 0 where lease_expires_at is not null;
   update mesh_jobs set reserved_until = 0 where reserved_until is not null`;
@@ -49,19 +61,32 @@ export function openFiles(): Map<string, OpenFile> {
   return global[REGISTRY];
 }
 
-export function openFile(driver: SqliteDriver, path: string, first: FileUser): OpenFile {
+export function openFile(
+  driver: SqliteDriver,
+  path: string,
+  mode: OpenMode,
+  first: FileUser,
+): OpenFile {
   const users = new Set([first]);
-  const guarded = guardedConnection(driver, path, {
+  const lock = takeLock(driver, path, mode.lock);
+  const guarded = guardedConnection(driver, path, lock, {
     warn(warning) {
       for (const user of users) user.warn(warning);
     },
     canWarn: () => [...users].some((user) => user.canWarn()),
   });
-  let writer: Connection;
-  const commits = groupCommits(() => {
-    writer = guarded.writable();
-    return writer;
-  });
+  const contended: Contended = {
+    connection: guarded.writable,
+    isLockedHere: () => guarded.current()?.isLockedHere() === true,
+    announceWait: lock.touch,
+    hasWaiter: lock.wasTouched,
+  };
+  const commits = groupCommits(contended);
+  const prepareTables = (): void => {
+    const { database } = guarded.writable();
+    if (mode.mayMigrate) migrateSqlite(database, path, () => freeClaimed(database, lock));
+    else checkMigrated(database, path);
+  };
   const timer = realTimers.setInterval(() => {
     try {
       if (commits.isIdle()) guarded.writable();
@@ -77,15 +102,20 @@ export function openFile(driver: SqliteDriver, path: string, first: FileUser): O
   };
   const file: OpenFile = {
     driver,
+    lock: mode.lock,
     users,
-    ready: untilFree(() => {
-      const { database } = guarded.writable();
-      migrateSqlite(database, path);
-      // Nobody else has the file, so whoever had claimed these Jobs is dead.
-      database.exec(FREE_CLAIMED);
+    ready: untilFree(prepareTables, (since) => {
+      contended.announceWait();
+      return hasTimedOut(contended, since);
     }),
     commits,
-    run: async (text, values) => writer.all(text, values),
+    dataVersion() {
+      try {
+        return guarded.current()?.dataVersion();
+      } catch {
+        return undefined;
+      }
+    },
     verify: guarded.verify,
     closeIfDeleted() {
       if (guarded.isDeleted()) close();
@@ -99,13 +129,21 @@ export function openFile(driver: SqliteDriver, path: string, first: FileUser): O
   return file;
 }
 
+/**
+ * If no other process has the file, whoever had claimed a Job is dead. Otherwise leases have to
+ * expire. Call it in a write transaction, so that a process that starts now cannot claim yet.
+ */
+function freeClaimed(database: SqliteDatabase, lock: Lock): void {
+  if (query(database, FIND_CLAIMED).length > 0 && lock.isAlone()) database.exec(FREE_CLAIMED);
+}
+
 /** Holds the lock and a connection, and restores either when it is lost. */
 function guardedConnection(
   driver: SqliteDriver,
   path: string,
+  lock: Lock,
   { warn, canWarn }: Omit<FileUser, "notify">,
 ) {
-  const lock = takeLock(driver, path);
   let connection: Connection | undefined;
   let isClosed = false;
   let hasWarned = false;
@@ -123,6 +161,7 @@ function guardedConnection(
     return connection;
   };
   return {
+    current: () => connection,
     verify(): void {
       if (connection !== undefined) intact();
     },

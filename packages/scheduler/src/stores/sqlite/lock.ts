@@ -1,32 +1,82 @@
+// Schedulers hold a shared lock on `FILE-lock`. Whoever must have the file alone holds it
+// exclusively: a fleet's server, `lockSqlite`, and releases that allowed only one process.
+
+import { statSync, utimesSync } from "node:fs";
 import { StoreError } from "../../model/errors.ts";
 import type { SqliteDriver } from "./driver.ts";
 import { explained, isBusy } from "./errors.ts";
-import { descriptorsOf, holdsWriteLock, inodeAt, isSameInode, realPath } from "./inodes.ts";
+import { descriptorsOf, holdsLock, inodeAt, isSameInode, realPath } from "./inodes.ts";
 
-/** Keeps other processes' schedulers off a database. It ends with the process. */
+export type LockMode = "shared" | "exclusive";
+
+/** A lock on a database. It ends with the process. */
 export interface Lock {
-  /** Takes the lock again if it was lost. Throws if another process has taken it meanwhile. */
+  /** Takes the lock again if it was lost. Throws if another process excludes this one now. */
   renew(): void;
+  /**
+   * Whether no other process holds the lock. Asking releases it for a moment, so only ask in a
+   * write transaction, which keeps others from asking too.
+   */
+  isAlone(): boolean;
+  /** Sets the lock file's timestamp, which tells others that a process waits to write. */
+  touch(): void;
+  wasTouched(withinMs: number): boolean;
   close(): void;
 }
 
 export const IN_MEMORY = ":memory:";
 
+const NO_LOCK: Lock = {
+  renew() {},
+  isAlone: () => true,
+  touch() {},
+  wasTouched: () => false,
+  close() {},
+};
+
 /** Locks the database at a real path, through a separate file so that others can still write. */
-export function takeLock(Driver: SqliteDriver, path: string): Lock {
-  if (path === IN_MEMORY) return { renew: () => undefined, close: () => undefined };
+export function takeLock(Driver: SqliteDriver, path: string, mode: LockMode): Lock {
+  if (path === IN_MEMORY) return NO_LOCK;
+  const file = lockFileOf(path);
   // Asking SQLite would release a lock that this process holds through another driver.
-  if (descriptorsOf(inodeAt(lockFileOf(path))).some(holdsWriteLock)) throw usedByThisProcess(path);
-  let current: ReturnType<typeof acquire> | undefined = acquire(Driver, path);
+  if (descriptorsOf(inodeAt(file)).some(holdsLock)) throw usedByThisProcess(path);
+  let current: ReturnType<typeof acquire> | undefined = acquire(Driver, path, mode);
   const close = (): void => {
     current?.connection.close();
     current = undefined;
   };
+  const renew = (): void => {
+    if (current?.isIntact()) return;
+    close();
+    current = acquire(Driver, path, mode);
+  };
   return {
-    renew() {
-      if (current?.isIntact()) return;
+    renew,
+    isAlone() {
+      if (mode === "exclusive") return true;
       close();
-      current = acquire(Driver, path);
+      try {
+        acquire(Driver, path, "exclusive").connection.close();
+        return true;
+      } catch {
+        return false;
+      } finally {
+        renew();
+      }
+    },
+    touch() {
+      try {
+        utimesSync(file, Date.now() / 1000, Date.now() / 1000);
+      } catch {
+        // Only its owner may. Another user's process still gets the write lock when it is free.
+      }
+    },
+    wasTouched(withinMs) {
+      try {
+        return Math.abs(Date.now() - statSync(file).mtimeMs) < withinMs;
+      } catch {
+        return false;
+      }
     },
     close,
   };
@@ -39,21 +89,35 @@ export function usedByThisProcess(path: string): StoreError {
 
 const lockFileOf = (path: string) => `${realPath(path)}-lock`;
 
-function acquire(Driver: SqliteDriver, path: string) {
+const STATEMENTS: Readonly<Record<LockMode, string>> = {
+  shared: "begin; select 1 from sqlite_master",
+  exclusive: "pragma locking_mode = exclusive; begin exclusive",
+};
+
+function acquire(Driver: SqliteDriver, path: string, mode: LockMode) {
   const file = lockFileOf(path);
   let connection: InstanceType<SqliteDriver> | undefined;
   try {
     connection = new Driver(file);
-    connection.exec("pragma busy_timeout = 0; pragma locking_mode = exclusive; begin exclusive");
+    connection.exec(`pragma busy_timeout = 0; ${STATEMENTS[mode]}`);
   } catch (error) {
     connection?.close();
-    if (!isBusy(error)) throw explained(error);
-    const help = "use PostgreSQL for several processes, or end the other one";
-    throw new StoreError("inUse", `another process uses ${path}`, help, error);
+    throw isBusy(error) ? usedByAnotherProcess(path, mode, error) : explained(error);
   }
   const inode = inodeAt(file);
-  const descriptors = descriptorsOf(inode).filter(holdsWriteLock);
+  const descriptors = descriptorsOf(inode).filter(holdsLock);
   // Deleting the file ends the lock, and so does reading it anywhere in this process.
-  const isIntact = () => isSameInode(inodeAt(file), inode) && descriptors.every(holdsWriteLock);
+  const isIntact = () => isSameInode(inodeAt(file), inode) && descriptors.every(holdsLock);
   return { connection, isIntact };
+}
+
+function usedByAnotherProcess(path: string, mode: LockMode, cause: unknown): StoreError {
+  if (mode === "exclusive") {
+    const help = "stop every other process that has it open";
+    return new StoreError("inUse", `another process uses ${path}`, help, cause);
+  }
+  const help =
+    "stop that process: it is an earlier release of @mesh/scheduler, a fleet server, " +
+    "or one that uses lockSqlite or { exclusive: true }";
+  return new StoreError("inUse", `another process uses ${path} exclusively`, help, cause);
 }

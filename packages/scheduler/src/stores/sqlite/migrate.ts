@@ -42,11 +42,12 @@ export function migrationSql(): string {
   return `${statements.join(";\n")};\n`;
 }
 
-/** Brings the tables up to date, all steps in one transaction. */
-export function migrateSqlite(database: SqliteDatabase, file: string): void {
+/** Brings the tables up to date and then calls `finish`, all in one write transaction. */
+export function migrateSqlite(database: SqliteDatabase, file: string, finish: () => void): void {
   database.exec("begin immediate");
   try {
     makeTables(database, file);
+    finish();
     database.exec("commit");
   } catch (error) {
     try {
@@ -55,6 +56,35 @@ export function migrateSqlite(database: SqliteDatabase, file: string): void {
       // A full disk has already rolled it back.
     }
     throw migrationError(`the tables in ${file}`, error);
+  }
+}
+
+/** Throws unless the tables are those of this release. It writes nothing. */
+export function checkMigrated(database: SqliteDatabase, file: string): void {
+  const hasSteps = query(database, `select 1 from pragma_table_info('${STEPS_TABLE}')`).length > 0;
+  const [last] = hasSteps ? query(database, `select max(step) as step from ${STEPS_TABLE}`) : [];
+  const step = Number(last?.step ?? 0);
+  const { latestStep, newer } = targetOf(file);
+  if (step > latestStep) throw new StoreError("newer", newer.reason, newer.help);
+  if (step === latestStep) return;
+  throw notMigrated(file, step === 0 ? "has no Mesh tables" : "is from an older release");
+}
+
+export function notMigrated(file: string, state: string): StoreError {
+  const help = "check the path, or open the file once without { migrate: false }";
+  return new StoreError("missingTables", `${file} ${state}, and migrate is false`, help);
+}
+
+/**
+ * Takes the write lock in a caller's transaction, within its own busy timeout. Once a transaction
+ * has read, SQLite does not wait for that lock, and refuses it after another's commit.
+ */
+export function lockForWrite(own: SqliteDatabase, mayMigrate: boolean): void {
+  try {
+    own.exec(`delete from ${STEPS_TABLE} where false`);
+  } catch (error) {
+    if (!/no such table/.test((error as Error).message)) throw error;
+    if (mayMigrate) own.exec(createStepsTable(STEPS_TABLE));
   }
 }
 

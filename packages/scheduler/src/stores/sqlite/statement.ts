@@ -48,7 +48,7 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
       return "?";
     }),
   );
-  const isQuery = /^(select|with)\b|\breturning\b/.test(own);
+  const isQuery = /^(select|with|pragma)\b|\breturning\b/.test(own);
   const valuesOf = (values: readonly unknown[], item: Row = {}) =>
     sources.map((source) => asValue(typeof source === "number" ? values[source] : item[source]));
   const [, into, one] = PLAIN_INSERT.exec(own) ?? [];
@@ -84,6 +84,11 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
     return [];
   };
 }
+
+/** Whether a statement is certain to write nothing. */
+export const isRead = (text: string): boolean =>
+  /^\s*select\b/.test(text) ||
+  (/^\s*with\b/.test(text) && !/\b(insert|update|delete|replace)\b/i.test(text));
 
 /** The rows of a statement without parameters. */
 export const query = (database: SqliteDatabase, text: string): readonly Row[] =>

@@ -74,7 +74,7 @@ export function checkInTransaction(own: SqliteDatabase): void {
   if (!isInTransaction(own)) throw refusal("is not an open transaction: begin one first");
 }
 
-function isInTransaction(own: SqliteDatabase): boolean {
+export function isInTransaction(own: SqliteDatabase): boolean {
   const { isTransaction, inTransaction } = own as unknown as Record<string, unknown>;
   const reported = isTransaction ?? inTransaction;
   if (typeof reported === "boolean") return reported;

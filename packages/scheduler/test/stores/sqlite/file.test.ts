@@ -35,7 +35,7 @@ const tablesOf = (file: string): unknown[] => {
   return (rows as { name: string }[]).map(({ name }) => name).filter((name) => /^mesh/.test(name));
 };
 
-it("a second process on the same file is refused, until the first is dead", async () => {
+it("the file is refused while an earlier release has it, until that is dead", async () => {
   const file = newFile();
   const hold = `const guard = new (require("@photostructure/sqlite").DatabaseSync)(process.argv[1]);
     guard.exec("pragma locking_mode = exclusive; begin exclusive");
@@ -44,7 +44,7 @@ it("a second process on the same file is refused, until the first is dead", asyn
   const other = spawn(process.execPath, ["-e", hold, `${file}-lock`], { cwd: import.meta.dirname });
   onTestFinished(() => void other.kill("SIGKILL"));
   await once(other.stdout, "data");
-  expect(await failure(file)).toMatch(/another process uses .*\nhelp: use PostgreSQL for several/);
+  expect(await failure(file)).toMatch(/another process uses .* exclusively\nhelp: stop that/);
   writeFileSync(file, "");
   symlinkSync(file, `${file}-link`);
   expect(await failure(`${file}-link`)).toMatch(/another process uses/);
@@ -111,7 +111,7 @@ it("a write that waits for the caller's transaction does not block the event loo
   const rows = await store.database?.transact((run) =>
     run("select * from pragma_busy_timeout", []),
   );
-  expect(rows?.[0]?.timeout).toBeLessThan(150);
+  expect(rows?.[0]?.timeout).toBe(0);
 });
 
 it("a run that failed before the ledger recorded failures is found after an upgrade", async () => {

@@ -12,6 +12,8 @@ it.each([
   ["a.db", { drivr: DatabaseSync }, /drivr/],
   ["a.db", { driver: "better-sqlite3" }, /driver: must be a database class/],
   ["a.db", { now: 5 }, /now: must be a function/],
+  ["a.db", { exclusive: "yes" }, /exclusive: must be true or false/],
+  ["a.db", { migrate: 0 }, /migrate: must be true or false/],
   ["a.db", null, /invalid options/],
 ])("sqliteStore(%j, %j) is refused", (file, options, message) => {
   const call = () => sqliteStore(file, options as never);

@@ -1,0 +1,165 @@
+// To the store, another connection looks like another process. The system tests start real ones.
+
+import { existsSync, statSync, utimesSync } from "node:fs";
+import { performance } from "node:perf_hooks";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { realTimers } from "../../../src/stores/sqlite/commits.ts";
+import { connectionTo, newFile, onLockWait, schedulerOn } from "../../support/sqlite.ts";
+import { waitUntil } from "../../support/time.ts";
+
+vi.setConfig({ testTimeout: 30_000 });
+
+async function withOneJob() {
+  const file = newFile();
+  const store = sqliteStore(file);
+  const made = schedulerOn(store);
+  await made.enqueue("first");
+  return { file, store, other: connectionTo(file), ...made };
+}
+
+function mock<T extends { mockRestore(): void }>(spy: T): T {
+  onTestFinished(() => spy.mockRestore());
+  return spy;
+}
+
+/** Each reading of the monotonic clock is this much later. */
+function hurry(stepMs: number): () => number {
+  const began = performance.now();
+  let elapsedMs = 0;
+  mock(vi.spyOn(performance, "now")).mockImplementation(() => {
+    elapsedMs += stepMs;
+    return began + elapsedMs;
+  });
+  return () => elapsedMs;
+}
+
+describe("while another connection writes", () => {
+  it("reads return, and writes wait for its commit", async () => {
+    const { other, scheduler, enqueue } = await withOneJob();
+    other.exec("begin immediate; delete from mesh_jobs");
+    const waiting = enqueue("second");
+    expect((await scheduler.jobs()).items).toMatchObject([{ id: "first" }]);
+    other.exec("commit");
+    await waiting;
+    expect((await scheduler.jobs()).items).toMatchObject([{ id: "second" }]);
+  });
+
+  it("a write fails in the end, and the next one works", async () => {
+    const { other, enqueue } = await withOneJob();
+    other.exec("begin immediate");
+    hurry(1_000);
+    await expect(enqueue("second")).rejects.toMatchObject({ code: "inUse" });
+    other.exec("commit");
+    expect(await enqueue("second")).toMatchObject({ isNew: true });
+  });
+
+  it("a waiting write announces itself", async () => {
+    const { file, other, enqueue } = await withOneJob();
+    utimesSync(`${file}-lock`, 1, 1);
+    other.exec("begin immediate");
+    onLockWait(() => other.exec("commit"));
+    await enqueue("second");
+    expect(statSync(`${file}-lock`).mtimeMs).toBeGreaterThan(1_000);
+  });
+
+  it.each(["begin", "select 1"])("a caller's connection after %s is told to wait", async (sql) => {
+    const { file, other, enqueue } = await withOneJob();
+    other.exec("begin immediate");
+    const own = connectionTo(file);
+    own.exec(sql);
+    const error = { code: "inUse", message: expect.stringMatching(/help: .*busy_timeout/) };
+    await expect(enqueue("second", own)).rejects.toMatchObject(error);
+    expect(own.prepare("pragma busy_timeout").all()).toEqual([{ timeout: 0 }]);
+  });
+});
+
+it("a store pauses between transactions only while another process waits", async () => {
+  const { file, store } = await withOneJob();
+  hurry(10);
+  mock(vi.spyOn(Date, "now")).mockReturnValue(5_000);
+  const pauses = mock(vi.spyOn(realTimers, "setTimeout"));
+  await store.setPause(undefined);
+  expect(pauses).toHaveBeenCalledTimes(0);
+  utimesSync(`${file}-lock`, 5, 5);
+  await store.setPause(undefined);
+  expect(pauses).toHaveBeenCalledTimes(1);
+});
+
+it("a call takes the write lock of a deferred transaction before it reads", async () => {
+  const { file, other, scheduler } = await withOneJob();
+  const own = connectionTo(file);
+  own.exec("begin");
+  const cancelled = scheduler.cancel("first", { transaction: own });
+  expect(() => other.exec("update mesh_jobs set priority = 1")).toThrow(/locked/);
+  expect(await cancelled).toBe(true);
+});
+
+it("a log that has grown large is emptied before the next write", async () => {
+  const { file, other, enqueue } = await withOneJob();
+  other.exec("pragma synchronous = off; create table large as select zeroblob(17000000)");
+  await enqueue("second");
+  expect(statSync(`${file}-wal`).size).toBeLessThan(1_000_000);
+});
+
+it("commits of others are announced, and heartbeats do not ask for heartbeats", async () => {
+  const { store, other } = await withOneJob();
+  await store.claimJobs({ works: ["a"], worker: "w", limit: 1, leaseMs: 60_000 });
+  const seen: string[] = [];
+  onTestFinished(store.onNews((topic, works) => void seen.push([topic, works].join())));
+  const topicsAfter = async (sql: string): Promise<string[]> => {
+    other.exec(sql);
+    await waitUntil(() => seen.includes("schedules,"));
+    return seen.splice(0).filter((topic) => /^(jobs|changes)/.test(topic));
+  };
+  await topicsAfter("create table orders (id)");
+  expect(await topicsAfter("update mesh_jobs set lease_expires_at = 9e12")).toEqual(["jobs,"]);
+  for (const sql of [
+    "update mesh_jobs set version = version + 1, history = '{}'",
+    "insert into mesh_handlers (work) values ('b')",
+    "insert into mesh_workers values ('w', 'host', 1, '[]', 1, 1, 1, 2)",
+  ]) {
+    expect(await topicsAfter(sql)).toEqual(["jobs,", "changes,"]);
+  }
+  const release = "update mesh_jobs set worker = null, lease_expires_at = null, due_at = 1";
+  expect(await topicsAfter(release)).toContain("jobs,a");
+});
+
+describe("migrate: false", () => {
+  it("refuses a missing file, and does not create it", async () => {
+    const file = newFile();
+    const opening = sqliteStore(file, { migrate: false }).open();
+    await expect(opening).rejects.toMatchObject({ code: "missingTables" });
+    expect([file, `${file}-lock`].filter(existsSync)).toEqual([]);
+  });
+
+  it.each([
+    ["create table orders (id)", /has no Mesh tables/],
+    [`${migrationSql()} delete from mesh_steps where step > 3`, /is from an older release/],
+    [`${migrationSql()} insert into mesh_steps values (1000)`, /newer release/],
+  ])("refuses other tables, also in a transaction (%#)", async (sql, message) => {
+    const file = newFile();
+    const own = connectionTo(file);
+    own.exec(sql);
+    const schema = () => own.prepare("select name from sqlite_master").all();
+    const before = schema();
+    const { enqueue } = schedulerOn(sqliteStore(file, { migrate: false }));
+    await expect(enqueue("a")).rejects.toThrow(message);
+    await expect(enqueue("a", own)).rejects.toThrow(message);
+    expect(schema()).toEqual(before);
+  });
+
+  it("opens while another connection writes", async () => {
+    const { file, other, scheduler } = await withOneJob();
+    await scheduler.stop();
+    other.exec("begin immediate");
+    const reader = schedulerOn(sqliteStore(file, { migrate: false })).scheduler;
+    expect(await reader.job("first")).toMatchObject({ status: "pending" });
+  });
+});
+
+it("an exclusive store does not join a file that this process shares", async () => {
+  const { file } = await withOneJob();
+  const { enqueue } = schedulerOn(sqliteStore(file, { exclusive: true }));
+  await expect(enqueue("second")).rejects.toThrow(/this process already uses/);
+});
