@@ -125,6 +125,24 @@ it("a process that writes without a pause lets another in", async () => {
   expect(inOtherProcess(file, "select count(*) from mesh_jobs where work = 'quick'")).toEqual([21]);
 });
 
+it("processes that write without a pause let in a connection that waits inside SQLite", async () => {
+  const file = newFile();
+  const busy = Array.from({ length: 3 }, () => processOn(file));
+  const keepWriting = `${enqueue("first")};
+    void (async () => {
+      for (;;) await scheduler.enqueueMany(Array(200).fill({ work: "other" }));
+    })();`;
+  await Promise.all(busy.map(({ run }) => run(keepWriting)));
+  await processOn(file).run(`const own = new DatabaseSync(file, { timeout: 30_000 });
+    own.exec("create table orders (id)");
+    const last = () => own.prepare("select max(rowid) as id from mesh_jobs").get().id;
+    for (let i = 0; i < 5; i += 1) {
+      own.exec("insert into orders values (1)");
+      for (const before = last(); last() === before; ) await new Promise(setImmediate);
+    }`);
+  expect(inOtherProcess(file, "select count(*) from orders")).toEqual([5]);
+});
+
 /** What releases that allowed only one process run first. */
 const EARLIER_RELEASE = `globalThis.lock?.close();
   globalThis.lock = new DatabaseSync(file + "-lock");

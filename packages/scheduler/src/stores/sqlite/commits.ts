@@ -8,6 +8,7 @@ import { StoreError } from "../../model/errors.ts";
 import type { Row, Run } from "../database.ts";
 import type { Connection } from "./connection.ts";
 import { explained, isBusy } from "./errors.ts";
+import { quietPeriods } from "./quiet-periods.ts";
 
 /** Copied on load: fake timers replace the globals, and some also patch `node:timers`. */
 export const realTimers = { ...timers };
@@ -65,6 +66,12 @@ export function groupCommits(file: Contended): Commits {
   let turnBeganAt = performance.now();
   const pending = new Set<Promise<unknown>>();
   const run: Run = async (text, values) => writer.all(text, values);
+  const quiet = quietPeriods();
+  const waitForTurn = async (ms: number): Promise<void> => {
+    const began = performance.now();
+    await sleep(ms);
+    quiet.recordWait(began, performance.now());
+  };
 
   /** Returns the items that are left, and since when they have found the file busy. */
   const attempt = async <T extends Item<unknown>>(
@@ -87,8 +94,9 @@ export function groupCommits(file: Contended): Commits {
   };
   const runAll = async (): Promise<void> => {
     while (writes.length + reads.length > 0) {
-      if (writes.length > 0 && mustGiveWay()) await sleep(GIVE_WAY_MS);
-      const batch = writes.splice(0, writes[0]?.isRetry ? 1 : Infinity);
+      if (writes.length > 0 && mustGiveWay()) await waitForTurn(GIVE_WAY_MS);
+      const isQuiet = writes.length > 0 && quiet.includes(performance.now());
+      const batch = isQuiet ? [] : writes.splice(0, writes[0]?.isRetry ? 1 : Infinity);
       const queries = reads.splice(0);
       const written = await attempt(batch, (connection) => {
         writer = connection;
@@ -103,7 +111,8 @@ export function groupCommits(file: Contended): Commits {
       }
       const since = written.since ?? read.since;
       // Callers must not resume in the middle of the next transaction.
-      await (since === undefined ? nextTurn() : sleep(retryMs(since)));
+      if (since !== undefined) await waitForTurn(retryMs(since));
+      else await (isQuiet ? sleep(RETRY_MS.max) : nextTurn());
     }
     running = undefined;
   };

@@ -5,6 +5,7 @@ import { performance } from "node:perf_hooks";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
 import { realTimers } from "../../../src/stores/sqlite/commits.ts";
+import { quietPeriods } from "../../../src/stores/sqlite/quiet-periods.ts";
 import { connectionTo, newFile, onLockWait, schedulerOn } from "../../support/sqlite.ts";
 import { waitUntil } from "../../support/time.ts";
 
@@ -84,6 +85,44 @@ it("a store pauses between transactions only while another process waits", async
   utimesSync(`${file}-lock`, 5, 5);
   await store.setPause(undefined);
   expect(pauses).toHaveBeenCalledTimes(1);
+});
+
+describe("quiet periods", () => {
+  it.each([
+    [99, 1_000, false],
+    [100, 999, false],
+    [100, 1_000, true],
+    [100, 1_149, true],
+    [100, 1_150, false],
+    [100, 2_000, false],
+  ])("after a wait of %i ms in the first second, %i ms is in one: %s", (waitMs, at, expected) => {
+    for (const originMs of [0, 7_345]) {
+      const quiet = quietPeriods(originMs);
+      const local = (ms: number) => 60_000 + ms - originMs;
+      quiet.recordWait(local(500), local(500 + waitMs));
+      expect(quiet.includes(local(at))).toBe(expected);
+    }
+  });
+
+  it("a store that keeps waiting stops trying for part of each second", async () => {
+    const { file, other, scheduler, enqueue } = await withOneJob();
+    const began = performance.now();
+    let elapsedMs = 0;
+    mock(vi.spyOn(performance, "now")).mockImplementation(() => began + elapsedMs);
+    const steps: boolean[] = [];
+    mock(vi.spyOn(realTimers, "setTimeout")).mockImplementation((resume) => {
+      // Each try announces itself with a timestamp.
+      steps.push(statSync(`${file}-lock`).mtimeMs > 1_000);
+      utimesSync(`${file}-lock`, 1, 1);
+      elapsedMs += 50;
+      if (steps.length === 80) other.exec("commit");
+      return realTimers.setImmediate(resume) as never;
+    });
+    other.exec("begin immediate");
+    await enqueue("second");
+    expect(steps.slice(40, 80).filter((hasTried) => !hasTried)).toHaveLength(6);
+    expect((await scheduler.jobs()).items).toHaveLength(2);
+  });
 });
 
 it("a call takes the write lock of a deferred transaction before it reads", async () => {
