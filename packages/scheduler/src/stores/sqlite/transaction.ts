@@ -25,7 +25,11 @@ export function underlying(transaction: unknown): unknown {
   const builder = Object(transaction) as Builder;
   if (builder.prepare !== undefined) return transaction;
   if (builder.withoutPlugins !== undefined) {
-    throw refusal("of Kysely hides its connection: pass the database that SqliteDialect was given");
+    throw refusal(
+      "of Kysely does not expose its SQLite connection\n" +
+        "help: inside the same callback, pass { transaction: database }, the connection in " +
+        "new SqliteDialect({ database }): the call still commits or rolls back with Kysely",
+    );
   }
   if (builder.client?.acquireConnection === undefined)
     return builder.session?.client ?? transaction;
