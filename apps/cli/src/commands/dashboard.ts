@@ -9,7 +9,7 @@ import type { Surroundings } from "../runtime/surroundings.ts";
 
 interface Flags {
   readonly databaseUrl?: string;
-  readonly schema: string;
+  readonly schema?: string;
   readonly port: string;
   readonly readOnly?: boolean;
   readonly redact?: readonly string[];
@@ -19,13 +19,13 @@ const NOTES = `
 It listens on 127.0.0.1 without authentication, runs no Jobs and never migrates.
 Your service's redact option does not apply here: repeat it with --redact.`;
 
-/** `mesh dashboard`: the dashboard of an existing PostgreSQL store of `@mesh/scheduler`. */
+/** `mesh dashboard`: the dashboard of an existing store of `@mesh/scheduler`. */
 export function addDashboardCommand(program: Command, s: Surroundings): void {
   program
     .command("dashboard")
-    .description("Serve the dashboard of a scheduler's PostgreSQL store")
-    .option("--database-url <url>", "PostgreSQL URL (default: MESH_DATABASE_URL)")
-    .option("--schema <name>", "schema of the store", "mesh")
+    .description("Serve the dashboard of a scheduler's PostgreSQL or SQLite store")
+    .option("--database-url <url>", "PostgreSQL URL or SQLite file (default: MESH_DATABASE_URL)")
+    .option("--schema <name>", "PostgreSQL schema of the store (default: mesh)")
     .option("--port <n>", "loopback port, 0 for any", "7380")
     .option("--read-only", "refuse all changes")
     .option("--redact <field>", "hide a field from display and search; may be repeated", several)
@@ -38,6 +38,7 @@ export function addDashboardCommand(program: Command, s: Surroundings): void {
       "after",
       examples(
         "mesh dashboard --database-url postgres://app@localhost/shop",
+        "mesh dashboard --database-url ./jobs.db",
         "mesh dashboard --read-only --redact password --redact card.number",
       ),
     )
@@ -47,8 +48,10 @@ export function addDashboardCommand(program: Command, s: Surroundings): void {
       const bounds = { option: "--port", least: 0, most: 65_535, usual: 7381 };
       const options = {
         port: parseCount(hideDatabaseUrl(flags.port), bounds),
-        database: parseDatabaseUrl(flags.databaseUrl ?? s.env.MESH_DATABASE_URL ?? ""),
-        schema: flags.schema,
+        database: parseDatabaseUrl(flags.databaseUrl ?? s.env.MESH_DATABASE_URL ?? "", {
+          schema: flags.schema,
+          folder: s.workingDirectory,
+        }),
         isReadOnly: flags.readOnly === true,
         redact: flags.redact?.map(checkSingleField),
         isJson: output === "json",

@@ -2,26 +2,16 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  createScheduler,
-  isCallError,
-  type Scheduler,
-  type Store,
-  toExpress,
-} from "@mesh/scheduler";
-import { postgresStore } from "@mesh/scheduler/postgres";
-import pg from "pg";
-import { badInput, cannot } from "../errors/command-error.ts";
-import { hideDatabaseUrl } from "../errors/report.ts";
+import { createScheduler, type Scheduler, toExpress } from "@mesh/scheduler";
+import { cannot } from "../errors/command-error.ts";
 import { paintFor } from "../output/paint.ts";
 import { fieldLines } from "../output/table.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 import type { DatabaseAddress } from "./database-url.ts";
-import { preflight } from "./preflight.ts";
+import { checkingFlag, type Source } from "./source.ts";
 
 interface DashboardOptions {
   readonly database: DatabaseAddress;
-  readonly schema: string;
   readonly port: number;
   readonly isReadOnly: boolean;
   readonly redact: readonly string[] | undefined;
@@ -39,45 +29,38 @@ const CLOSE_MS = 2_000;
 /** Serves the dashboard until a signal arrives. */
 export async function runDashboard(s: Surroundings, options: DashboardOptions): Promise<void> {
   const stopped = s.stopAsked().then(() => undefined);
-  const pool = new pg.Pool({
-    connectionString: options.database.connectionString,
-    application_name: "mesh-dashboard",
-    max: 6,
-    connectionTimeoutMillis: 5_000,
-    query_timeout: 15_000,
-    keepAlive: true,
-  });
+  const source = await sourceOf(options.database);
   let dashboard: Dashboard | undefined;
   try {
-    dashboard = await Promise.race([openDashboard(pool, s, options), stopped]);
+    dashboard = await Promise.race([openDashboard(source, s, options), stopped]);
     if (dashboard === undefined) return;
     const server = await serveOnLoopback(dashboard.scheduler.handler, options.port);
-    announce(s, options, server.url, dashboard);
+    announce(s, { ...source, ...options }, server.url, dashboard);
     await stopped;
     server.close();
   } finally {
-    const closed = Promise.resolve(dashboard?.scheduler.stop()).then(() => pool.end());
+    const closed = Promise.resolve(dashboard?.scheduler.stop()).then(source.close);
     await Promise.race([closed, sleep(CLOSE_MS, undefined, { ref: false })]);
   }
 }
 
+/** Loads only the driver that is needed. */
+async function sourceOf(database: DatabaseAddress): Promise<Source> {
+  return database.kind === "sqlite"
+    ? (await import("./sqlite-file.ts")).sqliteSource(database.file)
+    : (await import("./postgres-schema.ts")).postgresSource(database);
+}
+
 /** The scheduler is never started, so it runs, decides and prunes nothing. */
 async function openDashboard(
-  pool: pg.Pool,
+  source: Source,
   { zones }: Surroundings,
-  { database, schema, isReadOnly, redact }: DashboardOptions,
+  { isReadOnly, redact }: DashboardOptions,
 ): Promise<Dashboard> {
-  const store = checkingFlag("--schema", "shop_jobs", () =>
-    postgresStore(pool, { schema, migrate: false }),
-  );
-  const found = await preflight(pool, store, { schema, label: database.label });
-  let readOnlyReason: string | undefined;
-  if (isReadOnly) readOnlyReason = "--read-only";
-  else if (found.isSessionReadOnly) readOnlyReason = "a standby or read-only session";
-  else if (!found.canWrite) readOnlyReason = "the role may not write";
+  const { store, readOnlyReason } = await source.open(isReadOnly);
   const scheduler = checkingFlag("--redact", "card.number", () =>
     createScheduler({
-      store: readOnlyReason === undefined ? store : forReading(store, pool),
+      store,
       authorize: () => (readOnlyReason === undefined ? true : "read"),
       // The dashboard shows its own errors, and the store's warnings are advice for workers.
       onEvent: () => undefined,
@@ -88,42 +71,20 @@ async function openDashboard(
   return { scheduler, readOnlyReason };
 }
 
-/** A reader may be unable to lock rows or LISTEN. Without notifications, the dashboard polls. */
-function forReading(store: Store, pool: pg.Pool): Store {
-  const connection = { query: (text: string, values: unknown[]) => pool.query(text, values) };
-  return {
-    ...store,
-    // `why` is an edit that changes nothing, which takes no lock on a caller's connection.
-    editSchedule: (key, edit) => store.editSchedule(key, edit, connection),
-    onNews: () => () => undefined,
-  };
-}
-
-/** Reports an option that the library refuses as an error in the flag that supplied it. */
-function checkingFlag<T>(flag: string, example: string, create: () => T): T {
-  try {
-    return create();
-  } catch (error) {
-    if (!isCallError(error)) throw error;
-    const message = `${flag}: ${hideDatabaseUrl(error.message)}`;
-    throw badInput("usage.dashboard", message, `for example ${flag} ${example}`);
-  }
-}
-
 function announce(
   { terminal }: Surroundings,
-  { database, schema, isJson }: DashboardOptions,
+  { label, schema, isJson }: Source & DashboardOptions,
   url: string,
   { readOnlyReason }: Dashboard,
 ): void {
   const isReadOnly = readOnlyReason !== undefined;
   const fields = [
     ["dashboard", url],
-    ["database", `${database.label}, schema ${schema}`],
+    ["database", schema === undefined ? label : `${label}, schema ${schema}`],
     ["access", isReadOnly ? `read-only (${readOnlyReason})` : "read and write"],
   ] as const;
   const lines = isJson
-    ? [JSON.stringify({ url, database: database.label, schema, isReadOnly })]
+    ? [JSON.stringify({ url, database: label, schema, isReadOnly })]
     : [...fieldLines(fields, paintFor(terminal)), "Press Ctrl-C to stop."];
   for (const line of lines) terminal.out(line);
 }

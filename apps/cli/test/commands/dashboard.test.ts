@@ -1,6 +1,13 @@
-import { describe, expect, it } from "vitest";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { createScheduler } from "@mesh/scheduler";
+import { migrationSql, sqliteStore } from "@mesh/scheduler/sqlite";
+import { DatabaseSync } from "@photostructure/sqlite";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { parseDatabaseUrl } from "../../src/dashboard/database-url.ts";
-import { mesh } from "../support/mesh.ts";
+import { mesh, temporaryFolder } from "../support/mesh.ts";
+
+const parse = (url: string) => parseDatabaseUrl(url, { folder: "/app" });
 
 describe("the database URL", () => {
   it.each([
@@ -11,14 +18,27 @@ describe("the database URL", () => {
     ["postgres://app:s3cret@/shop?host=/sockets", "/sockets:5432/shop"],
     ["postgres://%2Fsockets/shop", "/sockets:5432/shop"],
   ])("%j is shown as %s", (url, label) => {
-    expect(parseDatabaseUrl(url).label).toBe(label);
+    expect(parse(url)).toMatchObject({ label, schema: "mesh" });
+  });
+
+  it.each([
+    ["jobs.db", "/app/jobs.db"],
+    ["data/jobs", "/app/data/jobs"],
+    ["../a@b/jobs", "/a@b/jobs"],
+    ["sqlite://jobs", "/app/jobs"],
+    ["sqlite:///data/jobs", "/data/jobs"],
+    ["file:./dev.db", "/app/dev.db"],
+    ["file:///my%20data/jobs", "/my data/jobs"],
+  ])("%j is the file %s", (url, file) => {
+    expect(parse(url)).toEqual({ kind: "sqlite", file });
   });
 
   it.each([
     [" ", "is missing"],
-    ["jobs.db", "is a file path"],
-    ["./data/jobs", "is a file path"],
-    ["sqlite://jobs", "is a file path"],
+    [":memory:", "names no file"],
+    ["file:jobs.db?key=s3cret", "has parameters"],
+    ["file://app:s3cret@db/jobs", "is malformed"],
+    ["app:s3cret@db/shop", "must start with postgres://"],
     ["mysql://app:s3cret@db/shop", "must start with postgres://"],
     ["host=db password=s3cret", "must start with postgres://"],
     ["postgres://", "has no host"],
@@ -29,8 +49,8 @@ describe("the database URL", () => {
     ["postgres://app:12/s3cret@db/shop", "is malformed"],
     ["postgres://app:a@s3cret/b?c@db/shop", "is malformed"],
   ])("%j %s", (url, problem) => {
-    expect(() => parseDatabaseUrl(url)).toThrow(problem);
-    expect(() => parseDatabaseUrl(url)).not.toThrow("s3cret");
+    expect(() => parse(url)).toThrow(problem);
+    expect(() => parse(url)).not.toThrow("s3cret");
   });
 });
 
@@ -39,7 +59,7 @@ describe("mesh dashboard", () => {
 
   it.each([
     [[], "pass --database-url, or set MESH_DATABASE_URL"],
-    [["--database-url", "jobs.db"], "serve scheduler.handler"],
+    [["--database-url", "jobs.db", "--schema", "shop"], "--schema does not apply"],
     [["--server", url], "--server does not apply"],
     [["--token", "s3cret"], "--token does not apply"],
     [["--context", "live"], "--context does not apply"],
@@ -60,4 +80,82 @@ describe("mesh dashboard", () => {
       "--database-url --schema --port --read-only --redact --help --output",
     );
   });
+});
+
+describe("mesh dashboard on a SQLite file", () => {
+  function newFolder(): string {
+    const { path, remove } = temporaryFolder();
+    onTestFinished(remove);
+    return path;
+  }
+  const withSql = (sql: string) => (file: string) => {
+    const database = new DatabaseSync(file);
+    database.exec(`begin; ${sql}; commit`);
+    database.close();
+  };
+  const flags = ["dashboard", "--database-url", "jobs.db", "--port", "0"];
+
+  it.each<[string, (file: string) => unknown]>([
+    ["does not exist", () => undefined],
+    ["it is not a file", (file) => mkdirSync(file)],
+    ["it is not a SQLite database", (file) => writeFileSync(file, "text ".repeat(200))],
+    ["has no Mesh tables", (file) => writeFileSync(file, "")],
+    ["has no Mesh tables", withSql("create table orders (id)")],
+    ["a fleet server", withSql("create table mesh_jobs (id); create table mesh_fleet_steps (id)")],
+  ])("says %j, and leaves the folder as it is (%#)", async (text, create) => {
+    const workingDirectory = newFolder();
+    create(join(workingDirectory, "jobs.db"));
+    const contents = () =>
+      readdirSync(workingDirectory, { withFileTypes: true }).map(
+        (entry) => entry.isFile() && readFileSync(join(workingDirectory, entry.name)),
+      );
+    const before = contents();
+    const { exitCode, err } = await mesh(flags, { workingDirectory });
+    expect([exitCode, err]).toEqual([1, expect.stringContaining(text)]);
+    expect(contents()).toEqual(before);
+  });
+
+  it.each([
+    ["an older release", "delete from mesh_steps where step > 3"],
+    ["a newer release", "insert into mesh_steps values (1000)"],
+  ])("refuses the tables of %s", async (text, sql) => {
+    const workingDirectory = newFolder();
+    withSql(migrationSql() + sql)(join(workingDirectory, "jobs.db"));
+    const { exitCode, err } = await mesh(flags, { workingDirectory });
+    expect([exitCode, err]).toEqual([1, expect.stringContaining(text)]);
+  });
+
+  it.each([
+    [[], 200, "cancelled"],
+    [["--read-only"], 403, "pending"],
+  ])(
+    "with %j shows a Job, and responds to its cancellation with %i",
+    async (more, code, status) => {
+      const file = join(newFolder(), "jobs.db");
+      const service = createScheduler({ store: sqliteStore(file, { driver: DatabaseSync }) });
+      await service.enqueue({ work: "mail", id: "first" });
+      await service.stop();
+      let printed = (_line: string) => {};
+      const line = new Promise<string>((resolve) => {
+        printed = resolve;
+      });
+      const responses = line.then(async (text) => {
+        const { url, database } = JSON.parse(text);
+        const job = `${url}api/jobs/first`;
+        const request = { method: "POST", headers: { "content-type": "application/json" } };
+        const cancelled = await fetch(`${job}/cancel`, { ...request, body: "{}" });
+        return [database, cancelled.status, await (await fetch(job)).text()];
+      });
+      const { exitCode } = await mesh(["-o", "json", ...flags, "--database-url", file, ...more], {
+        terminal: { colour: false, out: printed, err: printed },
+        stopAsked: () => responses.then(() => "SIGINT"),
+      });
+      expect(await responses).toEqual([
+        file,
+        code,
+        expect.stringContaining(`"status":"${status}"`),
+      ]);
+      expect(exitCode).toBe(0);
+    },
+  );
 });

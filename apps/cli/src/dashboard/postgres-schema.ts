@@ -1,9 +1,12 @@
 import { isStoreError, type Store } from "@mesh/scheduler";
-import type { Pool } from "pg";
+import { postgresStore } from "@mesh/scheduler/postgres";
+import pg, { type Pool } from "pg";
 import { cannot, isCommandError } from "../errors/command-error.ts";
+import type { PostgresAddress } from "./database-url.ts";
+import { checkingFlag, type Source, versionError } from "./source.ts";
 
 /** A schema with the scheduler's tables, and what this connection may do in it. */
-export interface MeshSchema {
+interface MeshSchema {
   readonly name: string;
   readonly isFleet: boolean;
   readonly canRead: boolean;
@@ -32,8 +35,46 @@ const LIST_SCHEMAS = `
   having count(*) = 5
   order by n.nspname`;
 
-/** Returns the schema if the dashboard can serve it, and otherwise throws an error with a fix. */
-export async function preflight(pool: Pool, store: Store, target: Target): Promise<MeshSchema> {
+/** A schema that a service has created and migrated. */
+export function postgresSource({ connectionString, label, schema }: PostgresAddress): Source {
+  const pool = new pg.Pool({
+    connectionString,
+    application_name: "mesh-dashboard",
+    max: 6,
+    connectionTimeoutMillis: 5_000,
+    query_timeout: 15_000,
+    keepAlive: true,
+  });
+  return {
+    label,
+    schema,
+    async open(isReadOnly) {
+      const store = checkingFlag("--schema", "shop_jobs", () =>
+        postgresStore(pool, { schema, migrate: false }),
+      );
+      const found = await preflight(pool, store, { schema, label });
+      let readOnlyReason: string | undefined;
+      if (isReadOnly) readOnlyReason = "--read-only";
+      else if (found.isSessionReadOnly) readOnlyReason = "a standby or read-only session";
+      else if (!found.canWrite) readOnlyReason = "the role may not write";
+      return { store: readOnlyReason ? forReading(store, pool) : store, readOnlyReason };
+    },
+    close: () => pool.end(),
+  };
+}
+
+/** A reader may be unable to lock rows or LISTEN. Without notifications, the dashboard polls. */
+function forReading(store: Store, pool: Pool): Store {
+  const connection = { query: (text: string, values: unknown[]) => pool.query(text, values) };
+  return {
+    ...store,
+    // `why` is an edit that changes nothing, which takes no lock on a caller's connection.
+    editSchedule: (key, edit) => store.editSchedule(key, edit, connection),
+    onNews: () => () => undefined,
+  };
+}
+
+async function preflight(pool: Pool, store: Store, target: Target): Promise<MeshSchema> {
   try {
     const found = selectSchema((await pool.query<MeshSchema>(LIST_SCHEMAS)).rows, target);
     // Opening checks the version of the schema.
@@ -72,15 +113,8 @@ function selectSchema(all: readonly MeshSchema[], { schema, label }: Target): Me
 
 function explain(error: Error & { readonly code?: string }, { schema, label }: Target): Error {
   const { code = "" } = error;
-  if (code === "missingTables") {
-    const message = `the schema ${schema} is from an older release, and was left unchanged`;
-    const help = "upgrade @mesh/scheduler in your service, which migrates it, and try again";
-    return cannot("schema.older", message, help);
-  }
-  if (code === "newer") {
-    const help = "upgrade @mesh/cli to the release that your service uses";
-    return cannot("schema.newer", `the schema ${schema} is from a newer release`, help);
-  }
+  const ofVersion = versionError(code, `the schema ${schema}`);
+  if (ofVersion !== undefined) return ofVersion;
   if (isStoreError(error)) return cannot("database.unusable", error.reason, error.help);
   // The driver describes a missing password as a type error.
   const isPasswordMissing = /client password must be/.test(error.message);
