@@ -43,6 +43,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "docs/recipes",
     "docs/readme",
     "http/document",
+    "http/outage",
     "simulator",
     "schedules/simulator-laws",
     "volume",

@@ -137,7 +137,9 @@ const JOBS: Operations = {
       status: { enum: ["pending", "running", "succeeded", "failed", "cancelled"] },
       search: text,
       error: text,
-      waiting: { enum: ["due", "delayed", "backoff", "snoozed", "debounced", "dependency"] },
+      waiting: {
+        enum: ["due", "delayed", "backoff", "retry", "snoozed", "debounced", "dependency"],
+      },
       cursor: text,
       limit,
     },

@@ -20,6 +20,8 @@ export type {
   LimitUse,
   Overview,
   Percentiles,
+  RetryGroup,
+  RetryGroups,
   StatusCounts,
   WorkerRow,
 } from "./queue.ts";
@@ -29,6 +31,7 @@ export type {
   Attempt,
   Attention,
   ContainerStrip,
+  Dependents,
   JobLink,
   JobPage,
   JobRow,

@@ -152,9 +152,29 @@ export interface FailureGroup {
   readonly lastAt: At;
 }
 
+/** `GET queue/retries?work=…`: the Jobs that are queued again after a failed attempt. */
+export interface RetryGroups {
+  /** The 50 largest. */
+  readonly groups: readonly RetryGroup[];
+  /** The Jobs in further groups. */
+  readonly others: number;
+}
+
+/** The retrying Jobs of one handler with one error. */
+export interface RetryGroup extends Pick<FailureGroup, "error" | "example" | "count" | "lastAt"> {
+  readonly work: string;
+  /** False if the handler has more queued or retrying Jobs than were read. */
+  readonly countIsExact: boolean;
+  /** The earliest due time, which is in the past if a Job only waits for its turn. */
+  readonly nextAt: At;
+  /** How many are not due yet. */
+  readonly inBackoff: number;
+}
+
 /**
- * One step of `POST queue/retry` or `POST queue/cancel`, which take the filter of `queue/jobs` with
- * a `status`, and `dryRun`, `asOf` and `cursor`. Repeat the request until it returns no cursor.
+ * One step of `POST queue/retry`, `queue/cancel`, `queue/promote` or `queue/delete`. They take the
+ * filter of `queue/jobs` with a `status`, and `dryRun`, `asOf` and `cursor`. Repeat the request
+ * until it returns no cursor.
  */
 export interface BulkStep {
   /** The Jobs that this step changed, or with `dryRun` found. */

@@ -115,6 +115,16 @@ export interface Attention {
   readonly attempts?: number | undefined;
   readonly exitCode?: number | undefined;
   readonly message: string;
+  /** The Jobs that wait for these failed Jobs. */
+  readonly dependents?: Dependents | undefined;
+}
+
+/** Queued Jobs that name a Job in `after`, and so wait for it. They are in its namespace. */
+export interface Dependents {
+  readonly count: number;
+  readonly countIsExact: boolean;
+  /** Up to 20 of them. */
+  readonly ids: readonly string[];
 }
 
 /** One attempt of a Job. */
@@ -154,6 +164,10 @@ export interface JobRow {
   readonly dueAt?: At | undefined;
   /** The start of the input as JSON; only in `queue/jobs` of a service. */
   readonly inputPreview?: string | undefined;
+  /** The id of a failed Job that this one waits for; only under `queue/` of a service. */
+  readonly failedDependency?: string | undefined;
+  /** Absent if no Job waits for this one; only under `queue/` of a service. */
+  readonly dependents?: Dependents | undefined;
 }
 
 /** A link to another Job. */
@@ -166,6 +180,8 @@ export interface JobLink {
 
 /** `GET jobs/ID` */
 export interface JobPage extends JobRow {
+  /** The schedule's name and key, if `schedule` is an id that was derived from them. */
+  readonly scheduleLabel?: string | undefined;
   readonly input?: unknown;
   readonly exitCode?: number | undefined;
   readonly list: readonly Attempt[];

@@ -1,4 +1,4 @@
-import { mapOf, oneOf } from "@mesh/input";
+import { type Check, mapOf, oneOf } from "@mesh/input";
 import type { ChartRange } from "@mesh/views";
 import type { FlowCalls } from "../api/flow.ts";
 import type { DeleteCalls, ManageCalls, PromoteCalls } from "../api/jobs.ts";
@@ -6,12 +6,13 @@ import { cached } from "../inspect/cache.ts";
 import { DASHBOARD_FIELDS, FILTER_FIELDS } from "../inspect/filter.ts";
 import { type Naming, readQueueJob } from "../inspect/job-page.ts";
 import { readFailureGroups, readJobList, readTotals } from "../inspect/list-page.ts";
-import { type BulkFilter, bulkStep } from "../manage/bulk.ts";
+import { type BulkFilter, type BulkVerb, bulkStep } from "../manage/bulk.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import { RANGES } from "../model/tally.ts";
 import { readSeries } from "../monitor/activity.ts";
 import { formatPrometheus, readGauges } from "../monitor/gauges.ts";
 import { readOverview } from "../monitor/overview.ts";
+import { readRetryGroups } from "../monitor/retries.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { anyValue, check, namespaceOf, workName } from "../validation/input.ts";
 import { optionalInstantOf } from "../validation/instants.ts";
@@ -61,6 +62,13 @@ const MONITOR_ROUTES: readonly Route[] = [
       readSeries(runtime.store, range as ChartRange, work),
     );
   }),
+  get(/^queue\/retries$/, ["work"], async ({ ready }, _, query) => {
+    check(query, mapOf({}, { work: workName }), "this query is not valid");
+    const runtime = await ready();
+    return cached(runtime, `retries ${query.work ?? ""}`, () =>
+      readRetryGroups(runtime, query.work),
+    );
+  }),
   get(/^queue\/jobs\/([^/]+)$/, NAMESPACE, async ({ ready }, id, query) =>
     readQueueJob(await ready(), { namespace: namespaceOf(query), id }),
   ),
@@ -80,10 +88,12 @@ export function queueRoutes(
 ): readonly Route[] {
   return [
     ...MONITOR_ROUTES,
-    post(/^queue\/retry$/, BULK, ({ ready }, _, query) => stepOf(ready, query, ["failed"])),
+    post(/^queue\/retry$/, BULK, ({ ready }, _, query) => stepOf(ready, "retry", query)),
     post(/^queue\/cancel$/, BULK, ({ ready }, _, query) =>
-      stepOf(ready, query, ["pending", "running"]).finally(onCancelled),
+      stepOf(ready, "cancel", query).finally(onCancelled),
     ),
+    post(/^queue\/promote$/, BULK, ({ ready }, _, query) => stepOf(ready, "promote", query)),
+    post(/^queue\/delete$/, BULK, ({ ready }, _, query) => stepOf(ready, "delete", query)),
     get(/^job-list$/, Object.keys(FILTER_FIELDS.jobs), (_, __, query) =>
       calls.jobs({ ...query, ...limitOf(query) }),
     ),
@@ -122,18 +132,15 @@ export function queueRoutes(
   ];
 }
 
-async function stepOf(
-  ready: ApiParts["ready"],
-  query: Query,
-  statuses: readonly string[],
-): Promise<unknown> {
+async function stepOf(ready: ApiParts["ready"], verb: BulkVerb, query: Query): Promise<unknown> {
   const { status: _, ...fields } = DASHBOARD_FIELDS;
-  const shape = mapOf({ status: oneOf(statuses) }, { ...fields, dryRun: anyValue, asOf: anyValue });
+  const status = FILTER_FIELDS[`${verb}Many`].status as Check;
+  const shape = mapOf({ status }, { ...fields, dryRun: anyValue, asOf: anyValue });
   check(query, shape, "this filter is not valid");
   const runtime = await ready();
   const now = runtime.store.now();
   const asOf = optionalInstantOf(query.asOf, "asOf", now) ?? now;
-  return bulkStep(runtime, { ...bulkFilterOf(query), asOf });
+  return bulkStep(runtime, verb, { ...bulkFilterOf(query), asOf });
 }
 
 const bulkFilterOf = (query: Query): BulkFilter => ({ ...query, dryRun: flagOf(query, "dryRun") });

@@ -8,6 +8,7 @@ import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import { cached } from "./cache.ts";
+import { type DependentsOf, readDependents } from "./dependents.ts";
 import { isoText, type Naming } from "./job-page.ts";
 import { type FailureGroup, findOpenFailures } from "./open-failures.ts";
 import { summaryOf } from "./views.ts";
@@ -31,9 +32,10 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
     store.listRuns({ only: ["missed"], since: now - DAY, limit: SHOWN }),
     store.listSchedules({ hasProblem: true, limit: SHOWN }),
   ]);
+  const dependentsOf = await readDependents(store, failed.flatMap(jobsOf));
   // One at a time: after a bad night there are hundreds, and workers need connections too.
   const found: (Attention | undefined)[] = [];
-  for (const group of failed) found.push(await failureOf(group, naming));
+  for (const group of failed) found.push(await failureOf(group, naming, dependentsOf));
   const missedBy = groupBy(missed, ({ row }) => row.scheduleUid);
   // Nothing of a removed schedule can be run again, so its problems end with it.
   const current = new Set(
@@ -54,16 +56,22 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
 /** How many failed runs are listed for a rerun. */
 const MAX_LISTED_RUNS = 10;
 
+const jobsOf = ({ failures }: FailureGroup): readonly JobKey[] =>
+  Array.from(failures.values(), ({ job }) => job);
+
 async function failureOf(
-  { schedule, failures, isComplete }: FailureGroup,
+  group: FailureGroup,
   naming: Naming,
+  dependentsOf: DependentsOf,
 ): Promise<Attention | undefined> {
+  const { schedule, failures, isComplete } = group;
   const failed = [...failures.values()].sort((a, b) => a.at - b.at);
   const [first, last] = [failed[0], failed.at(-1)];
   if (first === undefined || last === undefined) return undefined;
   const { attempts, explanation, silentTaskId, exitCode, reason } = summaryOf(last.job);
   const printed =
     silentTaskId && (await naming.lastLine?.(naming.attemptId(last.job, silentTaskId)));
+  const dependents = dependentsOf(jobsOf(group));
   return {
     kind: "failed",
     namespace: last.job.namespace,
@@ -78,6 +86,9 @@ async function failureOf(
     attempts,
     exitCode: reason === undefined ? exitCode : undefined,
     message: [explanation, printed].filter(Boolean).join(": "),
+    ...(dependents && {
+      dependents: { ...dependents, countIsExact: dependents.countIsExact && isComplete },
+    }),
   };
 }
 

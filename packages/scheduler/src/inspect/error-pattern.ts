@@ -17,11 +17,17 @@ export function lastErrorOf(
   spec: string,
   redact: (text: string) => string = String,
 ): ErrorSummary {
-  const task = job?.status === "failed" ? tasks.at(-1) : tasks.findLast(({ message }) => message);
+  const task = lastFailureOf(job?.status, tasks);
   if (task?.message?.trim()) return summarizeError(redact(task.message.replace(FRAMES, "")), spec);
   const reason = task?.failureReason ?? (task?.exitCode ? undefined : job?.reason);
   const line = reason ? explainJobReason(reason) : `exit code ${task?.exitCode ?? "unknown"}`;
   return { line, pattern: line };
+}
+
+/** An earlier attempt's message does not explain a later timeout. */
+function lastFailureOf(status: string | undefined, tasks: WorkState["tasks"]) {
+  if (status === "failed") return tasks.at(-1);
+  return tasks.findLast(({ message, actualStatus }) => message || actualStatus === "failed");
 }
 
 // These parse the text that `messageOf` writes.

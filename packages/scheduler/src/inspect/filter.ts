@@ -4,7 +4,7 @@ import type { JobStatus } from "@mesh/jobs";
 import { typeError } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import { factsOf, storedState } from "../model/job-state.ts";
-import { queuedStateOf } from "../model/phase.ts";
+import { isRetrying, queuedStateOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobPosition, JobScan } from "../stores/listing.ts";
@@ -32,7 +32,7 @@ export interface JobsFilter {
 export interface DashboardFilter extends JobsFilter {
   /** The pattern of the Job's last error. */
   readonly error?: string | undefined;
-  /** A result of `queuedStateOf`. */
+  /** A result of `queuedStateOf`, or `retry` for a retrying Job that may also be due. */
   readonly waiting?: string | undefined;
   /** Excludes Jobs that did not exist then, or had another status. */
   readonly asOf?: Instant | undefined;
@@ -78,7 +78,7 @@ export const DASHBOARD_FIELDS: Readonly<Record<string, Check>> = {
   ...FILTER,
   status: anyStatus,
   error: text,
-  waiting: oneOf(["due", "delayed", "backoff", "snoozed", "debounced", "dependency"]),
+  waiting: oneOf(["due", "delayed", "backoff", "retry", "snoozed", "debounced", "dependency"]),
   cursor: anyValue,
 };
 
@@ -94,6 +94,9 @@ export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown):
   }
   check(filter, mapOf({}, FILTER_FIELDS[call]), `${call} received an invalid filter`);
 }
+
+/** A field of the stored attempts, by which the store skips the Jobs that have never started. */
+const RETRY_HINT = "restartcount";
 
 export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilter): Selection {
   const { work, status, group, unique, error, waiting, asOf } = filter;
@@ -114,6 +117,10 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
   const hasError = (record: JobRecord): boolean =>
     error === undefined ||
     lastErrorOf(storedState(record), record.spec, redactor?.textOf(record)).pattern === error;
+  const isWaiting = (record: JobRecord): boolean =>
+    waiting === "retry" ? isRetrying(record) : queuedStateOf(record, now) === waiting;
+  // The store matches hidden fields too, which would show in how far a search gets.
+  const searchHint = redactor ? undefined : filter.search && hintOf(filter.search);
   const namespace = unique === undefined ? filter.namespace : namespaceOf(filter);
   return {
     scan: {
@@ -124,14 +131,13 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
       status,
       createdSince: usesFailureTime ? undefined : since,
       createdUntil: asOf === undefined ? until : Math.min(asOf, until ?? asOf),
-      // The store matches hidden fields too, which would show in how far a search gets.
-      hint: redactor ? undefined : filter.search && hintOf(filter.search),
+      hint: searchHint ?? (waiting === "retry" || waiting === "backoff" ? RETRY_HINT : undefined),
     },
     matches: (record) =>
       (unique === undefined || factsOf(record).unique === unique) &&
       (!usesFailureTime || isInSpan(storedState(record).job?.completedAt ?? record.createdAt)) &&
       (asOf === undefined || hadStatusAt(record, asOf)) &&
-      (waiting === undefined || queuedStateOf(record, now) === waiting) &&
+      (waiting === undefined || isWaiting(record)) &&
       showsText(record) &&
       hasError(record),
   };

@@ -7,9 +7,11 @@ import { unknownJob } from "../model/errors.ts";
 import { factsOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import { dueAtOf } from "../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { scheduleLabel } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
+import { readRelations } from "./dependents.ts";
 import { jobReports, summaryOf } from "./views.ts";
 import { explainJobWait } from "./why-job.ts";
 import { whyFacts } from "./why-schedule.ts";
@@ -73,8 +75,10 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
   const { progress, logs = [], droppedLogs = 0, steps = [] } = await jobReports(store, record);
   const { value: result, error: resultError } = decodeOutcome(record.result);
   const wait = await explainJobWait(store, record);
+  const relationsOf = await readRelations(store, [record]);
   return {
     ...(await pageOfJob(runtime, PLAIN, record)),
+    ...relationsOf(record),
     result,
     resultError,
     progress,
@@ -96,6 +100,15 @@ function scheduleNameOf(record: JobRecord): string | undefined {
   return scheduleOfRun(record.id, factsOf(record).origin) ?? record.id;
 }
 
+/** Undefined if the stored name is the declared one, or nothing is left of a removed schedule. */
+async function scheduleLabelOf(store: Store, job: JobRecord): Promise<string | undefined> {
+  const uid = job.scheduleUid;
+  if (uid === undefined) return undefined;
+  const [current] = await store.listSchedules({ uid, limit: 1 });
+  const schedule = current ?? (await store.listSchedules({ uid, isRemoved: true, limit: 1 }))[0];
+  return schedule?.declaredName === undefined ? undefined : scheduleLabel(schedule);
+}
+
 async function pageOfJob(runtime: Runtime, naming: Naming, record: JobRecord): Promise<JobPage> {
   const row = jobRow(record, naming);
   const state = readJob(record);
@@ -103,6 +116,7 @@ async function pageOfJob(runtime: Runtime, naming: Naming, record: JobRecord): P
   const tasks = await readAttempts(runtime.store, record);
   return {
     ...row,
+    scheduleLabel: await scheduleLabelOf(runtime.store, record),
     input,
     backoffLimit,
     exitCode: state.job.lastExitCode,

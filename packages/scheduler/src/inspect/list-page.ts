@@ -7,6 +7,7 @@ import { isInScan, type ScannedJobs } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { cached } from "./cache.ts";
+import { readRelations } from "./dependents.ts";
 import { lastErrorOf } from "./error-pattern.ts";
 import { type DashboardFilter, formatCursor, selectionOf } from "./filter.ts";
 import { isoText, jobRow, type Naming, PLAIN } from "./job-page.ts";
@@ -15,7 +16,7 @@ import { countJobs, findJobs, NO_JOBS, sumCounts } from "./list.ts";
 // The dashboard's Job list: a page, the counts on its tabs, and the failures by error.
 
 const PREVIEW_LENGTH = 200;
-const MAX_GROUPS = 50;
+export const MAX_GROUPS = 50;
 
 export async function readJobList(
   runtime: Runtime,
@@ -25,10 +26,13 @@ export async function readJobList(
   const { records, next } = await findJobs(runtime, query);
   const byId = await findById(runtime, query);
   const others = records.filter((job) => !byId.some((one) => keyText(one) === keyText(job)));
-  const items = [...(query.cursor === undefined ? byId : []), ...others].map((stored) => {
+  const shown = [...(query.cursor === undefined ? byId : []), ...others];
+  const relationsOf = await readRelations(runtime.store, naming === PLAIN ? shown : []);
+  const items = shown.map((stored) => {
     const record = runtime.redactor?.job(stored) ?? stored;
     return {
       ...jobRow(record, naming),
+      ...relationsOf(record),
       inputPreview: naming === PLAIN ? previewOf(record) : undefined,
     };
   });

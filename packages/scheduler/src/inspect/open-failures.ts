@@ -6,6 +6,7 @@ import { repeatNames } from "../schedules/manual-runs.ts";
 import { failureGroupOf } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
+import { readDependents } from "./dependents.ts";
 
 // Finds the failed Jobs whose work has not been done since. They are read in pages, newest first,
 // with a constant number of queries for each page. Later pages leave out the groups of which
@@ -50,6 +51,8 @@ export async function findOpenFailures(
       .map((job) => ({ job, at: factsOf(job).scheduledAt ?? job.createdAt }));
     const ofSchedules = await findUnresolvedRuns(store, failures);
     const open = new Set([...ofSchedules.open, ...(await withoutRerun(store, failures))]);
+    const resolved = failures.filter((one) => !open.has(one) && one.job.scheduleUid === undefined);
+    for (const failure of await stillAwaited(store, resolved)) open.add(failure);
     for (const failure of failures.filter((one) => open.has(one))) {
       addFailure(groups, failure, ofSchedules.names);
     }
@@ -126,6 +129,15 @@ const isRegular = ({ origin }: LedgerRecord): boolean => !/^(rerun|backfill):/.t
 function resolves(row: LedgerRecord, { job, at }: Failure): boolean {
   if (row.decidedAt < job.createdAt) return false;
   return row.lastAt === at || (row.lastAt > at && isRegular(row));
+}
+
+/** A rerun is another Job, so its success does not release the dependents of the failed one. */
+async function stillAwaited(store: Store, all: readonly Failure[]): Promise<readonly Failure[]> {
+  const dependentsOf = await readDependents(
+    store,
+    all.map(({ job }) => job),
+  );
+  return all.filter(({ job }) => dependentsOf([job]) !== undefined);
 }
 
 /** How many times a Job may be rerun before its success is overlooked here. */

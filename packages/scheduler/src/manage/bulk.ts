@@ -33,12 +33,11 @@ export function retryMatching(runtime: Runtime, given: BulkFilter): Promise<numb
 
 export function promoteMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
   const filter = { ...given, status: "pending" } as const;
-  const change = rewriting(runtime, filter, (job) => promotion(job, runtime.store.now()));
-  return changeMatching(runtime, filter, "asc", change);
+  return changeMatching(runtime, filter, "asc", promoting(runtime, filter));
 }
 
 export const deleteMatching = (runtime: Runtime, filter: BulkFilter): Promise<number> =>
-  changeMatching(runtime, filter, "asc", rewriting(runtime, filter, deletion));
+  changeMatching(runtime, filter, "asc", deleting(runtime, filter));
 
 /** Cancels waiting Jobs first and from the back, so that no cancellation lets another one start. */
 export async function cancelMatching(runtime: Runtime, filter: BulkFilter): Promise<number> {
@@ -57,17 +56,23 @@ export async function cancelMatching(runtime: Runtime, filter: BulkFilter): Prom
   return count;
 }
 
+export type BulkVerb = "retry" | "cancel" | "promote" | "delete";
+
+const CHANGES = { retry: retrying, cancel: cancelling, promote: promoting, delete: deleting };
+
 /**
- * Retries one batch of failed Jobs, or cancels one of another status. The caller keeps the cursor,
- * so it can show progress and stop, and any replica can serve the next step.
+ * Changes one batch of Jobs. The caller keeps the cursor, so it can show progress and stop, and any
+ * replica can serve the next step.
  */
 export async function bulkStep(
   runtime: Runtime,
+  verb: BulkVerb,
   query: DashboardFilter &
     BulkFilter & { readonly asOf: Instant; readonly cursor?: string | undefined },
 ): Promise<BulkStep> {
   const { status, dryRun, cursor, search, unique, error, waiting, since, until } = query;
-  const order = orderOf(query);
+  // Jobs run again in their original order, and no cancellation lets another Job start.
+  const order = verb === "cancel" ? "desc" : "asc";
   const step = (count: number, next: JobPosition | undefined): BulkStep => ({
     count,
     cursor: next && formatCursor(next),
@@ -79,7 +84,8 @@ export async function bulkStep(
       error ??
       waiting ??
       (status === "failed" ? (since ?? until) : undefined)) === undefined;
-  if (dryRun && isIndexed) {
+  // Only the Jobs that are not due yet can be promoted, which a count by status cannot tell.
+  if (dryRun && isIndexed && verb !== "promote") {
     const after = cursor === undefined ? undefined : parseCursor(cursor);
     const { scan } = selectionOf(runtime, query);
     const { counts, next } = await partsOf(runtime.store).manage.tally({ ...scan, order, after });
@@ -87,13 +93,10 @@ export async function bulkStep(
   }
   const limit = dryRun ? Infinity : BATCH;
   const { records, next } = await findJobs(runtime, { ...query, limit }, { order });
-  const change = (status === "failed" ? retrying : cancelling)(runtime, query);
-  return step(dryRun ? records.length : await change(records), next);
+  // A dry run of retries cannot follow unique keys from one step to the next.
+  if (dryRun && verb === "retry") return step(records.length, next);
+  return step(await CHANGES[verb](runtime, query)(records), next);
 }
-
-/** Failed Jobs are retried oldest first, so that they run again in their original order. */
-const orderOf = ({ status }: JobsFilter): JobScan["order"] =>
-  status === "failed" ? "asc" : "desc";
 
 /** Visits each Job at most once and none newer than the newest at the start, so it always ends. */
 async function changeMatching(
@@ -127,6 +130,14 @@ function retrying(runtime: Runtime, { dryRun }: BulkFilter): Change {
 
 function cancelling(runtime: Runtime, { status, dryRun }: BulkFilter): Change {
   return async (records) => (dryRun ? records.length : cancelBatch(runtime, records, status));
+}
+
+function promoting(runtime: Runtime, filter: BulkFilter): Change {
+  return rewriting(runtime, filter, (job) => promotion(job, runtime.store.now()));
+}
+
+function deleting(runtime: Runtime, filter: BulkFilter): Change {
+  return rewriting(runtime, filter, deletion);
 }
 
 function rewriting({ store }: Runtime, { dryRun }: BulkFilter, writeOf: WriteOf): Change {

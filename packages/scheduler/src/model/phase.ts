@@ -67,6 +67,9 @@ export function delayOf(job: JobRecord): "snoozed" | "backoff" | "debounced" | "
   return factsOf(job).debounce ? "debounced" : "delayed";
 }
 
+/** Queued again after a failed attempt, whether or not its backoff has ended. */
+export const isRetrying = (job: JobRecord): boolean => isQueued(job) && delayOf(job) === "backoff";
+
 /** What a pending Job's own record tells about why it waits. `queuedColumns` does this in SQL. */
 export function queuedStateOf(
   job: JobRecord,

@@ -9,6 +9,7 @@ export interface Waiting extends Scope {
   readonly reason: WaitReason | "unknown";
   readonly count: number;
   readonly isEstimate: boolean;
+  readonly hasFailedDependency?: boolean | undefined;
 }
 
 /** A handler or group is named if it has this share of its reason's Jobs, or is one of two. */
@@ -39,7 +40,9 @@ export const WAIT_REASONS: readonly string[] = Object.keys(PHRASES);
 
 /** Merges the reasons into a few causes, and puts them in words. */
 export function backlogOf(waiting: readonly Waiting[]): Backlog {
-  const byReason = groupBy(waiting.filter(countOf), ({ reason }) => reason);
+  const byReason = groupBy(waiting.filter(countOf), ({ reason, hasFailedDependency }) =>
+    hasFailedDependency ? "failed" : reason,
+  );
   const causes = [...byReason.values()]
     .flatMap(causesOf)
     .sort((a, b) => b.count - a.count || (a.text < b.text ? -1 : 1));
@@ -56,7 +59,9 @@ export function backlogOf(waiting: readonly Waiting[]): Backlog {
 }
 
 function causesOf(sameReason: readonly Waiting[]): readonly BacklogCause[] {
-  const { plain, named } = PHRASES[(sameReason[0] as Waiting).reason];
+  const { reason, hasFailedDependency } = sameReason[0] as Waiting;
+  if (hasFailedDependency) return [causeOf(sameReason, "blocked by a failed Job")];
+  const { plain, named } = PHRASES[reason];
   if (named === undefined) return [causeOf(sameReason, plain)];
   const least = NAMED_SHARE * sumOf(sameReason, countOf);
   const causes: BacklogCause[] = [];

@@ -26,11 +26,11 @@ export async function takeCensus(
   const works = [...queued.keys()].filter(sizeOf).sort((a, b) => sizeOf(a) - sizeOf(b));
   const isSmall = sumOf(works, sizeOf) <= MAX_EXACT;
   const sample = byHandler(isSmall ? [] : await monitor.sampleQueued());
-  const exactSize = fairShare(works.map(sizeOf));
+  const exactSize = fairShare(works.map(sizeOf), BESIDE_SAMPLE);
   const isSampled = (work: string): boolean =>
     sizeOf(work) > exactSize && totalOf(sample.get(work) ?? []) >= MIN_SAMPLE;
   const others = works.filter((work) => !isSampled(work));
-  const limit = isSmall ? MAX_EXACT : fairShare(others.map(sizeOf));
+  const limit = isSmall ? MAX_EXACT : fairShare(others.map(sizeOf), BESIDE_SAMPLE);
   const direct = byHandler(others.length === 0 ? [] : await monitor.countQueued(others, limit));
   // A store may share one bound among the blocked Jobs of all handlers.
   const hasManyBlocked =
@@ -50,24 +50,24 @@ export async function takeCensus(
   return new Map(works.map((work) => [work, censusOf(work)]));
 }
 
-/** The highest limit per handler that stays within `BESIDE_SAMPLE`. `sizes` ascend. */
-function fairShare(sizes: readonly number[]): number {
-  let left = BESIDE_SAMPLE;
-  for (const [i, size] of sizes.entries()) {
+/** The highest limit per handler that stays within `total`. */
+export function fairShare(sizes: readonly number[], total: number): number {
+  let left = total;
+  for (const [i, size] of sizes.toSorted((a, b) => a - b).entries()) {
     const share = Math.ceil(left / (sizes.length - i));
     if (size > share) return share;
     left -= size;
   }
-  return BESIDE_SAMPLE;
+  return total;
 }
 
 /** Rounds the running total, so that the counts add up exactly. */
 function scaled(rows: readonly QueuedCount[], scale: number): readonly QueuedCount[] {
   let seen = 0;
-  return rows.map(({ work, groupKey, state, count }) => {
+  return rows.map((row) => {
     const before = Math.round(seen * scale);
-    seen += count;
-    return { work, groupKey, state, count: Math.round(seen * scale) - before };
+    seen += row.count;
+    return { ...row, count: Math.round(seen * scale) - before };
   });
 }
 

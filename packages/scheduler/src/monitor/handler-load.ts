@@ -115,7 +115,10 @@ function waitingOf(
     if (count > 0) waiting.push({ work, groupKey, reason, count, isEstimate });
   };
   add("unknown", unexamined);
-  for (const { state, count } of rows) if (state !== "due") add(state, count);
+  for (const { state: reason, count, hasFailedDependency } of rows) {
+    if (reason === "due") continue;
+    waiting.push({ work, groupKey: NO_GROUP, reason, count, isEstimate, hasFailedDependency });
+  }
   const due = rows
     .filter(({ state }) => state === "due")
     .map(({ groupKey: key, count }) => ({

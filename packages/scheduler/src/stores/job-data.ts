@@ -37,6 +37,8 @@ export interface JobDataStore {
   unfinished(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
 
   dependencies(jobs: readonly JobKey[]): Promise<readonly EdgeState[]>;
+  /** Up to `limit` edges to each of the Jobs, from Jobs that still wait. */
+  dependents?(jobs: readonly JobKey[], limit: number): Promise<readonly Edge[]>;
   /** Finds edges whose dependency succeeded or never will. Undefined if there is no edge at all. */
   settle(
     limit: number,

@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import type { JobRecord } from "../model/records.ts";
 import type { RollupSpan } from "../model/tally.ts";
 import type { Scope } from "./flow.ts";
 
@@ -8,6 +9,13 @@ export interface MonitorStore {
   countQueued(works: readonly string[], limit: number): Promise<readonly QueuedCount[]>;
   /** Counts the queued Jobs in a bounded, even sample of all Jobs. */
   sampleQueued(): Promise<readonly QueuedCount[]>;
+  /**
+   * Counts each handler's retrying Jobs. No index has them, so a store may examine only the
+   * `window` queued Jobs that are due next, and as many that became due last.
+   */
+  countRetries?(works: readonly string[], window: number): Promise<readonly RetryCount[]>;
+  /** Up to `limit` of the Jobs that `countRetries` counts, those that are due first. */
+  listRetries?(work: string, window: number, limit: number): Promise<readonly JobRecord[]>;
   /** Those of all handlers unless `work` is given. */
   rollups(span: RollupSpan, work?: string): Promise<readonly Rollup[]>;
   /** Adds to the stored roll-ups, and deletes those before each kept span, atomically. */
@@ -28,7 +36,16 @@ export interface QueuedCount extends Scope {
     | "debounced"
     | "dependency"
     | "ordered";
+  /** They wait for a failed Job. A store may examine only a few of a Job's open dependencies. */
+  readonly hasFailedDependency?: boolean | undefined;
   readonly count: number;
+}
+
+export interface RetryCount {
+  readonly work: string;
+  readonly count: number;
+  /** Of how many queued Jobs. If that is less than the window, these are all. */
+  readonly examined: number;
 }
 
 /** What one handler, or with an empty `work` all of them, did in the step that starts `at`. */

@@ -5,7 +5,7 @@ import { openScheduler } from "../libraries/mesh.ts";
 import { BULK_SIZE, forEachIndex, jobAt } from "./load.ts";
 import { type Sample, startStopwatch } from "./stopwatch.ts";
 
-const OVERVIEW = ["queue/overview", "queue/activity?range=week", "queue/failures"];
+const OVERVIEW = ["queue/overview", "queue/activity?range=week", "queue/failures", "queue/retries"];
 const list = (filter: string, totals = ""): readonly string[] => [
   `queue/jobs?limit=50&${filter}`,
   `queue/totals?${totals}`,
@@ -14,7 +14,7 @@ const list = (filter: string, totals = ""): readonly string[] => [
 /** The requests of each view, which a browser sends together. */
 export const VIEWS: Readonly<Record<string, readonly string[]>> = {
   overview: OVERVIEW,
-  "queued Jobs": list("status=pending"),
+  "queued Jobs": [...list("status=pending"), "queue/retries"],
   "failed Jobs, grouped by error": [...list("status=failed"), "queue/failures"],
   "Jobs of the large group": list("group=acme", "group=acme"),
   "a handler with one old Job": list("work=rare", "work=rare"),

@@ -1,3 +1,4 @@
+import { groupBy } from "../../model/collections.ts";
 import { isBlocked } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
 import type { Edge, EdgeState, JobDataEntry, JobDataStore } from "../job-data.ts";
@@ -42,6 +43,13 @@ export function memoryJobData(
     async dependencies(keys) {
       const wanted = new Set(keys.map(keyText));
       return states().filter((edge) => wanted.has(keyText(edge)));
+    },
+    async dependents(keys, limit) {
+      const waiting = [...edges.values()].filter(
+        (edge) => edge.finalStatus === undefined && jobs.get(keyText(edge))?.status === "pending",
+      );
+      const byDependency = groupBy(waiting, (edge) => keyText({ ...edge, id: edge.afterId }));
+      return keys.flatMap((key) => byDependency.get(keyText(key))?.slice(0, limit) ?? []);
     },
     async settle(limit) {
       const settled = states().filter(({ status }) =>

@@ -1,14 +1,15 @@
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../../model/collections.ts";
 import { flowOf } from "../../model/job-state.ts";
-import { queuedStateOf } from "../../model/phase.ts";
-import type { JobRecord } from "../../model/records.ts";
+import { isRetrying, queuedStateOf } from "../../model/phase.ts";
+import { type JobRecord, keyText } from "../../model/records.ts";
 import type { FlowStore } from "../flow.ts";
+import type { Edge } from "../job-data.ts";
 import { type MonitorStore, type QueuedCount, type Rollup, rollupKey } from "../monitor.ts";
 import type { Tables } from "./tables.ts";
 
 export function memoryMonitor(
-  jobs: Tables["jobs"],
+  { jobs, edges }: Tables,
   flow: FlowStore,
   now: () => Instant,
 ): MonitorStore {
@@ -19,10 +20,19 @@ export function memoryMonitor(
     if (state !== "due" || flowOf(job).debounceKey === undefined) return state;
     return (await flow.transact((tx) => tx.predecessors(job))).sameKey ? "debounced" : "due";
   };
+  const leadsToFailure = (edge: Edge & { readonly finalStatus?: string }): boolean =>
+    edge.finalStatus === undefined &&
+    jobs.get(keyText({ ...edge, id: edge.afterId }))?.status === "failed";
   const count = async (records: readonly JobRecord[]): Promise<readonly QueuedCount[]> => {
     const counts = new Map<string, QueuedCount>();
+    const stuck = new Set([...edges.values()].filter(leadsToFailure).map(keyText));
     for (const job of records) {
-      const row = { work: job.work, groupKey: flowOf(job).groupKey, state: await stateOf(job) };
+      const row = {
+        work: job.work,
+        groupKey: flowOf(job).groupKey,
+        state: await stateOf(job),
+        hasFailedDependency: stuck.has(keyText(job)),
+      };
       const key = JSON.stringify(row);
       counts.set(key, { ...row, count: (counts.get(key)?.count ?? 0) + 1 });
     }
@@ -34,6 +44,18 @@ export function memoryMonitor(
       return count(works.flatMap((work) => byHandler.get(work)?.slice(0, limit) ?? []));
     },
     sampleQueued: () => count(queued()),
+    async countRetries(works) {
+      const byHandler = groupBy(queued(), ({ work }) => work);
+      return works.map((work) => {
+        const own = byHandler.get(work) ?? [];
+        return { work, count: own.filter(isRetrying).length, examined: own.length };
+      });
+    },
+    listRetries: async (work, _, limit) =>
+      queued()
+        .filter((job) => job.work === work && isRetrying(job))
+        .sort((a, b) => (a.dueAt ?? 0) - (b.dueAt ?? 0))
+        .slice(0, limit),
     rollups: async ({ stepMs, since }, work) =>
       [...rollups.values()].filter(
         (row) => row.stepMs === stepMs && row.at >= since && row.work === (work ?? row.work),

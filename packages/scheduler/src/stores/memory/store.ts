@@ -98,7 +98,7 @@ function jobMethods(
   const { claimJobs, nextDueAt } = claimMethods(exchange, { now, waitingWorks, pollMs: Infinity });
   return {
     flow,
-    monitor: memoryMonitor(jobs, flow, now),
+    monitor: memoryMonitor({ jobs, ...tables }, flow, now),
     insertJobs,
     claimJobs,
     saveJobs,

@@ -5,9 +5,11 @@ import { JOB_KEY } from "./job-rows.ts";
 export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
 export const JOB_STATUS: Columns = [...JOB_KEY, ["status", "status", "text"]];
 
+const EXAMINED_EDGES = 2_000;
+
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
 export function jobDataStatements(dialect: SqlDialect) {
-  const { table, rows, seq, skipLocked, rowLock, indexedBy } = dialect;
+  const { table, rows, seq, skipLocked, rowLock, indexedBy, forEachRow } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   /** $1 to $4 are the Job's namespace, id, creation time and version; $5 to $8 the entry. */
   const write = (guard: string): string => `insert into ${data} (
@@ -51,6 +53,18 @@ export function jobDataStatements(dialect: SqlDialect) {
       from ${rows(JOB_KEY)} i
       join ${edges} e on e.namespace = i."namespace" and e.id = i."id"
       left join ${jobs} j on j.namespace = e.namespace and j.id = e.after_id`,
+
+    /** $2 is the limit. A cancelled Job keeps its edges, so more than that are examined. */
+    dependents: `select waiting.* from ${forEachRow(
+      JOB_KEY,
+      `select e.namespace, e.id, e.after_id as "afterId"
+        from (select * from ${edges} ${indexedBy("dependencies_after")}
+          where namespace = i."namespace" and after_id = i."id" and state in ('new', 'watched')
+          limit ${EXAMINED_EDGES}) e
+        where 'pending' = (
+          select status from ${jobs} j where j.namespace = e.namespace and j.id = e.id)
+        limit $2`,
+    )} waiting`,
 
     anyEdge: `select min(namespace) as namespace from ${edges}`,
 

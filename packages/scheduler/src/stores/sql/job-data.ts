@@ -28,6 +28,7 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     run(text, [job.namespace, job.id, job.createdAt, job.version, kind, name, value, at]);
   const byKeys = <T>(text: string, keys: readonly JobKey[]) =>
     select<T>(run, text, [keyRows(keys)]);
+  const hasEdges = async () => (await run(sql.anyEdge, []))[0]?.namespace !== null;
   return {
     read: ({ namespace, id, createdAt }, kind) =>
       select<JobDataEntry>(run, sql.read, [namespace, id, createdAt, kind ?? ""]),
@@ -45,8 +46,10 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     },
     unfinished: (keys) => byKeys(sql.unfinished, keys),
     dependencies: (jobs) => byKeys(sql.dependencies, jobs),
+    dependents: async (jobs, limit) =>
+      (await hasEdges()) ? select<Edge>(run, sql.dependents, [keyRows(jobs), limit]) : [],
     async settle(limit) {
-      if ((await run(sql.anyEdge, []))[0]?.namespace === null) return undefined;
+      if (!(await hasEdges())) return undefined;
       return database.transact(async (send) => {
         if ((await driver.tryLock?.(send, DEPENDENCY_LOCK)) === false)
           return { settled: [], hasMore: true };

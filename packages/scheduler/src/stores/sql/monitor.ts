@@ -1,9 +1,15 @@
 import type { Columns, Statement } from "../database.ts";
-import { type MonitorStore, type QueuedCount, type Rollup, rollupKey } from "../monitor.ts";
+import {
+  type MonitorStore,
+  type QueuedCount,
+  type RetryCount,
+  type Rollup,
+  rollupKey,
+} from "../monitor.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { sameKeyAheadOf } from "./flow-statements.ts";
-import { WORK } from "./job-rows.ts";
+import { JOB_COLUMNS, jobOf, WORK } from "./job-rows.ts";
 
 const ROLLUP: Columns = [
   ["stepMs", "step_ms", "int"],
@@ -20,15 +26,26 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
   const columns = queuedColumns(database);
   const sql = {
     ...rollupStatements(database),
+    ...retryStatements(database),
     countQueued: counted(database.census.queued(columns)),
     sampleQueued: counted(database.census.sample(columns)),
   };
+  const count = async (text: string, values: Parameters<typeof run>[1]) =>
+    (await select<QueuedCount & { readonly failed: number }>(run, text, values)).map(
+      ({ failed, ...row }) => ({ ...row, hasFailedDependency: failed === 1 }),
+    );
   return {
     countQueued(works, limit) {
       const items = works.map((work) => ({ work }));
-      return select<QueuedCount>(run, sql.countQueued, [{ columns: WORK, items }, now(), limit]);
+      return count(sql.countQueued, [{ columns: WORK, items }, now(), limit]);
     },
-    sampleQueued: () => select<QueuedCount>(run, sql.sampleQueued, [SAMPLE_BLOCKS, now()]),
+    sampleQueued: () => count(sql.sampleQueued, [SAMPLE_BLOCKS, now()]),
+    countRetries(works, window) {
+      const items = works.map((work) => ({ work }));
+      return select<RetryCount>(run, sql.countRetries, [{ columns: WORK, items }, now(), window]);
+    },
+    listRetries: async (work, window, limit) =>
+      (await run(sql.listRetries, [work, now(), window, limit])).map(jobOf),
     rollups: ({ stepMs, since }, work) =>
       work === undefined
         ? select<Rollup>(run, sql.list, [stepMs, since])
@@ -73,6 +90,41 @@ function rollupStatements({ table, rows }: SqlDialect) {
   };
 }
 
+/** Both read $3 entries of `jobs_queue` on either side of the time $2, in each lane. */
+function retryStatements({ table, forEachRow, indexedBy, address, census }: SqlDialect) {
+  const jobs = table("jobs");
+  const range = (work: string, lane: string, comparison: string, order: string): string => `
+    select * from (
+      select c.${address} as address, c.due_at,
+        case when ${census.isSnoozed} then 0 when ${census.isRetry} then 1 else 0 end as is_retry
+      from ${jobs} c ${indexedBy("jobs_queue")}
+      where work = ${work} and lane = '${lane}' and due_at ${comparison} $2 and worker is null
+      order by due_at ${order}
+      limit $3) examined`;
+  const near = (work: string): string => {
+    const ranges = ["fifo", "sorted", "delayed"].flatMap((lane) => [
+      range(work, lane, ">", "asc"),
+      range(work, lane, "<=", "desc"),
+    ]);
+    return `(${ranges.join(" union all ")}) near`;
+  };
+  return {
+    countRetries: `select counted.* from ${forEachRow(
+      WORK,
+      `select i."work" as work, coalesce(sum(is_retry), 0) as count, count(*) as examined
+        from ${near('i."work"')}`,
+    )} counted
+      ${INDEX_ORDER}`,
+
+    /** $1 is the handler, and $4 the limit. */
+    listRetries: `select ${JOB_COLUMNS}
+      from (select address from ${near("$1")} where is_retry = 1 order by due_at limit $4) found
+      cross join ${jobs} j
+      where j.${address} = found.address
+      ${INDEX_ORDER}`,
+  };
+}
+
 /** `queuedStateOf` in SQL, with the handler and group of the Job `c`. $2 is now. */
 function queuedColumns(dialect: SqlDialect): string {
   const { isSnoozed, isRetry } = dialect.census;
@@ -86,10 +138,24 @@ function queuedColumns(dialect: SqlDialect): string {
       when ${isRetry} then 'backoff'
       when c.debounce_key like 'debounce:%' then 'debounced'
       else 'delayed'
-    end as state`;
+    end as state,
+    case
+      when c.due_at is not null then 0
+      when exists (${failedDependencyOf(dialect)}) then 1
+      else 0
+    end as failed`;
 }
 
-const counted = (jobs: string): string => `select work, "groupKey", state, count(*) as count
+/** Edges to Jobs that have succeeded are deleted, so a failed one is soon among the first few. */
+const failedDependencyOf = ({ table }: SqlDialect): string => `select 1
+  from (select e.namespace, e.after_id, e.state from ${table("dependencies")} e
+    where e.namespace = c.namespace and e.id = c.id
+    order by e.after_id
+    limit 3) e
+  where e.state in ('new', 'watched') and 'failed' = (
+    select status from ${table("jobs")} j where j.namespace = e.namespace and j.id = e.after_id)`;
+
+const counted = (jobs: string): string => `select work, "groupKey", state, failed, count(*) as count
   from (${jobs}) queued
-  group by 1, 2, 3
+  group by 1, 2, 3, 4
   ${INDEX_ORDER}`;

@@ -1,0 +1,62 @@
+import type { Dependents, JobRow } from "@mesh/views";
+import { groupBy } from "../model/collections.ts";
+import { factsOf } from "../model/job-state.ts";
+import { isBlocked } from "../model/phase.ts";
+import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { partsOf } from "../stores/optional.ts";
+import type { Store } from "../stores/store.ts";
+
+// A Job whose dependency has failed waits until that is retried, so both must point at each other.
+
+/** Counting stops at this many dependents of one Job, and after about this many of all. */
+const MAX_OF_ONE = 100;
+const MAX_IN_ALL = 5_000;
+const BATCH = 100;
+const LISTED = 20;
+
+/** Returns the Jobs that wait for any of the given ones, if there are some. */
+export type DependentsOf = (jobs: readonly JobKey[]) => Dependents | undefined;
+
+/** Reads the waiting dependents of these Jobs, those of the first Jobs first. */
+export async function readDependents(store: Store, jobs: readonly JobKey[]): Promise<DependentsOf> {
+  const found = new Map<string, readonly string[]>();
+  let total = 0;
+  for (let i = 0; i < jobs.length && total < MAX_IN_ALL; i += BATCH) {
+    const batch = jobs.slice(i, i + BATCH);
+    const edges = (await store.jobData?.dependents?.(batch, MAX_OF_ONE + 1)) ?? [];
+    const byJob = groupBy(edges, ({ namespace, afterId }) => keyText({ namespace, id: afterId }));
+    for (const key of batch.map(keyText)) found.set(key, byJob.get(key)?.map(({ id }) => id) ?? []);
+    total += edges.length;
+  }
+  return (some) => {
+    const lists = some.map((job) => found.get(keyText(job)));
+    const ids = new Set(lists.flatMap((list) => list?.slice(0, MAX_OF_ONE) ?? []));
+    if (ids.size === 0) return undefined;
+    return {
+      count: ids.size,
+      countIsExact: lists.every((list) => list !== undefined && list.length <= MAX_OF_ONE),
+      ids: [...ids].sort().slice(0, LISTED),
+    };
+  };
+}
+
+type Relations = Pick<JobRow, "failedDependency" | "dependents">;
+
+/** For each of these Jobs, the failed Job that it waits for, and the Jobs that wait for it. */
+export async function readRelations(
+  store: Store,
+  jobs: readonly JobRecord[],
+): Promise<(job: JobKey) => Relations> {
+  const blocked = jobs.filter((job) => isBlocked(job) && factsOf(job).after !== undefined);
+  const edges = blocked.length === 0 ? [] : await partsOf(store).jobData.dependencies(blocked);
+  const failed = groupBy(
+    edges.filter(({ status }) => status === "failed"),
+    keyText,
+  );
+  const awaitable = jobs.filter(({ status }) => status !== "succeeded" && status !== "cancelled");
+  const dependentsOf = await readDependents(store, awaitable);
+  return (job) => ({
+    failedDependency: failed.get(keyText(job))?.[0]?.afterId,
+    dependents: dependentsOf([job]),
+  });
+}

@@ -1,0 +1,92 @@
+import type { RetryGroup, RetryGroups } from "@mesh/views";
+import { lastErrorOf } from "../inspect/error-pattern.ts";
+import { isoText } from "../inspect/job-page.ts";
+import { MAX_GROUPS } from "../inspect/list-page.ts";
+import { groupBy, sumOf } from "../model/collections.ts";
+import { storedState } from "../model/job-state.ts";
+import { dueAtOf, isRetrying } from "../model/phase.ts";
+import type { JobRecord } from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { MonitorStore, RetryCount } from "../stores/monitor.ts";
+import { partsOf } from "../stores/optional.ts";
+import { fairShare } from "./census.ts";
+
+// During an outage no Job has failed yet: the errors are those of Jobs that wait for a retry.
+// Handlers share both bounds evenly, so that one with many Jobs hides no other.
+
+/** How many queued Jobs the store examines on either side of now. */
+const MAX_EXAMINED = 10_000;
+/** How many retrying Jobs are read with their errors. */
+const MAX_READ = 1_500;
+
+/** The retrying Jobs of one handler or of all, by handler and error, the largest group first. */
+export async function readRetryGroups(runtime: Runtime, only?: string): Promise<RetryGroups> {
+  const { store } = runtime;
+  const { monitor } = partsOf(store);
+  const works = only === undefined ? (await store.waitingWorks()).map(({ work }) => work) : [only];
+  const found = (await countRetries(monitor, works)).filter(({ count }) => count > 0);
+  const limit = fairShare(
+    found.map(({ count }) => count),
+    MAX_READ,
+  );
+  const groups: RetryGroup[] = [];
+  for (const { work, count, examined, window } of found) {
+    const records = (await monitor.listRetries?.(work, window, limit)) ?? [];
+    await runtime.redactor?.prepare(records);
+    const countIsExact = count <= limit && examined < window;
+    for (const group of groupsOf(runtime, records)) groups.push({ work, ...group, countIsExact });
+  }
+  groups.sort((a, b) => b.count - a.count || (a.work + a.error < b.work + b.error ? -1 : 1));
+  return {
+    groups: groups.slice(0, MAX_GROUPS),
+    others: sumOf(groups.slice(MAX_GROUPS), ({ count }) => count),
+  };
+}
+
+/** Handlers that fill their share are examined again, with a larger one. */
+async function countRetries(
+  monitor: MonitorStore,
+  works: readonly string[],
+): Promise<readonly (RetryCount & { readonly window: number })[]> {
+  if (works.length === 0) return [];
+  const window = Math.ceil(MAX_EXAMINED / works.length);
+  const rows = (await monitor.countRetries?.(works, window)) ?? [];
+  const counts = rows.map((row) => ({ ...row, window }));
+  const large = counts.filter(({ examined }) => examined >= window).map(({ work }) => work);
+  // A further round must at least double the window, so there are few rounds.
+  if (large.length > works.length / 2) return counts;
+  const small = counts.filter(({ examined }) => examined < window);
+  return [...small, ...(await countRetries(monitor, large))];
+}
+
+function groupsOf(
+  { store, redactor }: Runtime,
+  records: readonly JobRecord[],
+): readonly Omit<RetryGroup, "work" | "countIsExact">[] {
+  const now = store.now();
+  const retries = records
+    .filter(isRetrying)
+    .map((record) => {
+      const state = storedState(record);
+      return {
+        error: lastErrorOf(state, record.spec, redactor?.textOf(record)),
+        failedAt: state.tasks?.findLast(({ finishedAt }) => finishedAt)?.finishedAt ?? now,
+        dueAt: dueAtOf(record) ?? now,
+      };
+    })
+    .sort((a, b) => b.failedAt - a.failedAt);
+  return Array.from(
+    groupBy(retries, ({ error }) => error.pattern),
+    ([error, own]) => {
+      const newest = own[0] as (typeof own)[number];
+      return {
+        error,
+        example: newest.error.line,
+        count: own.length,
+        lastAt: isoText(newest.failedAt),
+        nextAt: isoText(Math.min(...own.map(({ dueAt }) => dueAt))),
+        inBackoff: own.filter(({ dueAt }) => dueAt > now).length,
+      };
+    },
+  );
+}
