@@ -132,7 +132,7 @@ inChromium("bulk actions of the dashboard", () => {
     await expectIds(page).toHaveLength(50);
     expect(await page.getByRole("checkbox").count()).toBe(0);
     expect(await page.getByRole("button").allTextContents()).toEqual(["Clear"]);
-    await page.locator(".job-name a").first().click();
+    await page.locator(".job-name > a").first().click();
     await waitForText(page, "2 attempts");
     expect(await page.getByRole("button").count()).toBe(0);
   });

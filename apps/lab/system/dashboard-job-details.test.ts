@@ -36,11 +36,11 @@ inChromium("the details of a Job", () => {
     expect(await page.getByText("at chargeError").first().isVisible()).toBe(false);
     await page.getByText("Stack trace").first().click();
     await waitForText(page, "at chargeError");
-    expect(await actions(page)).toEqual(["Run again", "Retry"]);
+    expect(await actions(page)).toEqual(["Delete", "Run again", "Retry"]);
     incident.repair();
     await button(page, "Retry").click();
     await section(page, "Result").getByText('"charged": 990').waitFor();
-    expect(await actions(page)).toEqual(["Run again"]);
+    expect(await actions(page)).toEqual(["Delete", "Run again"]);
     expect(errors).toEqual([]);
   });
 

@@ -7,6 +7,7 @@ import { inChromium, openPage, startBrowser, WIDE, waitForText } from "./browser
 import { startDashboardService } from "./dashboard-service.ts";
 import { INCIDENT } from "./incident.ts";
 import { startIncidentWithHistory } from "./incident-history.ts";
+import { startOutage } from "./outage.ts";
 import { MORNING, shopWork, writeShop } from "./shop.ts";
 
 // `npm run screenshots` sets MESH_PICTURES to the documentation's folder.
@@ -50,6 +51,12 @@ inChromium("the documentation's screenshots", () => {
     const schedules = await open(service, "#/schedules", "did not run 14 times");
     await schedules.locator(".strip i.failed").first().waitFor();
     await save(schedules, "schedules.png");
+  });
+
+  it("show an outage", async () => {
+    const service = await startOutage();
+    onTestFinished(service.stop);
+    await save(await open(service, "#/overview", "next attempt"), "outage.png", 720);
   });
 
   it("show an incident and the activity before it", async () => {

@@ -26,7 +26,7 @@ export const button = (within: Page | Locator, name: string | RegExp): Locator =
   within.getByRole("button", { name, exact: true });
 
 export const listedIds = (page: Page): Promise<string[]> =>
-  page.locator(".job-name a").allTextContents();
+  page.locator(".job-name > a").allTextContents();
 
 export const expectIds = (page: Page) => expect.poll(() => listedIds(page), POLL);
 

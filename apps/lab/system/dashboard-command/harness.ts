@@ -128,6 +128,7 @@ const VIEWS = [
   "queue/failures",
   "queue/jobs?search=mailbox",
   "queue/overview",
+  "queue/retries",
   "queue/totals",
   "runs",
   "schedules",

@@ -1,6 +1,7 @@
-import type { Attention, JobLink, RunRow } from "@mesh/views";
+import type { Attention, JobLink, JobRow, RunRow } from "@mesh/views";
 import { MINUTE, occurrenceTime } from "../format/times.ts";
-import { post } from "./connection.ts";
+import { countOfDependents } from "../format/words.ts";
+import { post, postStep, reloadAll } from "./connection.ts";
 import { withQuery } from "./job-filter.ts";
 import { idOf, labelOf, type Named } from "./schedule-names.ts";
 
@@ -159,6 +160,34 @@ export const cancel = ({ namespace, id, status }: JobLink, hasQueue: boolean): A
     return cancelled ? `${id} is cancelled.` : `${id} had already finished.`;
   },
 });
+
+export const promote = ({ namespace, id }: JobLink): Action => ({
+  name: "Run now",
+  will: `Makes ${id} due now. Limits and pauses still apply.`,
+  isSure: true,
+  async run() {
+    const path = withQuery(`jobs/${encodeURIComponent(id)}/promote`, { namespace });
+    const { promoted } = await post<{ promoted: boolean }>(path);
+    return promoted ? `${id} is due now.` : `${id} was already due, or has started or finished.`;
+  },
+});
+
+/** `onDeleted` leaves the Job's page before that is reloaded. */
+export function deleteJob({ namespace, id, dependents }: JobRow, onDeleted: () => void): Action {
+  const cancelled = dependents && ` This cancels ${countOfDependents(dependents)} waiting for it.`;
+  return {
+    name: `Delete ${id}`,
+    will: `Deletes 1 Job permanently, with its result, steps and logs.${cancelled ?? ""}`,
+    isDanger: true,
+    async run() {
+      const path = withQuery(`jobs/${encodeURIComponent(id)}/delete`, { namespace });
+      const { deleted } = await postStep<{ deleted: boolean }>(path);
+      if (deleted) onDeleted();
+      reloadAll();
+      return deleted ? `${id} is deleted.` : `${id} is not finished, or was already deleted.`;
+    },
+  };
+}
 
 interface Field {
   readonly name: string;

@@ -1,33 +1,65 @@
-import { type BulkStep, formatCount, type JobLink } from "@mesh/views";
+import { type About, type BulkStep, formatCount, type JobLink, type JobRow } from "@mesh/views";
 import { countOf, WORDS } from "../format/words.ts";
 import type { Action, Control, UncountedAction } from "./actions.ts";
 import { postStep, type RequestError, reloadAll } from "./connection.ts";
 import { describeFilter, type JobFilter, withQuery } from "./job-filter.ts";
 
-const VERBS = {
-  retry: { label: "Retry", past: "retried" },
-  cancel: { label: "Cancel", past: "cancelled" },
+/** `field` is that of the response for one Job. `label` takes the Jobs concerned. */
+export const VERBS = {
+  retry: { label: (jobs: string) => `Retry ${jobs}`, past: "retried", field: "retried" },
+  promote: { label: (jobs: string) => `Run ${jobs} now`, past: "made due", field: "promoted" },
+  cancel: { label: (jobs: string) => `Cancel ${jobs}`, past: "cancelled", field: "cancelled" },
+  delete: { label: (jobs: string) => `Delete ${jobs}`, past: "deleted", field: "deleted" },
 } as const;
 
 export type Verb = keyof typeof VERBS;
 
-/** The action that applies to Jobs with this status, if any. */
-export function verbFor(status: string | undefined): Verb | undefined {
-  if (status === "failed") return "retry";
-  return status === "pending" || status === "running" ? "cancel" : undefined;
+export const isDestructive = (verb: Verb): boolean => verb === "cancel" || verb === "delete";
+
+/** The actions that apply to Jobs with this status. */
+function verbsOf(status: string | undefined, mayBeEarly: boolean): readonly Verb[] {
+  if (status === undefined) return [];
+  if (status === "pending" && mayBeEarly) return ["promote", "cancel"];
+  if (status === "pending" || status === "running") return ["cancel"];
+  return status === "failed" ? ["retry", "delete"] : ["delete"];
 }
 
-function effectOf(verb: Verb, scope: { hasRunning: boolean; hasQueue: boolean }): string {
-  if (verb === "retry") {
-    return (
-      "Each is queued again with a fresh retry budget. " +
-      "Jobs whose unique key is in use are skipped."
-    );
+/** A fleet server can only cancel a Job. `now` is the server's time. */
+export const verbsOfJob = ({ status, dueAt }: JobRow, { hasQueue, now }: About): readonly Verb[] =>
+  verbsOf(status, dueAt !== undefined && Date.parse(dueAt) > Date.parse(now)).filter(
+    (verb) => hasQueue || verb === "cancel",
+  );
+
+export const verbsOfFilter = ({ status, waiting }: JobFilter): readonly Verb[] =>
+  verbsOf(status, waiting !== "due" && waiting !== "dependency");
+
+interface Scope {
+  readonly statuses: readonly (string | undefined)[];
+  readonly hasQueue: boolean;
+}
+
+function effectOf(verb: Verb, { statuses, hasQueue }: Scope): string {
+  switch (verb) {
+    case "retry":
+      return (
+        "Each is queued again with a fresh retry budget. " +
+        "Jobs whose unique key is in use are skipped."
+      );
+    case "promote":
+      return "Each becomes due now. Limits and pauses still apply.";
+    case "cancel": {
+      const effect = statuses.includes("running")
+        ? "Running attempts are asked to stop, and none is retried."
+        : "They will not run.";
+      return hasQueue ? `${effect} Jobs that depend on them are cancelled too.` : effect;
+    }
+    case "delete": {
+      const effect = "They are deleted permanently, with their results, steps and logs.";
+      return statuses.includes("failed")
+        ? `${effect} Jobs that wait for them are cancelled.`
+        : effect;
+    }
   }
-  const effect = scope.hasRunning
-    ? "Running attempts are asked to stop, and none is retried."
-    : "They will not run.";
-  return scope.hasQueue ? `${effect} Jobs that depend on them are cancelled too.` : effect;
 }
 
 interface Step {
@@ -40,9 +72,9 @@ interface Step {
 /** Applies to the Jobs that match when they are counted, and to none that match only later. */
 export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
   const { label } = VERBS[verb];
-  const effect = effectOf(verb, { hasRunning: filter.status !== "pending", hasQueue: true });
+  const effect = effectOf(verb, { statuses: [filter.status], hasQueue: true });
   const scope = describeFilter(filter);
-  const isDanger = verb === "cancel";
+  const isDanger = isDestructive(verb);
   const noun = `${WORDS[filter.status ?? ""]} Job`;
   async function* steps(options: { dryRun?: true; asOf?: string | undefined }) {
     let { asOf } = options;
@@ -65,29 +97,30 @@ export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
       onProgress(total);
     }
     const where = scope.length === 0 ? "across all handlers and groups" : "matching this filter";
+    const state = verb === "promote" ? ", not yet due" : "";
     return {
-      name: `${label} ${countOf(total, "Job")}`,
-      will: `Found ${countOf(total, noun)} ${where}. ${total === 0 ? "" : effect}`,
+      name: label(countOf(total, "Job")),
+      will: `Found ${countOf(total, noun)} ${where}${state}. ${total === 0 ? "" : effect}`,
       scope,
       total,
       isDanger,
       run: (_, control) => runSteps(verb, total, steps({ asOf }), control),
     };
   };
-  return { name: `${label} ${noun}s`, will: `Counting ${noun}s…`, scope, isDanger, count };
+  return { name: label(`${noun}s`), will: `Counting ${noun}s…`, scope, isDanger, count };
 }
 
 const IDS_SHOWN = 5;
 
 export function changeSelected(verb: Verb, jobs: readonly JobLink[], hasQueue: boolean): Action {
-  const { label, past } = VERBS[verb];
-  const hasRunning = jobs.some(({ status }) => status === "running");
+  const { label, field } = VERBS[verb];
+  const statuses = jobs.map(({ status }) => status);
   async function* steps(): AsyncIterable<Step> {
     for (const [i, { namespace, id }] of jobs.entries()) {
       const isLast = i === jobs.length - 1;
       const path = withQuery(`jobs/${encodeURIComponent(id)}/${verb}`, { namespace });
       try {
-        const changed = (await postStep<Record<string, boolean>>(path))[past] ? 1 : 0;
+        const changed = (await postStep<Record<string, boolean>>(path))[field] ? 1 : 0;
         yield { changed, skipped: 1 - changed, isLast };
       } catch (error) {
         const { status, message } = error as RequestError;
@@ -100,11 +133,11 @@ export function changeSelected(verb: Verb, jobs: readonly JobLink[], hasQueue: b
   const ids = jobs.slice(0, IDS_SHOWN).map(({ id }) => id);
   const more = jobs.length > IDS_SHOWN ? ` and ${jobs.length - IDS_SHOWN} more` : "";
   return {
-    name: `${label} ${countOf(jobs.length, "Job")}`,
-    will: effectOf(verb, { hasRunning, hasQueue }),
+    name: label(countOf(jobs.length, "Job")),
+    will: effectOf(verb, { statuses, hasQueue }),
     scope: [["Selected", `${ids.join(", ")}${more}`]],
     total: jobs.length,
-    isDanger: verb === "cancel",
+    isDanger: isDestructive(verb),
     run: (_, control) => runSteps(verb, jobs.length, steps(), control),
   };
 }

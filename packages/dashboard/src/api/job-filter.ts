@@ -20,6 +20,7 @@ const WAITING_LABELS = new Map([
   ["due", "Due, but not started"],
   ["delayed", "Delayed"],
   ["backoff", "In backoff"],
+  ["retry", "For a retry"],
   ["snoozed", "Snoozed"],
   ["debounced", "Debounced"],
   ["dependency", "For other Jobs"],

@@ -5,6 +5,7 @@ import { idOf, labelOf } from "../api/schedule-names.ts";
 import { needsSeconds, timingOf } from "../format/schedule-timing.ts";
 import { occurrenceTime } from "../format/times.ts";
 import { workName } from "../format/words.ts";
+import { WaitingJobs } from "./dependents.tsx";
 import { ActionButton, to } from "./kit.tsx";
 
 /** After a bad night the schedules should still be in sight. */
@@ -105,6 +106,7 @@ function AttentionCard({
           {exit && why ? " · " : ""}
           <span class={kind === "failed" ? "code" : ""}>{why}</span>
         </p>
+        <WaitingJobs namespace={namespace} dependents={one.dependents} />
       </div>
       {list === undefined ? (
         <Remedies one={one} hasQueue={hasQueue} lastTime={time(Date.parse(one.lastAt))} />

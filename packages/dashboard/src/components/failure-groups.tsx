@@ -1,4 +1,5 @@
 import { type FailureGroup, type FailureGroups as Failures, formatCount } from "@mesh/views";
+import type { ComponentChild, ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { changeMatching } from "../api/bulk-actions.ts";
 import { useData } from "../api/connection.ts";
@@ -20,8 +21,7 @@ interface Props {
 export function FailureGroups({ filter = {}, limit = 5, canRetry = true, isFrozen }: Props) {
   const path = withQuery("queue/failures", { ...filter, status: undefined, error: undefined });
   const loaded = useData<Failures>(path, { isLive: filter.search === undefined });
-  const { value, isBehind, listeners } = useSteady(loaded.value, isFrozen);
-  const [isExpanded, setExpanded] = useState(false);
+  const { value, ...steady } = useSteady(loaded.value, isFrozen);
   if (value === undefined) {
     return loaded.error ? (
       <ErrorMessage error={loaded.error} />
@@ -30,40 +30,65 @@ export function FailureGroups({ filter = {}, limit = 5, canRetry = true, isFroze
     );
   }
   const { groups, others, searchedBackTo } = value;
-  const shown = isExpanded ? groups : groups.slice(0, limit);
-  const hidden = groups.length - shown.length;
   return (
-    <div class="card failure-groups" {...listeners}>
-      {(isBehind || loaded.error) && (
-        <span class="stale-note quiet" title={loaded.error?.message}>
-          {loaded.error ? "Update failed" : "Updates paused"}
+    <GroupList
+      label="Failures by error"
+      limit={limit}
+      others={others > 0 ? countOf(others, "failure") : undefined}
+      steady={steady}
+      error={loaded.error}
+      rows={groups.map((group) => (
+        <Group
+          key={group.error}
+          group={group}
+          filter={{ ...filter, status: "failed", error: group.error }}
+          isCapped={searchedBackTo !== undefined}
+          canRetry={canRetry}
+        />
+      ))}
+    >
+      {groups.length === 0 && searchedBackTo === undefined && <p>No failed Jobs.</p>}
+      {searchedBackTo !== undefined && (
+        <p>
+          Only Jobs created since <Time at={searchedBackTo} /> are counted.
+        </p>
+      )}
+    </GroupList>
+  );
+}
+
+/** A card with a row for each error. It shows `limit` rows until the user asks for all. */
+export function GroupList(props: {
+  readonly label: string;
+  readonly rows: readonly ComponentChild[];
+  readonly limit: number;
+  /** What the server has left out, such as "12 failures". */
+  readonly others: string | undefined;
+  readonly steady: Omit<ReturnType<typeof useSteady>, "value">;
+  readonly error: Error | undefined;
+  readonly children?: ComponentChildren;
+}) {
+  const { label, rows, limit, others, steady, error, children } = props;
+  const [isExpanded, setExpanded] = useState(false);
+  const shown = isExpanded ? rows : rows.slice(0, limit);
+  const hidden = rows.length - shown.length;
+  return (
+    <div class="card failure-groups" {...steady.listeners}>
+      {(steady.isBehind || error) && (
+        <span class="stale-note quiet" title={error?.message}>
+          {error ? "Update failed" : "Updates paused"}
         </span>
       )}
-      <ul aria-label="Failures by error">
-        {shown.map((group) => (
-          <Group
-            key={group.error}
-            group={group}
-            filter={{ ...filter, status: "failed", error: group.error }}
-            isCapped={searchedBackTo !== undefined}
-            canRetry={canRetry}
-          />
-        ))}
-      </ul>
-      {groups.length === 0 && searchedBackTo === undefined && <p>No failed Jobs.</p>}
-      {groups.length > limit && (
+      <ul aria-label={label}>{shown}</ul>
+      {rows.length > limit && (
         <p>
           <button type="button" class="plain" onClick={() => setExpanded(!isExpanded)}>
             {isExpanded ? "Show fewer" : `Show ${countOf(hidden, "more error")}`}
           </button>
         </p>
       )}
-      {hidden === 0 && others > 0 && <p>And {countOf(others, "failure")} with other errors.</p>}
-      {searchedBackTo !== undefined && (
-        <p>
-          Only Jobs created since <Time at={searchedBackTo} /> are counted.
-        </p>
-      )}
+      {hidden === 0 && others && <p>And {others} with other errors.</p>}
+      {children}
     </div>
   );
 }

@@ -1,4 +1,4 @@
-import { formatCount } from "@mesh/views";
+import { type Dependents, formatCount } from "@mesh/views";
 
 /** An image's short name, without the default registry and most of its digest. */
 export const workName = (work: string): string =>
@@ -9,6 +9,10 @@ export const workName = (work: string): string =>
 /** `1 Job`, `1,200 Jobs` */
 export const countOf = (count: number, noun: string): string =>
   `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;
+
+/** `3 Jobs`, `at least 100 Jobs` */
+export const countOfDependents = ({ count, countIsExact }: Dependents): string =>
+  `${countIsExact ? "" : "at least "}${countOf(count, "Job")}`;
 
 /** The label of each status. */
 export const WORDS: Readonly<Record<string, string>> = {

@@ -1,6 +1,6 @@
-import type { JobRow } from "@mesh/views";
+import type { About, JobRow } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
-import { changeSelected, verbFor } from "../api/bulk-actions.ts";
+import { changeSelected, VERBS, type Verb, verbsOfJob } from "../api/bulk-actions.ts";
 import { useLink } from "../api/connection.ts";
 import { ActionButton } from "../components/kit.tsx";
 import { keyOf } from "./read-page.ts";
@@ -10,9 +10,8 @@ export interface Selection {
   readonly set: (jobs: readonly JobRow[], isSelected: boolean) => void;
 }
 
-/** A fleet server can cancel a Job, but not retry it. */
-export const isSelectable = ({ status }: JobRow, hasQueue: boolean): boolean =>
-  hasQueue ? verbFor(status) !== undefined : verbFor(status) === "cancel";
+export const isSelectable = (job: JobRow, about: About): boolean =>
+  verbsOfJob(job, about).length > 0;
 
 /** The selected rows. Leaving the page or completing an action clears them. */
 export function useSelection(pageKey: string): Selection {
@@ -48,23 +47,17 @@ export function SelectAll({ jobs, selection: { keys, set } }: Props) {
 }
 
 /** In a mixed selection, each button takes only the Jobs that it applies to. */
-export function SelectionActions(props: Props & { readonly hasQueue: boolean }) {
-  const { jobs, selection, hasQueue } = props;
+export function SelectionActions(props: Props & { readonly about: About }) {
+  const { jobs, selection, about } = props;
   const selected = jobs.filter((job) => selection.keys.has(keyOf(job)));
-  const failed = selected.filter(({ status }) => verbFor(status) === "retry");
-  const unfinished = selected.filter(({ status }) => verbFor(status) === "cancel");
-  return (
-    <>
-      {failed.length > 0 && (
-        <ActionButton kind="main" action={changeSelected("retry", failed, hasQueue)}>
-          Retry {failed.length}
-        </ActionButton>
-      )}
-      {unfinished.length > 0 && (
-        <ActionButton kind="danger" action={changeSelected("cancel", unfinished, hasQueue)}>
-          Cancel {unfinished.length}
-        </ActionButton>
-      )}
-    </>
-  );
+  return (Object.keys(VERBS) as Verb[]).map((verb) => {
+    const own = selected.filter((job) => verbsOfJob(job, about).includes(verb));
+    if (own.length === 0) return null;
+    const action = changeSelected(verb, own, about.hasQueue === true);
+    return (
+      <ActionButton key={verb} kind={action.isDanger ? "danger" : "main"} action={action}>
+        {VERBS[verb].label(`${own.length}`)}
+      </ActionButton>
+    );
+  });
 }

@@ -1,6 +1,7 @@
-import type { JobRow } from "@mesh/views";
+import type { About, JobRow } from "@mesh/views";
 import { useNow } from "../api/connection.ts";
 import type { JobFilter } from "../api/job-filter.ts";
+import { FailedDependency, WaitingJobs } from "../components/dependents.tsx";
 import { Status, to } from "../components/kit.tsx";
 import { fromNow } from "../format/times.ts";
 import { workName } from "../format/words.ts";
@@ -9,7 +10,7 @@ import { isSelectable, type Selection } from "./selection.tsx";
 
 interface Props {
   readonly filter: JobFilter;
-  readonly hasQueue: boolean;
+  readonly about: About;
   /** Undefined for a read-only user. */
   readonly selection: Selection | undefined;
 }
@@ -26,8 +27,8 @@ export function JobTable({ jobs, ...props }: Props & { readonly jobs: readonly J
             </th>
           )}
           <th>Job</th>
-          <th class="job-handler">{props.hasQueue ? "Handler" : "Image"}</th>
-          {props.hasQueue && <th class="job-group">Group</th>}
+          <th class="job-handler">{props.about.hasQueue ? "Handler" : "Image"}</th>
+          {props.about.hasQueue && <th class="job-group">Group</th>}
           <th class="job-status">Status</th>
           <th class="job-attempts">Attempts</th>
           <th class="job-time">Time</th>
@@ -43,7 +44,8 @@ export function JobTable({ jobs, ...props }: Props & { readonly jobs: readonly J
 }
 
 function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
-  const { job, now, filter, hasQueue, selection } = props;
+  const { job, now, filter, about, selection } = props;
+  const { hasQueue } = about;
   const { namespace, id, work, group, status, inputPreview } = job;
   // A Job that has succeeded keeps the message of its last failed attempt.
   const error = status === "succeeded" ? undefined : job.message?.split("\n", 1)[0];
@@ -52,7 +54,7 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
     <tr>
       {selection && (
         <td class="job-select">
-          {isSelectable(job, hasQueue) && (
+          {isSelectable(job, about) && (
             <input
               type="checkbox"
               aria-label={`Select ${id}`}
@@ -77,6 +79,8 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
             {error}
           </code>
         )}
+        <FailedDependency job={job} />
+        {status === "failed" && <WaitingJobs namespace={namespace} dependents={job.dependents} />}
       </td>
       <td class="job-handler" title={work}>
         {hasQueue ? <a href={to.jobList({ ...filter, work })}>{work}</a> : workName(work)}

@@ -1,11 +1,12 @@
-import type { About, JobLink, JobPage, QueueJobPage } from "@mesh/views";
+import type { About, Dependents, JobLink, JobPage, QueueJobPage } from "@mesh/views";
 import type { ComponentChildren } from "preact";
-import { cancel, retry, runAgain } from "../api/actions.ts";
+import { cancel, deleteJob, promote, retry, runAgain } from "../api/actions.ts";
+import { verbsOfJob } from "../api/bulk-actions.ts";
 import { useData } from "../api/connection.ts";
 import { withQuery } from "../api/job-filter.ts";
 import { ActionButton, ErrorMessage, ExactTime, readable, Status, to } from "../components/kit.tsx";
 import { clock, day, MINUTE, seconds } from "../format/times.ts";
-import { workName } from "../format/words.ts";
+import { countOfDependents, workName } from "../format/words.ts";
 import { Attempts } from "../jobs/attempts.tsx";
 import { Logs, Output } from "../jobs/output.tsx";
 import { keyOf } from "../jobs/read-page.ts";
@@ -37,7 +38,7 @@ export function JobView(props: {
         {job?.schedule === undefined ? (
           <a href={to.jobs}>Jobs</a>
         ) : (
-          <a href={to.schedule(namespace, job.schedule)}>{job.schedule}</a>
+          <a href={to.schedule(namespace, job.schedule)}>{job.scheduleLabel ?? job.schedule}</a>
         )}{" "}
         /
       </nav>
@@ -49,13 +50,21 @@ export function JobView(props: {
   );
 }
 
-function Header({ job, about: { hasQueue = false } }: Props) {
+function Header({ job, about }: Props) {
+  const { hasQueue = false } = about;
+  const verbs = verbsOfJob(job, about);
   const { namespace, id, status, occurrenceAt } = job;
   return (
     <header class="row">
       <h1>{titleOf(job)}</h1>
       <Status of={status} />
+      {job.failedDependency !== undefined && <span class="pill failed">dependency failed</span>}
       <div class="row push">
+        {verbs.includes("delete") && (
+          <ActionButton kind="danger" action={deleteJob(job, () => location.replace(to.jobs))}>
+            Delete
+          </ActionButton>
+        )}
         {isUnfinished(job) ? (
           <ActionButton kind="danger" action={cancel(job, hasQueue)}>
             Cancel
@@ -65,7 +74,8 @@ function Header({ job, about: { hasQueue = false } }: Props) {
             Run again
           </ActionButton>
         )}
-        {status === "failed" && hasQueue && <ActionButton kind="main" action={retry(job)} />}
+        {verbs.includes("retry") && <ActionButton kind="main" action={retry(job)} />}
+        {verbs.includes("promote") && <ActionButton kind="main" action={promote(job)} />}
       </div>
     </header>
   );
@@ -86,7 +96,7 @@ const Section = (props: { readonly name: string; readonly children: ComponentChi
 
 function Details({ job, about }: Props) {
   const { input, result, resultError, progress, wait } = job;
-  const { logs = [], droppedLogs = 0, steps = [], after = [] } = job;
+  const { logs = [], droppedLogs = 0, steps = [], after = [], dependents } = job;
   const lastStarted = job.list.filter(({ startedAt }) => startedAt !== undefined).at(-1);
   return (
     <>
@@ -140,6 +150,7 @@ function Details({ job, about }: Props) {
               <JobLinks jobs={after} />
             </Section>
           )}
+          {dependents && <DependentJobs job={job} dependents={dependents} />}
         </div>
       </div>
     </>
@@ -197,6 +208,29 @@ function Wait({ job, wait }: { readonly job: Job; readonly wait: NonNullable<Job
           </>
         )}
       </div>
+    </Section>
+  );
+}
+
+function DependentJobs({
+  job,
+  dependents,
+}: {
+  readonly job: Job;
+  readonly dependents: Dependents;
+}) {
+  const { namespace, status } = job;
+  const { ids, count } = dependents;
+  const advice =
+    status === "failed" &&
+    " Retry it to unblock them; Run again does not, and Delete cancels them.";
+  return (
+    <Section name="Dependents">
+      <p class="job-note">
+        This Job blocks {countOfDependents(dependents)}
+        {count > ids.length && `, of which ${ids.length} are listed`}.{advice}
+      </p>
+      <JobLinks jobs={ids.map((id) => ({ namespace, id, status: "pending" }))} />
     </Section>
   );
 }

@@ -1,10 +1,11 @@
 import type { About, JobList, JobTotals } from "@mesh/views";
 import { useRef } from "preact/hooks";
-import { changeMatching, verbFor } from "../api/bulk-actions.ts";
+import { changeMatching, VERBS, verbsOfFilter } from "../api/bulk-actions.ts";
 import { reloadAll, useData } from "../api/connection.ts";
 import { describeFilter, type JobFilter, withQuery } from "../api/job-filter.ts";
 import { FailureGroups } from "../components/failure-groups.tsx";
 import { ActionButton, Time, to } from "../components/kit.tsx";
+import { RetryGroups } from "../components/retry-groups.tsx";
 import { useSteady } from "../components/steady.ts";
 import { countOf, WORDS } from "../format/words.ts";
 import { Filters, StatusTabs, totalOf } from "../jobs/filters.tsx";
@@ -58,15 +59,15 @@ interface Navigation {
 function Results(
   props: Navigation & { readonly about: About; readonly total: string | undefined },
 ) {
-  const { state, navigate, total } = props;
-  const { hasQueue = false, isReadOnly } = props.about;
+  const { state, navigate, about, total } = props;
+  const { hasQueue = false, isReadOnly } = about;
   const { filter } = state;
   const { value, partial, error, pageKey } = useJobPage(state);
   const selection = useSelection(pageKey);
   const selected = selection.keys.size;
   const { value: page, isFrozen, isBehind, listeners } = useSteady(value, selected > 0);
   const jobs = (page ?? partial)?.items ?? [];
-  const selectable = jobs.filter((job) => isSelectable(job, hasQueue));
+  const selectable = jobs.filter((job) => isSelectable(job, about));
   if (error !== undefined && page === undefined) {
     return (
       <p class="card job-list list-error" role="alert">
@@ -84,6 +85,9 @@ function Results(
           <FailureGroups filter={filter} limit={4} canRetry={hasQueue} isFrozen={isFrozen} />
         </section>
       )}
+      {hasQueue && listsAllRetries(filter) && (
+        <RetryGroups work={filter.work} isFrozen={isFrozen} />
+      )}
       <div class="card job-list">
         <div class="list-bar">
           {!isReadOnly && <SelectAll jobs={selectable} selection={selection} />}
@@ -91,20 +95,22 @@ function Results(
           <span class={`list-note ${error ? "bad" : "quiet"}`}>
             {error?.message ?? (isBehind ? "Updates paused" : "")}
           </span>
-          <SelectionActions jobs={selectable} selection={selection} hasQueue={hasQueue} />
-          {selected === 0 && page?.isLive === false && (
-            <button type="button" title="A search does not update by itself" onClick={reloadAll}>
-              Refresh
-            </button>
-          )}
-          {selected === 0 && hasQueue && jobs.length > 0 && <MatchingAction filter={filter} />}
+          <div class="list-actions">
+            <SelectionActions jobs={selectable} selection={selection} about={about} />
+            {selected === 0 && page?.isLive === false && (
+              <button type="button" title="A search does not update by itself" onClick={reloadAll}>
+                Refresh
+              </button>
+            )}
+            {selected === 0 && hasQueue && jobs.length > 0 && <MatchingActions filter={filter} />}
+          </div>
         </div>
         <div {...listeners}>
           {jobs.length > 0 && (
             <JobTable
               jobs={jobs}
               filter={filter}
-              hasQueue={hasQueue}
+              about={about}
               selection={isReadOnly ? undefined : selection}
             />
           )}
@@ -116,14 +122,21 @@ function Results(
   );
 }
 
-function MatchingAction({ filter }: { readonly filter: JobFilter }) {
-  const verb = verbFor(filter.status);
-  if (verb === undefined) return null;
-  return (
-    <ActionButton kind={verb === "cancel" ? "danger" : ""} action={changeMatching(verb, filter)}>
-      {verb === "cancel" ? "Cancel" : "Retry"} all matching
-    </ActionButton>
-  );
+/** Retries are grouped only by handler, so the groups would contradict a narrower filter. */
+function listsAllRetries({ status, waiting = "retry", work: _, ...others }: JobFilter): boolean {
+  const isRetry = waiting === "retry" || waiting === "backoff";
+  return status === "pending" && isRetry && describeFilter(others).length === 0;
+}
+
+function MatchingActions({ filter }: { readonly filter: JobFilter }) {
+  return verbsOfFilter(filter).map((verb) => {
+    const action = changeMatching(verb, filter);
+    return (
+      <ActionButton key={verb} kind={action.isDanger ? "danger" : ""} action={action}>
+        {VERBS[verb].label("all matching")}
+      </ActionButton>
+    );
+  });
 }
 
 function summaryOf({ cursors = [] }: ListState, page?: JobList, total?: string): string {

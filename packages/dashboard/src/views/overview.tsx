@@ -5,6 +5,7 @@ import { useData } from "../api/connection.ts";
 import { ActivityCharts } from "../charts/activity.tsx";
 import { FailureGroups } from "../components/failure-groups.tsx";
 import { ErrorMessage, to } from "../components/kit.tsx";
+import { RetryGroups } from "../components/retry-groups.tsx";
 import { countOf } from "../format/words.ts";
 import { BacklogCard } from "../overview/backlog.tsx";
 import { ageOf, Totals } from "../overview/counts.tsx";
@@ -56,6 +57,7 @@ function AllHandlers({ overview }: { readonly overview: Overview }) {
     <>
       <BacklogCard backlog={overview.backlog} />
       <Totals counts={overview.counts} oldestAge={ageOf(oldest, overview.asOf)} />
+      <RetryGroups />
       <HandlerTable overview={overview} />
     </>
   );
@@ -104,6 +106,7 @@ function OneHandler(props: {
       <PauseList handler={handler} />
       <BacklogCard backlog={backlog} work={work} />
       <Totals counts={counts} oldestAge={ageOf(oldestDueAt, asOf)} work={work} />
+      <RetryGroups work={work} />
       <div class="handler-load">
         <section aria-label="Limits">
           <div class="row tools">

@@ -1,0 +1,67 @@
+import { formatCount, type RetryGroups as Retries, type RetryGroup } from "@mesh/views";
+import { changeMatching } from "../api/bulk-actions.ts";
+import { useData, useNow } from "../api/connection.ts";
+import { withQuery } from "../api/job-filter.ts";
+import { fromNow } from "../format/times.ts";
+import { countOf } from "../format/words.ts";
+import { GroupList } from "./failure-groups.tsx";
+import { ActionButton, Ago, ErrorMessage, to } from "./kit.tsx";
+import { useSteady } from "./steady.ts";
+
+const SHOWN = 4;
+
+/** The Jobs that wait for a retry, by handler and error; nothing while there are none. */
+export function RetryGroups(props: {
+  readonly work?: string | undefined;
+  /** Suspends updates, which could move what is below. */
+  readonly isFrozen?: boolean | undefined;
+}) {
+  const loaded = useData<Retries>(withQuery("queue/retries", { work: props.work }));
+  const { value, ...steady } = useSteady(loaded.value, props.isFrozen);
+  if (value === undefined) return <ErrorMessage error={loaded.error} />;
+  if (value.groups.length === 0) return null;
+  return (
+    <section>
+      <h2>Retrying after an error</h2>
+      <GroupList
+        label="Retries by error"
+        limit={SHOWN}
+        others={value.others > 0 ? countOf(value.others, "Job") : undefined}
+        steady={steady}
+        error={loaded.error}
+        rows={value.groups.map((group) => (
+          <Group key={`${group.work} ${group.error}`} group={group} />
+        ))}
+      />
+    </section>
+  );
+}
+
+function Group({ group }: { readonly group: RetryGroup }) {
+  const { work, error, example, count, countIsExact, inBackoff, lastAt } = group;
+  const filter = { status: "pending", waiting: "retry", work, error };
+  const now = Math.max(useNow(), Date.now());
+  const nextAt = Date.parse(group.nextAt);
+  return (
+    <li>
+      <strong class="numbers bad" title={countIsExact ? undefined : "At least this many"}>
+        {formatCount(count)}
+        {countIsExact ? "" : "+"}
+      </strong>
+      <div>
+        <a class="code" href={to.jobList(filter)} title={example}>
+          {count === 1 ? example : error}
+        </a>
+        <small class="quiet">
+          {work} · last <Ago at={lastAt} /> · next attempt{" "}
+          <time dateTime={group.nextAt} title={group.nextAt}>
+            {nextAt > now ? fromNow(nextAt, now) : "is due"}
+          </time>
+        </small>
+      </div>
+      {(inBackoff > 0 || !countIsExact) && (
+        <ActionButton action={changeMatching("promote", filter)}>Run now</ActionButton>
+      )}
+    </li>
+  );
+}
