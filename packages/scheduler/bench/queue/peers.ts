@@ -12,6 +12,13 @@ export const VERSIONS = {
   "pg-boss": "12.40.0",
 } as const;
 
+/** This version of the driver contains its binaries, so it needs no install script. */
+export const SQLITE_VERSIONS = {
+  "better-sqlite3": "13.2.0",
+  liteque: "0.8.0",
+  plainjob: "0.0.14",
+} as const;
+
 export function peerLoader(folder: string): NodeJS.Require {
   return createRequire(join(folder, "package.json"));
 }

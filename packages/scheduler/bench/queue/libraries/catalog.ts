@@ -6,6 +6,7 @@ import { graphileWorker } from "./graphile-worker.ts";
 import { type Handler, isPostgres, type Library, type Queue, type Target } from "./library.ts";
 import { mesh, meshSqlite } from "./mesh.ts";
 import { pgBoss } from "./pg-boss.ts";
+import { liteque, plainjob } from "./sqlite-peers.ts";
 
 const LIBRARIES = new Map<string, Library>([
   ["mesh", mesh],
@@ -15,6 +16,8 @@ const LIBRARIES = new Map<string, Library>([
   ["pg-boss", pgBoss],
   ["graphile-worker", graphileWorker],
   ["dbos", dbos],
+  ["liteque", liteque],
+  ["plainjob", plainjob],
 ]);
 
 export const LIBRARY_NAMES: readonly string[] = [...LIBRARIES.keys()];

@@ -11,6 +11,8 @@ interface Row {
   readonly title: string;
   readonly work: Omit<Work, "jobs">;
   readonly field?: string;
+  /** Peers run this share of the Jobs to the end, instead of being cut off. */
+  readonly peerShare?: number;
 }
 
 const LIBRARIES = ["mesh", "bullmq", "pg-boss", "graphile-worker"];
@@ -18,7 +20,7 @@ const LIBRARIES = ["mesh", "bullmq", "pg-boss", "graphile-worker"];
 /** Rows with the same `work` object share their runs. */
 const DRAIN: Row["work"] = { concurrency: 200 };
 
-const ROWS: readonly Row[] = [
+export const ROWS: readonly Row[] = [
   {
     name: "together",
     title: "enqueue and work in one process",
@@ -47,42 +49,52 @@ export const throughput: Section = {
   libraries: LIBRARIES,
   async run(bench) {
     const libraries = bench.libraries.filter((name) => LIBRARIES.includes(name));
-    const peers = libraries.filter((library) => library !== "mesh");
-    if (peers.length > 0) install(bench.peersFolder, VERSIONS);
-    const redis = peers.includes("bullmq") ? ["", await describeRedis(bench)] : [];
-    const rows = ROWS.filter(({ name }) => bench.workloads.includes(name));
-    const sourceOf = (row: Row): Row => rows.find(({ work }) => work === row.work) ?? row;
-    const cases = rows
-      .filter((row) => sourceOf(row) === row)
-      .flatMap((row) => libraries.map((library) => caseOf(bench, row, library)));
-    const results = await interleave(cases, bench.runs);
-    const figures = rows.map((row) => {
-      const samplesOf: typeof results = (library) => results(`${sourceOf(row).name} ${library}`);
-      return [
-        row.title,
-        ...libraries.map((library) => summary(samplesOf(library), row.field)),
-        ratio(samplesOf("mesh"), peers.map(samplesOf), row.field),
-      ];
-    });
-    const titles = libraries.map((name) => libraryNamed(name).title);
-    const settings = libraries.map((name) => {
-      const { title, describe } = libraryNamed(name);
-      return [title, describe(bench.settings[name] ?? {})];
-    });
-    return [
-      table(["Jobs per second", ...titles, "Mesh / fastest peer"], figures),
-      "",
-      ...method(bench),
-      "",
-      table(["library", "settings"], settings),
-      ...redis,
-    ];
+    if (libraries.some((name) => name !== "mesh")) install(bench.peersFolder, VERSIONS);
+    const redis = libraries.includes("bullmq") ? ["", await describeRedis(bench)] : [];
+    const { figures, settings } = await compare(bench, ROWS, libraries, "mesh");
+    return [figures, "", ...method(bench), "", settings, ...redis];
   },
 };
 
-function caseOf(bench: Bench, { name, work }: Row, library: string): Case {
-  const cutoffSeconds = library === "mesh" ? undefined : bench.cutoffSeconds;
-  const task: Work = { ...work, jobs: bench.jobs, cutoffSeconds };
+/** Measures the selected rows, and returns the tables of figures and of settings. */
+export async function compare(
+  bench: Bench,
+  all: readonly Row[],
+  libraries: readonly string[],
+  mesh: string,
+): Promise<{ readonly figures: string; readonly settings: string }> {
+  const peers = libraries.filter((library) => library !== mesh);
+  const rows = all.filter(({ name }) => bench.workloads.includes(name));
+  const sourceOf = (row: Row): Row => rows.find(({ work }) => work === row.work) ?? row;
+  const cases = rows
+    .filter((row) => sourceOf(row) === row)
+    .flatMap((row) => libraries.map((library) => caseOf(bench, row, library)));
+  const results = await interleave(cases, bench.runs);
+  const figures = rows.map((row) => {
+    const samplesOf: typeof results = (library) => results(`${sourceOf(row).name} ${library}`);
+    return [
+      row.title,
+      ...libraries.map((library) => summary(samplesOf(library), row.field)),
+      ratio(samplesOf(mesh), peers.map(samplesOf), row.field),
+    ];
+  });
+  const titles = libraries.map((name) => libraryNamed(name).title);
+  const settings = libraries.map((name) => {
+    const { title, describe } = libraryNamed(name);
+    return [title, describe(bench.settings[name] ?? {})];
+  });
+  return {
+    figures: table(["Jobs per second", ...titles, "Mesh / fastest peer"], figures),
+    settings: table(["library", "settings"], settings),
+  };
+}
+
+function caseOf(bench: Bench, { name, work, peerShare }: Row, library: string): Case {
+  const share = library.startsWith("mesh") ? 1 : peerShare;
+  const task: Work =
+    share === undefined
+      ? { ...work, jobs: bench.jobs, cutoffSeconds: bench.cutoffSeconds }
+      : { ...work, jobs: Math.ceil(bench.jobs * share) };
   return {
     name: `${name} ${library}`,
     measure: () =>
