@@ -60,6 +60,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "jobs/job-options",
     "stores/stores",
     "flow/stores",
+    "flow/shared-queues",
     "flow/changes",
     "exchange/stores",
     "schedules/timing",

@@ -49,6 +49,21 @@ it.each<[string, Provider[]]>([
   await poll().toEqual([1, 2]);
 });
 
+it("puts the handlers of several providers in one queue", async () => {
+  class Images {
+    @Work("thumbnail", { queue: "media" })
+    run() {}
+  }
+  class Videos {
+    @Work("transcode", { queue: "media" })
+    run() {}
+  }
+  const limits = { concurrency: { global: 4 } };
+  const { scheduler } = await boot([Images, Videos], [mesh({ queues: { media: limits } })]);
+  const handlers = ["thumbnail", "transcode"];
+  expect(await scheduler.queues()).toMatchObject([{ name: "media", handlers, limits }]);
+});
+
 it("calls @OnFailed on its provider, and refuses one without a handler", async () => {
   class Alerts {
     readonly prefix = "alert";

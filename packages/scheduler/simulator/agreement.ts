@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import type { FlowLimits } from "@mesh/concurrency";
 import { DatabaseSync } from "@photostructure/sqlite";
 import * as main from "../src/index.ts";
 import * as sqlite from "../src/sqlite.ts";
@@ -55,8 +56,14 @@ export async function compareSchedulers(
  * generated ids, and which of several groups is first to get a start of their common rate limit.
  */
 function withoutChance(scenario: Scenario, marginSeconds: number): Scenario {
-  const definitions = Object.values(scenario.release.work);
-  const sharesRate = definitions.some(({ rateLimit }) => rateLimit && !rateLimit.perGroup);
+  const { release, steps } = scenario;
+  const overrides = steps.flatMap(({ action }) =>
+    action.kind === "call" && action.method === "setLimits"
+      ? ((action.args[1] ?? []) as FlowLimits)
+      : [],
+  );
+  const limits = [...Object.values({ ...release.work, ...release.queues }), ...overrides];
+  const sharesRate = limits.some(({ rateLimit }) => rateLimit && !rateLimit.perGroup);
   const replace = (key: string, value: number): number | undefined => {
     if (["jitter", "spreadSeconds", "search"].includes(key) || (key === "group" && sharesRate))
       return undefined;

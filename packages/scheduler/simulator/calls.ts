@@ -25,7 +25,8 @@ export async function makeCall(
   const resolved: unknown[] = [];
   const call: Call = { process: host.id, from: now(), to: Infinity, method, args: resolved };
   const requests: Request[] = [];
-  const [first, { transaction: plan, ...options } = {}] = args as readonly [unknown, Options?];
+  const [first, second] = args as readonly [unknown, (Options | null)?];
+  const { transaction: plan, ...options } = second ?? {};
 
   function tagged(given: EnqueuedJob): EnqueuedJob {
     const { namespace = "default" } = options;

@@ -91,6 +91,7 @@ const OPERATIONS: readonly Method[] = [
   "promote",
   "delete",
   "pauseWork",
+  "setLimits",
   "runDue",
 ];
 

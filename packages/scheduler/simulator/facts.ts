@@ -1,4 +1,4 @@
-import type { EnqueuedJob } from "../src/index.ts";
+import type { EnqueuedJob, FlowLimits } from "../src/index.ts";
 import { groupBy } from "../src/model/collections.ts";
 import type { Attempt, Call, Fault, Journal, Request } from "./journal.ts";
 import { type Definition, type Method, START } from "./scenario.ts";
@@ -55,6 +55,35 @@ export const delayOf = ({ faults }: Journal): number =>
 /** Any of them may have been in force. */
 export const definitionsOf = ({ releases }: Journal, work: string): readonly Definition[] =>
   releases.flatMap((release) => release.work[work as "a"] ?? []);
+
+/** The queues that the handler has been in. */
+export const queuesOf = (journal: Journal, work: string): readonly string[] => [
+  ...new Set(definitionsOf(journal, work).map(({ queue = work }) => queue)),
+];
+
+/** Whether two handlers have shared their limits all the time, or else at some time. */
+export function shareQueue(
+  journal: Journal,
+  a: string,
+  b: string,
+  when: "always" | "ever",
+): boolean {
+  const [ofA, ofB] = [queuesOf(journal, a), queuesOf(journal, b)];
+  const isFixed = ofA.length + ofB.length === 2;
+  return a === b || ((when === "ever" || isFixed) && ofA.some((queue) => ofB.includes(queue)));
+}
+
+/** The limits that may have been in force for the handler's queue. */
+export function limitsOf(journal: Journal, work: string): readonly FlowLimits[] {
+  const queues = queuesOf(journal, work);
+  const shared = journal.releases.flatMap((release) =>
+    queues.flatMap((name) => release.queues?.[name] ?? []),
+  );
+  const overrides = journal.calls
+    .filter(({ method, args }) => method === "setLimits" && queues.includes(args[0] as string))
+    .flatMap(({ args }) => (args[1] ?? []) as FlowLimits);
+  return [...definitionsOf(journal, work).filter(({ queue }) => !queue), ...shared, ...overrides];
+}
 
 /** The values that a field of the Job may have, from the request or from defaults. */
 export function valuesOf<K extends keyof NonNullable<Definition["defaults"]>>(

@@ -3,6 +3,7 @@ import type {
   BulkFilter,
   CronJobInput,
   EnqueuedJob,
+  FlowLimits,
   JobDefaults,
   JobsFilter,
   Scheduler,
@@ -157,14 +158,20 @@ const filter: Generators<JobsFilter> = {
   search: one("throw", "x"),
 };
 
+const limitFields: Generators<FlowLimits> = {
+  concurrency: some({ global: one(2, 3), perProcess: one(1, 2), perGroup: one(1) }, 0.5),
+  rateLimit: some({ starts: count, perSeconds: one(1, 3), perGroup: yes }, 0.5, [
+    "starts",
+    "perSeconds",
+  ]),
+  ordered: yes,
+};
+const limits = some(limitFields, 0.4);
+
 const definition = some<Definition>(
   {
-    concurrency: some({ global: one(2, 3), perProcess: one(1, 2), perGroup: one(1) }, 0.5),
-    rateLimit: some({ starts: count, perSeconds: one(1, 3), perGroup: yes }, 0.5, [
-      "starts",
-      "perSeconds",
-    ]),
-    ordered: yes,
+    ...limitFields,
+    queue: one("q"),
     defaults: some(policy, 0.15),
     input: yes,
     middleware: yes,
@@ -176,6 +183,7 @@ const definition = some<Definition>(
 export const release = some<Release>(
   {
     work: some({ a: definition, b: definition }, 0.8, ["a"]),
+    queues: some({ q: limits }, 1, ["q"]),
     concurrency: one(1, 3),
     prefetch: one(false as const),
     leaseSeconds: one(3, 9),
@@ -195,7 +203,17 @@ export const release = some<Release>(
   },
   0.5,
   ["work"],
-);
+).map(withValidQueues);
+
+/** A handler in the queue has no limits of its own. If `a` is in it, so is `b`. */
+function withValidQueues({ work, queues, ...rest }: Release): Release {
+  const entries = Object.entries(work).map(([name, { queue = work.a?.queue, ...own }]) => {
+    const { concurrency, rateLimit, ordered, ...others } = own;
+    return [name, queue && queues ? { ...others, queue } : own] as const;
+  });
+  const isUsed = entries.some(([, definition]) => "queue" in definition);
+  return { ...rest, work: Object.fromEntries(entries), ...(isUsed && { queues }) };
+}
 
 const inNamespace = some({ namespace }, 0.2);
 const transaction = some<TransactionPlan>({ ms: one(0, 300, 4_000), rollsBack: yes }, 0.3, ["ms"]);
@@ -253,6 +271,8 @@ export const CALLS: {
   pauseWork: [6, work, some({ namespace, group, until: instant, reason }, 0.4)],
   resumeWork: [3, work, some({ namespace, group }, 0.4)],
   workers: [1],
+  queues: [1],
+  setLimits: [2, one("a", "b", "q", "q"), fc.oneof(limits, one(null))],
   runDue: [2, some({ maxSeconds: one(1, 10), concurrency: count }, 0.5, ["maxSeconds"])],
   apply: [5, schedule, some({ namespace, transaction: briefTransaction }, 0.2)],
   sync: [2, fc.array(schedule, { maxLength: 2 }), some({ owner: key, namespace }, 0.2, ["owner"])],

@@ -19,7 +19,7 @@ export interface Host {
 }
 
 /** The handlers of a release, and the options that a test scheduler takes too. */
-export function serviceOf({ work, middleware, zones, keepDays }: Release, host: Host) {
+export function serviceOf({ work, queues, middleware, zones, keepDays }: Release, host: Host) {
   const handler = (context: JobContext<Input>): Promise<unknown> => attempt(context, host);
   /** The first call for each failure throws. */
   const report = ({ namespace, id, idempotencyKey: key }: FailedJob): void => {
@@ -42,6 +42,7 @@ export function serviceOf({ work, middleware, zones, keepDays }: Release, host: 
     work: Object.fromEntries(entries),
     middleware: middleware && [wrapErrors],
     zones: zones && engineZones(),
+    queues,
     keepDays,
     onEvent: (event) => void host.journal.events.push(event),
   } satisfies Partial<SchedulerOptions>;

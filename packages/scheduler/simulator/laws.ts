@@ -1,24 +1,32 @@
 import { isDeepStrictEqual } from "node:util";
-import { isCallError, isStoreError, type PauseOptions, type RunDueOptions } from "../src/index.ts";
+import {
+  type FlowLimits,
+  isCallError,
+  isStoreError,
+  type PauseOptions,
+  type RunDueOptions,
+} from "../src/index.ts";
 import { groupBy } from "../src/model/collections.ts";
 import {
-  definitionsOf,
   delayOf,
   groupOf,
   hasFault,
   isExcused,
   type Law,
+  limitsOf,
   mayBeDeleted,
   pairs,
+  queuesOf,
   rivalsOf,
   runningAt,
+  shareQueue,
   startOf,
   valuesOf,
   wasCalled,
 } from "./facts.ts";
 import { type Attempt, type Call, type Journal, type Request, runIdOf } from "./journal.ts";
 import { KEY_LAWS } from "./key-laws.ts";
-import { type Definition, START } from "./scenario.ts";
+import { START } from "./scenario.ts";
 import { SCHEDULE_LAWS } from "./schedule-laws.ts";
 
 // The manual's guarantees, as checks of a journal.
@@ -165,18 +173,18 @@ function* hooks(journal: Journal): Iterable<string> {
 function* concurrency(journal: Journal): Iterable<string> {
   for (const attempt of journal.attempts) {
     const { work, process, runId } = attempt;
-    const limitOf = (read: (definition: Definition) => number | undefined): number =>
-      Math.max(...definitionsOf(journal, work).map((one) => read(one) ?? Infinity));
+    const limitOf = (read: (limits: FlowLimits) => number | undefined): number =>
+      Math.max(...limitsOf(journal, work).map((one) => read(one) ?? Infinity));
     const running = runningAt(journal, attempt);
-    const ofHandler = running.filter((one) => one.work === work);
+    const ofQueue = running.filter((one) => shareQueue(journal, one.work, work, "always"));
     const here = running.filter((one) => one.process === process);
     const group = groupOf(journal, attempt);
-    const inGroup = ofHandler.filter((one) => group && groupOf(journal, one) === group);
+    const inGroup = ofQueue.filter((one) => group && groupOf(journal, one) === group);
     const usage = {
       slots: [here, journal.releases[process]?.concurrency ?? 10],
-      global: [ofHandler, limitOf((one) => one.concurrency?.global)],
+      global: [ofQueue, limitOf((one) => one.concurrency?.global)],
       perProcess: [
-        here.filter((one) => one.work === work),
+        here.filter((one) => ofQueue.includes(one)),
         limitOf((one) => one.concurrency?.perProcess),
       ],
       perGroup: [inGroup, limitOf((one) => (one.ordered ? 1 : one.concurrency?.perGroup))],
@@ -192,14 +200,16 @@ function* concurrency(journal: Journal): Iterable<string> {
 function* rates(journal: Journal): Iterable<string> {
   for (const attempt of journal.attempts) {
     const { work, from, runId } = attempt;
-    const [rate, ...others] = definitionsOf(journal, work).map(({ rateLimit }) => rateLimit);
+    const [rate, ...others] = limitsOf(journal, work).map(({ rateLimit }) => rateLimit);
     if (rate === undefined || others.some((other) => !isDeepStrictEqual(other, rate))) continue;
+    // Counted starts stay with the queue that a handler leaves.
+    if (queuesOf(journal, work).length > 1) continue;
     const scopeOf = (one: Attempt) => (rate.perGroup ? groupOf(journal, one) : "all");
     if (scopeOf(attempt) === undefined || hasFault(journal, 0, from, ["stepClock"])) continue;
     const since = from - rate.perSeconds * 1_000 + delayOf(journal) + journal.claimMs;
     const { length } = journal.attempts.filter(
       (one) =>
-        one.work === work &&
+        shareQueue(journal, one.work, work, "always") &&
         one.from > since &&
         one.from <= from &&
         scopeOf(one) === scopeOf(attempt),
@@ -213,10 +223,13 @@ function* order(journal: Journal): Iterable<string> {
   if (wasCalled(journal, "retry", "retryMany", "rerun")) return;
   const isInLine = (attempt: Attempt): boolean => {
     const { job } = journal.requests.get(attempt.tag) ?? {};
-    const isOrdered = definitionsOf(journal, attempt.work).every(({ ordered }) => ordered);
+    const isOrdered = limitsOf(journal, attempt.work).every(({ ordered }) => ordered);
     return isOrdered && job?.group !== undefined && !job.after && !job.debounce;
   };
-  const lineOf = (attempt: Attempt): string => `${attempt.work} ${groupOf(journal, attempt)}`;
+  const lineOf = (attempt: Attempt): string => {
+    const queue = shareQueue(journal, attempt.work, "a", "always") ? "a" : attempt.work;
+    return `${queue} ${groupOf(journal, attempt)}`;
+  };
   for (const [first, next] of pairs(journal.attempts.filter(isInLine), lineOf)) {
     const [one, other] = [first, next].map(({ tag }) => journal.requests.get(tag));
     if (one === undefined || other?.stored === undefined) continue;
@@ -287,9 +300,11 @@ function* starts(journal: Journal): Iterable<string> {
   for (const [tag, request] of journal.requests) {
     const { job, stored } = request;
     const first = attempts.find((one) => one.tag === tag);
-    const [{ concurrency, rateLimit, ordered } = {}] = definitionsOf(journal, job.work);
+    const isLimited = limitsOf(journal, job.work).some(
+      (one) => one.concurrency || one.rateLimit || one.ordered,
+    );
     if (first === undefined || !stored?.isNew || first.runId.includes("rerun")) continue;
-    if (concurrency || rateLimit || ordered || job.debounce || job.unique) continue;
+    if (isLimited || job.debounce || job.unique) continue;
     const from = Math.max(readyAt(journal, request), startOf(request)[1]);
     const to = from + NOTICE_MS;
     const busy = attempts.filter((one) => one.from < to && one.to > from).length;
@@ -323,12 +338,18 @@ function* pauses(journal: Journal): Iterable<string> {
     const { work, group, until } = scopeOfPause(pause);
     const resumes = calls.filter((call) => {
       if (call.method !== "resumeWork" || call.to + delayOf(journal) < pause.from) return false;
-      return scopeOfPause(call).work === work && scopeOfPause(call).group === group;
+      const scope = scopeOfPause(call);
+      return shareQueue(journal, scope.work, work, "ever") && scope.group === group;
     });
     const end = Math.min(until, ...resumes.map(({ from }) => from));
     for (const attempt of attempts) {
       const { from, runId } = attempt;
-      const isCovered = attempt.work === work && (!group || groupOf(journal, attempt) === group);
+      // A handler that a deploy adds brings its pause to the queue only then.
+      const isShared = journal.releases.every((release) => work in release.work);
+      const isInQueue = isShared
+        ? shareQueue(journal, attempt.work, work, "always")
+        : attempt.work === work;
+      const isCovered = isInQueue && (!group || groupOf(journal, attempt) === group);
       const isDuring =
         from > pause.to + START_MS + 3 * (delayOf(journal) + journal.claimMs) && from < end;
       if (!isCovered || !isDuring || hasFault(journal, 0, from, ["stepClock"])) continue;
@@ -357,7 +378,8 @@ function* occurrences(journal: Journal): Iterable<string> {
 }
 
 /** At rest, every Job has ended, or waits for a reason that is true. */
-function* waits({ end, calls }: Journal): Iterable<string> {
+function* waits(journal: Journal): Iterable<string> {
+  const { end, calls } = journal;
   for (const { namespace, id, work, status, wait } of end?.jobs ?? []) {
     if (status !== "pending" && status !== "running") continue;
     const blockers = end?.jobs.filter(
@@ -365,7 +387,10 @@ function* waits({ end, calls }: Journal): Iterable<string> {
     );
     const isBlocked = blockers?.some((job) => job.status === "pending");
     const isTrue: Partial<Record<string, boolean | undefined>> = {
-      paused: calls.some(({ method, args }) => method === "pauseWork" && args[0] === work),
+      paused: calls.some(
+        ({ method, args }) =>
+          method === "pauseWork" && shareQueue(journal, String(args[0]), work, "ever"),
+      ),
       noWorker: !end?.handlers.includes(work),
       dependency: isBlocked || blockers?.some((job) => job.status === "failed"),
       debounced: isBlocked,

@@ -12,6 +12,7 @@ export type {
   PromoteCalls,
   TypedJobView,
 } from "./api/jobs.ts";
+export type { QueueCalls } from "./api/queues.ts";
 export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts";
 export type { SyncCalls, Synced, SyncOptions } from "./api/sync.ts";
 export type { FinishedJob, JobId, WaitCalls, WaitOptions } from "./api/wait-for.ts";
@@ -40,6 +41,7 @@ export type {
 export { defineWork, type JobDefaults, type WorkDefinition } from "./model/handler.ts";
 export type { JobTemplate } from "./model/schedule.ts";
 export type { Stored } from "./model/values.ts";
+export type { QueueView } from "./monitor/queues.ts";
 export type { Applied, CronJob, CronJobInput, SuspendAll } from "./schedules/edit.ts";
 export type { SchedulerOptions, StopOptions } from "./service/options.ts";
 export type { RunDueOptions, RunDueResult } from "./service/run-due.ts";

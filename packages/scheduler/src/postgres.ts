@@ -11,7 +11,7 @@ import {
   AWAIT_QUEUES,
   LOCK_QUEUE,
   postgresExchange,
-  wakeGroupsStatement,
+  postgresGroupWaker,
 } from "./stores/postgres/exchange.ts";
 import { postgresExpiry } from "./stores/postgres/expiry.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
@@ -70,7 +70,7 @@ export function postgresStore(
         isClockReal,
         watchClock: clock.watch,
       }),
-      wakeGroups: wakeGroupsStatement(database),
+      wakeGroups: postgresGroupWaker(database),
       insertWithin: caller.insertWithin,
       notifyAfter: caller.notifyAfter,
       checkOpen: (transaction) => checkOpen(database.within(transaction)),

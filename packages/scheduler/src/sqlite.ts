@@ -8,7 +8,7 @@ import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
 import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
-import { sqliteExchange, turnStatements } from "./stores/sqlite/exchange.ts";
+import { sqliteExchange, sqliteGroupWaker } from "./stores/sqlite/exchange.ts";
 import { deleteIfExpired, sqliteExpiry } from "./stores/sqlite/expiry.ts";
 import { openFiles } from "./stores/sqlite/file.ts";
 import { takeLock, usedByThisProcess } from "./stores/sqlite/lock.ts";
@@ -60,7 +60,7 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
     deleteExpired: sqliteExpiry(database),
     exchange: sqliteExchange(database, lastLimits),
     lastLimits,
-    wakeGroups: turnStatements(database).wakeGroups,
+    wakeGroups: sqliteGroupWaker(database),
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
     sendWithin: database.sendWithin,
     freeIdsWithin,

@@ -4,6 +4,7 @@ import { jobKey } from "./api/arguments.ts";
 import { type FlowCalls, flowCalls } from "./api/flow.ts";
 import type { BatchCalls, DeleteCalls, JobCalls, ManageCalls, PromoteCalls } from "./api/jobs.ts";
 import { jobCalls, manageCalls } from "./api/jobs.ts";
+import { type QueueCalls, queueCalls } from "./api/queues.ts";
 import { type ScheduleCalls, scheduleCalls } from "./api/schedules.ts";
 import { type SyncCalls, syncCalls } from "./api/sync.ts";
 import type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
@@ -38,6 +39,7 @@ export interface TestScheduler<W extends JobHandlers>
     PromoteCalls,
     BatchCalls<W>,
     FlowCalls<W>,
+    QueueCalls,
     WaitCalls {
   readonly now: Date;
   /** All emitted events, oldest first. */
@@ -60,7 +62,7 @@ export interface TestScheduler<W extends JobHandlers>
  * await test.runUntil("2026-10-26T00:00Z");
  */
 export function createTestScheduler<W extends JobHandlers>(
-  options: Pick<SchedulerOptions, "zones" | "keepDays" | "onEvent" | "middleware"> & {
+  options: Pick<SchedulerOptions, "zones" | "keepDays" | "onEvent" | "middleware" | "queues"> & {
     readonly work?: W | undefined;
     readonly now: When;
   },
@@ -68,6 +70,7 @@ export function createTestScheduler<W extends JobHandlers>(
   checkNames("createTestScheduler", options ?? null, [
     "now",
     "work",
+    "queues",
     "zones",
     "keepDays",
     "onEvent",
@@ -86,7 +89,7 @@ export function createTestScheduler<W extends JobHandlers>(
   const store = memoryStore(() => now);
   const { now: _, ...rest } = options;
   checkOptions({ ...rest, store });
-  const definitions = definitionsOf(store, options.work, options.middleware);
+  const definitions = definitionsOf(store, options.work, options.middleware, options.queues);
   const base = runtimeOf({
     ...options,
     store,
@@ -124,6 +127,7 @@ export function createTestScheduler<W extends JobHandlers>(
     ...manageCalls(ready),
     ...syncCalls(ready),
     ...flowCalls<W>(ready),
+    ...queueCalls(ready),
     ...jobCalls<W>(ready, () => undefined),
     events,
     get now() {

@@ -3,6 +3,7 @@ import { describe, onTestFinished } from "vitest";
 import { postgresStore } from "../src/postgres.ts";
 import type { StoreAt } from "../test/contracts/flow.ts";
 import { jobOptionsContract } from "../test/contracts/job-options.ts";
+import { sharedQueuesContract } from "../test/contracts/shared-queues.ts";
 import { manyHandlersContract, virtualClockContract } from "../test/contracts/virtual-clock.ts";
 
 const connectionString = process.env.MESH_TEST_POSTGRES_URL;
@@ -21,4 +22,5 @@ describe.skipIf(connectionString === undefined)("on a virtual clock", () => {
   virtualClockContract("PostgreSQL", postgres);
   manyHandlersContract("PostgreSQL", postgres);
   jobOptionsContract("PostgreSQL", postgres);
+  sharedQueuesContract("PostgreSQL", postgres);
 });

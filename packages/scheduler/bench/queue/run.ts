@@ -14,7 +14,7 @@ import { dashboard } from "./sections/dashboard.ts";
 import { flow } from "./sections/flow.ts";
 import { manage } from "./sections/manage.ts";
 import { operations } from "./sections/operations.ts";
-import { realistic } from "./sections/realistic.ts";
+import { realistic, sharedQueue } from "./sections/realistic.ts";
 import { scale } from "./sections/scale.ts";
 import { sqlite } from "./sections/sqlite.ts";
 import { stress } from "./sections/stress.ts";
@@ -24,6 +24,7 @@ import { checkPostgres } from "./storage.ts";
 
 const SECTIONS: readonly Section[] = [
   realistic,
+  sharedQueue,
   stress,
   throughput,
   transactions,

@@ -11,7 +11,7 @@ import { check, checkNames, namespaceOf, workName } from "../validation/input.ts
 import { optionalInstantOf, type When } from "../validation/instants.ts";
 import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
 
-/** A group of a handler, in its namespace; without `group`, the handler in all namespaces. */
+/** A group of a queue, in its namespace; without `group`, the queue in all namespaces. */
 export interface WorkScope extends InNamespace {
   readonly group?: string | undefined;
 }
@@ -39,9 +39,9 @@ export interface WorkerView {
 
 /** The scheduler's methods for flow control. */
 export interface FlowCalls<W extends JobHandlers> {
-  /** Keeps all processes from starting Jobs of a handler or group. Running Jobs finish. */
+  /** Keeps all processes from starting Jobs of a handler's queue or group. Running Jobs finish. */
   pauseWork(name: keyof W & string, options?: PauseOptions): Promise<void>;
-  /** Ends the pause of exactly this handler or group. */
+  /** Ends the pause of exactly this handler's queue, or of this group in it. */
   resumeWork(name: keyof W & string, options?: WorkScope): Promise<void>;
   /** Why a Job has not started; `undefined` if it is running or has finished. */
   whyJob(jobId: string, options?: InNamespace): Promise<JobWait | undefined>;

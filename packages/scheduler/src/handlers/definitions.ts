@@ -1,14 +1,22 @@
 import { performance } from "node:perf_hooks";
-import type { Instant } from "@mesh/input";
+import { groupBy } from "../model/collections.ts";
 import { typeError } from "../model/errors.ts";
-import type { JobDefaults, JobHandlers, Middleware, WorkDefinition } from "../model/handler.ts";
+import type { JobDefaults, JobHandlers, Middleware } from "../model/handler.ts";
 import { decodeInput, encodeInput } from "../model/input.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Definitions } from "../runtime/context.ts";
-import type { HandlerRecord, WorkerRecord } from "../stores/flow.ts";
+import type { HandlerRecord } from "../stores/flow.ts";
 import { checkPart, partsOf } from "../stores/optional.ts";
+import { queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 import { checkInput } from "../validation/schema.ts";
+import {
+  describeRecord,
+  mergeRecords,
+  ownRecords,
+  type QueueLimits,
+  type StoredDefaults,
+} from "./declarations.ts";
 import { composeHandler } from "./execute.ts";
 import { withFailureHooks } from "./failure-hook.ts";
 
@@ -16,13 +24,12 @@ import { withFailureHooks } from "./failure-hook.ts";
 const CACHE_MS = 1_000;
 /** The same for a handler that no worker has declared yet. */
 const UNKNOWN_CACHE_MS = 100;
-/** A heartbeat further in the future is left over from before the clock was set back. */
-const MAX_CLOCK_SKEW_MS = 60_000;
 
 export function definitionsOf(
   store: Store,
   work: JobHandlers = {},
   middleware: readonly Middleware[] = [],
+  queues: QueueLimits = {},
 ): Definitions {
   const { now } = store;
   const { flow } = partsOf(store);
@@ -31,20 +38,31 @@ export function definitionsOf(
     ([name, given]) =>
       [name, typeof given === "function" ? { handler: given, input: undefined } : given] as const,
   );
-  const records = definitions.map(([name, definition]) => handlerRecord(name, definition));
+  const records = ownRecords(definitions, queues);
   if (records.some(({ limits }) => limits)) checkPart(store, "flow");
+  if (records.some(({ queue }) => queue)) checkPart(store, "sharedQueues");
   const ownHooks = worksWithHook(records);
   if (ownHooks.size > 0) checkPart(store, "storesFollowUps");
   let storedHooks: typeof ownHooks = new Set();
   const schemas = new Map(definitions.map(([name, { input }]) => [name, input]));
   const own = defaultsByWork(records);
   let stored: typeof own = new Map();
+  let directory = queueDirectory(records);
   let readAt = -Infinity;
   let reading: Promise<void> | undefined;
   const keep = (records: readonly HandlerRecord[]): undefined => {
     stored = defaultsByWork(records);
     storedHooks = worksWithHook(records);
     readAt = performance.now();
+  };
+  const complete: Definitions["complete"] = (declared) => {
+    const byName = new Map(declared.map((record) => [record.work, record]));
+    for (const record of records) {
+      const before = byName.get(record.work);
+      if (before !== undefined && !isUndeclared(before)) continue;
+      byName.set(record.work, { ...record, override: before?.override });
+    }
+    return [...byName.values()];
   };
   const read = async (transaction?: unknown): Promise<void> =>
     keep(await flow.handlers(transaction));
@@ -95,68 +113,49 @@ export function definitionsOf(
     ),
     hasOnFailed: (name) => (own.has(name) ? ownHooks : storedHooks).has(name),
     names: () => [...new Set([...own.keys(), ...stored.keys()])],
-    async declare(emit, select = async (works) => works) {
-      if (records.length === 0) return;
-      const before = new Map(
-        (await flow.handlers()).map((record) => [record.work, describe(record)]),
+    complete,
+    queueOf: (name) => directory.find(name).name,
+    servedQueues() {
+      const byQueue = groupBy([...own.keys()], (name) => directory.find(name).name);
+      return Array.from(byQueue, ([name, works]) =>
+        directory.find(name).isShared ? { name, works } : { name },
       );
-      const differing = records.filter((record) => before.get(record.work) !== describe(record));
+    },
+    unusedQueues: () =>
+      Object.keys(queues).filter((name) => !directory.queues.some((one) => one.name === name)),
+    async declare(emit, select = async (names) => names) {
+      if (records.length === 0) return;
+      const found = await flow.handlers();
+      directory = queueDirectory(complete(found));
+      const before = new Map(found.map((record) => [record.work, record]));
+      const differs = (record: HandlerRecord): boolean => {
+        const other = before.get(record.work);
+        if (other === undefined || other.queue !== record.queue) return true;
+        return describeRecord(other) !== describeRecord(record);
+      };
+      const differing = mergeRecords(records, found).filter(differs);
       if (differing.length === 0) return;
       const selected = new Set(await select(differing.map(({ work }) => work)));
       const changed = differing.filter(({ work }) => selected.has(work));
-      if (changed.length > 0) await flow.saveHandlers(changed);
-      for (const record of changed.filter(({ work }) => before.has(work))) {
+      if (changed.length === 0) return;
+      await flow.saveHandlers(changed);
+      const others = found.filter(({ work }) => !selected.has(work));
+      directory = queueDirectory(complete([...others, ...changed]));
+      for (const record of changed) {
         const { work } = record;
-        const message = `${work} changed from ${before.get(work)} to ${describe(record)}`;
+        const other = before.get(work);
+        if (other === undefined || isUndeclared(other)) continue;
+        const [from, to] = [other, record].map(describeRecord);
+        const message = `${work} changed from ${from} to ${to}`;
         emit({ type: "work.changed", at: now(), work, message });
       }
     },
   };
 }
 
-type Contender = Pick<WorkerRecord, "id" | "startedAt" | "works">;
-
-interface OwnershipFacts {
-  readonly self: Contender;
-  readonly workers: readonly (Contender & Pick<WorkerRecord, "seenAt" | "expiresAt">)[];
-  /** `self` has yet to claim its first Job. */
-  readonly isStarting: boolean;
-  readonly now: Instant;
-}
-
-/**
- * The handlers of `self` whose limits and defaults it stores: those for which it is the live worker
- * that started last, with ties going to the greater id. Unless a worker leaves, it gains no others
- * before `until`.
- *
- * A starting worker must not claim before anybody has declared, so it ignores a later one that is
- * still starting too, which shows in the lack of a second heartbeat.
- */
-export function decideOwnership({ self, workers, isStarting, now }: OwnershipFacts): {
-  readonly owned: readonly string[];
-  readonly until: Instant;
-} {
-  const live = workers.filter(
-    ({ seenAt, expiresAt }) => expiresAt > now && seenAt <= now + MAX_CLOCK_SKEW_MS,
-  );
-  // The others take an unlisted worker for dead, and would revert what it stores.
-  if (!isStarting && !live.some(({ id }) => id === self.id)) return { owned: [], until: Infinity };
-  const own = new Set(self.works);
-  const later = live
-    .filter(({ id, startedAt }) =>
-      startedAt === self.startedAt ? id > self.id : startedAt > self.startedAt,
-    )
-    .filter(({ startedAt, seenAt }) => !isStarting || seenAt > startedAt)
-    .filter(({ works }) => works.some((work) => own.has(work)));
-  const taken = new Set(later.flatMap(({ works }) => works));
-  return {
-    owned: self.works.filter((work) => !taken.has(work)),
-    until: Math.min(...later.map(({ expiresAt }) => expiresAt)),
-  };
-}
-
-/** Any process can fail a Job at its deadline, so all must know whether `onFailed` follows. */
-type StoredDefaults = JobDefaults & { readonly hasOnFailed?: true };
+/** The record holds nothing but an override. */
+const isUndeclared = ({ isQueueOnly, queue }: HandlerRecord): boolean =>
+  isQueueOnly === true && queue === undefined;
 
 const storedDefaultsOf = ({ defaults = "{}" }: HandlerRecord): StoredDefaults =>
   JSON.parse(defaults);
@@ -164,27 +163,15 @@ const storedDefaultsOf = ({ defaults = "{}" }: HandlerRecord): StoredDefaults =>
 const worksWithHook = (records: readonly HandlerRecord[]): ReadonlySet<string> =>
   new Set(records.filter((one) => storedDefaultsOf(one).hasOnFailed).map(({ work }) => work));
 
-function handlerRecord(
-  work: string,
-  definition: Omit<WorkDefinition, "handler" | "input">,
-): HandlerRecord {
-  const { concurrency, rateLimit, ordered, defaults, onFailed } = definition;
-  const json = (value: object): string | undefined =>
-    JSON.stringify(value).replace(/^\{\}$/, "") || undefined;
-  const limits = json({ concurrency, rateLimit, ordered: ordered || undefined });
-  return { work, limits, defaults: json({ ...defaults, hasOnFailed: onFailed && true }) };
-}
-
-const describe = ({ limits = "{}", defaults = "{}" }: HandlerRecord): string =>
-  `limits ${limits} and defaults ${defaults}`;
-
 function defaultsByWork(
   records: readonly HandlerRecord[],
 ): ReadonlyMap<string, JobDefaults | undefined> {
   return new Map(
-    records.map((record) => {
-      const { hasOnFailed: _, ...defaults } = storedDefaultsOf(record);
-      return [record.work, Object.keys(defaults).length === 0 ? undefined : defaults];
-    }),
+    records
+      .filter(({ isQueueOnly }) => !isQueueOnly)
+      .map((record) => {
+        const { hasOnFailed: _, ...defaults } = storedDefaultsOf(record);
+        return [record.work, Object.keys(defaults).length === 0 ? undefined : defaults];
+      }),
   );
 }

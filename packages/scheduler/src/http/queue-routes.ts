@@ -1,7 +1,9 @@
+import type { FlowLimits } from "@mesh/concurrency";
 import { type Check, mapOf, oneOf } from "@mesh/input";
 import type { ChartRange } from "@mesh/views";
 import type { FlowCalls } from "../api/flow.ts";
 import type { DeleteCalls, ManageCalls, PromoteCalls } from "../api/jobs.ts";
+import type { QueueCalls } from "../api/queues.ts";
 import { cached } from "../inspect/cache.ts";
 import { DASHBOARD_FIELDS, FILTER_FIELDS } from "../inspect/filter.ts";
 import { type Naming, readQueueJob } from "../inspect/job-page.ts";
@@ -48,6 +50,16 @@ const NAMESPACE = ["namespace"];
 const SCOPE = ["namespace", "group"];
 const BULK = [...Object.keys(DASHBOARD_FIELDS), "dryRun", "asOf"];
 
+const LIMIT_FIELDS = [
+  "global",
+  "perProcess",
+  "perGroup",
+  "starts",
+  "perSeconds",
+  "ratePerGroup",
+  "ordered",
+];
+
 const MONITOR_ROUTES: readonly Route[] = [
   get(/^queue\/overview$/, [], async ({ ready }) => {
     const runtime = await ready();
@@ -83,7 +95,7 @@ const MONITOR_ROUTES: readonly Route[] = [
 
 /** The routes that only the library's handler serves. `jobs/NAME` would hide a Job with that id. */
 export function queueRoutes(
-  calls: ManageCalls & DeleteCalls & PromoteCalls & FlowCalls<JobHandlers>,
+  calls: ManageCalls & DeleteCalls & PromoteCalls & FlowCalls<JobHandlers> & QueueCalls,
   onCancelled: () => void,
 ): readonly Route[] {
   return [
@@ -98,6 +110,13 @@ export function queueRoutes(
       calls.jobs({ ...query, ...limitOf(query) }),
     ),
     get(/^counts$/, NAMESPACE, (_, __, query) => calls.counts(query)),
+    get(/^queues$/, [], async ({ ready }) => cached(await ready(), "queues", () => calls.queues())),
+    post(/^queues\/([^/]+)\/limits$/, LIMIT_FIELDS, (_, name, query) =>
+      calls.setLimits(name, limitsOf(query)).then(empty),
+    ),
+    post(/^queues\/([^/]+)\/reset-limits$/, [], (_, name) =>
+      calls.setLimits(name, null).then(empty),
+    ),
     get(/^workers$/, [], () => calls.workers()),
     get(/^jobs\/([^/]+)\/why$/, NAMESPACE, async (_, id, query) => ({
       why: (await calls.whyJob(id, query)) ?? null,
@@ -144,3 +163,23 @@ async function stepOf(ready: ApiParts["ready"], verb: BulkVerb, query: Query): P
 }
 
 const bulkFilterOf = (query: Query): BulkFilter => ({ ...query, dryRun: flagOf(query, "dryRun") });
+
+/** Text that is no number stays text, so that `setLimits` refuses it under the field's name. */
+function limitsOf(query: Query): FlowLimits {
+  const numbers = (...names: readonly string[]): object =>
+    Object.fromEntries(
+      names.flatMap((name) => {
+        const text = query[name];
+        if (text === undefined) return [];
+        return [[name, /^\d+(\.\d+)?$/.test(text) ? Number(text) : text]];
+      }),
+    );
+  const given = (fields: object): object | undefined =>
+    Object.values(fields).some((value) => value !== undefined) ? fields : undefined;
+  const perGroup = flagOf(query, "ratePerGroup") || undefined;
+  return {
+    concurrency: given(numbers("global", "perProcess", "perGroup")),
+    rateLimit: given({ ...numbers("starts", "perSeconds"), perGroup }),
+    ordered: query.ordered === undefined ? undefined : flagOf(query, "ordered"),
+  } as FlowLimits;
+}

@@ -8,8 +8,9 @@ import { delayOf, dueAtOf } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
 import { partsOf } from "../stores/optional.ts";
+import { type QueueEntry, queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
-import { readUsage } from "../stores/usage.ts";
+import { readsOf, readUsage } from "../stores/usage.ts";
 
 /** The result of `whyJob`. */
 export interface JobWait {
@@ -38,16 +39,19 @@ export async function explainJobWait(
   const { flow } = partsOf(store);
   const { groupKey } = flowOf(record);
   const now = store.now();
-  const { limits, handler, group, ahead, pauses } = await flow.transact(async (tx) => {
-    const usage = await readUsage(tx, work, await tx.handler(work), now);
+  const queue = queueDirectory(await flow.handlers()).find(work);
+  const { name } = queue;
+  const { limits, handler, group, ahead, pauses } = await flow.transact(async (own) => {
+    const tx = readsOf(own, queue);
+    const usage = await readUsage(tx, name, await tx.handler(name), now);
     const [group] = await usage.groups([groupKey]);
-    const pauses = await tx.pauses(work, [NO_GROUP, groupKey]);
+    const pauses = await tx.pauses(name, [NO_GROUP, groupKey]);
     return { ...usage, group, pauses, ahead: await tx.predecessors(record) };
   });
   const leases = await flow.leases();
   const workers = (await flow.workers()).filter(({ works }) => works.includes(work));
   const byWorker = groupBy(leases, ({ worker }) => worker);
-  const slots = slotsFor(work, workers, byWorker);
+  const slots = slotsFor(work, queue, workers, byWorker);
   const { job } = readJob(record);
   const { reason, until } = decideWait({
     limits,
@@ -69,17 +73,17 @@ export async function explainJobWait(
 
   const idsOf = (jobs: readonly JobKey[]): readonly string[] =>
     jobs.map((other) => (other.namespace === record.namespace ? other.id : keyText(other))).sort();
-  const ofHandler = leases.filter((lease) => lease.work === work);
-  const ofGroup = idsOf(ofHandler.filter((lease) => lease.groupKey === groupKey));
+  const ofQueue = leases.filter((lease) => queue.handlers.includes(lease.work));
+  const ofGroup = idsOf(ofQueue.filter((lease) => lease.groupKey === groupKey));
   const perProcess = limits.concurrency?.perProcess ?? Infinity;
   const isAtProcessLimit = slots.every(({ running }) => running >= perProcess);
   const blockers: Partial<Record<WaitReason, readonly (string | undefined)[]>> = {
-    globalLimit: idsOf(ofHandler),
+    globalLimit: idsOf(ofQueue),
     groupLimit: ofGroup,
     ordered: ofGroup.length > 0 ? ofGroup : [ahead.inGroup],
     debounced: [ahead.sameKey],
     workersBusy: idsOf(
-      isAtProcessLimit ? ofHandler : workers.flatMap((worker) => byWorker.get(worker.id) ?? []),
+      isAtProcessLimit ? ofQueue : workers.flatMap((worker) => byWorker.get(worker.id) ?? []),
     ),
   };
   const blockedBy = (blockers[reason] ?? [])
@@ -87,6 +91,7 @@ export async function explainJobWait(
     .slice(0, MAX_BLOCKERS);
   const cause = describeWait(reason, {
     work,
+    queue: queue.isShared ? `the queue ${name}` : work,
     group: job.spec.group,
     limits,
     pauses,
@@ -102,9 +107,10 @@ export async function explainJobWait(
   };
 }
 
-/** The free slots of each worker that has the handler, and how many of its attempts it runs. */
+/** The free slots of each worker that has the handler, and its attempts in that queue. */
 export function slotsFor(
   work: string,
+  { handlers }: QueueEntry,
   workers: readonly WorkerRecord[],
   leasesByWorker: ReadonlyMap<string, readonly LeasedJob[]>,
 ): WaitFacts["workers"] {
@@ -112,7 +118,7 @@ export function slotsFor(
     .filter(({ works }) => works.includes(work))
     .map(({ id, concurrency }) => {
       const leases = leasesByWorker.get(id) ?? [];
-      const running = leases.filter((lease) => lease.work === work).length;
+      const running = leases.filter((lease) => handlers.includes(lease.work)).length;
       return { freeSlots: concurrency - leases.length, running };
     });
 }
@@ -141,6 +147,8 @@ async function explainDependencies(store: Store, record: JobRecord): Promise<Job
 
 interface Circumstances {
   readonly work: string;
+  /** What the limits belong to, in words. */
+  readonly queue: string;
   readonly group: string | undefined;
   readonly limits: FlowLimits;
   readonly pauses: ReadonlyMap<string, WorkPause>;
@@ -150,10 +158,10 @@ interface Circumstances {
 
 function describeWait(
   reason: WaitReason,
-  { work, group, limits, pauses, isDue, isAtProcessLimit }: Circumstances,
+  { work, queue, group, limits, pauses, isDue, isAtProcessLimit }: Circumstances,
 ): string {
   const { concurrency, rateLimit } = limits;
-  const inGroup = `${work} in the group ${group}`;
+  const inGroup = `${queue} in the group ${group}`;
   switch (reason) {
     case "delayed":
       return "is delayed";
@@ -167,7 +175,7 @@ function describeWait(
       return isDue ? "waits for the previous Job with its key" : "is debounced";
     case "paused": {
       const note = (pauses.get(NO_GROUP) ?? [...pauses.values()][0])?.reason;
-      const scope = pauses.has(NO_GROUP) ? work : inGroup;
+      const scope = pauses.has(NO_GROUP) ? queue : inGroup;
       return `waits because ${scope} is paused${note ? ` (${note})` : ""}`;
     }
     case "ordered":
@@ -175,16 +183,16 @@ function describeWait(
     case "groupLimit":
       return `waits because ${inGroup} is at its limit of ${concurrency?.perGroup} at a time`;
     case "globalLimit":
-      return `waits because ${work} is at its limit of ${concurrency?.global} at a time`;
+      return `waits because ${queue} is at its limit of ${concurrency?.global} at a time`;
     case "rateLimit": {
       const rate = `${rateLimit?.starts} per ${rateLimit?.perSeconds} s`;
-      return `waits because ${rateLimit?.perGroup ? inGroup : work} is limited to ${rate}`;
+      return `waits because ${rateLimit?.perGroup ? inGroup : queue} is limited to ${rate}`;
     }
     case "noWorker":
       return noWorkerFor(work);
     case "workersBusy":
       return isAtProcessLimit
-        ? `waits because ${work} is at its limit of ${concurrency?.perProcess} in every process`
+        ? `waits because ${queue} is at its limit of ${concurrency?.perProcess} in every process`
         : `waits because no worker has a free slot for ${work}`;
     case "ready":
       return "is ready, and starts when it is its turn";

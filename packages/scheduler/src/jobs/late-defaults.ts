@@ -43,7 +43,8 @@ export async function storeLatePriorities(
   const { store, definitions } = runtime;
   const prioritized = works.filter((work) => definitions?.defaultsOf(work)?.priority);
   if (prioritized.length === 0 || store.manage === undefined) return;
-  const declared = new Set((await partsOf(store).flow.handlers()).map(({ work }) => work));
+  const records = await partsOf(store).flow.handlers();
+  const declared = new Set(records.flatMap(({ work, isQueueOnly }) => (isQueueOnly ? [] : work)));
   const scan = { status: "pending", createdUntil: store.now(), order: "asc", limit: PAGE } as const;
   for (const work of prioritized.filter((name) => !declared.has(name))) {
     let after: JobPosition | undefined;

@@ -82,6 +82,11 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
   readonly input?: InputSchema<Given, Input> | undefined;
   /** Its return value is stored as the Job's result. */
   readonly handler: (context: JobContext<Input>) => Result;
+  /**
+   * A name in the option `queues`, or of another handler. The handlers of a queue share its limits,
+   * order and pause, so this one has no limits of its own.
+   */
+  readonly queue?: string | undefined;
   readonly defaults?: JobDefaults | undefined;
   /** Runs inside the scheduler's own middleware. */
   readonly middleware?: readonly Middleware[] | undefined;

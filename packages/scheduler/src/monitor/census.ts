@@ -10,6 +10,8 @@ export interface Census {
   readonly isEstimate: boolean;
 }
 
+export const NOTHING_QUEUED: Census = { rows: [], unexamined: 0, isEstimate: false };
+
 /** Up to this many queued Jobs are all read. */
 const MAX_EXACT = 20_000;
 /** How many are read beside a sample. */

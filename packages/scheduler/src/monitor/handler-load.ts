@@ -5,18 +5,20 @@ import { groupBy, sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import type { LeasedJob, RateStarts } from "../stores/flow.ts";
 import { partsOf } from "../stores/optional.ts";
+import type { QueueEntry } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
+import { readsOf } from "../stores/usage.ts";
 import type { Waiting } from "./backlog.ts";
 import type { Census } from "./census.ts";
 
 /** What the overview has read about one handler. */
 export interface HandlerFacts {
   readonly work: string;
-  /** JSON. */
-  readonly limits: string | undefined;
+  readonly queue: QueueEntry;
   /** The paused group keys. */
   readonly paused: ReadonlySet<string>;
   readonly census: Census;
+  /** Those of the whole queue. */
   readonly leases: readonly LeasedJob[];
   readonly workers: WaitFacts["workers"];
 }
@@ -39,11 +41,11 @@ const CHECKED_GROUPS = 1_000;
 
 /** Why a handler's Jobs wait, by the rules of the claim, and how much of its limits is in use. */
 export async function readLoad(store: Store, facts: HandlerFacts): Promise<HandlerLoad> {
-  const limits = JSON.parse(facts.limits ?? "{}") as FlowLimits;
+  const limits = JSON.parse(facts.queue.limits ?? "{}") as FlowLimits;
   const usages = await readUsages(store, facts, limits);
   // A reservation that counts against a limit has no worker, and its Job is still queued.
   const started = groupBy(
-    facts.leases.filter(({ worker }) => worker),
+    facts.leases.filter(({ work, worker }) => worker && work === facts.work),
     ({ groupKey }) => groupKey,
   );
   const groups = [...usages.groups]
@@ -60,7 +62,7 @@ export async function readLoad(store: Store, facts: HandlerFacts): Promise<Handl
 
 /** Only rate limits and ordering need more than the facts. */
 async function readUsages(store: Store, facts: HandlerFacts, limits: FlowLimits): Promise<Usages> {
-  const { work, paused, census, leases } = facts;
+  const { queue, paused, census, leases } = facts;
   const unused = (key: string) => ({
     queued: 0,
     running: 0,
@@ -78,7 +80,7 @@ async function readUsages(store: Store, facts: HandlerFacts, limits: FlowLimits)
   for (const { groupKey } of leases) groupOf(groupKey).running += 1;
   const { flow } = partsOf(store);
   if (limits.rateLimit) {
-    for (const starts of await flow.starts(work)) {
+    for (const starts of await flow.starts(queue.name)) {
       (starts.groupKey === NO_GROUP ? handler : groupOf(starts.groupKey)).starts.push(starts);
     }
   }
@@ -92,7 +94,9 @@ async function readUsages(store: Store, facts: HandlerFacts, limits: FlowLimits)
     .map(([key]) => key)
     .filter((key, rank) => withDelay.has(key) || (census.isEstimate && rank < CHECKED_GROUPS));
   const stalled =
-    idle.length === 0 ? [] : await flow.transact((tx) => tx.stalledGroups(work, idle));
+    idle.length === 0
+      ? []
+      : await flow.transact((tx) => readsOf(tx, queue).stalledGroups(queue.name, idle));
   return { handler, groups, stalled: new Set(stalled) };
 }
 

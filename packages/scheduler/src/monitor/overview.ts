@@ -7,13 +7,12 @@ import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { activityOf, RANGES } from "../model/tally.ts";
 import type { Scope, WorkPause } from "../stores/flow.ts";
 import { checkPart, partsOf } from "../stores/optional.ts";
+import { ofQueue, queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
 import { backlogOf, type Waiting } from "./backlog.ts";
-import { type Census, takeCensus } from "./census.ts";
+import { NOTHING_QUEUED, takeCensus } from "./census.ts";
 import { readLoad } from "./handler-load.ts";
-
-const NOTHING_QUEUED: Census = { rows: [], unexamined: 0, isEstimate: false };
 
 /** The state of every handler. It sends one statement at a time, to leave workers their clients. */
 export async function readOverview(store: Store): Promise<Overview> {
@@ -26,24 +25,27 @@ export async function readOverview(store: Store): Promise<Overview> {
   const leasesByHandler = groupBy(leases, ({ work }) => work);
   const leasesByWorker = groupBy(leases, ({ worker }) => worker);
   const workers = await flow.workers();
-  const limits = new Map((await flow.handlers()).map(({ work, limits }) => [work, limits]));
+  const directory = queueDirectory(await flow.handlers());
   const pauses = groupBy(await flow.pauses(), ({ work }) => work);
   const oldest = new Map((await store.waitingWorks()).map(({ work, since }) => [work, since]));
   const recent = await readRecent(store, RANGES.hour.count);
   const now = store.now();
 
   const served = workers.flatMap(({ works }) => works);
-  const works = new Set([...counts.keys(), ...pauses.keys(), ...recent.keys(), ...served]);
+  const paused = [...pauses.keys()].flatMap((name) => directory.find(name).handlers);
+  const works = new Set([...counts.keys(), ...paused, ...recent.keys(), ...served]);
   const handlers: HandlerOverview[] = [];
   const allWaiting: (readonly Waiting[])[] = [];
   for (const work of [...works].sort()) {
-    const slots = slotsFor(work, workers, leasesByWorker);
+    const queue = directory.find(work);
+    const ownPauses = ofQueue(queue, pauses);
+    const slots = slotsFor(work, queue, workers, leasesByWorker);
     const { waiting, ...load } = await readLoad(store, {
       work,
-      limits: limits.get(work),
-      paused: new Set(pauses.get(work)?.map(({ groupKey }) => groupKey)),
+      queue,
+      paused: new Set(ownPauses.map(({ groupKey }) => groupKey)),
       census: censuses.get(work) ?? NOTHING_QUEUED,
-      leases: leasesByHandler.get(work) ?? [],
+      leases: ofQueue(queue, leasesByHandler),
       workers: slots,
     });
     const backlog = backlogOf(waiting);
@@ -55,7 +57,7 @@ export async function readOverview(store: Store): Promise<Overview> {
       oldestDueAt: dueAt <= now ? isoText(dueAt) : undefined,
       backlog,
       ...load,
-      pauses: pauses.get(work)?.map(pauseOf) ?? [],
+      pauses: ownPauses.map(pauseOf),
       workers: slots.length,
       lastHour: recent.get(work) ?? activityOf([]),
     });

@@ -5,6 +5,8 @@ import type { RunFacts, WorkSpec } from "../model/job-state.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
 import type { Scrub } from "../model/values.ts";
 import type { Retention } from "../model/writes.ts";
+import type { ServedQueue } from "../stores/exchange.ts";
+import type { HandlerRecord } from "../stores/flow.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 import type { Store } from "../stores/store.ts";
 import type { EventListener } from "./listener.ts";
@@ -86,9 +88,17 @@ export interface Definitions {
   /** Whether the handler has `onFailed`, in this process or else as its workers declared it. */
   hasOnFailed(work: string): boolean;
   names(): readonly string[];
+  /** The stored records, and this process's own for what no worker has declared. */
+  complete(stored: readonly HandlerRecord[]): readonly HandlerRecord[];
+  /** The queue of a handler. This and the next two are as of the last `declare`. */
+  queueOf(work: string): string;
+  /** The queues of this process's handlers. Another worker's declaration can have moved them. */
+  servedQueues(): readonly ServedQueue[];
+  /** The names in the option `queues` that no handler of any process is in. */
+  unusedQueues(): readonly string[];
   /**
-   * Stores the limits and defaults of this process, and reports those that change. If any stored
-   * ones differ, `select` is given the names of their handlers and returns those to overwrite.
+   * Stores the queues, limits and defaults of this process, and reports those that change. If any
+   * stored ones differ, `select` is given their names and returns those to overwrite.
    */
   declare(
     emit: (event: SchedulerEvent) => void,

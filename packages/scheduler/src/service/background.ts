@@ -55,7 +55,8 @@ export function startEnlisted(
   options: WorkerOptions,
 ): Worker & { reconcileSoon(): void } {
   const worker = startWorker(runtime, options);
-  const loop = startLoop(runtime, reconciler(runtime, options));
+  const reconcile = reconciler(runtime, options);
+  const loop = startLoop(runtime, () => reconcile().finally(worker.followQueues));
   return {
     ...worker,
     reconcileSoon: loop.wake,

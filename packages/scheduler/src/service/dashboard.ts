@@ -1,5 +1,6 @@
 import { flowCalls } from "../api/flow.ts";
 import { manageCalls } from "../api/jobs.ts";
+import { queueCalls } from "../api/queues.ts";
 import { scheduleCalls } from "../api/schedules.ts";
 import { type PageHandler, pageHandler } from "../http/handler.ts";
 import { LIST_ROUTES, queueRoutes } from "../http/queue-routes.ts";
@@ -36,7 +37,7 @@ export function serviceHandler(
       adapted ??= adapt(runtime);
       return adapted;
     };
-    const calls = { ...manageCalls(ready, onCancelled), ...flowCalls(ready) };
+    const calls = { ...manageCalls(ready, onCancelled), ...flowCalls(ready), ...queueCalls(ready) };
     return {
       ready,
       calls: { ...scheduleCalls(ready, works.length > 0 ? works : undefined), cancel },

@@ -1,4 +1,4 @@
-import { checkFlowLimits } from "@mesh/concurrency";
+import { checkFlowLimits, type FlowLimits } from "@mesh/concurrency";
 import type { ZoneSource } from "@mesh/cron";
 import type { Check, Diagnostic } from "@mesh/input";
 import {
@@ -28,12 +28,15 @@ import {
   TEMPLATE,
   workName,
 } from "../validation/input.ts";
+import { queueLimits, queueMembers } from "../validation/queues.ts";
 
 /** The options of `createScheduler`. */
 export interface SchedulerOptions<W extends JobHandlers = Handlers> {
   readonly store: Store;
   /** Handlers by name. A process that only enqueues needs none. */
   readonly work?: W | undefined;
+  /** The limits of the queues that handlers name in `queue`; `{}` for a queue without limits. */
+  readonly queues?: Readonly<Record<string, FlowLimits>> | undefined;
   /** Wraps each attempt of every handler, the first outermost. */
   readonly middleware?: readonly Middleware[] | undefined;
   /** Authorizes requests to `handler`. Without it, every request is refused. */
@@ -104,6 +107,7 @@ const optionsShape = mapOf(
   },
   {
     work: handlers,
+    queues: queueLimits,
     middleware: listOf(callable),
     authorize: callable,
     title: nameUpTo(100),
@@ -124,6 +128,7 @@ const optionsShape = mapOf(
 
 export function checkOptions(options: unknown): void {
   check(options, optionsShape, "invalid scheduler options");
+  check(options, queueMembers, "invalid scheduler options");
 }
 
 export function checkRunDue(options: unknown): void {
@@ -146,6 +151,7 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
     { handler: callable },
     {
       ...limitFields,
+      queue: workName,
       input: schema,
       middleware: listOf(callable),
       onFailed: callable,

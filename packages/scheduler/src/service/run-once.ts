@@ -31,6 +31,7 @@ export async function passOnce(
   if ((await resolveDependencies(runtime)) === "more") return store.now();
   const claimed = await store.claimJobs({
     works,
+    sharedQueues: runtime.definitions?.servedQueues().filter((queue) => queue.works),
     worker: "test",
     limit: 100,
     startsAtOnce: true,

@@ -8,6 +8,7 @@ import type {
   PromoteCalls,
 } from "../api/jobs.ts";
 import { jobCalls, manageCalls } from "../api/jobs.ts";
+import { type QueueCalls, queueCalls } from "../api/queues.ts";
 import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
 import { type SyncCalls, syncCalls } from "../api/sync.ts";
 import { jobWaiter, type WaitCalls } from "../api/wait-for.ts";
@@ -42,6 +43,7 @@ export interface Scheduler<W extends JobHandlers = Handlers>
     PromoteCalls,
     BatchCalls<W>,
     FlowCalls<W>,
+    QueueCalls,
     WaitCalls {
   /** Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. */
   start(options?: {
@@ -67,7 +69,12 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
   options: SchedulerOptions<W>,
 ): Scheduler<W> {
   checkOptions(options);
-  const definitions = definitionsOf(options.store, options.work, options.middleware);
+  const definitions = definitionsOf(
+    options.store,
+    options.work,
+    options.middleware,
+    options.queues,
+  );
   const { handlers } = definitions;
   let running: Background | undefined;
   let stops = 0;
@@ -93,6 +100,7 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
     ...manage,
     ...syncCalls(open),
     ...flowCalls<W>(open),
+    ...queueCalls(open),
     ...jobs,
     apply: boundToTransaction(options.store, schedules.apply),
     cancel: boundToTransaction(options.store, jobs.cancel),

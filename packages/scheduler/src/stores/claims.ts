@@ -6,7 +6,9 @@ import {
   type ExchangeResult,
   type QueueReport,
   type QueueRequest,
+  queueNames,
   type ReservedJob,
+  type ServedQueue,
   storedFlags,
 } from "./exchange.ts";
 import type { ClaimRequest, Store } from "./store.ts";
@@ -28,19 +30,25 @@ export function claimMethods(exchange: Exchange, options: ClaimOptions): ClaimMe
   const { now, waitingWorks, pollMs } = options;
   /** The last report of each queue, the least recently served first. */
   const known = new Map<string, { report: QueueReport; at: Instant }>();
+  /** The queue in which each handler was last claimed. */
+  const lastQueues = new Map<string, string>();
 
   async function take(
     request: ClaimRequest,
     isShort?: (work: string) => boolean,
   ): Promise<readonly ReservedJob[]> {
-    const wanted = new Set(request.works);
+    const { sharedQueues = [] } = request;
+    const queueOf = queueNames(sharedQueues);
+    const shared = new Map(sharedQueues.map(({ name, works }) => [name, works]));
+    for (const work of request.works) lastQueues.set(work, queueOf(work));
+    const wanted = new Set(request.works.map(queueOf));
     const inTurn = [...wanted].filter((work) => !known.has(work));
     let open = inTurn.concat([...known.keys()].filter((work) => wanted.has(work)));
     let taken: readonly ReservedJob[] = [];
     // One exchange passes a bounded number of blocked groups, and may leave some unread.
     while (open.length > 0 && taken.length < request.limit) {
       const left = request.limit - taken.length;
-      const earlier = groupBy(taken, ({ record }) => record.work);
+      const earlier = groupBy(taken, ({ record }) => queueOf(record.work));
       const at = now();
       const claim = exchange({
         ...request,
@@ -49,6 +57,7 @@ export function claimMethods(exchange: Exchange, options: ClaimOptions): ClaimMe
         ahead: isShort ? left : 0,
         queues: open.map((name) => ({
           name,
+          works: shared.get(name)?.filter((work) => request.works.includes(work)),
           running: (request.countRunning?.(name) ?? 0) + (earlier.get(name)?.length ?? 0),
           mayReserve: isShort?.(name) ?? false,
           cursor: known.get(name)?.report.cursor,
@@ -57,7 +66,7 @@ export function claimMethods(exchange: Exchange, options: ClaimOptions): ClaimMe
       // Earlier exchanges are committed, and their Jobs must not wait for a lease to expire.
       const result = await (taken.length === 0 ? claim : claim.catch(() => undefined));
       if (result === undefined) break;
-      const served = groupBy(result.jobs, ({ record }) => record.work);
+      const served = groupBy(result.jobs, ({ record }) => queueOf(record.work));
       const countOf = ({ name }: QueueReport): number => served.get(name)?.length ?? 0;
       for (const report of [...result.queues].sort((a, b) => countOf(a) - countOf(b))) {
         if (countOf(report) > 0) known.delete(report.name);
@@ -77,7 +86,7 @@ export function claimMethods(exchange: Exchange, options: ClaimOptions): ClaimMe
       let nextAt = Infinity;
       for (const { work, since } of await waitingWorks()) {
         if (!works.includes(work)) continue;
-        const last = known.get(work);
+        const last = known.get(lastQueues.get(work) ?? work);
         const isBlocked = last !== undefined && since <= last.at && isSettled(last.report);
         const dueAt = isBlocked ? Math.min(last.report.nextAt, last.at + pollMs) : since;
         nextAt = Math.min(nextAt, dueAt);
@@ -100,18 +109,21 @@ export function ownExchange(store: Store): Exchange | undefined {
   return isIntact ? exchange : undefined;
 }
 
-/** The exchange of a caller's own store. Its claims are for all of `works`, and report as one. */
+/** The exchange of a caller's own store. Its claims are for all queues, and report as one. */
 export function exchangeOfMethods(
   store: Store,
-  works: readonly string[],
-  countRunning: (work: string) => number,
+  all: readonly ServedQueue[],
+  countRunning: (queue: string) => number,
 ): Exchange {
+  const works = all.flatMap(({ name, works = [name] }) => works);
+  const sharedQueues = all.flatMap(({ name, works }) => (works ? { name, works } : []));
+  const queueOf = queueNames(sharedQueues);
   return async ({ writes, queues, slots, ahead, ...rest }) => {
     // The worker repeats a write that was not stored, and reports its error then.
     const written = writes.length === 0 ? [] : await store.saveJobs(writes).catch(() => []);
     const limited = new Set<string>();
     const onControlled = (work: string): unknown => limited.add(work);
-    const request = { ...rest, works, countRunning, onControlled };
+    const request = { ...rest, works, sharedQueues, countRunning, onControlled };
     const isShort = (work: string): boolean =>
       queues.some(({ name, mayReserve }) => mayReserve && name === work);
     let reserved: readonly ReservedJob[] = [];
@@ -129,7 +141,7 @@ export function exchangeOfMethods(
       failure = { error };
     }
     const jobs = leased.map((record) => ({ record, wasAbandoned: false })).concat(reserved);
-    const served = new Set(jobs.map(({ record }) => record.work));
+    const served = new Set(jobs.map(({ record }) => queueOf(record.work)));
     const isFull = jobs.length === slots + ahead;
     const reportOf = ({ name, mayReserve }: QueueRequest): QueueReport => ({
       name,

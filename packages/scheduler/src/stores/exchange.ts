@@ -3,8 +3,8 @@ import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/re
 import type { Scope } from "./flow.ts";
 
 // The part of a store that a worker's cycle runs on: "these attempts ended, and there is room for
-// so many more" goes in, and Jobs come back. Limits belong to a queue, which is named after its
-// handler.
+// so many more" goes in, and Jobs come back. Limits belong to a queue: one handler, or
+// several that share it.
 
 export interface QueueStore {
   readonly exchange: Exchange;
@@ -38,8 +38,21 @@ export interface ExchangeRequest {
   readonly startsAtOnce?: boolean | undefined;
 }
 
-export interface QueueRequest {
+/** A queue that a worker serves. */
+export interface ServedQueue {
   readonly name: string;
+  /** For a shared queue: those of its handlers that the worker has. */
+  readonly works?: readonly string[] | undefined;
+}
+
+/** A function from a handler to the name of its queue. */
+export function queueNames(queues: readonly ServedQueue[]): (work: string) => string {
+  const names = new Map<string, string>();
+  for (const { name, works = [] } of queues) for (const work of works) names.set(work, name);
+  return (work) => names.get(work) ?? work;
+}
+
+export interface QueueRequest extends ServedQueue {
   /** Its attempts in this process, for its limit per process. */
   readonly running: number;
   /** Its Jobs are reserved instead of leased, if its limits allow that. */

@@ -1,15 +1,21 @@
-import type { FlowLimits, RateChange } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, JobWrite, KeptJobs } from "../model/records.ts";
 import type { Edge } from "./job-data.ts";
 
 // The part of a store that flow control needs. `@mesh/concurrency` decides.
 
-/** What the latest live worker to start declared for a handler, as JSON. */
+/** What the latest live worker to start declared for a handler or a queue, as JSON. */
 export interface HandlerRecord {
   readonly work: string;
+  /** Those of the queue with this name. */
   readonly limits?: string | undefined;
   readonly defaults?: string | undefined;
+  /** The shared queue that it is in. The record of a shared queue has its own name here. */
+  readonly queue?: string | undefined;
+  /** No worker has declared a handler with this name. */
+  readonly isQueueOnly?: boolean | undefined;
+  /** Limits that replace the declared ones. Only `saveOverride` changes it. */
+  readonly override?: string | undefined;
 }
 
 /** A started scheduler. */
@@ -44,6 +50,8 @@ export interface RateStarts {
 
 /** What a claim needs to know about a handler before it reads groups. */
 export interface HandlerState extends Pick<HandlerRecord, "limits"> {
+  /** It is a shared queue or in one, so its own Jobs and limits are not all that counts. */
+  readonly isShared?: boolean | undefined;
   readonly hasPauses: boolean;
   readonly hasUngroupedJobs: boolean;
   /** An unfinished Job has a debounce key. */
@@ -102,6 +110,9 @@ export interface FlowTransaction {
     job: JobKey,
   ): Promise<{ readonly inGroup?: string | undefined; readonly sameKey?: string | undefined }>;
 
+  /** The same reads, in which `work` names a shared queue and they cover all of its handlers. */
+  ofSharedQueue?(): QueueReads;
+
   /**
    * Waits for other transactions that have locked one of these names, and holds them until commit.
    * Absent where only one transaction runs at a time.
@@ -139,6 +150,12 @@ export interface FlowTransaction {
   releaseKeys?(jobs: readonly JobKey[]): Promise<readonly JobKey[]>;
 }
 
+/** What decides whether a Job of a queue may start. */
+export type QueueReads = Pick<
+  FlowTransaction,
+  "handler" | "countLeases" | "pauses" | "starts" | "stalledGroups" | "predecessors"
+>;
+
 export interface GroupClaim {
   readonly work: string;
   readonly quotas: ReadonlyMap<string, number>;
@@ -165,7 +182,9 @@ export interface FlowStore {
    * so that the owner of a record notices if it was overwritten.
    */
   saveHandlers(handlers: readonly HandlerRecord[]): Promise<void>;
-  /** Ends the pause, or stores one unless the current one lasts longer. */
+  /** The same for the override of a queue's limits. A store without it has no shared queues. */
+  saveOverride?(queue: string, limits: string | undefined): Promise<void>;
+  /** Ends the pause in the whole queue, or stores one unless the current one lasts longer. */
   setPause(scope: Scope, pause: WorkPause | undefined): Promise<void>;
   /** The pauses that have not ended. */
   pauses(): Promise<readonly (Scope & WorkPause)[]>;
@@ -179,26 +198,3 @@ export interface FlowStore {
   /** Deletes expired workers, pauses and starts. A store may keep them a few minutes longer. */
   prune(): Promise<void>;
 }
-
-/**
- * The handlers whose counted starts must be converted when `after` replaces their records. Those of
- * a removed limit are left to expire, and count again if it returns before that.
- */
-export function rateChanges({
-  before,
-  after,
-}: {
-  readonly before: readonly HandlerRecord[];
-  readonly after: readonly HandlerRecord[];
-}): readonly (RateChange & { readonly work: string })[] {
-  const stored = new Map(before.map(({ work, limits }) => [work, limits]));
-  return after.flatMap(({ work, limits }) => {
-    const [from, to] = [rateLimitOf(stored.get(work)), rateLimitOf(limits)];
-    if (to === undefined) return [];
-    const isSame = from?.perSeconds === to.perSeconds && !from.perGroup === !to.perGroup;
-    return isSame ? [] : { work, from, to };
-  });
-}
-
-const rateLimitOf = (limits = "{}"): FlowLimits["rateLimit"] =>
-  (JSON.parse(limits) as FlowLimits).rateLimit;

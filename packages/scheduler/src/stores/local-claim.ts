@@ -8,6 +8,7 @@ import type {
   QueueReport,
   QueueRequest,
   ReservedJob,
+  ServedQueue,
 } from "./exchange.ts";
 import type { FlowTransaction, GroupClaim } from "./flow.ts";
 import { readUsage } from "./usage.ts";
@@ -40,8 +41,11 @@ export interface QueueTransaction extends Pick<FlowTransaction, Reads | "addStar
     work: string,
     page: Page & { readonly hasUngroupedJobs: boolean },
   ): Promise<readonly string[]>;
-  /** Moves the groups to the back, in this order. One without waiting Jobs is removed. */
-  endTurns(work: string, ends: readonly TurnEnd[]): Promise<void>;
+  /**
+   * Moves the groups to the back, in this order. One without waiting Jobs is removed. One whose
+   * first Job is for a handler that this worker lacks stays ready, and then the result is true.
+   */
+  endTurns(work: string, ends: readonly TurnEnd[]): Promise<boolean>;
   /** For a drained queue: when its next Job or turn is due, and whether groups are waiting. */
   outlook(work: string, expiredBy: Instant): Promise<{ nextAt: Instant; hasGroups: boolean }>;
 }
@@ -63,6 +67,7 @@ export interface TurnEnd {
 /** The progress of one queue in an exchange. */
 interface Queue {
   readonly request: QueueRequest;
+  readonly tx: QueueTransaction;
   report: QueueReport;
   jobs: readonly ReservedJob[];
   /** Groups to read beyond the quota, after a page on which some were blocked. */
@@ -70,10 +75,11 @@ interface Queue {
   /** How many groups in a row were blocked at the front of the turns. It is the queue's cursor. */
   passedGroups: number;
   hasReadFront: boolean;
+  /** It has left the turn of a group to a worker with other handlers. */
+  hasPassedOthers: boolean;
 }
 
 interface Claim {
-  readonly tx: QueueTransaction;
   readonly request: ExchangeRequest;
   readonly now: Instant;
   readonly expiredBy: Instant;
@@ -81,15 +87,15 @@ interface Claim {
 
 /** Deals the room to the queues in rounds, since one may have less than its share. */
 export async function claimQueues(
-  tx: QueueTransaction,
+  transactionOf: (queue: ServedQueue) => QueueTransaction,
   request: ExchangeRequest,
   clock: () => Instant,
 ): Promise<Omit<ExchangeResult, "stored">> {
   const now = clock();
   const expiredBy = request.keepsReservations ? Number.MIN_SAFE_INTEGER : now;
   const room = { slots: request.slots, ahead: request.ahead };
-  const queues = request.queues.map(newQueue);
-  const kindOf = ({ request, report }: Queue): keyof typeof room =>
+  const queues = request.queues.map((queue) => newQueue(queue, transactionOf(queue)));
+  const kindOf = ({ request, tx, report }: Queue): keyof typeof room =>
     tx.canReserve && request.mayReserve && !report.isLimited ? "ahead" : "slots";
   const isOpen = (queue: Queue): boolean =>
     (queue.report.state === "skipped" || queue.report.state === "backlog") &&
@@ -101,27 +107,34 @@ export async function claimQueues(
         if (room[key] === 0) break;
         const quota = Math.ceil(room[key] / (contenders.length - i));
         const before = queue.jobs.length;
-        await claimQueue({ tx, request, now, expiredBy }, queue, quota, key === "ahead");
+        await claimQueue({ request, now, expiredBy }, queue, quota, key === "ahead");
         room[key] -= queue.jobs.length - before;
       }
     }
   }
   return {
     jobs: interleave(queues.map(({ jobs }) => jobs)),
-    queues: queues.map(({ report, passedGroups }) => ({ ...report, cursor: passedGroups })),
+    queues: queues.map(reportOf),
   };
 }
 
-function newQueue(request: QueueRequest): Queue {
+function reportOf({ report, jobs, passedGroups, hasPassedOthers }: Queue): QueueReport {
+  const isLeftToOthers = report.state === "backlog" && hasPassedOthers && jobs.length === 0;
+  return { ...report, state: isLeftToOthers ? "waiting" : report.state, cursor: passedGroups };
+}
+
+function newQueue(request: QueueRequest, tx: QueueTransaction): Queue {
   const { name } = request;
   const report = { name, nextAt: Infinity, isLimited: false, hasProcessLimit: false };
   return {
     request,
+    tx,
     report: { ...report, state: "skipped", prefetch: "any" },
     jobs: [],
     spareTurns: 0,
     passedGroups: (request.cursor as number | undefined) ?? 0,
     hasReadFront: false,
+    hasPassedOthers: false,
   };
 }
 
@@ -132,9 +145,15 @@ async function claimQueue(
   quota: number,
   reserves: boolean,
 ): Promise<void> {
-  const { tx, request, now, expiredBy } = claim;
-  const { name: work, running } = queue.request;
+  const { request, now, expiredBy } = claim;
+  const { tx } = queue;
+  const { name: work, works, running } = queue.request;
   let state = await tx.handler(work);
+  if ((state.isShared ?? false) !== (works !== undefined)) {
+    // Its handlers have moved to another queue, and the worker has yet to learn of that.
+    queue.report = { ...queue.report, state: "paused" };
+    return;
+  }
   const isLimited = state.limits !== undefined || state.hasDebouncedJobs === true;
   // No round trip has to be hidden here, so a queue with limits only gets leases.
   const prefetch = isLimited ? "none" : "any";
@@ -174,10 +193,10 @@ async function claimQueue(
       expiredBy,
     });
   const { taken, ends } = await takeInTurns(keys, decisions, total, take);
-  if (turns.length > 0) await tx.endTurns(work, ends);
+  if (turns.length > 0 && (await tx.endTurns(work, ends))) queue.hasPassedOthers = true;
   const jobs = interleave([...taken.values()]);
   queue.jobs = queue.jobs.concat(jobs);
-  if (jobs.length > 0) await recordStarts(claim, work, limits, taken);
+  if (jobs.length > 0) await recordStarts(claim, queue, limits, taken);
 
   endPage(queue, page, {
     isShort: jobs.length < total,
@@ -254,8 +273,8 @@ async function takeInTurns(
 }
 
 async function recordStarts(
-  { tx, request: { startsAtOnce }, now }: Claim,
-  work: string,
+  { request: { startsAtOnce }, now }: Claim,
+  { tx, request: { name } }: Queue,
   { rateLimit }: FlowLimits,
   taken: ReadonlyMap<string, readonly ReservedJob[]>,
 ): Promise<void> {
@@ -274,7 +293,7 @@ async function recordStarts(
     ? byGroup.filter(({ groupKey }) => groupKey !== NO_GROUP)
     : [{ groupKey: NO_GROUP, count: sumOf(byGroup, ({ count }) => count), expiresAt }];
   await tx.addStarts(
-    work,
+    name,
     starts.filter(({ count }) => count > 0),
   );
 }

@@ -16,7 +16,7 @@ import type { ListedRun, Occurrence, OldRunFilter } from "./listing.ts";
 import type { Store } from "./store.ts";
 
 type Part = "flow" | "jobData" | "manage" | "monitor";
-type Feature = Part | "editSchedules" | "storesFollowUps";
+type Feature = Part | "editSchedules" | "storesFollowUps" | "sharedQueues";
 type Method =
   | "editSchedules"
   | "loadSchedules"
@@ -59,7 +59,8 @@ export function partsOf(store: Store): Parts {
 
 /** Throws unless the store has this part, for a call that must fail before it does anything. */
 export function checkPart(store: Store, part: Feature): void {
-  if (store[part] === undefined) refusal(part)();
+  const found = part === "sharedQueues" ? store.flow?.saveOverride : store[part];
+  if (found === undefined) refusal(part)();
 }
 
 const LIMITATIONS: Readonly<Record<Feature, string>> = {
@@ -69,6 +70,7 @@ const LIMITATIONS: Readonly<Record<Feature, string>> = {
   monitor: "has no queue statistics",
   editSchedules: "does not support sync",
   storesFollowUps: "does not support onFailed",
+  sharedQueues: "does not support shared queues or setLimits",
 };
 
 const refusal = (part: keyof typeof LIMITATIONS) => (): never => {

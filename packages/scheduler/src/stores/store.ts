@@ -15,7 +15,7 @@ import type {
   WaitingWork,
 } from "../model/records.ts";
 import type { Database } from "./database.ts";
-import type { QueueStore, ReservedJob } from "./exchange.ts";
+import type { QueueStore, ReservedJob, ServedQueue } from "./exchange.ts";
 import type { FlowStore } from "./flow.ts";
 import type { JobDataStore } from "./job-data.ts";
 import type {
@@ -219,14 +219,16 @@ export interface Store {
 /** What a worker asks for. */
 export interface ClaimRequest {
   readonly works: readonly string[];
+  /** The shared queues of these handlers. Without its queue, a handler in one gets no Job. */
+  readonly sharedQueues?: readonly ServedQueue[] | undefined;
   readonly worker: string;
   readonly limit: number;
   readonly leaseMs: number;
   /** Skips expired reservations too, because an outage may have kept their holders from writing. */
   readonly keepsReservations?: boolean | undefined;
-  /** The attempts of a handler in this process, for its limit per process. */
+  /** The attempts of a queue in this process, for its limit per process. */
   readonly countRunning?: ((work: string) => number) | undefined;
-  /** Called for a handler under flow control, where the end of one Job can free another. */
+  /** Called for a queue under flow control, where the end of one Job can free another. */
   readonly onControlled?: ((work: string) => void) | undefined;
   /** No time passes between the claim and the start, as on a virtual clock. */
   readonly startsAtOnce?: boolean | undefined;

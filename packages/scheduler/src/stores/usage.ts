@@ -3,7 +3,8 @@ import type { Instant } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
-import type { FlowTransaction, HandlerState } from "./flow.ts";
+import type { FlowTransaction, HandlerState, QueueReads } from "./flow.ts";
+import type { QueueEntry } from "./queue-directory.ts";
 
 const CLOCK_SKEW_MS = 1_000;
 
@@ -13,6 +14,10 @@ interface Usage {
   /** Reads the usage of groups; undefined for `NO_GROUP`. */
   groups(keys: readonly string[]): Promise<readonly (FlowUsage | undefined)[]>;
 }
+
+/** The reads that cover all handlers of the queue. */
+export const readsOf = (tx: FlowTransaction, { isShared }: QueueEntry): QueueReads =>
+  (isShared && tx.ofSharedQueue?.()) || tx;
 
 /**
  * The facts for `decideStarts` at the instant `at`, which a claim and `whyJob` share.

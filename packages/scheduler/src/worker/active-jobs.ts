@@ -14,7 +14,7 @@ import { errorOf } from "../model/values.ts";
 import { firstSuccess, keepSecondsOf } from "../model/writes.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
 import { recordAttempt } from "./pace.ts";
-import type { Queue } from "./queues.ts";
+import { queueOf } from "./queues.ts";
 import {
   attemptResultOf,
   noteStored,
@@ -55,7 +55,7 @@ export function startAttempt(
   };
   worker.running.add(attempt);
   worker.busy += 1;
-  queueOf(worker, record).running += 1;
+  queueOf(worker.queues, record).running += 1;
   worker.starvation = undefined;
   worker.countStarted += 1;
   worker.progressAt = startedAt;
@@ -81,9 +81,10 @@ function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
   clearTimers(attempt);
   attempt.endedAt = worker.clock.elapsed();
   const runMs = attempt.endedAt - attempt.startedAt;
-  recordAttempt(worker.pace, attempt.record, runMs);
+  const { name, successors } = queueOf(worker.queues, attempt.record);
+  recordAttempt(worker.pace, { queue: name, spec: attempt.record.spec }, runMs);
   worker.runtime.recorder?.ended(attempt.record, runMs);
-  const { jobs, awaiting } = queueOf(worker, attempt.record).successors;
+  const { jobs, awaiting } = successors;
   if (awaiting !== undefined && jobs.length === 0)
     awaiting.push(() => vacate(worker, attempt, ending));
   else vacate(worker, attempt, ending);
@@ -91,7 +92,7 @@ function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
 
 /** Frees the slot or hands it to a successor, and stores the ending. */
 function vacate(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
-  const queue = queueOf(worker, attempt.record);
+  const queue = queueOf(worker.queues, attempt.record);
   queue.successors.slots = queue.running;
   worker.busy -= 1;
   queue.running -= 1;
@@ -114,9 +115,6 @@ function vacate(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
   // The next attempt can start while this ending is stored.
   worker.onFreeSlot();
 }
-
-const queueOf = ({ queues }: WorkerState, { work }: JobRecord): Queue =>
-  queues.all.get(work) as Queue;
 
 const isFirstSuccess = (
   { record, isReleased }: Running,
@@ -163,7 +161,7 @@ async function storeEnding(
   else if (!attempt.isReleased) await release(worker, attempt);
   forget(worker, attempt);
   // A limit's slot is free only now.
-  const queue = queueOf(worker, attempt.record);
+  const queue = queueOf(worker.queues, attempt.record);
   if (queue.report?.isLimited) worker.wakeQueue(queue.name);
 }
 

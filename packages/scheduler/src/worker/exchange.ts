@@ -4,12 +4,12 @@ import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Cancel } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { exchangeOfMethods, ownExchange } from "../stores/claims.ts";
-import type { ExchangeResult } from "../stores/exchange.ts";
+import type { ExchangeResult, ReservedJob, ServedQueue } from "../stores/exchange.ts";
 import { currentLeaseMs, followsOutage } from "./leases.ts";
 import { recordExchange } from "./pace.ts";
 import { LONE_RESULTS_MS, nextPlan, type Plan } from "./plan.ts";
 import type { Prefetch } from "./prefetch.ts";
-import { beginClaim, endClaim, nextDueAt } from "./queues.ts";
+import { beginClaim, endClaim, hasQueues, nextDueAt, queueOf, replaceQueues } from "./queues.ts";
 import { noteClaim } from "./stalls.ts";
 import { startLeased } from "./start.ts";
 import type { PendingWrite, Running, WorkerState } from "./state.ts";
@@ -26,6 +26,8 @@ export interface Exchanger {
   wake(): void;
   /** Stores a write with the next exchange. */
   add(write: PendingWrite): void;
+  /** Changes to these queues, as soon as no exchange is under way. */
+  serve(queues: readonly ServedQueue[]): void;
   /** Resolves when nothing is under way and nothing can be sent. Rejects if a claim fails. */
   quiet(): Promise<void>;
   /** For a stopped worker: resolves when nothing is left to send. Later writes are still sent. */
@@ -39,6 +41,7 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
   const waiters: { resolve(): void; reject(error: unknown): void }[] = [];
   let retryAt = -Infinity;
   let isScheduled = false;
+  let nextQueues: readonly ServedQueue[] | undefined;
   let timer: { readonly at: number; readonly cancel: Cancel } | undefined;
 
   const onFailure = (error: unknown): void => {
@@ -59,8 +62,12 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
   const sendAll = (): void => {
     isScheduled = false;
     const now = clock.elapsed();
+    if (nextQueues !== undefined && inFlight.size === 0) {
+      changeQueues(worker, prefetch, nextQueues);
+      nextQueues = undefined;
+    }
     const mayClaim = now >= retryAt;
-    for (;;) {
+    while (nextQueues === undefined) {
       const plan = nextPlan(worker, {
         prefetch,
         pending,
@@ -90,9 +97,14 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
   };
   return {
     wake,
+    serve(served) {
+      const wasChanging = nextQueues !== undefined;
+      nextQueues = hasQueues(queues, served) ? undefined : served;
+      if (wasChanging || nextQueues !== undefined) wake();
+    },
     add(write) {
       pending.push(write);
-      const queue = queues.all.get(write.write.before.work);
+      const queue = queues.ofHandler.get(write.write.before.work);
       if (write.kind !== "other" && queue?.report?.isLimited) {
         queue.dueAt = -Infinity;
         if (write.kind === "end" && queue.report.prefetch !== "any") worker.withheld += 1;
@@ -116,6 +128,20 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
   };
 }
 
+/** Running attempts move to the new queues of their handlers, and reserved Jobs go back. */
+function changeQueues(
+  worker: WorkerState,
+  prefetch: Prefetch,
+  served: readonly ServedQueue[],
+): void {
+  prefetch.release();
+  replaceQueues(worker.queues, served);
+  worker.contenders = [];
+  for (const { record, hasSlot } of worker.running) {
+    if (hasSlot) queueOf(worker.queues, record).running += 1;
+  }
+}
+
 /** Sends one exchange, settles its writes and starts its Jobs. Rejects if the store has failed. */
 async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Promise<void> {
   const { runtime, clock } = worker;
@@ -136,7 +162,8 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
     const result = await send(worker, plan);
     settle(worker, plan, result?.stored ?? []);
     if (result === undefined || asks.length === 0) return;
-    const byQueue = groupBy(result.jobs, ({ record }) => record.work);
+    const nameOf = ({ record }: ReservedJob): string => queueOf(worker.queues, record).name;
+    const byQueue = groupBy(result.jobs, nameOf);
     const outcomes = result.queues.map((report) => ({
       report,
       count: byQueue.get(report.name)?.length ?? 0,
@@ -154,7 +181,7 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
       );
       others.add(queue.name);
     }
-    prefetch.add(reserved.filter(({ record }) => !others.has(record.work)));
+    prefetch.add(reserved.filter((job) => !others.has(nameOf(job))));
     if (reserved.length > 0) prefetch.watch();
     const leased = result.jobs.flatMap(({ record }) => (record.worker === undefined ? [] : record));
     const late = leased.length === 0 ? 0 : await startLeased(worker, leased, freePromised);
@@ -178,7 +205,8 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
   const { store } = runtime;
   const { writes, asks } = plan;
   const countRunning = (name: string): number => queues.all.get(name)?.running ?? 0;
-  const run = ownExchange(store) ?? exchangeOfMethods(store, worker.works, countRunning);
+  const run =
+    ownExchange(store) ?? exchangeOfMethods(store, [...queues.all.values()], countRunning);
   const started: readonly Running[] = worker.startedSuccessors
     .splice(0)
     .filter(({ hasSlot }) => hasSlot);
@@ -190,8 +218,9 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
       writes: writes.map(({ write }) => write),
       handovers: writes.flatMap(({ write, kind }) => (kind === "handover" ? write : [])),
       started: started.map(({ record }) => record),
-      queues: asks.map(({ queue: { name, running, cursor }, ...ask }) => ({
+      queues: asks.map(({ queue: { name, works, running, cursor }, ...ask }) => ({
         name,
+        works,
         running,
         cursor,
         ...ask,
@@ -222,7 +251,7 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
 function settle({ queues }: WorkerState, plan: Plan, stored: readonly boolean[]): void {
   const asked = new Set(plan.asks.map(({ queue }) => queue));
   plan.writes.forEach(({ write, kind, settle }, i) => {
-    const queue = queues.all.get(write.before.work);
+    const queue = queues.ofHandler.get(write.before.work);
     if (kind === "end" && queue?.report?.isLimited && !asked.has(queue)) queue.dueAt = -Infinity;
     settle(stored[i] === true);
   });

@@ -1,4 +1,4 @@
-/** A handler is short if its attempts take less than this many round trips on average. */
+/** A queue is short if its attempts take less than this many round trips on average. */
 const SHORT_ROUND_TRIPS = 10;
 const MIN_SHORT_MS = 50;
 const MAX_SHORT_MS = 250;
@@ -16,7 +16,7 @@ const MAX_PREFETCH_CHARACTERS = 4_000_000;
 
 /** How fast a worker has recently finished its attempts and exchanges, as moving averages. */
 export interface Pace {
-  readonly handlers: Map<string, { meanMs: number }>;
+  readonly queues: Map<string, { meanMs: number }>;
   /** Of all short attempts. */
   meanMs: number;
   meanCharacters: number;
@@ -28,7 +28,7 @@ export interface Pace {
 }
 
 export const newPace = (): Pace => ({
-  handlers: new Map(),
+  queues: new Map(),
   meanMs: 0,
   meanCharacters: 0,
   streak: 0,
@@ -39,13 +39,13 @@ export const newPace = (): Pace => ({
 /** Adds an attempt that held its slot for `durationMs`. */
 export function recordAttempt(
   pace: Pace,
-  { work, spec }: { readonly work: string; readonly spec: string },
+  { queue, spec }: { readonly queue: string; readonly spec: string },
   durationMs: number,
 ): void {
-  const handler = pace.handlers.get(work) ?? { meanMs: durationMs };
-  pace.handlers.set(work, handler);
-  handler.meanMs += (durationMs - handler.meanMs) / 8;
-  if (handler.meanMs >= shortMs(pace)) return;
+  const own = pace.queues.get(queue) ?? { meanMs: durationMs };
+  pace.queues.set(queue, own);
+  own.meanMs += (durationMs - own.meanMs) / 8;
+  if (own.meanMs >= shortMs(pace)) return;
   pace.streak += 1;
   const weight = 1 / Math.min(pace.streak, 64);
   pace.meanMs += (durationMs - pace.meanMs) * weight;
@@ -58,9 +58,9 @@ export function recordExchange(pace: Pace, durationMs: number): void {
   pace.roundTripMs = Math.min(durationMs, pace.roundTripMs + 1);
 }
 
-/** False for a handler that has not finished an attempt yet. */
-export function isShort(pace: Pace, work: string): boolean {
-  return (pace.handlers.get(work)?.meanMs ?? Infinity) < shortMs(pace);
+/** False for a queue that has not finished an attempt yet. */
+export function isShort(pace: Pace, queue: string): boolean {
+  return (pace.queues.get(queue)?.meanMs ?? Infinity) < shortMs(pace);
 }
 
 /** Within this time the worker expects to start all that it has prefetched. */

@@ -5,7 +5,7 @@ import type { Cancel } from "../runtime/clock.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import { startAttempt } from "./active-jobs.ts";
 import { prefetchCount, waitLimitMs } from "./pace.ts";
-import type { Queue } from "./queues.ts";
+import { queueOf } from "./queues.ts";
 import {
   checkStart,
   claimedRecord,
@@ -46,7 +46,9 @@ export interface Prefetch {
   watch(): void;
   /** Starts Jobs in the free slots. */
   fillSlots(): void;
-  /** Releases all Jobs, and resolves when every write is stored or has failed. */
+  /** Releases all Jobs, successors included. */
+  release(): void;
+  /** The same, and resolves when every write is stored or has failed. */
   stop(): Promise<void>;
 }
 
@@ -60,7 +62,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   let cancelWatch: Cancel | undefined;
 
   const count = ({ record }: ReservedJob, change: number): void => {
-    (worker.queues.all.get(record.work) as Queue).reserved += change;
+    queueOf(worker.queues, record).reserved += change;
     size += change;
   };
   const warn = (error: Error): void => {
@@ -125,7 +127,12 @@ export function createPrefetch(worker: WorkerState): Prefetch {
     }
     if (toRecord.length > 0) track(recordAndStart(worker, toRecord).finally(worker.onFreeSlot));
   };
+  const release = (): void => {
+    releaseAll();
+    for (const queue of worker.queues.all.values()) releaseSuccessors(worker, queue);
+  };
   return {
+    release,
     size: () => size,
     holdsJobs: () => size + countSuccessors(worker) + writes.size > 0,
     track,
@@ -150,8 +157,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
     async stop() {
       cancelWatch?.();
       worker.renewSoon();
-      releaseAll();
-      for (const queue of worker.queues.all.values()) releaseSuccessors(worker, queue);
+      release();
       await Promise.all(writes);
     },
   };

@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
-import { decideOwnership } from "../handlers/definitions.ts";
+import { decideOwnership } from "../handlers/declarations.ts";
 import { storeLatePriorities } from "../jobs/late-defaults.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
@@ -50,11 +50,17 @@ export async function enlist(runtime: Runtime, options: WorkerOptions): Promise<
   try {
     await storeLatePriorities(runtime, self.works);
     await definitions?.declare(emit, async (works) => {
-      return (await readOwnership(store, { ...self, works }, { isStarting: true })).owned;
+      return (await readOwnership(runtime, { ...self, works }, { isStarting: true })).owned;
     });
   } catch (error) {
     await leave();
     throw error;
+  }
+  for (const work of definitions?.unusedQueues() ?? []) {
+    const message =
+      `no handler is in the queue ${work}, so its limits apply to nothing: ` +
+      "set queue in a definition, or remove it from the option queues";
+    emit({ type: "worker.warning", code: "unusedQueue", at: store.now(), work, message });
   }
   return leave;
 }
@@ -79,7 +85,7 @@ export function reconciler(runtime: Runtime, options: WorkerOptions): () => Prom
     let nextAt = store.now() + self.leaseMs / 3;
     await definitions?.declare(emit, async (works) => {
       const { owned, until } = await readOwnership(
-        store,
+        runtime,
         { ...self, works },
         { isStarting: false },
       );
@@ -98,12 +104,16 @@ const listedOf = (options: WorkerOptions): Listed => ({
   works: [...options.handlers.keys()],
 });
 
+/** A worker contends for its handlers, and for the queues that they are in. */
 async function readOwnership(
-  store: Store,
+  { store, definitions }: Runtime,
   self: Listed,
   { isStarting }: { readonly isStarting: boolean },
 ): Promise<ReturnType<typeof decideOwnership>> {
-  const workers = await partsOf(store).flow.workers();
+  const workers = (await partsOf(store).flow.workers()).map((worker) => ({
+    ...worker,
+    works: worker.works.flatMap((work) => [work, definitions?.queueOf(work) ?? work]),
+  }));
   return decideOwnership({ self, workers, isStarting, now: store.now() });
 }
 

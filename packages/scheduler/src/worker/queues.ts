@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { Clock } from "../runtime/clock.ts";
-import type { QueueReport, QueueState, ReservedJob } from "../stores/exchange.ts";
+import type { QueueReport, QueueState, ReservedJob, ServedQueue } from "../stores/exchange.ts";
 
 // An exchange asks only for the queues that may have a Job to start. A queue becomes due by a
 // notification, by the end of one of its attempts, or at the time that its last report gave. A
@@ -8,8 +8,7 @@ import type { QueueReport, QueueState, ReservedJob } from "../stores/exchange.ts
 // that idle and blocked ones together cost a bounded share of the time.
 
 /** What a worker knows about one queue. Its times are on the monotonic clock. */
-export interface Queue {
-  readonly name: string;
+export interface Queue extends ServedQueue {
   /** Its attempts that occupy a slot. */
   running: number;
   /** Its prefetched Jobs that have not started. */
@@ -51,6 +50,8 @@ export interface Successors {
 export interface Queues {
   /** By name, the least recently served first. */
   readonly all: Map<string, Queue>;
+  /** By the names of the worker's handlers. */
+  readonly ofHandler: Map<string, Queue>;
   readonly clock: Clock;
   /** When the last notification arrived. */
   notifiedAt: number;
@@ -76,9 +77,40 @@ const FOLLOW_UP_MS = 500;
 const BLOCKED_WAKE_MS = 250;
 const MAX_LOCKED_DELAY_MS = 50;
 
-export function newQueues(names: readonly string[], clock: Clock): Queues {
-  const queueOf = (name: string): Queue => ({
+export function newQueues(served: readonly ServedQueue[], clock: Clock): Queues {
+  const queues = { all: new Map(), ofHandler: new Map(), clock, notifiedAt: -Infinity };
+  replaceQueues(queues, served);
+  return queues;
+}
+
+/** Whether these are the queues that the worker has, with the same handlers. */
+export function hasQueues({ all }: Queues, served: readonly ServedQueue[]): boolean {
+  const isSame = ({ name, works }: ServedQueue): boolean =>
+    all.has(name) && all.get(name)?.works?.join("\n") === works?.join("\n");
+  return all.size === served.length && served.every(isSame);
+}
+
+/** Forgets all that is known about the queues, and starts anew with these. */
+export function replaceQueues({ all, ofHandler }: Queues, served: readonly ServedQueue[]): void {
+  all.clear();
+  for (const queue of served.map(newQueue)) {
+    all.set(queue.name, queue);
+    for (const work of queue.works ?? [queue.name]) ofHandler.set(work, queue);
+  }
+}
+
+/** The queue of one of the worker's handlers. */
+export const queueOf = ({ ofHandler }: Queues, { work }: { readonly work: string }): Queue =>
+  ofHandler.get(work) as Queue;
+
+/** The queue of this handler or with this name, if the worker serves it. */
+export const findQueue = ({ all, ofHandler }: Queues, name: string): Queue | undefined =>
+  ofHandler.get(name) ?? all.get(name);
+
+function newQueue({ name, works }: ServedQueue): Queue {
+  return {
     name,
+    works,
     running: 0,
     reserved: 0,
     successors: { jobs: [], cursor: undefined, awaiting: undefined, slots: 0, restsUntil: 0 },
@@ -90,8 +122,7 @@ export function newQueues(names: readonly string[], clock: Clock): Queues {
     rewinds: 0,
     fullClaims: 0,
     lockedClaims: 0,
-  });
-  return { all: new Map(names.map((name) => [name, queueOf(name)])), clock, notifiedAt: -Infinity };
+  };
 }
 
 /** The queues that an exchange may ask for now, in the order of their turns. */
@@ -122,7 +153,7 @@ export function notify(queues: Queues, works: readonly string[] | undefined): vo
   const now = clock.elapsed();
   const isBlocked = ({ report }: Queue): boolean =>
     report?.state === "paused" || report?.state === "full";
-  const woken = works?.flatMap((name) => all.get(name) ?? []) ?? [...all.values()];
+  const woken = works?.flatMap((name) => findQueue(queues, name) ?? []) ?? [...all.values()];
   const blockedWakeMs = spaced(BLOCKED_WAKE_MS, woken.filter(isBlocked).length);
   for (const queue of woken) {
     queue.dueAt = Math.min(queue.dueAt, isBlocked(queue) ? queue.reportedAt + blockedWakeMs : now);

@@ -13,6 +13,7 @@ import type { AttemptResult } from "../runtime/context.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { isSimpleUpdate } from "../stores/exchange.ts";
 import { partsOf } from "../stores/optional.ts";
+import { queueDirectory } from "../stores/queue-directory.ts";
 import type { Running, WorkerState } from "./state.ts";
 
 /** How long a result is kept for a database that is down or locked. */
@@ -188,7 +189,7 @@ function isCounted(successor: Running | undefined): boolean {
 async function holdsOthersBack({ runtime }: WorkerState, record: JobRecord): Promise<boolean> {
   if (flowOf(record).debounceKey !== undefined) return true;
   const handlers = await partsOf(runtime.store).flow.handlers();
-  return handlers.some(({ work, limits }) => work === record.work && limits !== undefined);
+  return queueDirectory(handlers).find(record.work).limits !== undefined;
 }
 
 function emitProblem({ runtime }: WorkerState, { record }: Running, problem: string): void {

@@ -5,6 +5,7 @@ import { every, sleep, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { turns } from "../runtime/turns.ts";
+import type { ServedQueue } from "../stores/exchange.ts";
 import type { Scope } from "../stores/flow.ts";
 import { abortAll, allStored } from "./active-jobs.ts";
 import { createExchanger } from "./exchange.ts";
@@ -18,7 +19,7 @@ import {
 import { newPace } from "./pace.ts";
 import { createPrefetch } from "./prefetch.ts";
 import { presenceOf } from "./presence.ts";
-import { hasLockedJobs, newQueues, notify, rewind } from "./queues.ts";
+import { findQueue, hasLockedJobs, newQueues, notify, rewind } from "./queues.ts";
 import { startFlushing } from "./recorder.ts";
 import { stallWatcher } from "./stalls.ts";
 import type { WorkerOptions, WorkerState } from "./state.ts";
@@ -32,6 +33,8 @@ export interface Worker {
   }): void;
   /** Follows a notification about the Jobs of these handlers, or of any. */
   wake(works?: readonly string[]): void;
+  /** Follows a declaration, which may have moved handlers to other queues. */
+  followQueues(): void;
   /** Renews the leases now, which also finds cancelled Jobs. */
   renewSoon(): void;
   /** Resolves when `workers()` lists this one, or the first attempt to store that has failed. */
@@ -50,16 +53,18 @@ export interface Worker {
 export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const { clock } = options;
   const works = [...options.handlers.keys()];
+  const servedQueues = (): readonly ServedQueue[] =>
+    runtime.definitions?.servedQueues() ?? works.map((name) => ({ name }));
   const worker: WorkerState = {
     ...options,
     runtime,
     works,
     running: new Set(),
-    queues: newQueues(works, clock),
+    queues: newQueues(servedQueues(), clock),
     send: batched((events) => sendEvents(runtime, events)),
     write: (pending) => exchanger.add(pending),
     wakeQueue(name, rewinds) {
-      const queue = worker.queues.all.get(name);
+      const queue = findQueue(worker.queues, name);
       if (queue === undefined) return;
       queue.dueAt = -Infinity;
       if (rewinds) rewind(queue);
@@ -153,6 +158,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       notify(worker.queues, names);
       exchanger.wake();
     },
+    followQueues: () => exchanger.serve(servedQueues()),
     renewSoon: renewals.wake,
     async stop(drainMs) {
       worker.isStopped = true;

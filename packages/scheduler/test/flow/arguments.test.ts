@@ -62,3 +62,22 @@ it("a schedule's bounds in epoch seconds are refused", async () => {
     code: "invalidArgument",
   });
 });
+
+const inMedia = { handler, queue: "media" };
+
+it.each([
+  [{ a: inMedia }, undefined, /work.a.queue.*unknown queue "media".*add it to the option queues/s],
+  [{ a: inMedia }, { medai: {} }, /did you mean "medai"/],
+  [{ a: { handler, queue: "constructor" } }, {}, /unknown queue "constructor"/],
+  [{ a: { handler, queue: 1 } }, {}, /work.a.queue.*string/s],
+  [{ a: inMedia }, { media: { concurrency: { global: 0 } } }, /queues.media.concurrency.global/],
+  [{ a: inMedia }, { media: { limit: 1 } }, /queues.media.*"limit"/s],
+  [{ a: inMedia }, { media: null }, /queues.media/],
+  [{ a: inMedia }, ["media"], /queues/],
+  [{ a: { ...inMedia, ordered: true } }, { media: {} }, /work.a.ordered.*move it to queues.media/s],
+  [{ a: { handler, ordered: true } }, { a: { ordered: true } }, /work.a.ordered.*one place/s],
+  [{ a: inMedia, b: { handler, queue: "a" } }, { media: {} }, /work.b.queue.*use "media"/s],
+  [{ a: inMedia }, { media: {}, a: {} }, /queues.a.*handler in the queue media/s],
+])("the handlers %j with the queues %j are refused", (work, queues, message) => {
+  expect(() => createScheduler({ store, work, queues } as never)).toThrow(message);
+});

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { decideOwnership } from "../../src/handlers/definitions.ts";
+import { decideOwnership } from "../../src/handlers/declarations.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { flowChangesContract } from "../contracts/flow-changes.ts";

@@ -20,7 +20,7 @@ it.each([
   "ten slots prefetch $expected after $attempts attempts of $ms ms and $characters characters",
   ({ attempts, ms, characters, expected }) => {
     const pace = newPace();
-    const job = { work: "a", spec: "x".repeat(characters) };
+    const job = { queue: "a", spec: "x".repeat(characters) };
     for (let i = 0; i < attempts; i += 1) recordAttempt(pace, job, ms);
     expect(prefetchCount(pace, 10)).toBe(expected);
   },
@@ -35,8 +35,8 @@ it.each([
   ({ roundTripMs, limitMs }) => {
     const pace = newPace();
     for (let i = 0; i < 100; i += 1) recordExchange(pace, roundTripMs);
-    recordAttempt(pace, { work: "below", spec: "" }, limitMs - 1);
-    recordAttempt(pace, { work: "at", spec: "" }, limitMs);
+    recordAttempt(pace, { queue: "below", spec: "" }, limitMs - 1);
+    recordAttempt(pace, { queue: "at", spec: "" }, limitMs);
     expect(["below", "at", "new"].map((work) => isShort(pace, work))).toEqual([true, false, false]);
   },
 );

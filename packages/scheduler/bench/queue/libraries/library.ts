@@ -23,6 +23,8 @@ export interface FlowLoad {
   readonly isOrdered?: boolean | undefined;
   /** How many Jobs each handler may run at a time, over all processes. */
   readonly globalLimit?: number | undefined;
+  /** All handlers are in one queue, which has the limits. */
+  readonly sharesQueue?: boolean | undefined;
   /** Each group may start one Job a day. */
   readonly isRateLimited?: boolean | undefined;
   /** Adds handlers whose Jobs cannot run. Rate-limited ones may start one Job a day. */

@@ -26,6 +26,7 @@ type AnyBuild = Pick<Scheduler, "enqueue" | "start" | "counts"> & {
   enqueueMany?(jobs: readonly Job[]): Promise<unknown>;
 };
 
+const SHARED = "shared";
 const DAILY = { starts: 1, perSeconds: 86_400 };
 
 /** The open PostgreSQL connections of the stores in this process. */
@@ -41,6 +42,7 @@ export const mesh: Library = {
     let succeeded = 0;
     const scheduler = await openScheduler(setup, {
       work: workOf(setup),
+      ...(setup.load.sharesQueue && { queues: { [SHARED]: limitsOf(setup.load) ?? {} } }),
       onEvent(event) {
         if (event.type === "job.succeeded") succeeded += 1;
         else if (!event.message.includes(PLANNED_FAILURE))
@@ -96,7 +98,7 @@ const IDLE_HANDLERS: JobHandlers = {
 
 /** A definition is a plain object: `defineWork` only infers its types. */
 export function workOf({ handlers, load }: Pick<Setup, "handlers" | "load">): JobHandlers {
-  const limits = limitsOf(load);
+  const limits = load.sharesQueue ? { queue: SHARED } : limitsOf(load);
   const work = Object.entries(handlers).map(([name, run]) => {
     const handler = ({ input, attempt }: JobContext<Job["input"]>): Promise<void> =>
       input.index === BLOCKED.index ? new Promise(() => {}) : run(input, attempt);

@@ -83,45 +83,84 @@ const ROWS: readonly Row[] = [
 export const realistic: Section = {
   name: "realistic",
   title: "Real handlers across a network",
-  workloads: ROWS.map(({ name }) => name),
-  libraries: LIBRARIES,
-  flags: ({ warmUpSeconds, windowSeconds, peerRuns }) =>
-    `--warm-up ${warmUpSeconds} --window ${windowSeconds} --peer-runs ${peerRuns}`,
-  async run(bench) {
-    const rows = ROWS.filter(({ name }) => bench.workloads.includes(name));
-    const libraries = LIBRARIES.filter((name) => bench.libraries.includes(name));
-    const networked = libraries.filter((name) => name !== SQLITE);
-    if (libraries.some(isPeer)) install(bench.peersFolder, VERSIONS);
-    const tables: [Setting, string[]][] = bench.processCounts.flatMap((processes) =>
-      bench.roundTripsMs.map((roundTripMs): [Setting, string[]] => [
-        { roundTripMs, processes },
-        networked,
-      ]),
-    );
-    tables.push([LOCAL, libraries.filter((name) => name === SQLITE)]);
-    const results = await withFixtures(bench, (fixtures) => {
-      const cases = rows.flatMap((row) =>
-        tables.flatMap(([setting, columns]) =>
-          columns
-            .filter((library) => libraryNamed(library).supports?.(row.load) ?? true)
-            .map((library) => caseOf(bench, fixtures, { row, setting, library })),
-        ),
-      );
-      return interleave(cases, bench.runs);
-    });
-    const settings = libraries.map((name) => {
-      const { title, describe } = libraryNamed(name);
-      return [title, describe(bench.settings[name] ?? {}, { isTimed: true })];
-    });
-    return [
-      ...tables.flatMap(([setting, columns]) => report(results, rows, setting, columns)),
-      ...method(bench),
-      "",
-      table(["library", "settings"], settings),
-      ...(libraries.includes("bullmq") ? ["", await describeRedis(bench)] : []),
-    ];
-  },
+  ...measuring(ROWS, LIBRARIES),
 };
+
+const SHARED_ROWS = ROWS.filter(({ load }) => load.handlers === undefined).map((row) => ({
+  ...row,
+  name: `shared-${row.name}`,
+  load: { ...row.load, handlers: 10, sharesQueue: true },
+}));
+
+export const sharedQueue: Section = {
+  name: "shared-queue",
+  title: "Ten handlers in one shared queue",
+  ...measuring(SHARED_ROWS, ["mesh", SQLITE]),
+  flags: ({ warmUpSeconds, windowSeconds }) =>
+    `--warm-up ${warmUpSeconds} --window ${windowSeconds}`,
+};
+
+function measuring(
+  rows: readonly Row[],
+  libraries: readonly string[],
+): Omit<Section, "name" | "title"> {
+  return {
+    workloads: rows.map(({ name }) => name),
+    libraries,
+    flags: ({ warmUpSeconds, windowSeconds, peerRuns }) =>
+      `--warm-up ${warmUpSeconds} --window ${windowSeconds} --peer-runs ${peerRuns}`,
+    run: (bench) =>
+      measureRows(
+        bench,
+        rows.filter(({ name }) => bench.workloads.includes(name)),
+        libraries.filter((name) => bench.libraries.includes(name)),
+      ),
+  };
+}
+
+async function measureRows(
+  bench: Bench,
+  rows: readonly Row[],
+  libraries: readonly string[],
+): Promise<string[]> {
+  const networked = libraries.filter((name) => name !== SQLITE);
+  if (libraries.some(isPeer)) install(bench.peersFolder, VERSIONS);
+  const tables: [Setting, string[]][] = bench.processCounts.flatMap((processes) =>
+    bench.roundTripsMs.map((roundTripMs): [Setting, string[]] => [
+      { roundTripMs, processes },
+      networked,
+    ]),
+  );
+  tables.push([LOCAL, libraries.filter((name) => name === SQLITE)]);
+  const results = await withFixtures(bench, (fixtures) => {
+    const cases = rows.flatMap((row) =>
+      tables.flatMap(([setting, columns]) =>
+        columns
+          .filter((library) => libraryNamed(library).supports?.(row.load) ?? true)
+          .map((library) => caseOf(bench, fixtures, { row, setting, library })),
+      ),
+    );
+    return interleave(cases, bench.runs);
+  });
+  const figures = tables.flatMap(([setting, columns]) => report(results, rows, setting, columns));
+  if (rows.every(({ load }) => load.sharesQueue)) {
+    return [
+      ...figures,
+      "The method is that of the previous section. The Jobs cycle through the handlers.",
+    ];
+  }
+  const settings = libraries.map((name) => {
+    const { title, describe } = libraryNamed(name);
+    return [title, describe(bench.settings[name] ?? {}, { isTimed: true })];
+  });
+  return [
+    ...figures,
+    ...method(bench),
+    "",
+    table(["library", "settings"], settings),
+    ...(libraries.includes("bullmq") ? ["", await describeRedis(bench)] : []),
+  ];
+}
 
 function caseOf(
   bench: Bench,

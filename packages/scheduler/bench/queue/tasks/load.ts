@@ -26,9 +26,11 @@ export interface Tally {
 
 export function jobAt(
   index: number,
-  { handlers = 1, groups, priorities, isBlocked }: Omit<Load, "jobs"> = {},
+  { handlers = 1, groups, priorities, isBlocked, sharesQueue }: Omit<Load, "jobs"> = {},
 ): Job {
-  const work = `work${index % handlers}`;
+  // In a shared queue, each group has Jobs of every handler.
+  const shift = sharesQueue ? Math.floor(index / Math.max(groups?.count ?? 0, handlers)) : 0;
+  const work = `work${(index + shift) % handlers}`;
   const input = { index: isBlocked ? BLOCKED.index : index, text: TEXT };
   const group = isBlocked ? BLOCKED.group : groups && `tenant-${index % groups.count}`;
   const job = group === undefined ? { work, input } : { work, input, group };

@@ -5,20 +5,27 @@ import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import { isActive, isDue, isLeased, isQueued } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
-import type { ExchangeRequest, ExchangeResult } from "../exchange.ts";
-import {
-  type FlowStore,
-  type FlowTransaction,
-  type HandlerRecord,
-  type LeasedJob,
-  type RateStarts,
-  rateChanges,
-  type Scope,
-  type WorkerRecord,
-  type WorkPause,
+import type { ExchangeRequest, ExchangeResult, ServedQueue } from "../exchange.ts";
+import type {
+  FlowStore,
+  FlowTransaction,
+  HandlerRecord,
+  LeasedJob,
+  RateStarts,
+  Scope,
+  WorkerRecord,
+  WorkPause,
 } from "../flow.ts";
 import { claimQueues, type QueueTransaction } from "../local-claim.ts";
 import type { Topic } from "../notifications.ts";
+import {
+  keepingOverrides,
+  limitsInForce,
+  queueDirectory,
+  type RecordChange,
+  rateChanges,
+  withOverride,
+} from "../queue-directory.ts";
 import type { Store } from "../store.ts";
 import { edgeKey } from "./job-data.ts";
 import type { Tables } from "./tables.ts";
@@ -52,8 +59,9 @@ export function memoryFlow(
     save,
     ...claimOperations(tables, now),
     ...enqueueOperations(tables, now, notify),
+    ofSharedQueue: () => claimOperations(tables, now),
   };
-  /** By handler: its groups in the order of their turns. */
+  /** By queue: its groups in the order of their turns. */
   const turns = new Map<string, Set<string>>();
   let last: Promise<unknown> = Promise.resolve();
   const transact: FlowStore["transact"] = (work) => {
@@ -61,22 +69,34 @@ export function memoryFlow(
     last = result.catch(() => undefined);
     return result;
   };
+  const transactionOf = ({ name, works }: ServedQueue): QueueTransaction => {
+    const members = works && queueDirectory([...handlers.values()]).find(name).handlers;
+    const lacksHandlers = members?.some((work) => !works?.includes(work)) ?? false;
+    const own = { ...tx, ...claimOperations(tables, now, works) };
+    return { ...own, ...turnOperations(own, turns, now, lacksHandlers) };
+  };
+  const saveRecords = async (change: RecordChange): Promise<void> => {
+    await transact(async () => saveHandlers(tables, change(handlers), now()));
+    notify("jobs");
+    notify("changes");
+  };
   return {
     insertJobs: tx.insert,
-    claim: (request) =>
-      transact(() => claimQueues({ ...tx, ...turnOperations(tx, turns, now) }, request, now)),
+    claim: (request) => transact(() => claimQueues(transactionOf, request, now)),
     flow: {
       transact,
       handlers: async () => [...handlers.values()],
-      async saveHandlers(records) {
-        await transact(async () => saveHandlers(tables, records, now()));
-        notify("jobs");
-        notify("changes");
-      },
+      saveHandlers: (records) => saveRecords(keepingOverrides(records)),
+      saveOverride: (queue, limits) => saveRecords(withOverride(queue, limits)),
       async setPause(scope, pause) {
         const key = `${scope.work}\n${scope.groupKey}`;
-        if (pause === undefined) pauses.delete(key);
-        else if (pause.until >= (pauses.get(key)?.until ?? -Infinity)) {
+        if (pause === undefined) {
+          const queue = queueOf(tables, scope.work);
+          for (const [other, { work, groupKey }] of pauses) {
+            const isSame = groupKey === scope.groupKey && queueOf(tables, work) === queue;
+            if (isSame) pauses.delete(other);
+          }
+        } else if (pause.until >= (pauses.get(key)?.until ?? -Infinity)) {
           pauses.set(key, { ...scope, ...pause });
         }
         notify("jobs");
@@ -104,6 +124,9 @@ export function memoryFlow(
 
 const groupOf = ({ flow }: JobRecord): string => flow?.groupKey ?? NO_GROUP;
 
+const queueOf = ({ handlers }: FlowTables, work: string): string =>
+  handlers.get(work)?.queue ?? work;
+
 function saveHandlers(
   { handlers, starts }: FlowTables,
   records: readonly HandlerRecord[],
@@ -118,23 +141,26 @@ function saveHandlers(
   for (const record of records) handlers.set(record.work, record);
 }
 
-function pausesOf(
-  { pauses }: FlowTables,
-  work: string,
-  at: Instant,
-): readonly (Scope & WorkPause)[] {
-  return [...pauses.values()].filter((pause) => pause.work === work && pause.until > at);
+/** The longest pause of each group comes last. */
+function pausesOf(tables: FlowTables, queue: string, at: Instant): readonly (Scope & WorkPause)[] {
+  return [...tables.pauses.values()]
+    .filter(({ work, until }) => queueOf(tables, work) === queue && until > at)
+    .sort((a, b) => a.until - b.until);
 }
 
-function claimOperations(tables: FlowTables, now: () => Instant) {
+/** `work` names a queue of either kind here, and `works` are the claiming worker's handlers. */
+function claimOperations(tables: FlowTables, now: () => Instant, works?: readonly string[]) {
   const { jobs, handlers, starts } = tables;
   /** In enqueue order, which a Map keeps. */
-  const unfinished = (work: string): readonly JobRecord[] =>
-    [...jobs.values()].filter((job) => job.work === work && isActive(job));
+  const unfinished = (queue: string): readonly JobRecord[] =>
+    [...jobs.values()].filter((job) => queueOf(tables, job.work) === queue && isActive(job));
+  const isServed = ({ work }: JobRecord): boolean => works?.includes(work) ?? true;
   const sameKeyAhead = (job: JobRecord): JobRecord | undefined => {
     const keyOf = ({ flow }: JobRecord) => flow?.debounceKey ?? flow?.uniqueKey;
     const key = keyOf(job);
-    const same = key ? unfinished(job.work).filter((other) => keyOf(other) === key) : [];
+    const same = (key ? unfinished(queueOf(tables, job.work)) : []).filter(
+      (other) => other.work === job.work && keyOf(other) === key,
+    );
     return same.find((other, i) => other !== job && (i === 0 || isLeased(other)));
   };
   return {
@@ -142,7 +168,8 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
     promote: async () => undefined,
     saveTurn: async () => undefined,
     handler: async (work) => ({
-      limits: handlers.get(work)?.limits,
+      limits: limitsInForce(handlers.get(work) ?? { work }),
+      isShared: handlers.get(work)?.queue !== undefined,
       hasPauses: pausesOf(tables, work, now()).length > 0,
       hasUngroupedJobs: unfinished(work).some(
         (job) => isDue(job, now()) && groupOf(job) === NO_GROUP,
@@ -155,7 +182,7 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
     async groups(work, after, limit) {
       const keys = new Set(
         unfinished(work)
-          .filter((job) => isDue(job, now()))
+          .filter((job) => isServed(job) && isDue(job, now()))
           .map(groupOf),
       );
       return [...keys]
@@ -196,7 +223,9 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
       const pick = (key: string, quota: number): readonly JobRecord[] =>
         (waiting.get(key) ?? [])
           .slice(0, isOrdered && key !== NO_GROUP ? 1 : undefined)
-          .filter((job) => isDue(job, claimedAt) && sameKeyAhead(job) === undefined)
+          .filter(
+            (job) => isServed(job) && isDue(job, claimedAt) && sameKeyAhead(job) === undefined,
+          )
           .map((job, seq) => ({
             job,
             seq,
@@ -211,7 +240,7 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
     async predecessors(key) {
       const job = jobs.get(keyText(key));
       if (job === undefined) return {};
-      const first = unfinished(job.work).find(
+      const first = unfinished(queueOf(tables, job.work)).find(
         (other) => isQueued(other) && groupOf(other) === groupOf(job),
       );
       return { inGroup: first === job ? undefined : first?.id, sameKey: sameKeyAhead(job)?.id };
@@ -224,8 +253,9 @@ function turnOperations(
   tx: FlowTransaction,
   turns: Map<string, Set<string>>,
   now: () => Instant,
+  lacksHandlers: boolean,
 ): Omit<QueueTransaction, keyof FlowTransaction> {
-  /** By handler: the groups that this exchange has found blocked, and until when. */
+  /** By queue: the groups that this exchange has found blocked, and until when. */
   const blocked = new Map<string, Map<string, Instant>>();
   return {
     canReserve: false,
@@ -249,6 +279,7 @@ function turnOperations(
         turns.get(work)?.add(groupKey);
         if (readyAt > now()) own.set(groupKey, readyAt);
       }
+      return lacksHandlers && ends.some(({ readyAt }) => readyAt === undefined);
     },
     async outlook(work) {
       const { nextDelayedAt = Infinity } = await tx.handler(work);
@@ -268,8 +299,10 @@ function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (topi
         job.flow?.uniqueKey === uniqueKey &&
         /^(pending|running)$/.test(job.status),
     );
-  const isControlled = (work: string): boolean =>
-    handlers.get(work)?.limits !== undefined || pausesOf(tables, work, now()).length > 0;
+  const isControlled = (work: string): boolean => {
+    const { limits, override, queue } = handlers.get(work) ?? {};
+    return (limits ?? override ?? queue) !== undefined || pausesOf(tables, work, now()).length > 0;
+  };
   const writeEach = async (
     records: readonly JobRecord[],
     accepts: (job: JobRecord) => boolean,

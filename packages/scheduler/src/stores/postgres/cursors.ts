@@ -72,6 +72,8 @@ export interface ClaimState extends Omit<Position, "full_under"> {
   readonly was_counted: boolean;
   readonly has_sorted: boolean;
   readonly has_locked: boolean;
+  /** It passed groups whose first Job is for a handler that this worker lacks. */
+  readonly has_passed_others: boolean;
   readonly timer_at: Instant | null;
   readonly scan_ms: number;
 }
@@ -208,7 +210,9 @@ export function readReport(report: Report, queue: ClaimState, claim: Claim): Que
     false,
     queue.next_at,
   ];
-  const state = queue.state === "still locked" ? "locked" : isWaiting ? "waiting" : queue.state;
+  const isLeftToOthers = queue.state === "backlog" && queue.has_passed_others && claim.jobs === 0;
+  const ownState = queue.state === "still locked" ? "locked" : queue.state;
+  const state = isWaiting || isLeftToOthers ? "waiting" : ownState;
   const baseMs = BASE_MS.claim + BASE_MS.queue * report.queues.length + BASE_MS.job * claim.jobs;
   const costs = before?.rewindCostsMs ?? [0, 0];
   const counted = limits === null ? undefined : { limits, countedAt: now };

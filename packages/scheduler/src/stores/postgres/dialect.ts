@@ -23,6 +23,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     among: (query) => `= any(array(${query}))`,
     jsonValues: (parameter) => `json_array_elements_text(${parameter}::text::json)`,
     forEachRow: (columns, query) => `${rows(columns)} i, lateral (${query})`,
+    firstOfEach: (source, query) => `select found.* from ${source}, lateral (${query}) found`,
     // Jobs are numbered in the caller's order and inserted in the order of their keys, so that
     // overlapping batches cannot deadlock.
     insertion: {

@@ -7,11 +7,13 @@ import {
   type ExchangeRequest,
   type ExchangeResult,
   type QueueRequest,
+  queueNames,
   type ReservedJob,
   storedFlags,
 } from "../exchange.ts";
-import { INDEX_ORDER } from "../sql/builder.ts";
-import type { SqlDatabase } from "../sql/dialect.ts";
+import type { Scope } from "../flow.ts";
+import { INDEX_ORDER, select } from "../sql/builder.ts";
+import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { takenJob } from "../sql/job-rows.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { byKey, updateRows, writeRows } from "../sql/jobs.ts";
@@ -124,7 +126,8 @@ function newClaim(
   const { worker, queues } = request;
   const heldUntil = now + request.leaseMs;
   const handovers = new Set(request.handovers);
-  const ends = groupBy(request.writes.filter(endsAttempt), ({ before }) => before.work);
+  const queueOf = queueNames(queues);
+  const ends = groupBy(request.writes.filter(endsAttempt), ({ before }) => queueOf(before.work));
   const freedBy = (name: string): readonly JobRecord[] =>
     (ends.get(name) ?? []).flatMap((write) => (handovers.has(write) ? [] : write.before));
   // An attempt that started under a reservation may never have had a lease.
@@ -145,17 +148,20 @@ function newClaim(
     starts_at_once: request.startsAtOnce === true,
     is_clock_real: options.isClockReal,
     is_rescan: cursors.some((cursor) => isRescanDue(cursor, now)),
-    queues: queues.map(({ name, running, mayReserve, mayLease = true, successors = 0 }, i) => ({
-      name,
-      running_here: running,
-      may_reserve: mayReserve,
-      may_lease: mayLease,
-      successors,
-      known_limits: memory.limits.get(name),
-      ended:
-        positions[i]?.full_under && freedBy(name).map(({ namespace, id }) => ({ namespace, id })),
-      ...positions[i],
-    })),
+    queues: queues.map(
+      ({ name, works, running, mayReserve, mayLease = true, successors = 0 }, i) => ({
+        name,
+        works,
+        running_here: running,
+        may_reserve: mayReserve,
+        may_lease: mayLease,
+        successors,
+        known_limits: memory.limits.get(name),
+        ended:
+          positions[i]?.full_under && freedBy(name).map(({ namespace, id }) => ({ namespace, id })),
+        ...positions[i],
+      }),
+    ),
   });
   const [lease, reservation] = [worker, undefined].map((by) => ({
     worker: by,
@@ -167,7 +173,7 @@ function newClaim(
   };
   const readClock = options.watchClock();
   const read = (rows: readonly Row[]): Omit<ExchangeResult, "stored"> => {
-    const byQueue = groupBy(rows.slice(0, -1), (row) => row.work as string);
+    const byQueue = groupBy(rows.slice(0, -1), (row) => queueOf(row.work as string));
     const inTurns = Array.from(byQueue.values(), (own) =>
       interleave([...groupBy(own, (row) => row.group_key as string).values()]),
     );
@@ -201,13 +207,19 @@ type Hold = Parameters<typeof takenJob>[1];
 
 const endsAttempt = ({ before }: JobWrite): boolean => before.worker !== undefined;
 
+export function postgresGroupWaker(database: SqlDatabase): JobDriver["wakeGroups"] {
+  const text = wakeGroupsStatement(database);
+  return (after, limit) => select<Scope>(database.run, text, [after.work, after.groupKey, limit]);
+}
+
 /**
  * Gives a turn to each of $3 groups after the handler $1 and group $2, and returns them. It also
  * deletes turns that no claim would, those of handlers without waiting Jobs. Turns that were copied
  * from a cluster with higher transaction ids would always be last, so they get a current one.
  */
-export function wakeGroupsStatement({ table }: SqlDatabase): string {
+function wakeGroupsStatement({ table }: SqlDatabase): string {
   const turns = table("turns");
+  const handlers = table("handlers");
   const lastWork = (condition: string): string =>
     `select work from ${turns} where ready_at = 0 and ${condition}
       order by work desc, xid desc, seq desc limit 1`;
@@ -223,10 +235,12 @@ export function wakeGroupsStatement({ table }: SqlDatabase): string {
       where n < $3),
     woken as (
       insert into ${turns} (work, group_key, first_rank, first_due_at, first_seq)
-      select work, group_key, ${START}, ${START}, 0 from found
+      select queue, group_key, ${START}, ${START}, 0
+      from found, lateral (select coalesce(
+        (select h.queue from ${handlers} h where h.work = found.work), work) as queue) named
       where group_key <> '' and (
         select first_rank from ${turns} t
-        where t.work = found.work and t.group_key = found.group_key and ready_at < 1
+        where t.work = queue and t.group_key = found.group_key and ready_at < 1
         order by xid desc limit 1) is distinct from ${START}),
     ready(work) as (
       (${lastWork("true")})
@@ -243,9 +257,13 @@ export function wakeGroupsStatement({ table }: SqlDatabase): string {
         select unused.ctid from ready, lateral (
           select ctid from ${turns} where work = ready.work and ready_at = 0
           order by xid, seq limit 5000 for update skip locked) unused
-        where (select true from ${table("jobs")}
-          where work = ready.work and due_at is not null and worker is null and lane = 'sorted'
-          order by group_key desc, -priority::bigint desc limit 1) is null)))
+        where (select true
+          from (select ready.work union all select work from ${handlers} where queue = ready.work)
+            member,
+          lateral (select from ${table("jobs")}
+            where work = member.work and due_at is not null and worker is null and lane = 'sorted'
+            order by group_key desc, -priority::bigint desc limit 1) waiting
+          limit 1) is null)))
     select work, group_key as "groupKey" from found
     ${INDEX_ORDER}`;
 }

@@ -4,7 +4,7 @@
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Columns, Database, Dialect, Row, Run } from "../database.ts";
-import type { Exchange } from "../exchange.ts";
+import type { Exchange, QueueStore } from "../exchange.ts";
 import type { JobScan } from "../listing.ts";
 import type { InsertOptions, Store } from "../store.ts";
 
@@ -34,6 +34,8 @@ export interface SqlDialect extends Dialect {
   jsonValues(parameter: string): string;
   /** The rows of `query` for each row `i` of the first parameter. It needs an alias. */
   forEachRow(columns: Columns, query: string): string;
+  /** The addresses of the Jobs that `query` finds for each row of `source`. */
+  firstOfEach(source: string, query: string): string;
   readonly insertion: Insertion;
   readonly listing: Listing;
   readonly census: CensusSql;
@@ -77,8 +79,7 @@ export interface CensusSql {
 /** The operations that each database implements itself. */
 export interface JobDriver {
   readonly exchange: Exchange;
-  /** Gives a turn to each of $3 groups after the handler $1 and group $2, and returns them. */
-  readonly wakeGroups: string;
+  readonly wakeGroups: NonNullable<QueueStore["wakeGroups"]>;
   readonly deleteExpired: ExpiryDriver;
   /** The limits that claims last read for each handler, where this process remembers them. */
   readonly lastLimits?: Map<string, unknown>;

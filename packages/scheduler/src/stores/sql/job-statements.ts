@@ -6,9 +6,10 @@ import { JOB_COLUMNS, JOB_KEY, JOB_UPDATE, JOB_WRITE } from "./job-rows.ts";
 
 export type JobStatements = ReturnType<typeof jobStatements>;
 
-/** Whether the handler of the row `i` has limits or pauses. Expired pauses count until pruned. */
+/** Whether the handler of the row `i` may have limits or pauses. Expired ones count too. */
 const hasControls = (table: Dialect["table"]): string => `(
-  (select h.limits from ${table("handlers")} h where h.work = i."work") is not null
+  (select coalesce(h.limits, h.override, h.queue) from ${table("handlers")} h
+    where h.work = i."work") is not null
   or (select 1 from ${table("work_pauses")} p where p.work = i."work" limit 1) is not null)`;
 
 const NEXT_SKIPPED = "(select min(s.work) from skipped s where s.work > w.work)";

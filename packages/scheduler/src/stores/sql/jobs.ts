@@ -5,7 +5,6 @@ import { keyText } from "../../model/records.ts";
 import { claimMethods } from "../claims.ts";
 import type { Row, Rows, Run } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
-import type { Scope } from "../flow.ts";
 import { statusAfterRemoval } from "../job-data.ts";
 import { notificationsOf, worksOf } from "../notifications.ts";
 import type { Store } from "../store.ts";
@@ -66,8 +65,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
     queues: {
       exchange,
       replaces: replaced,
-      wakeGroups: (after, limit) =>
-        select<Scope>(run, driver.wakeGroups, [after.work, after.groupKey, limit]),
+      wakeGroups: driver.wakeGroups,
     },
     async insertJobs(jobs, transaction, options) {
       const isOneCall = jobs.length === 1 || options?.isOneCall === true;

@@ -7,8 +7,8 @@ import {
   rollupKey,
 } from "../monitor.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
+import { sameKeyAheadOf } from "./claim-statements.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { sameKeyAheadOf } from "./flow-statements.ts";
 import { JOB_COLUMNS, jobOf, WORK } from "./job-rows.ts";
 
 const ROLLUP: Columns = [

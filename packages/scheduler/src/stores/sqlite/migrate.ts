@@ -13,6 +13,7 @@ import { scheduleKeys } from "./migrations/008-schedule-keys.ts";
 import { rollups } from "./migrations/009-rollups.ts";
 import { deadlines } from "./migrations/010-deadlines.ts";
 import { turns } from "./migrations/011-turns.ts";
+import { sharedQueues } from "./migrations/012-shared-queues.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 
 /** Append only: a released migration never changes. */
@@ -28,6 +29,7 @@ const MIGRATIONS: readonly Migration[] = [
   rollups,
   deadlines,
   turns,
+  sharedQueues,
 ];
 
 const STEPS_TABLE = "mesh_steps";

@@ -1,11 +1,12 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it } from "vitest";
 import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { claimStatements } from "../../../src/stores/sql/claim-statements.ts";
 import type { SqlDatabase } from "../../../src/stores/sql/dialect.ts";
 import { flowStatements } from "../../../src/stores/sql/flow-statements.ts";
 import { jobStatements } from "../../../src/stores/sql/job-statements.ts";
 import { listStatements } from "../../../src/stores/sql/lists.ts";
-import { turnStatements } from "../../../src/stores/sqlite/exchange.ts";
+import { NEXT_GROUPS, turnStatements } from "../../../src/stores/sqlite/exchange.ts";
 
 const dialect = sqliteStore(":memory:").database as SqlDatabase;
 const ofJobs = jobStatements(dialect);
@@ -14,8 +15,11 @@ const statements = {
   ...ofJobs.data,
   ...flowStatements(dialect),
   ...listStatements(dialect),
-  ...turnStatements(dialect),
+  ...claimStatements(dialect).single,
+  ...turnStatements(dialect, "single"),
+  wakeGroups: NEXT_GROUPS,
 };
+const shared = { ...claimStatements(dialect).shared, ...turnStatements(dialect, "shared") };
 
 function planOf(statement: string): string {
   const database = new DatabaseSync(":memory:");
@@ -35,7 +39,8 @@ it.each([
   ["claimInOrder", "debounced ordered"],
 ] as const)("%s leases and reserves through the indexes: %s", (name, expected) => {
   const { lease, reserve } = statements[name];
-  expect([jobIndexes(lease), jobIndexes(reserve)]).toEqual([expected, expected]);
+  const all = [lease, reserve, shared[name].lease, shared[name].reserve];
+  expect(all.map(jobIndexes)).toEqual(all.map(() => expected));
 });
 
 it.each([
@@ -57,6 +62,7 @@ it.each([
   ["listOldRuns", "history"],
 ] as const)("%s reads only the indexes: %s", (name, expected) => {
   expect(jobIndexes(statements[name])).toBe(expected);
+  expect(jobIndexes({ ...statements, ...shared }[name])).toBe(expected);
 });
 
 it.each([

@@ -9,27 +9,37 @@
 // Every scan starts at a cursor that the caller got from the previous claim, so that it skips dead
 // rows. `../cursors.ts` decides when to read from the start again. The caller pins the plans with
 // `INDEX_ORDER`.
+//
+// The functions that read one queue have a second form for shared queues: see `012-queue-scans.ts`.
 
 import { refuseOtherSchema } from "./011-maintenance.ts";
+import {
+  IS_STILL_DUE,
+  LIMITS_IN_FORCE,
+  type QueueScans,
+  type Scan,
+  SHARED_SUFFIX,
+  sharedQueueScans,
+  singleHandlerScans,
+  UNRESERVED,
+} from "./012-queue-scans.ts";
+
+const QUEUE_FUNCTIONS = ["claim_queue", "pick_groups", "pick_successors", "pick_ungrouped"];
 
 export const CLAIM_FUNCTIONS = [
   "claim",
-  "claim_queue",
   "await_queue",
-  "pick_groups",
-  "pick_successors",
-  "pick_ungrouped",
+  ...QUEUE_FUNCTIONS.flatMap((name) => [name, name + SHARED_SUFFIX]),
 ];
 
 /** A setting that tells triggers when an update is the `lease` or `reserve` step of a claim. */
 export const CLAIM_STEP = "mesh.claim_step";
 
 export const claimFunctions = (schema: string): readonly string[] => [
-  pickUngrouped(schema),
-  pickGroups(schema),
   awaitQueue(schema),
-  claimQueue(schema),
-  pickSuccessors(schema),
+  ...[singleHandlerScans(schema), sharedQueueScans(schema)].flatMap((scans) =>
+    [pickUngrouped, pickGroups, claimQueue, pickSuccessors].map((create) => create(scans)),
+  ),
   claim(schema),
 ];
 
@@ -40,8 +50,9 @@ const RANK = "-priority::bigint";
 /** Beyond the rank of every priority. */
 const LAST_RANK = "4294967296";
 const WAITING = "due_at is not null and worker is null";
-const UNRESERVED = "(reserved_until is null or reserved_until <= r.expired_by)";
-const BY_RANK = `order by ${RANK}, due_at, seq`;
+const FREE_AT = "greatest(due_at, reserved_until)";
+const BY_RANK = [RANK, "due_at", "seq"];
+const BY_DUE_TIME = ["due_at", "seq"];
 
 /** No other Job with the debounce key of `j` runs, or is earlier and unfinished. */
 const isFirstOfKey = (schema: string): string => `(j.debounce_key is null or q.has_debounce and (
@@ -149,6 +160,9 @@ const claim = (schema: string): string => `create or replace function ${schema}.
     began_at bigint := date_part('epoch', began) * 1000;
     queues ${schema}.claim_state[];
     queue ${schema}.claim_state;
+    names text[];
+    quota int;
+    may_wait boolean;
     -- Index 1 is for leases, and 2 for reservations.
     room int[] := array[r.slots, r.ahead];
     contenders int[];
@@ -159,8 +173,9 @@ const claim = (schema: string): string => `create or replace function ${schema}.
     reserved tid[];
     step text;
     inspect_ms float8;
-    states text[];
-    outlooks json;
+    -- Index 1 is for queues that are one handler, and 2 for shared ones.
+    has_drained boolean[] := array[false, false];
+    outlooks jsonb;
   begin
     ${refuseOtherSchema(schema, "split_part(r.lock_prefix, ':', 2)")};
     -- By a clock that is ahead, the reservations of live workers would look expired.
@@ -175,7 +190,13 @@ const claim = (schema: string): string => `create or replace function ${schema}.
     from (select pg_current_snapshot() as snapshot offset 0) taken
     cross join lateral (select pg_snapshot_xmax(snapshot)::text::bigint as next_xid) bounds
     left join lateral (select pg_snapshot_xip(snapshot)::text::bigint as xid) running on true;
-    queues := array(${inspect(schema)});
+    queues := array(${inspect(singleHandlerScans(schema))});
+    if cardinality(queues) < jsonb_array_length(request -> 'queues') then
+      queues := queues || array(${inspect(sharedQueueScans(schema))});
+      names := array(select value ->> 'name' from jsonb_array_elements(request -> 'queues'));
+      queues := array(select q::${schema}.claim_state from unnest(queues) q
+        order by array_position(names, q.name));
+    end if;
     inspect_ms := extract(epoch from clock_timestamp() - began) * 1000;
 
     for round in 1..${MAX_ROUNDS + 1} loop
@@ -193,14 +214,15 @@ const claim = (schema: string): string => `create or replace function ${schema}.
         queue := queues[i];
         if is_last then
           continue when queue.may_prefetch or not queue.allows_successors;
-          queue := ${schema}.pick_successors(queue, r);
+          ${callForQueue(schema, "pick_successors", "queue, r")};
           reserved := reserved || queue.picked;
         else
           kind := 1 + queue.may_reserve::int;
           continue when not (${IS_OPEN}) or room[kind] = 0;
+          quota := (room[kind] - 1) / contenders[kind] + 1;
           -- Waiting for a lock delays no other queue while nothing has been taken.
-          queue := ${schema}.claim_queue(queue, r, (room[kind] - 1) / contenders[kind] + 1,
-            round = 2 and room = array[r.slots, r.ahead]);
+          may_wait := round = 2 and room = array[r.slots, r.ahead];
+          ${callForQueue(schema, "claim_queue", "queue, r, quota, may_wait")};
           contenders[kind] := contenders[kind] - 1;
           room[kind] := room[kind] - cardinality(queue.picked);
           if queue.may_reserve then
@@ -209,7 +231,7 @@ const claim = (schema: string): string => `create or replace function ${schema}.
             leased := leased || queue.picked;
           end if;
           if queue.may_reserve and queue.limits is not null then
-            limited := limited || queue.name;
+            limited := limited || coalesce(queue.works, array[queue.name]);
           end if;
           -- Two tries are enough, and the caller comes back.
           if queue.state = 'locked' and round > 1 then
@@ -259,10 +281,14 @@ const claim = (schema: string): string => `create or replace function ${schema}.
     end loop;
 
     foreach queue in array queues loop
-      states := states || queue.state;
+      continue when queue.state <> 'drained';
+      has_drained[1 + (queue.works is not null)::int] := true;
     end loop;
-    if 'drained' = any(states) then
-      outlooks := (${outlook(schema)});
+    if has_drained[1] then
+      outlooks := (${outlook(singleHandlerScans(schema))});
+    end if;
+    if has_drained[2] then
+      outlooks := coalesce(outlooks, '{}') || (${outlook(sharedQueueScans(schema))});
     end if;
     report := json_build_object('queues', queues, 'outlooks', outlooks, 'inspectMs', inspect_ms,
       'at', began_at,
@@ -272,8 +298,55 @@ const claim = (schema: string): string => `create or replace function ${schema}.
     return next;
   end $$`;
 
-/** Finds what is due in each queue without taking a lock. An idle or paused queue ends here. */
-const inspect = (schema: string): string => `select row(
+/** Replaces `queue` by the result of the function for its kind. */
+const callForQueue = (schema: string, name: string, values: string): string =>
+  `if queue.works is null then queue := ${schema}.${name}(${values});
+          else queue := ${schema}.${name}${SHARED_SUFFIX}(${values}); end if`;
+
+/** The queues of one kind in the request. A shared one keeps the handlers that are still in it. */
+function requested({ schema, isShared }: QueueScans): string {
+  const members = `select h.work from ${schema}.handlers h where h.queue = asked.name`;
+  const handlers = isShared
+    ? `array(${members} and h.work = any(asked.works)) as works, array(${members}) as members`
+    : "null::text[] as works, null::text[] as members";
+  return `select name, running_here, may_reserve, may_lease, successors, ended, full_under,
+        is_rewind, due_at, seq, levels, scanned_rank, since, turns_from, old_xids, leases_from,
+        passed_groups, last_taken, flood_end, searched_to, search_step, pass_credit, known_limits,
+        ${handlers}
+      from jsonb_populate_recordset(null::${schema}.claim_state, request -> 'queues') asked
+      where asked.works is ${isShared ? "not null offset 0" : "null"}`;
+}
+
+/**
+ * Finds what is due in each queue without taking a lock. An idle or paused queue ends here. So does
+ * one whose handlers have moved to another queue, until the worker has learned of that.
+ */
+function inspect(scans: QueueScans): string {
+  const { schema, isShared, first } = scans;
+  const hasMoved = isShared ? "q.works = '{}'" : "declared.in_queue is not null";
+  const firstSorted = first({
+    of: "works",
+    columns: [`array[${RANK}, due_at, seq] as first`],
+    where: `not is_known and group_key = '' and lane = 'sorted' and ${WAITING}
+      and due_at >= q.since`,
+    order: BY_RANK,
+    limit: 1,
+  });
+  const firstFifo = first({
+    of: "works",
+    columns: BY_DUE_TIME,
+    where: `lane = 'fifo' and ${WAITING} and (due_at, seq) >= (q.due_at, q.seq)`,
+    order: BY_DUE_TIME,
+    limit: 1,
+  });
+  const debounced = scans.each(
+    "works",
+    (isOfHandler) => `select true from ${schema}.jobs
+        where ${isOfHandler} and debounce_key is not null
+          and coalesce(due_at, lease_expires_at) is not null
+        order by debounce_key limit 1`,
+  );
+  return `select row(
       q.name, q.running_here, q.may_reserve and allowed.may_prefetch, q.may_lease, q.successors,
       q.ended, q.full_under, null, q.is_rewind,
       case when sorted.found then q.due_at else least(fifo.due_at, r.now) end,
@@ -291,36 +364,26 @@ const inspect = (schema: string): string => `select row(
         when paused_until is not null then 'paused'
         when due.has_ungrouped or turn.xid is not null or timer_at <= r.now then 'skipped'
         else 'drained' end,
-      paused_until, null, false, false, 0, false, 0, null)::${schema}.claim_state
-    from (
-      select name, running_here, may_reserve, may_lease, successors, ended, full_under, is_rewind,
-        due_at, seq, levels, scanned_rank, since, turns_from, old_xids, leases_from,
-        passed_groups, last_taken, flood_end, searched_to, search_step, pass_credit, known_limits
-      from jsonb_populate_recordset(null::${schema}.claim_state, request -> 'queues')) q
+      paused_until, null, false, false, 0, false, 0, null,
+      q.works, q.members, false)::${schema}.claim_state
+    from (${requested(scans)}) q
+    left join lateral (
+      select ${LIMITS_IN_FORCE} as in_force, h.queue as in_queue
+      from ${schema}.handlers h where h.work = q.name offset 0) declared on true
     cross join lateral (select
-      nullif(coalesce((select coalesce(limits, '') from ${schema}.handlers where work = q.name),
-        q.known_limits), '') as limits,
-      (select until_at from ${schema}.work_pauses
-        where work = q.name and group_key = '' and until_at > r.now) as paused_until,
-      (select true from ${schema}.jobs
-        where work = q.name and debounce_key is not null
-          and coalesce(due_at, lease_expires_at) is not null
-        order by debounce_key limit 1) is not null as has_debounce,
-      ${nextTimer(schema)} as timer_at
+      nullif(coalesce(declared.in_force, q.known_limits), '') as limits,
+      case when ${hasMoved} then ${FOREVER} else (select until_at from ${schema}.work_pauses
+        where ${scans.has("members")} and group_key = '' and until_at > r.now
+        limit 1) end as paused_until,
+      (select true from (${debounced}) keyed limit 1) is not null as has_debounce,
+      ${nextTimer(scans)} as timer_at
       offset 0) facts
     cross join lateral (select is_known or first is not null as found, first
       from (select not q.is_rewind and (q.scanned_rank < ${LAST_RANK} or q.levels <> '{}')
         as is_known) known
-      left join lateral (
-        select array[${RANK}, due_at, seq] as first from ${schema}.jobs
-        where not is_known and work = q.name and group_key = '' and lane = 'sorted' and ${WAITING}
-          and due_at >= q.since
-        ${BY_RANK} limit 1) head on true
+      left join lateral (${firstSorted}) head on true
       offset 0) sorted
-    left join lateral (
-      select due_at, seq from ${schema}.jobs
-      where work = q.name and lane = 'fifo' and ${WAITING} and (due_at, seq) >= (q.due_at, q.seq)
-      order by due_at, seq limit 1) fifo on true
+    left join lateral (${firstFifo}) fifo on true
     left join lateral (
       select xid from ${schema}.turns
       where work = q.name and ready_at = 0
@@ -341,36 +404,42 @@ const inspect = (schema: string): string => `select row(
         (sorted.found or turn.xid is not null or coalesce(timer_at <= r.now, false))
         and exists (select from ${schema}.workers where not skips_reserved and expires_at > r.now)
       ) as may_hold) holding) allowed`;
+}
 
 /** When the next delayed Job or timed turn of the queue `q` is due. */
-const nextTimer = (schema: string): string => `least(
-        (select due_at from ${schema}.jobs
-          where work = q.name and lane = 'delayed' and ${WAITING} and due_at >= q.since
-          order by due_at, seq limit 1),
+const nextTimer = ({ schema, first }: QueueScans): string => `least(
+        (${first({
+          of: "works",
+          columns: ["due_at"],
+          where: `lane = 'delayed' and ${WAITING} and due_at >= q.since`,
+          order: BY_DUE_TIME,
+          limit: 1,
+        })}),
         (select ready_at from ${schema}.turns
           where work = q.name and ready_at > 0 and ready_at >= q.since
           order by ready_at limit 1))`;
 
 /** For each drained queue: whether Jobs wait for their group or key, and when the next is due. */
-const outlook = (schema: string): string => {
+const outlook = (scans: QueueScans): string => {
+  const { schema, isShared } = scans;
   /** A reserved first Job is free when that ends, and the first unreserved one may be earlier. */
-  const firstFreeAt = (jobs: string, order: string): string =>
-    `(select greatest(due_at, reserved_until) from ${jobs} ${order} limit 1),
-        (select due_at from ${jobs} and ${UNRESERVED} ${order} limit 1)`;
-  const fifo = `${schema}.jobs where work = q.name and lane = 'fifo' and ${WAITING}
-    and (due_at, seq) >= (q.first_due_at, q.first_seq)`;
-  const sorted = `${schema}.jobs j where q.has_sorted and q.is_rewind
-    and work = q.name and group_key = '' and lane = 'sorted' and ${WAITING}
-    and ${isFirstOfKey(schema)}`;
-  return `select json_object_agg(q.name, json_build_array(
+  const firstFreeAt = (where: string, order: readonly string[]): string => {
+    const scan = { of: "works", where, order, limit: 1 } as const;
+    return `(${scans.first({ ...scan, columns: [`${FREE_AT} as free_at`] })}),
+        (${scans.first({ ...scan, columns: ["due_at"], where: `${where} and ${UNRESERVED}` })})`;
+  };
+  const fifo = `lane = 'fifo' and ${WAITING} and (due_at, seq) >= (q.first_due_at, q.first_seq)`;
+  const sorted = `q.has_sorted and q.is_rewind
+    and group_key = '' and lane = 'sorted' and ${WAITING} and ${isFirstOfKey(schema)}`;
+  return `select jsonb_object_agg(q.name, jsonb_build_array(
       q.has_debounce or (select true from ${schema}.turns where work = q.name and is_bookmark
         order by group_key desc, seq desc limit 1) is not null,
       least(
-        ${nextTimer(schema)},
-        ${firstFreeAt(fifo, "order by due_at, seq")},
+        ${nextTimer(scans)},
+        ${firstFreeAt(fifo, BY_DUE_TIME)},
         ${firstFreeAt(sorted, BY_RANK)})))
     from unnest(queues) q
-    where q.state = 'drained'`;
+    where q.state = 'drained' and q.works is ${isShared ? "not null" : "null"}`;
 };
 
 /** Waits briefly for a claim of another process. One of an earlier release can take much longer. */
@@ -386,7 +455,29 @@ const awaitQueue = (
   end $$`;
 
 /** Picks up to `quota` Jobs within the limits of the queue. */
-const claimQueue = (schema: string): string => `create or replace function ${schema}.claim_queue(
+function claimQueue(scans: QueueScans): string {
+  const { schema, isShared, functionName, each } = scans;
+  const firstExpired = scans.first({
+    of: "members",
+    columns: ["lease_expires_at"],
+    where: "lease_expires_at >= q.leases_from and lease_expires_at < r.now",
+    order: ["lease_expires_at"],
+    limit: 1,
+  });
+  const leases = each(
+    "members",
+    (isOfHandler) => `select from ${schema}.jobs
+        where ${isOfHandler} and lease_expires_at >= q.leases_from
+        order by lease_expires_at`,
+  );
+  const dueDelayed = each(
+    "works",
+    (isOfHandler) => `select ctid from ${schema}.jobs
+          where ${isOfHandler} and lane = 'delayed' and worker is null
+            and due_at between q.since and r.now
+          order by due_at, seq limit 5000 for update skip locked`,
+  );
+  return `create or replace function ${functionName("claim_queue")}(
     inout q ${schema}.claim_state, r ${schema}.claim_request, quota int, may_wait boolean)
   language plpgsql as $$
   declare
@@ -408,8 +499,9 @@ const claimQueue = (schema: string): string => `create or replace function ${sch
     expiry bigint;
   begin
     q.picked := '{}';
-    if quota > 0 and (
-      must_count or window_ms is not null or q.has_debounce or q.has_turns or q.timer_at <= r.now)
+    -- Two merges of a shared queue at once would want the same Jobs.
+    if quota > 0 and (${isShared} or must_count or window_ms is not null
+      or q.has_debounce or q.has_turns or q.timer_at <= r.now)
     then
       lock_key := hashtextextended(r.lock_prefix || q.name, 0);
       if not (pg_try_advisory_xact_lock(lock_key) or may_wait and ${schema}.await_queue(lock_key))
@@ -419,7 +511,7 @@ const claimQueue = (schema: string): string => `create or replace function ${sch
       end if;
       -- A change of a rate limit holds this lock, and may have followed the inspection.
       if q.limits is not null and (
-        select h.limits is distinct from q.limits from ${schema}.handlers h where work = q.name)
+        select ${LIMITS_IN_FORCE} <> q.limits from ${schema}.handlers h where work = q.name)
       then
         q.state := 'still locked';
         return;
@@ -429,15 +521,11 @@ const claimQueue = (schema: string): string => `create or replace function ${sch
     began := clock_timestamp();
     -- Between rare rewinds, the cursor of leases moves when 15 s old. A negative one is unset.
     if global is not null and (q.is_rewind or q.leases_from between 0 and r.now - 15000) then
-      q.leases_from := coalesce((select lease_expires_at from ${schema}.jobs
-        where work = q.name and lease_expires_at >= q.leases_from and lease_expires_at < r.now
-        order by lease_expires_at limit 1), r.now) - 5000;
+      q.leases_from := coalesce((${firstExpired}), r.now) - 5000;
     end if;
     if must_count then
       q.was_counted := true;
-      q.global_room := global - (select count(*) from (select from ${schema}.jobs
-        where work = q.name and lease_expires_at >= q.leases_from
-        order by lease_expires_at) leases);
+      q.global_room := global - (select count(*) from (${leases}) leases);
       q.scan_ms := q.scan_ms + extract(epoch from clock_timestamp() - began) * 1000;
     elsif global is not null and q.global_room is null then
       q.global_room := (select count(*)
@@ -456,10 +544,7 @@ const claimQueue = (schema: string): string => `create or replace function ${sch
     if quota > 0 then
       if q.timer_at <= r.now and q.state in ('skipped', 'locked') then
         update ${schema}.jobs set lane = 'sorted'
-        where ctid = any(array(select ctid from ${schema}.jobs
-          where work = q.name and lane = 'delayed' and worker is null
-            and due_at between q.since and r.now
-          order by due_at, seq limit 5000 for update skip locked));
+        where ctid = any(array(${dueDelayed}));
         if found then
           q.has_sorted := true;
           q.has_ungrouped := true;
@@ -478,9 +563,9 @@ const claimQueue = (schema: string): string => `create or replace function ${sch
           order by xid, seq limit 1) is not null;
       end if;
       if q.has_turns then
-        q := ${schema}.pick_groups(q, r, quota);
+        q := ${functionName("pick_groups")}(q, r, quota);
       else
-        q := ${schema}.pick_ungrouped(q, r, quota);
+        q := ${functionName("pick_ungrouped")}(q, r, quota);
       end if;
     end if;
 
@@ -516,21 +601,21 @@ const claimQueue = (schema: string): string => `create or replace function ${sch
       q.state := 'drained';
     end if;
   end $$`;
+}
 
 /**
  * Picks Jobs that will start only in slots that the queue already has, so no limit applies to them.
  * A queue that got no lease first learns whether it is within its limits.
  */
-const pickSuccessors = (
-  schema: string,
-): string => `create or replace function ${schema}.pick_successors(
+const pickSuccessors = ({ schema, functionName }: QueueScans): string =>
+  `create or replace function ${functionName("pick_successors")}(
     inout q ${schema}.claim_state, r ${schema}.claim_request)
   language plpgsql as $$
   declare
     limited ${schema}.claim_state;
   begin
     if q.state = 'skipped' then
-      q := ${schema}.claim_queue(q, r, 0, false);
+      q := ${functionName("claim_queue")}(q, r, 0, false);
     end if;
     q.picked := '{}';
     if (q.limits::jsonb #> '{concurrency,perProcess}')::int < q.running_here then
@@ -545,7 +630,7 @@ const pickSuccessors = (
     q.global_room := null;
     q.may_reserve := true;
     q.state := 'skipped';
-    q := ${schema}.claim_queue(q, r, q.successors, false);
+    q := ${functionName("claim_queue")}(q, r, q.successors, false);
     q.limits := limited.limits;
     q.global_room := limited.global_room;
     -- Below the limit, a backlog from which nothing could be picked is none.
@@ -565,20 +650,30 @@ const IN_WINDOW = `expires_at > r.now
  * Picks Jobs without a group, by priority. Each priority in `levels` is read from its own position.
  * The ranks between them were empty up to `scanned_rank`, so only recent Jobs can be there.
  */
-const pickUngrouped = (schema: string): string => {
-  const sorted = `select ctid, ${RANK} as rank, due_at, seq from ${schema}.jobs j
-    where work = q.name and group_key = '' and lane = 'sorted' and ${mayStart(schema)}`;
-  const fifo = `select ctid, 0::bigint as rank, due_at, seq from ${schema}.jobs
-    where work = q.name and lane = 'fifo' and due_at <= r.now and worker is null
-      and (due_at, seq) >= (q.due_at, q.seq) and ${UNRESERVED}
-    order by due_at, seq limit quota for update skip locked`;
-  const ofLevel = `${sorted} and (${RANK}, due_at, seq) >= (level, from_due_at, from_seq)
-      and ${RANK} <= level
-    ${BY_RANK} limit quota for update skip locked`;
+const pickUngrouped = ({ schema, functionName, lockFirst }: QueueScans): string => {
+  const sorted = (ranks: string): string =>
+    lockFirst({
+      of: "works",
+      columns: ["ctid", `${RANK} as rank`, "due_at", "seq"],
+      where: `group_key = '' and lane = 'sorted' and ${mayStart(schema)} and ${ranks}`,
+      order: BY_RANK,
+      limit: "quota",
+    });
+  const fifo = lockFirst({
+    of: "works",
+    columns: ["ctid", "0::bigint as rank", "due_at", "seq"],
+    where: `lane = 'fifo' and due_at <= r.now and worker is null
+      and (due_at, seq) >= (q.due_at, q.seq) and ${UNRESERVED}`,
+    order: BY_DUE_TIME,
+    limit: "quota",
+  });
+  const ofLevel = sorted(
+    `(${RANK}, due_at, seq) >= (level, from_due_at, from_seq) and ${RANK} <= level`,
+  );
   const collect = (jobs: string): string =>
     `select coalesce(array_agg(ctid), '{}'), max(array[rank, due_at, seq]) into found_jobs, last
       from (${jobs}) jobs`;
-  return `create or replace function ${schema}.pick_ungrouped(
+  return `create or replace function ${functionName("pick_ungrouped")}(
     inout q ${schema}.claim_state, r ${schema}.claim_request, quota int)
   language plpgsql as $$
   declare
@@ -602,8 +697,7 @@ const pickUngrouped = (schema: string): string => {
         union all values (0), (${LAST_RANK}) order by 1);
       foreach level in array known_levels loop
         from_due_at := case when level <= q.scanned_rank then q.since else ${START} end;
-        ${collect(`${sorted} and ${RANK} > previous and ${RANK} < level and due_at >= from_due_at
-          ${BY_RANK} limit quota for update skip locked`)};
+        ${collect(sorted(`${RANK} > previous and ${RANK} < level and due_at >= from_due_at`))};
         q.picked := q.picked || found_jobs;
         quota := quota - cardinality(found_jobs);
         if last is not null and (cardinality(known_levels) < 10 or level <= q.scanned_rank) then
@@ -651,8 +745,29 @@ const BEGIN_FLOOD = `q.flood_end := pg_current_xact_id()::text::bigint;
  * Part of `pick_groups`: searches the next turns of a flood, from its end, for groups that can
  * start a Job. It writes nothing, so it costs a fraction of a visit. At the front it begins again.
  */
-const searchFlood = (schema: string): string => {
-  const inGroup = "work = q.name and group_key = t.group_key";
+const searchFlood = (scans: QueueScans): string => {
+  const { schema } = scans;
+  const inGroup = "group_key = t.group_key";
+  const isHeadDelayed = scans.first({
+    of: "members",
+    columns: ["due_at > r.now as is_delayed"],
+    where: `${inGroup} and group_key <> '' and ${WAITING}`,
+    order: ["seq"],
+    limit: 1,
+  });
+  const leases = scans.each(
+    "members",
+    (isOfHandler) => `select from ${schema}.jobs
+            where ${isOfHandler} and ${inGroup} and group_key <> '' and lease_expires_at is not null
+            order by seq + 0 limit per_group`,
+  );
+  const hasWaiting = scans.first({
+    of: "works",
+    columns: ["true as is_waiting"],
+    where: `${inGroup} and lane = 'sorted' and ${WAITING}`,
+    order: BY_RANK,
+    limit: 1,
+  });
   return `with searched as materialized (
         select group_key, array[xid, seq] as place from ${schema}.turns
         where work = q.name and ready_at = 0 and xid >= q.turns_from
@@ -663,18 +778,16 @@ const searchFlood = (schema: string): string => {
       into found_groups, q.searched_to
       from (select * from searched t where case
           when group_key = '' then true
-          when (select true from ${schema}.work_pauses where ${inGroup} and until_at > r.now
-            limit 1) then false
+          when (select true from ${schema}.work_pauses
+            where ${scans.has("members")} and ${inGroup} and until_at > r.now limit 1) then false
           when rate_limit is not null and rate_limit <= (select sum(count)
-            from (select count from ${schema}.rate_starts where ${inGroup} and ${IN_WINDOW}
+            from (select count from ${schema}.rate_starts
+              where work = q.name and ${inGroup} and ${IN_WINDOW}
               order by expires_at) counted) then false
-          when is_ordered and (select due_at > r.now from ${schema}.jobs
-            where ${inGroup} and group_key <> '' and ${WAITING} order by seq limit 1) then false
-          when per_group is not null and (select true from ${schema}.jobs
-            where ${inGroup} and group_key <> '' and lease_expires_at is not null
-            order by seq + 0 offset per_group - 1 limit 1) then false
-          else (select true from ${schema}.jobs where ${inGroup} and lane = 'sorted' and ${WAITING}
-            ${BY_RANK} limit 1) end
+          when is_ordered and (${isHeadDelayed}) then false
+          when per_group is not null
+            and (select true from (${leases}) leases offset per_group - 1 limit 1) then false
+          else (${hasWaiting}) end
         limit quota) startable`;
 };
 
@@ -682,20 +795,32 @@ const searchFlood = (schema: string): string => {
 const MAX_MERGED = 10_000;
 
 /** Deals `quota` to the groups whose turn it is. The Jobs without a group take a turn together. */
-const pickGroups = (schema: string): string => {
-  const inGroup = `work = q.name and group_key = t.group_key and ${WAITING}`;
+const pickGroups = (scans: QueueScans): string => {
+  const { schema, isShared, functionName } = scans;
+  const inGroup = `group_key = t.group_key and ${WAITING}`;
   const fromPosition = `${inGroup} and lane = 'sorted'
     and (${RANK}, due_at, seq) >= (t.first_rank, t.first_due_at, t.first_seq)`;
   const readyFrom = (xid: string): string => `select group_key from ${schema}.turns
     where work = q.name and ready_at = 0 and xid >= ${xid}`;
   const inOrder = `${inGroup} and group_key <> '' and seq >= t.first_seq`;
-  const firstDelayed = (columns: string): string => `select ${columns} from ${schema}.jobs
-    where ${inGroup} and group_key <> '' and lane = 'delayed' order by seq + 0 limit 1`;
+  const firstOf = (columns: Scan["columns"], where: string, order: Scan["order"]): string =>
+    scans.first({ of: "members", columns, where, order, limit: 1 });
+  const firstDelayed = (columns: Scan["columns"]): string =>
+    firstOf(columns, `${inGroup} and group_key <> '' and lane = 'delayed'`, ["seq + 0"]);
+  const leases = scans.each(
+    "members",
+    (isOfHandler) => `select seq from ${schema}.jobs
+          where per_group is not null and lease_expires_at is not null
+            and ${isOfHandler} and group_key = g.group_key and group_key <> ''
+            and seq + 0 >= case when merged.is_partial then 0
+              else coalesce(merged.first_leased, 0) end
+          order by seq + 0 limit per_group`,
+  );
   const pick = (jobs: string): string => `select coalesce(array_agg(ctid), '{}'),
         coalesce(array_agg(n), '{}'), array_agg(seq)
       into found_jobs, served, found_seqs
       from (select job.ctid, job.seq, t.ordinality as n
-        from unnest(page) with ordinality t, lateral (${jobs} for update skip locked) job
+        from unnest(page) with ordinality t, lateral (${jobs}) job
         where t.room > 0 and t.group_key <> ''
         limit quota) jobs;
       -- Open groups after the last one that was served keep their place.
@@ -720,6 +845,8 @@ const pickGroups = (schema: string): string => {
             when t.blocked_until is not null then nullif(t.blocked_until, ${FOREVER})
             when t.slots <= t.taken then null
             when t.taken > 0 then 0
+            -- Its first Job is for a worker that has other handlers of the queue.
+            when head.free_at <= r.now and head.work <> all(q.works) then 0
             -- Its first Job is locked, or waits for a debounce key in another group.
             when head.free_at <= r.now then r.now + 250
             else head.free_at end
@@ -731,7 +858,7 @@ const pickGroups = (schema: string): string => {
       from bookmarks`;
   // A reserved Job still waits, so the bookmark stays at or before it.
   const remains = "(q.may_reserve or ctid <> all(found_jobs))";
-  return `create or replace function ${schema}.pick_groups(
+  return `create or replace function ${functionName("pick_groups")}(
     inout q ${schema}.claim_state, r ${schema}.claim_request, quota int)
   language plpgsql as $$
   declare
@@ -775,7 +902,7 @@ const pickGroups = (schema: string): string => {
     end if;
 
     if is_from_back and (is_pass_due or q.search_step > 0) then
-      ${searchFlood(schema)};
+      ${searchFlood(scans)};
       q.pass_credit := q.pass_credit * (not is_pass_due)::int;
     end if;
 
@@ -822,16 +949,11 @@ const pickGroups = (schema: string): string => {
             order by seq desc limit 1)) own) merged
       left join lateral (
         select until_at as paused_until from ${schema}.work_pauses
-        where work = q.name and group_key = g.group_key and until_at > r.now
+        where ${scans.has("members")} and group_key = g.group_key and until_at > r.now
         limit 1) pause on true
       cross join lateral (
         select count(*) as count, min(seq) as first_leased
-        from (select seq from ${schema}.jobs
-          where per_group is not null and lease_expires_at is not null
-            and work = q.name and group_key = g.group_key and group_key <> ''
-            and seq + 0 >= case when merged.is_partial then 0
-              else coalesce(merged.first_leased, 0) end
-          order by seq + 0 limit per_group) counted) leases
+        from (${leases}) counted) leases
       cross join lateral (
         select coalesce(sum(count), 0) as starts, min(expires_at) as until
         from (select count, expires_at from ${schema}.rate_starts
@@ -851,41 +973,55 @@ const pickGroups = (schema: string): string => {
     share := case when page_turns >= page_size then 1
       else greatest(1, quota / greatest(1, open_groups)) end;
     if ungrouped_place is not null and q.has_ungrouped then
-      q := ${schema}.pick_ungrouped(q, r, share);
+      q := ${functionName("pick_ungrouped")}(q, r, share);
       quota := quota - cardinality(q.picked);
     end if;
 
     if is_ordered then
       ${pick(`select ctid, seq from ${schema}.jobs j
         where ctid = (select ctid from (
-            (select ctid, seq from ${schema}.jobs where ${inOrder} order by seq limit 1)
+            (${firstOf(["ctid", "seq"], inOrder, ["seq"])})
             union all
-            (${firstDelayed("ctid, seq")})) heads
+            (${firstDelayed(["ctid", "seq"])})) heads
           order by seq limit 1)
-          -- The addition keeps the planner from reading an index of waiting Jobs.
-          and due_at + 0 <= r.now and worker is null and ${UNRESERVED}
-          and ${isFirstOfKey(schema)}`)};
+          and ${IS_STILL_DUE} and ${isFirstOfKey(schema)}
+          and coalesce(work || '' = any(q.works), true)
+        for update skip locked`)};
       ${endTurns(
-        `select t.first_rank, t.first_due_at, seq as first_seq,
+        `select work, t.first_rank, t.first_due_at, seq as first_seq,
             -- A delayed first Job wakes the group when it is due.
-            case when seq < coalesce((${firstDelayed("seq")}), seq + 1) then due_at end as free_at
-          from ${schema}.jobs where ${inOrder} and ${remains}
-          order by seq limit 1`,
+            case when seq < coalesce((${firstDelayed(["seq"])}), seq + 1) then due_at end as free_at
+          from (${firstOf(["work", "due_at", "seq"], `${inOrder} and ${remains}`, ["seq"])}) first`,
       )};
     else
-      ${pick(`select ctid, seq from ${schema}.jobs j where ${fromPosition} and ${mayStart(schema)}
-        ${BY_RANK} limit least(share, t.room)`)};
+      ${pick(
+        scans.lockFirst({
+          of: "works",
+          columns: ["ctid", "seq"],
+          where: `${fromPosition} and ${mayStart(schema)}`,
+          order: BY_RANK,
+          limit: "least(share, t.room)",
+        }),
+      )};
       ${endTurns(
-        `select ${RANK} as first_rank, due_at as first_due_at, seq as first_seq,
-            least(greatest(due_at, reserved_until), (select due_at from ${schema}.jobs
-              where t.taken = 0 and first.reserved_until > r.now
-                and ${fromPosition} and ${UNRESERVED}
-              ${BY_RANK} limit 1)) as free_at
-          from ${schema}.jobs first where ${fromPosition} and ${remains}
-          ${BY_RANK} limit 1`,
+        `select work, rank as first_rank, due_at as first_due_at, seq as first_seq,
+            least(${FREE_AT}, (${firstOf(
+              ["due_at"],
+              `t.taken = 0 and first.reserved_until > r.now and ${fromPosition} and ${UNRESERVED}`,
+              BY_RANK,
+            )})) as free_at
+          from (${firstOf(
+            ["work", `${RANK} as rank`, "due_at", "seq", "reserved_until"],
+            `${fromPosition} and ${remains}`,
+            BY_RANK,
+          )}) first`,
       )};
     end if;
     q.picked := q.picked || found_jobs;
+    if ${isShared} and has_rotated and found_jobs = '{}' then
+      q.has_passed_others := true;
+      has_rotated := false;
+    end if;
 
     q.has_turns := has_rotated or last_visited < cardinality(page) or (
       (page_turns >= page_size or is_from_back) and (select true from ${schema}.turns

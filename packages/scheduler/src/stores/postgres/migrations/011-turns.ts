@@ -10,6 +10,7 @@ import {
   trigger,
   triggerFunction,
 } from "./011-maintenance.ts";
+import { queueOf } from "./012-queue-scans.ts";
 import type { PostgresMigration } from "./script.ts";
 
 // A claim reads only the groups that may start a Job. They are the ready rows of `turns`, in the
@@ -19,9 +20,11 @@ import type { PostgresMigration } from "./script.ts";
 // A claim replaces all rows of a group by one bookmark: ready again, ready at a later time, or
 // without a time until a trigger wakes the group. Each row also has a position at or before the
 // Jobs that it stands for, so a claim starts reading there and not at the group's dead rows.
-// A bookmark has the same for the group's leases, in `first_leased`.
+// A bookmark has the same for the group's leases, in `first_leased`. The column `work` of a turn
+// is the name of the queue.
 
 const WAITING = "due_at is not null and worker is null";
+const START = Number.MIN_SAFE_INTEGER;
 const STEP = `coalesce(current_setting('${CLAIM_STEP}', true), '')`;
 
 /** Adds the turns of groups, and the function that claims for all queues at once. */
@@ -32,7 +35,6 @@ export const turns = (schema: string): PostgresMigration => ({
   locks: ["jobs", "handlers", "work_pauses", "workers", "job_counts"],
   tables: ["turns", "key_locks"],
   sequences: ["turns_seq_seq", "job_data_seq_seq"],
-  functions: CLAIM_FUNCTIONS,
   statements: [
     // Rows are ordered by transaction, because a snapshot tells which ids can still commit one.
     // That gives claims a cursor that never skips a row.
@@ -65,26 +67,28 @@ export const turns = (schema: string): PostgresMigration => ({
       where debounce_key like 'debounce:%'`,
     // Always empty outside a transaction: see the statement `lockKeys`.
     `create table ${schema}.key_locks (hash bigint primary key)`,
-    addTurns(schema, `${schema}.jobs`),
+    addTurns(schema, `${schema}.jobs`, "work"),
     replaceJobView(schema),
     `alter table ${schema}.workers add column skips_reserved boolean not null default false`,
     ...claimTypes(schema),
   ],
-  routines: {
-    areCurrent: ["claim(jsonb)", "count_jobs()"]
-      .map((signature) => namesOwnSchema(schema, signature))
-      .join(" and "),
-    statements: [
-      ...triggers(schema),
-      ...skipCountOfReservations(schema),
-      ...olderWorkers(schema),
-      ...maintenanceTriggers(schema),
-      ...claimFunctions(schema),
-      grantToWriters(schema),
-      // Earlier releases kept the counts of a renamed schema in the original one.
-      recount(schema),
-    ],
-  },
+});
+
+/** The functions and triggers of the latest migration. They need its columns. */
+export const routines = (schema: string): NonNullable<PostgresMigration["routines"]> => ({
+  areCurrent: ["claim(jsonb)", "count_jobs()", "wake_moved_groups()"]
+    .map((signature) => namesOwnSchema(schema, signature))
+    .join(" and "),
+  statements: [
+    ...triggers(schema),
+    ...skipCountOfReservations(schema),
+    ...olderWorkers(schema),
+    ...maintenanceTriggers(schema),
+    ...claimFunctions(schema),
+    grantToWriters(schema),
+    // Earlier releases kept the counts of a renamed schema in the original one.
+    recount(schema),
+  ],
 });
 
 /** The view of migration 4, which also counts the attempts that were moved out of the history. */
@@ -98,10 +102,10 @@ function replaceJobView(schema: string): string {
 }
 
 /** Delayed Jobs need no turn: they get one when a claim moves them to the sorted lane. */
-const addTurns = (schema: string, jobs: string): string =>
+const addTurns = (schema: string, jobs: string, queue: string): string =>
   `insert into ${schema}.turns (work, group_key, first_rank, first_due_at, first_seq)
-    select work, group_key, min(-priority::bigint), min(due_at), min(seq)
-    from ${jobs}
+    select ${queue}, group_key, min(-priority::bigint), min(due_at), min(seq)
+    from ${jobs} added
     where group_key <> '' and lane = 'sorted' and ${WAITING}
     group by work, group_key
     order by min(seq)`;
@@ -119,7 +123,7 @@ const triggers = (schema: string): readonly string[] => [
           ${renumberAfterRestart(schema)};
         end if;
         if lowest is not null then
-          ${addTurns(schema, "new_jobs")};
+          ${addTurns(schema, "new_jobs", queueOf(schema, "added.work"))};
         end if;
       end`,
   ),
@@ -137,7 +141,8 @@ const triggers = (schema: string): readonly string[] => [
     schema,
     "wake_changed_groups",
     `insert into ${schema}.turns (work, group_key, first_rank, first_due_at, first_seq)
-      select work, group_key, min(rank), min(due_at), min(seq) filter (where due_at is not null)
+      select ${queueOf(schema, "changed.work")}, group_key,
+        min(rank), min(due_at), min(seq) filter (where due_at is not null)
       from (
         select work, group_key, case when due_at is not null then -priority::bigint end as rank,
           due_at, seq
@@ -162,7 +167,8 @@ const triggers = (schema: string): readonly string[] => [
   triggerFunction(
     schema,
     "wake_group",
-    `insert into ${schema}.turns (work, group_key) values (old.work, old.group_key)`,
+    `insert into ${schema}.turns (work, group_key)
+      values (${queueOf(schema, "old.work")}, old.group_key)`,
   ),
   trigger(
     "wake_on_delete",
@@ -193,7 +199,7 @@ const triggers = (schema: string): readonly string[] => [
     "after update",
     `${schema}.handlers`,
     `for each row
-    when (old.limits is distinct from new.limits)
+    when ((old.limits, old.override) is distinct from (new.limits, new.override))
     execute function ${schema}.wake_all_groups()`,
   ),
   trigger(
@@ -201,8 +207,39 @@ const triggers = (schema: string): readonly string[] => [
     "after insert",
     `${schema}.handlers`,
     `for each row
-    when (new.limits is not null)
+    when (coalesce(new.override, new.limits) is not null)
     execute function ${schema}.wake_all_groups()`,
+  ),
+
+  // A handler brings its Jobs and leases to its new queue, before the positions of the bookmarks
+  // there. In the queue that it leaves, they may have blocked a group.
+  triggerFunction(
+    schema,
+    "wake_moved_groups",
+    `insert into ${schema}.turns (
+        work, group_key, first_rank, first_due_at, first_seq, first_leased)
+      select *, ${START}, ${START}, 0, 0 from (
+        select coalesce(new.queue, new.work), group_key from ${schema}.jobs
+        where work = new.work and group_key <> '' and lane = 'sorted' and ${WAITING}
+        union
+        select work, group_key from ${schema}.turns
+        where work in (old.queue, coalesce(new.queue, new.work)) and is_bookmark) moved`,
+  ),
+  trigger(
+    "wake_on_new_queue",
+    "after update",
+    `${schema}.handlers`,
+    `for each row
+    when (old.queue is distinct from new.queue)
+    execute function ${schema}.wake_moved_groups()`,
+  ),
+  trigger(
+    "wake_on_first_queue",
+    "after insert",
+    `${schema}.handlers`,
+    `for each row
+    when (new.queue is not null)
+    execute function ${schema}.wake_moved_groups()`,
   ),
 ];
 
@@ -244,7 +281,7 @@ const olderWorkers = (schema: string): readonly string[] => [
     schema,
     "recount_group",
     `insert into ${schema}.turns (work, group_key, first_leased)
-      values (new.work, new.group_key, 0)`,
+      values (${queueOf(schema, "new.work")}, new.group_key, 0)`,
   ),
   trigger(
     "notice_other_claim",
@@ -282,6 +319,7 @@ const grantToWriters = (schema: string): string => `declare
       loop
         execute 'grant select, insert, update, delete
           on ${schema}.turns, ${schema}.key_locks to ' || writer;
+        execute 'grant select on ${schema}.handlers to ' || writer;
         execute 'grant update, usage on sequence ${schema}.jobs_seq_seq,
           ${schema}.job_data_seq_seq, ${schema}.turns_seq_seq to ' || writer;
         execute 'grant execute on function

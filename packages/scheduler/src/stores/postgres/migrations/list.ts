@@ -10,6 +10,7 @@ import { scheduleKeys } from "./008-schedule-keys.ts";
 import { rollups } from "./009-rollups.ts";
 import { deadlines } from "./010-deadlines.ts";
 import { turns } from "./011-turns.ts";
+import { sharedQueues } from "./012-shared-queues.ts";
 import type { PostgresMigrations } from "./script.ts";
 
 /** Append only: a released migration never changes. Each is given the quoted schema name. */
@@ -25,6 +26,7 @@ const MIGRATIONS = [
   rollups,
   deadlines,
   turns,
+  sharedQueues,
 ];
 
 /** The migrations of the scheduler's tables in `schema`. */

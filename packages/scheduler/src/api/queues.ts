@@ -1,0 +1,81 @@
+import { checkFlowLimits, type FlowLimits } from "@mesh/concurrency";
+import { describeProblems, nearestName } from "@mesh/input";
+import { limitsText } from "../handlers/declarations.ts";
+import { rangeError, typeError } from "../model/errors.ts";
+import { type QueueView, readQueues } from "../monitor/queues.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { HandlerRecord } from "../stores/flow.ts";
+import { checkPart, partsOf } from "../stores/optional.ts";
+import { NO_LIMITS, queueDirectory } from "../stores/queue-directory.ts";
+import { check, checkNames, workName } from "../validation/input.ts";
+
+/** The scheduler's methods for queues. A handler without `queue` is a queue of its own. */
+export interface QueueCalls {
+  /** Lists the queues by name, with their handlers, limits, pause and Jobs. */
+  queues(): Promise<readonly QueueView[]>;
+  /**
+   * Replaces the limits of a queue in all processes, also across deploys, until `null` resets them
+   * to those of the code. An ordered queue stays ordered unless `ordered` is false.
+   */
+  setLimits(queue: string, limits: FlowLimits | null): Promise<void>;
+}
+
+export function queueCalls(ready: () => Promise<Runtime>): QueueCalls {
+  return {
+    async queues(unexpected?: unknown) {
+      checkNames("queues", unexpected, []);
+      const runtime = await ready();
+      return readQueues(runtime.store, await knownRecords(runtime));
+    },
+    async setLimits(queue, limits, unexpected?: unknown) {
+      check(queue, workName, "setLimits takes the name of a queue");
+      checkNames("setLimits", unexpected, []);
+      if (limits !== null) checkLimits(queue, limits);
+      const runtime = await ready();
+      const { store, emit } = runtime;
+      const { flow } = partsOf(store);
+      checkPart(store, "sharedQueues");
+      const declared = declaredLimits(queue, await knownRecords(runtime));
+      const override = limits && { ...limits, ordered: limits.ordered ?? declared.ordered };
+      if (override !== null) checkLimits(queue, override);
+      const text = override === null ? undefined : (limitsText(override) ?? NO_LIMITS);
+      await flow.saveOverride?.(queue, text);
+      const change = text === undefined ? "reset to those of the code" : `overridden with ${text}`;
+      const message = `the limits of ${queue} were ${change}`;
+      emit({ type: "work.changed", at: store.now(), work: queue, message });
+    },
+  };
+}
+
+function checkLimits(queue: string, limits: unknown): void {
+  if (limits === undefined) {
+    throw typeError("invalidArgument", "setLimits takes limits, or null to reset them");
+  }
+  const problems = checkFlowLimits(limits);
+  if (problems.length === 0) return;
+  throw typeError("invalidArgument", describeProblems(`invalid limits for ${queue}`, problems));
+}
+
+/** The stored records, and those of this process that no worker has declared yet. */
+async function knownRecords({ store, definitions }: Runtime): Promise<readonly HandlerRecord[]> {
+  const stored = await partsOf(store).flow.handlers();
+  return definitions?.complete(stored) ?? stored;
+}
+
+/** The limits that the code gives the queue. Throws unless `name` is a queue. */
+function declaredLimits(name: string, records: readonly HandlerRecord[]): FlowLimits {
+  const { queues, find } = queueDirectory(records);
+  const queue = find(name).name;
+  if (queue !== name) {
+    const fix = `set the limits of ${queue}`;
+    throw typeError("invalidArgument", `${name} is a handler in the queue ${queue}: ${fix}`);
+  }
+  const record = records.find(({ work }) => work === name);
+  if (record !== undefined) return JSON.parse(record.limits ?? "{}");
+  const similar = nearestName(
+    name,
+    queues.map((one) => one.name),
+  );
+  const fix = similar ? `did you mean ${similar}?` : "start a worker that has it; see queues()";
+  throw rangeError("notFound", `there is no queue ${name}: ${fix}`);
+}

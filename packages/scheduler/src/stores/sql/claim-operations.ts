@@ -1,0 +1,117 @@
+import { compareQueued, type QueuePosition } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import { groupBy } from "../../model/collections.ts";
+import { NO_GROUP } from "../../model/flow-keys.ts";
+import type { Row, Rows, Run } from "../database.ts";
+import type { FlowTransaction, RateStarts, WorkPause } from "../flow.ts";
+import type { QueueTransaction } from "../local-claim.ts";
+import { select } from "./builder.ts";
+import { type ClaimStatements, GROUP, QUOTA } from "./claim-statements.ts";
+import { takenJob } from "./job-rows.ts";
+
+const groupRows = (keys: readonly string[]): Rows => ({
+  columns: GROUP,
+  items: keys.map((groupKey) => ({ groupKey })),
+});
+
+/**
+ * The operations of a `FlowTransaction` that concern claims. `lastLimits` has the limits that were
+ * last read for each queue, which stay in force if an operator deletes its row.
+ */
+export function claimOperations(
+  send: Run,
+  sql: ClaimStatements,
+  now: () => Instant,
+  lastLimits?: Map<string, unknown>,
+) {
+  return {
+    async handler(work) {
+      const at = now();
+      const [row = {}] = await send(sql.handler, [work, at]);
+      const fifoAt = (row.fifo_at ?? Infinity) as Instant;
+      const delayedAt = (row.delayed_at ?? Infinity) as Instant;
+      const limits = row.limits ?? lastLimits?.get(work);
+      lastLimits?.set(work, limits);
+      return {
+        limits: (limits || undefined) as string | undefined,
+        lastGroup: (row.last_group ?? undefined) as string | undefined,
+        isShared: Boolean(row.is_shared),
+        hasPauses: Boolean(row.has_pauses),
+        hasDebouncedJobs: Boolean(row.has_debounced),
+        hasUngroupedJobs: fifoAt <= at || row.first_group === NO_GROUP,
+        nextDelayedAt: Math.min(delayedAt, fifoAt > at ? fifoAt : Infinity),
+      };
+    },
+    promote: async (work, limit) => void (await send(sql.promote, [work, now(), limit])),
+    groups: async (work, after, limit) =>
+      (await send(sql.groups, [work, after, limit])).map(({ found }) => found as string),
+    async countLeases(work, keys) {
+      const rows = await (keys === undefined
+        ? send(sql.countLeases, [work])
+        : send(sql.countLeasesOfGroups, [groupRows([...new Set(keys)]), work]));
+      return new Map(rows.map((row) => [row.group_key as string, row.count as number]));
+    },
+    async pauses(work, keys) {
+      const rows = await send(sql.pauses, [groupRows(keys), work, now()]);
+      const pauseOf = (row: Row) =>
+        ({ until: row.until_at, reason: row.reason ?? undefined }) as WorkPause;
+      return new Map(rows.map((row) => [row.group_key as string, pauseOf(row)]));
+    },
+    starts: (work, keys, { after, through }) =>
+      select<RateStarts>(send, sql.starts, [groupRows(keys), work, after, through]),
+    stalledGroups: async (work, keys) =>
+      (await send(sql.stalledGroups, [groupRows(keys), work, now()])).map(
+        ({ found }) => found as string,
+      ),
+    async claim(request) {
+      const taken = await takeOperation(send, sql)({ ...request, now: now(), expiredBy: now() });
+      return new Map(Array.from(taken, ([key, jobs]) => [key, jobs.map(({ record }) => record)]));
+    },
+    addStarts: async (work, items) =>
+      void (await send(sql.addStarts, [{ columns: GROUP, items }, work])),
+    saveTurn: async ({ work, groupKey }) => void (await send(sql.saveTurn, [work, groupKey])),
+    async predecessors({ namespace, id }) {
+      const [row] = await send(sql.predecessors, [namespace, id]);
+      return {
+        inGroup: (row?.in_group ?? undefined) as string | undefined,
+        sameKey: (row?.same_key ?? undefined) as string | undefined,
+      };
+    },
+  } satisfies Partial<FlowTransaction>;
+}
+
+/**
+ * Leases or reserves the Jobs of groups, with one statement for each kind of group. For a shared
+ * queue, `works` is the worker's handlers as JSON.
+ */
+export function takeOperation(
+  send: Run,
+  sql: ClaimStatements,
+  works?: string,
+): QueueTransaction["take"] {
+  return async ({ work, quotas, isOrdered, worker, leaseMs, now, expiredBy }) => {
+    const hold = { worker, at: now, until: now + leaseMs };
+    const ofGroups = isOrdered ? sql.claimInOrder : sql.claimByPriority;
+    const byStatement = groupBy(
+      Array.from(quotas, ([groupKey, count]) => ({ groupKey, count, works })),
+      ({ groupKey }) =>
+        (groupKey === NO_GROUP ? sql.claimUngrouped : ofGroups)[worker ? "lease" : "reserve"],
+    );
+    let rows: Row[] = [];
+    for (const [text, items] of byStatement) {
+      const values = [{ columns: QUOTA, items }, work, now, hold.until, expiredBy];
+      rows = rows.concat(await send(text, worker ? [...values, worker] : values));
+    }
+    // A lease clears the due time, which no longer matters: leased Jobs start in the same tick.
+    const positionOf = (row: Row): QueuePosition => ({
+      priority: row.priority as number,
+      dueAt: (row.due_at ?? 0) as Instant,
+      seq: row.seq as number,
+    });
+    rows.sort((a, b) => compareQueued(positionOf(a), positionOf(b)));
+    const byGroup = groupBy(rows, (row) => row.group_key as string);
+    return new Map(
+      Array.from(byGroup, ([key, own]) => [key, own.map((row) => takenJob(row, hold))]),
+    );
+  };
+}

@@ -1,0 +1,254 @@
+import type { Columns } from "../database.ts";
+import type { SqlDialect } from "./dialect.ts";
+
+// What a claim and `whyJob` read about a queue. Every index of Jobs begins with the handler, so a
+// shared queue is read once for each of its handlers.
+
+export const GROUP: Columns = [
+  ["groupKey", "group_key", "text"],
+  ["count", "count", "int"],
+  ["expiresAt", "expires_at", "bigint"],
+];
+/** `count` Jobs of a group, of the handlers in the JSON array `works` if the queue is shared. */
+export const QUOTA: Columns = [...GROUP, ["works", "works", "text"]];
+
+const WAITING = "due_at is not null and worker is null";
+
+/** The first Jobs `c` of a queue in the order of an index. */
+interface Scan {
+  readonly queue: string;
+  /** Only the handlers in this JSON array. */
+  readonly works?: string;
+  readonly index?: string;
+  readonly where: string;
+  readonly order: string;
+  readonly limit: string;
+}
+
+/** The SQL in which a queue that is one handler differs from a shared one. */
+export interface QueueSql {
+  /** A condition: `column` names the queue or one of its handlers. */
+  has(column: string, queue: string): string;
+  /** The least of the values that `query` gives for the handlers, or for those in `works`. */
+  least(queue: string, query: (work: string) => string, works?: string): string;
+  /** A query without its select list. */
+  first(scan: Scan): string;
+}
+
+export function queueSql(dialect: SqlDialect): Readonly<Record<"single" | "shared", QueueSql>> {
+  const { table, address, indexedBy, jsonValues } = dialect;
+  const scanOf = (work: string, { index, where, order, limit }: Scan): string =>
+    `from ${table("jobs")} c ${index ? indexedBy(index) : ""}
+      where c.work = ${work} and ${where}
+      order by ${order} limit ${limit}`;
+  const members = (queue: string, works?: string): string => {
+    const isListed = works ? `h.work in (select value from ${jsonValues(works)})` : "true";
+    return `select h.work as name from ${table("handlers")} h
+      where h.queue = ${queue} and ${isListed}`;
+  };
+  return {
+    single: {
+      has: (column, queue) => `${column} = ${queue}`,
+      least: (queue, query) => `(${query(queue)})`,
+      first: (scan) => scanOf(scan.queue, scan),
+    },
+    shared: {
+      has: (column, queue) => `${column} in (${members(queue)})`,
+      least: (queue, query, works) =>
+        `(select min((${query("member.name")})) from (${members(queue, works)}) member)`,
+      first: (scan) => `from ${table("jobs")} c
+        where c.${address} ${dialect.among(
+          dialect.firstOfEach(
+            `(${members(scan.queue, scan.works)}) member`,
+            `select c.${address} ${scanOf("member.name", scan)}`,
+          ),
+        )}
+        order by ${scan.order} limit ${scan.limit}`,
+    },
+  };
+}
+
+export type ClaimStatements = ReturnType<typeof statementsOf>;
+
+/** The statements of a `FlowTransaction` for each kind of queue, by the names of its methods. */
+export function claimStatements(dialect: SqlDialect): Record<"single" | "shared", ClaimStatements> {
+  const { single, shared } = queueSql(dialect);
+  return { single: statementsOf(dialect, single), shared: statementsOf(dialect, shared) };
+}
+
+function statementsOf(dialect: SqlDialect, queues: QueueSql) {
+  const { table, rows, address, seq, skipLocked, among, indexedBy } = dialect;
+  const { has, least, first } = queues;
+  const [jobs, handlers] = [table("jobs"), table("handlers")];
+  const firstOfGroup = (column: string, queue: string, groupKey: string): string =>
+    `select ${column} ${first({
+      queue,
+      where: `group_key = ${groupKey} and group_key <> '' and ${WAITING}`,
+      order: seq,
+      limit: "1",
+    })}`;
+  const nextGroup = (work: string, after: string): string => `select group_key from ${jobs}
+    where work = ${work} and lane = 'sorted' and group_key ${after} and ${WAITING}
+    order by group_key limit 1`;
+  const firstDueAt = (lane: string): string =>
+    least(
+      "$1",
+      (work) => `select min(due_at) from ${jobs}
+        where work = ${work} and lane = '${lane}' and ${WAITING}`,
+    );
+
+  return {
+    /** $1 is the queue, $2 now. `limits` is null only if the queue has no row. */
+    handler: `select
+      (select case when override = '{}' then '' else coalesce(override, limits, '') end
+        from ${handlers} where work = $1) as limits,
+      (select last_group from ${handlers} where work = $1) as last_group,
+      (select queue from ${handlers} where work = $1) as is_shared,
+      exists (select 1 from ${table("work_pauses")}
+        where ${has("work", "$1")} and until_at > $2) as has_pauses,
+      exists (select 1 from ${jobs} where ${has("work", "$1")} and debounce_key is not null
+        and coalesce(due_at, lease_expires_at) is not null) as has_debounced,
+      ${firstDueAt("fifo")} as fifo_at,
+      ${least("$1", (work) => nextGroup(work, "is not null"))} as first_group,
+      ${firstDueAt("delayed")} as delayed_at`,
+
+    /** $1 is the queue, $2 now, $3 the limit. */
+    promote: `update ${jobs} set lane = 'sorted'
+      where ${address} ${among(
+        `select ${address} ${first({
+          queue: "$1",
+          where: "lane = 'delayed' and due_at <= $2 and worker is null",
+          order: `due_at, ${seq}`,
+          limit: "$3",
+        })}${skipLocked}`,
+      )}`,
+
+    /** One seek per group. $1 is the handler, $2 the previous group, $3 the limit. */
+    groups: `with recursive g(found, n) as (
+        select (${nextGroup("$1", "> $2")}), 1
+        union all
+        select (${nextGroup("$1", "> g.found")}), n + 1 from g where found is not null and n < $3)
+      select found from g where found is not null`,
+
+    countLeases: `select group_key, count(*) as count from ${jobs}
+      where ${has("work", "$1")} and lease_expires_at is not null
+      group by group_key`,
+
+    /** $2 is the queue. */
+    countLeasesOfGroups: `select j.group_key, count(*) as count
+      from ${rows(GROUP)} i
+      join ${jobs} j ${indexedBy("jobs_leases_in_group")}
+        on ${has("j.work", "$2")} and j.group_key = i."groupKey"
+      where j.lease_expires_at is not null and j.group_key <> ''
+      group by j.group_key`,
+
+    /** $2 is the queue, $3 now. The longest pause of a group comes last. */
+    pauses: `select p.group_key, p.until_at, p.reason
+      from ${rows(GROUP)} i
+      join ${table("work_pauses")} p on ${has("p.work", "$2")} and p.group_key = i."groupKey"
+      where p.until_at > $3
+      order by p.until_at`,
+
+    /**
+     * $2 is the queue, $3 and $4 bound the expiry. A group's starts are summed, and dated by the
+     * first to expire.
+     */
+    starts: `select s.group_key as "groupKey", sum(s.count) as count,
+        min(s.expires_at) as "expiresAt"
+      from ${rows(GROUP)} i
+      join ${table("rate_starts")} s on s.work = $2 and s.group_key = i."groupKey"
+      where s.expires_at > $3 and s.expires_at <= $4
+      group by s.group_key`,
+
+    /** $2 is the queue, $3 now. */
+    stalledGroups: `select i."groupKey" as found from ${rows(GROUP)} i
+      where (${firstOfGroup("due_at", "$2", 'i."groupKey"')}) > $3`,
+
+    ...takeStatements(dialect, queues, firstOfGroup(address, "$2", 'i."groupKey"')),
+
+    addStarts: `insert into ${table("rate_starts")} as s (work, group_key, expires_at, count)
+      select $2, i."groupKey", i."expiresAt", i."count" from ${rows(GROUP)} i where true
+      on conflict (work, group_key, expires_at) do update set count = s.count + excluded.count`,
+
+    saveTurn: `update ${handlers} set last_group = $2
+      where work = $1 and (last_group is null or last_group <> $2)`,
+
+    predecessors: `select (${sameKeyAheadOf(dialect)}) as same_key,
+        nullif((${firstOfGroup("id", "own.queue_name", "own.own_group")}), c.id) as in_group
+      from ${jobs} c
+      join (select coalesce(h.queue, j.work) as queue_name, j.group_key as own_group
+        from ${jobs} j left join ${handlers} h on h.work = j.work
+        where j.namespace = $1 and j.id = $2) own on true
+      where c.namespace = $1 and c.id = $2`,
+  };
+}
+
+/**
+ * $1 is the groups with their quotas, $2 the queue, $3 now, $4 the end of the lease or reservation,
+ * and $5 the latest end of a reservation that counts as expired.
+ */
+function takeStatements(dialect: SqlDialect, { first }: QueueSql, firstInOrder: string) {
+  const { table, address, seq, skipLocked, among } = dialect;
+  const unreserved = "(reserved_until is null or reserved_until <= $5)";
+  const startable = `due_at <= $3 and worker is null and ${unreserved}
+    and (debounce_key is null or (${sameKeyAheadOf(dialect)}) is null)`;
+  const columns = `${address} as address, priority, due_at, ${seq} as seq`;
+  const candidates = (scan: Pick<Scan, "index" | "where" | "order">): string =>
+    `select ${columns} ${first({ ...scan, queue: "$2", works: 'i."works"', limit: 'i."count"' })}
+    ${skipLocked}`;
+  const byPriority = candidates({
+    index: "jobs_sorted",
+    where: `lane = 'sorted' and group_key = i."groupKey" and ${startable}`,
+    order: `priority desc, due_at, ${seq}`,
+  });
+  const fifo = candidates({
+    where: `lane = 'fifo' and due_at <= $3 and worker is null and ${unreserved}`,
+    order: `due_at, ${seq}`,
+  });
+  const take = (changes: string, picked: string): string => `update ${table("jobs")}
+    set version = version + 1, ${changes}
+    where ${address} ${among(`select address from ${dialect.forEachRow(QUOTA, picked)} picked`)}
+    returning namespace, id, version, work, spec, run, history, schedule_uid, created_at, wake_at,
+      due_at, was_abandoned, group_key, priority, ${seq} as "seq"`;
+  const claim = (picked: string): { readonly lease: string; readonly reserve: string } => ({
+    /** $6 is the worker. */
+    lease: take(
+      `status = 'running',
+      worker = $6,
+      claimed_at = $3,
+      lease_expires_at = $4,
+      due_at = null,
+      reserved_until = null,
+      unique_key = case when unique_key like 'unique:%' then unique_key end`,
+      picked,
+    ),
+    reserve: take(
+      "reserved_until = $4, was_abandoned = was_abandoned or reserved_until is not null",
+      picked,
+    ),
+  });
+  return {
+    claimByPriority: claim(byPriority),
+
+    claimInOrder: claim(`select ${columns} from ${table("jobs")} c
+      where ${address} = (${firstInOrder}) and ${startable}
+        and (i."works" is null or c.work in (select value from ${dialect.jsonValues('i."works"')}))
+      ${skipLocked}`),
+
+    /** Merges the Jobs that have a priority or a debounce key with the plain ones. */
+    claimUngrouped: claim(`select * from (${byPriority}) sorted
+      union all
+      select * from (${fifo}) fifo
+      order by priority desc, due_at, seq
+      limit i."count"`),
+  };
+}
+
+/** Of the Job `c`: one with its debounce key that runs, or is earlier and unfinished. */
+export function sameKeyAheadOf({ table, seq }: SqlDialect): string {
+  return `select o.id from ${table("jobs")} o
+    where o.work = c.work and o.debounce_key = c.debounce_key and o.id <> c.id
+      and coalesce(o.due_at, o.lease_expires_at) is not null
+      and (o.${seq} < c.${seq} or o.lease_expires_at is not null)
+    limit 1`;
+}
