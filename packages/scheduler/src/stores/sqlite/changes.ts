@@ -19,7 +19,7 @@ const POLL_MS = 50;
 export const CHANGES_DIGEST = `select json_array(
     (select group_concat(rowid || ':' || version) from mesh_jobs
       where lease_expires_at is not null and history is not null),
-    (select group_concat(json_array(work, limits, defaults)) from mesh_handlers),
+    (select group_concat(json_array(work, limits, defaults, queue, override)) from mesh_handlers),
     (select group_concat(id) from mesh_workers where expires_at > seen_at)) as digest`;
 
 interface Source {

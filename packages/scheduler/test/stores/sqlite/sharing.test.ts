@@ -156,6 +156,8 @@ it("commits of others are announced, and heartbeats do not ask for heartbeats", 
   for (const sql of [
     "update mesh_jobs set version = version + 1, history = '{}'",
     "insert into mesh_handlers (work) values ('b')",
+    "update mesh_handlers set queue = 'media'",
+    "update mesh_handlers set override = '{}'",
     "insert into mesh_workers values ('w', 'host', 1, '[]', 1, 1, 1, 2)",
   ]) {
     expect(await topicsAfter(sql)).toEqual(["jobs,", "changes,"]);
