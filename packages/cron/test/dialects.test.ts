@@ -1,3 +1,5 @@
+import { createRequire } from "node:module";
+import { join } from "node:path";
 import { CronExpressionParser } from "cron-parser";
 import { describe, expect, it } from "vitest";
 import {
@@ -74,27 +76,12 @@ describe("a schedule with a dialect occurs when that program starts it (C14)", (
     expect(next(timing, 2, Date.parse("2027-10-31T00:10Z"))).toBe(expected);
   });
 
-  it("reads every constant of @nestjs/schedule 12 as cron-parser does", () => {
-    const upTo = (count: number) => Array.from({ length: count }, (_, index) => index + 1);
-    const twoDigits = (value: number) => `${value}`.padStart(2, "0");
-    const texts = [
-      ...["*", "*/5", "*/10", "*/30"].map((second) => `${second} * * * * *`),
-      ...[5, 10, 15, 30].map((step) => `0 */${step} * * * *`),
-      ...upTo(12).map((step) => `0 0-23/${step} * * *`),
-      ...upTo(23).flatMap((hour) => [
-        `0 ${twoDigits(hour)} * * *`,
-        `0 0 ${twoDigits(hour)} * * 1-5`,
-      ]),
-      ...["09", "11"].map((hour) => `0 30 ${hour} * * 1-5`),
-      ...["9-17", "9-18", "10-19"].map((hours) => `0 */30 ${hours} * * *`),
-      ...["*", "0", "1-5", "6,0"].map((weekday) => `0 0 * * ${weekday}`),
-      ...["*", "*/2", "*/3", "*/6", "1"].map((month) => `0 0 1 ${month} *`),
-      "*/1 * * * *",
-      "0 12 1 * *",
-      "0 */2 * * *",
-      "0 1-23/2 * * *",
-    ];
-    expect(new Set(texts).size).toBe(84);
+  it("reads every constant of @nestjs/schedule as cron-parser does", async () => {
+    // The package's entry point would load all of NestJS.
+    const root = createRequire(import.meta.url).resolve("@nestjs/schedule/package.json");
+    const { CronExpression } = await import(join(root, "../dist/enums/cron-expression.enum.js"));
+    const texts = Object.values<string>(CronExpression);
+    expect(texts).toHaveLength(83);
     for (const schedule of texts) {
       const real = CronExpressionParser.parse(schedule, { currentDate: START, tz: "UTC" }).take(4);
       const found = timetable({ schedule, dialect: "cron-parser" }).between(START, FAR, 4);
