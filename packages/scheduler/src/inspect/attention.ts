@@ -7,6 +7,7 @@ import { type JobKey, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
+import type { Store } from "../stores/store.ts";
 import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";
 import { isoText, type Naming } from "./job-page.ts";
@@ -29,20 +30,20 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   const now = store.now();
   const [failed, missed, withProblem] = await Promise.all([
     findOpenFailures(store, now - 7 * DAY),
-    store.listRuns({ only: ["missed"], since: now - DAY, limit: SHOWN }),
+    findMissed(store, now - DAY),
     store.listSchedules({ hasProblem: true, limit: SHOWN }),
   ]);
   const dependentsOf = await readDependents(store, failed.flatMap(jobsOf));
   // One at a time: after a bad night there are hundreds, and workers need connections too.
   const found: (Attention | undefined)[] = [];
   for (const group of failed) found.push(await failureOf(group, naming, dependentsOf));
-  const missedBy = groupBy(missed, ({ row }) => row.scheduleUid);
+  const missedBy = groupBy(missed.runs, ({ row }) => row.scheduleUid);
   // Nothing of a removed schedule can be run again, so its problems end with it.
   const current = new Set(
     (await partsOf(store).loadSchedules([...missedBy.keys()])).map(({ uid }) => uid),
   );
   for (const [uid, runs] of missedBy) {
-    if (current.has(uid)) found.push(await missedOf(runtime, runs));
+    if (current.has(uid)) found.push(await missedOf(runtime, runs, missed.isComplete));
   }
   const problems = withProblem.map(({ namespace, name, problem = "" }): Attention => {
     const at = isoText(now);
@@ -92,10 +93,32 @@ async function failureOf(
   };
 }
 
+const MISSED_PAGE = 1_000;
+/** Beyond this many ledger rows, the counts are lower bounds. */
+const MAX_MISSED_ROWS = 100_000;
+/** Precedes every row. A page without a cursor would leave rows of one instant unsorted. */
+const NEWEST = { lastAt: Date.UTC(9999, 0), scheduleUid: "", origin: "" };
+
+/** The ledger rows of occurrences that were missed since an instant, newest first. */
+async function findMissed(
+  store: Store,
+  since: Instant,
+): Promise<{ readonly runs: readonly ListedRun[]; readonly isComplete: boolean }> {
+  const runs: ListedRun[] = [];
+  while (runs.length < MAX_MISSED_ROWS) {
+    const after = runs.at(-1)?.row ?? NEWEST;
+    const page = await store.listRuns({ only: ["missed"], since, after, limit: MISSED_PAGE });
+    runs.push(...page);
+    if (page.length < MISSED_PAGE) return { runs, isComplete: true };
+  }
+  return { runs, isComplete: false };
+}
+
 /** The missed occurrences that have not been backfilled. */
 async function missedOf(
   { store }: Runtime,
   runs: readonly ListedRun[],
+  isComplete: boolean,
 ): Promise<Attention | undefined> {
   const [newest, oldest] = [runs[0], runs.at(-1)];
   if (newest === undefined || oldest === undefined) return undefined;
@@ -116,7 +139,7 @@ async function missedOf(
     firstAt: isoText(oldest.row.firstAt),
     lastAt: isoText(lastAt),
     count: left,
-    countIsExact: runs.every(({ row }) => row.countIsExact),
+    countIsExact: isComplete && runs.every(({ row }) => row.countIsExact),
     message: explainReason(newest.row.reason as OutcomeReason),
   };
 }

@@ -5,8 +5,8 @@ import { jobPage, PLAIN } from "../../src/inspect/job-page.ts";
 import { jobRows } from "../../src/inspect/list.ts";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import type { Handler } from "../../src/model/handler.ts";
-import type { JobRecord } from "../../src/model/records.ts";
-import { applySchedule, resume, suspend } from "../../src/schedules/edit.ts";
+import type { JobRecord, LedgerRecord, ScheduleFacts } from "../../src/model/records.ts";
+import { applySchedule, removeSchedule, resume, suspend } from "../../src/schedules/edit.ts";
 import { backfill, repeatJob, rerunJob, withoutRun } from "../../src/schedules/manual-runs.ts";
 import { passOnce } from "../../src/service/run-once.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
@@ -156,6 +156,35 @@ export function attentionContract(name: string, make: () => Promise<StoreUnderTe
         attempts: 1,
         list: [{ exitCode: 0 }],
       });
+    });
+
+    it("missed occurrences are counted beyond one page of the ledger", async () => {
+      const { runtime, until, apply, attention, noon } = open("paged");
+      const names = ["a", "b", "c"];
+      await until(400);
+      for (const name of names) {
+        await apply({ name, schedule: "0 0 1 1 *" });
+        await under.store.editSchedule({ namespace: "paged", name }, (facts) => {
+          const { record } = facts as ScheduleFacts;
+          const ledger = Array.from({ length: 340 }, (_, i): LedgerRecord => {
+            const at = noon + i * MINUTE;
+            return {
+              scheduleUid: record.uid,
+              origin: "schedule",
+              firstAt: at,
+              lastAt: at,
+              count: 1,
+              countIsExact: true,
+              outcome: "expire",
+              reason: "missed",
+              decidedAt: at,
+            };
+          });
+          return { answer: undefined, change: { record, ledger } };
+        });
+      }
+      expect(await attention()).toEqual(names.map(() => expect.stringMatching(/^missed 340 /)));
+      for (const name of names) await removeSchedule(runtime, { namespace: "paged", name });
     });
 
     it("runs can be filtered by failed, missed, or both", async () => {
