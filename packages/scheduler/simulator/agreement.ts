@@ -2,6 +2,9 @@ import { isDeepStrictEqual } from "node:util";
 import type { FlowLimits } from "@mesh/concurrency";
 import { DatabaseSync } from "@photostructure/sqlite";
 import * as main from "../src/index.ts";
+import { applyRetention } from "../src/jobs/maintenance.ts";
+import type { Runtime } from "../src/runtime/context.ts";
+import { runtimeOf } from "../src/service/runtime.ts";
 import * as sqlite from "../src/sqlite.ts";
 import { createTestScheduler } from "../src/testing.ts";
 import { makeCall } from "./calls.ts";
@@ -36,7 +39,20 @@ const test: Create = (service) => {
 const real: Create = (service, now) => {
   const store = sqlite.sqliteStore(":memory:", { now, driver: DatabaseSync });
   const scheduler = main.createScheduler({ ...service, store });
-  return { scheduler, runAt: () => scheduler.runDue() };
+  const runtime = runtimeOf({ ...service, store, onEvent: () => undefined });
+  // `runDue` leaves an expired Job for the `waitFor` of other processes, and a test has none.
+  const runAt = async (): Promise<void> => {
+    do await scheduler.runDue();
+    while (await deleteExpired(runtime));
+  };
+  return { scheduler, runAt };
+};
+
+/** Returns whether any Job was deleted. */
+const deleteExpired = async (runtime: Runtime): Promise<boolean> => {
+  const isAnyExpired = (await runtime.store.wakingJobs(1, "expiries")).length > 0;
+  if (isAnyExpired) await applyRetention(runtime);
+  return isAnyExpired;
 };
 
 /** The first observation in which the two differ, if any, and the test scheduler's journal. */

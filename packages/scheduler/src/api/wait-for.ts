@@ -45,9 +45,7 @@ interface Waiter {
 }
 
 /** All waits of a scheduler share one poll, which slows down as the youngest of them ages. */
-export function jobWaiter(
-  ready: () => Promise<Runtime>,
-): WaitCalls & { isWaiting(): boolean; close(): void } {
+export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close(): void } {
   const waiters = new Set<Waiter>();
   let loop: Loop | undefined;
   const poll = async ({ store }: Runtime): Promise<Instant> => {
@@ -95,7 +93,6 @@ export function jobWaiter(
         loop ??= startLoop(runtime, () => poll(runtime));
       });
     },
-    isWaiting: () => waiters.size > 0,
     close() {
       for (const { key, settle } of waiters) {
         const reason = `the scheduler stopped while waiting for ${key.id}`;

@@ -26,14 +26,10 @@ const PASS_MS = 1_000;
 /** A deadline or a lost lease ends an attempt or a Job without this worker starting anything. */
 const ENDINGS: readonly SchedulerEvent["type"][] = ["job.failed", "job.cancelled", "job.retried"];
 
-/**
- * Decides due schedules and runs Jobs until none may start. The caller stops the worker.
- * `isWaiting` tells whether a `waitFor` of this process has yet to read a Job.
- */
+/** Decides due schedules and runs Jobs until none may start. The caller stops the worker. */
 export async function runUntilIdle(
   runtime: Runtime,
   worker: Worker,
-  isWaiting: () => boolean,
   maxSeconds = Infinity,
 ): Promise<RunDueResult> {
   const { now } = runtime.store;
@@ -45,10 +41,7 @@ export async function runUntilIdle(
   const progress = (): number => worker.countStarted() + endings;
   /** Returns whether more is due at once. */
   const pass = async (): Promise<boolean> => {
-    const wakes = [
-      await decideDue(runtime),
-      await passTime(runtime, isWaiting() ? EXPIRY_LAG_MS : 0),
-    ];
+    const wakes = [await decideDue(runtime), await passTime(runtime, EXPIRY_LAG_MS)];
     const hasMore = (await resolveDependencies(runtime)) === "more";
     return hasMore || wakes.some((at) => at !== undefined && at <= now());
   };

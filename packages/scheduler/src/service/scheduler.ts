@@ -142,7 +142,7 @@ export function createScheduler<W extends JobHandlers = JobHandlers>(
       const worker = inNeutralContext(() => startEnlisted(ready, own));
       temporary.add(worker);
       try {
-        return await runUntilIdle(ready, worker, waiter.isWaiting, maxSeconds);
+        return await runUntilIdle(ready, worker, maxSeconds);
       } finally {
         await withinGrace(worker.stop(0), options.graceSeconds);
         temporary.delete(worker);

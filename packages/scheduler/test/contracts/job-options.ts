@@ -10,6 +10,7 @@ import {
   type SchedulerOptions,
   type Store,
 } from "../../src/index.ts";
+import { EXPIRY_LAG_MS } from "../../src/jobs/maintenance.ts";
 
 const START = Date.parse("2027-01-04T00:00Z");
 const DAY = 86_400;
@@ -146,6 +147,8 @@ function promoting(make: MakeStore): void {
   });
 }
 
+const LAG_SECONDS = EXPIRY_LAG_MS / 1000;
+
 function retaining(make: MakeStore): void {
   const keepDays = { jobs: 3, succeeded: 1, failed: 2 };
   const all = { ttlSecondsAfterFinished: 30, ttlSecondsAfterSucceeded: 10 };
@@ -165,7 +168,7 @@ function retaining(make: MakeStore): void {
     await scheduler.enqueue({ work, id: "a", ...ttls });
     if (work === "cancelled") await scheduler.cancel("a");
     await pass(0);
-    await pass(seconds - 1);
+    await pass(seconds + LAG_SECONDS - 1);
     expect(await ids()).toEqual(["a"]);
     await pass(1);
     expect(await ids()).toEqual([]);
@@ -192,8 +195,16 @@ function retaining(make: MakeStore): void {
     const waiting = scheduler.waitFor("a");
     expect(await pass(0)).toBe(2);
     expect(await waiting).toMatchObject({ status: "succeeded", result: 7 });
-    await pass(0);
+    await pass(LAG_SECONDS);
     expect(await ids()).toEqual([]);
+  });
+
+  it("shows that outcome to a waitFor of another process, which polls after runDue", async () => {
+    const w = defineWork({ defaults: { ttlSecondsAfterSucceeded: 0 }, handler: () => 7 });
+    const { scheduler, connect, pass } = worldOf(make, { w });
+    await scheduler.enqueue({ work: "w", id: "a" });
+    await pass(0);
+    expect(await connect().waitFor("a")).toMatchObject({ status: "succeeded", result: 7 });
   });
 }
 
@@ -287,6 +298,7 @@ function hooks(make: MakeStore): void {
     await scheduler.deleteMany({});
     await scheduler.enqueue({ work: "w", id: "b", ttlSecondsAfterFailed: 0 });
     await pass(0);
+    await pass(LAG_SECONDS);
     expect([calls.map(({ id }) => id), await ids()]).toEqual([["a", "a", "b"], []]);
   });
 
@@ -304,6 +316,8 @@ function hooks(make: MakeStore): void {
     await pass(0);
     await scheduler.enqueue({ work: "w", activeDeadlineSeconds: 5, ttlSecondsAfterFailed: 0 });
     clock.now += 5_000;
+    await connect().runDue();
+    clock.now += EXPIRY_LAG_MS;
     await connect().runDue();
     expect(Object.keys(await scheduler.counts())).toEqual(["w.onFailed"]);
     await pass(0);
