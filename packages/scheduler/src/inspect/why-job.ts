@@ -23,6 +23,7 @@ export interface JobWait {
 }
 
 const MAX_BLOCKERS = 20;
+const LOCKED = "; an open transaction has locked it, and it cannot start until that ends";
 
 /** Reads what a claim would read, and asks the same rules. Undefined unless the Job waits. */
 export async function explainJobWait(
@@ -53,6 +54,8 @@ export async function explainJobWait(
   const byWorker = groupBy(leases, ({ worker }) => worker);
   const slots = slotsFor(work, queue, workers, byWorker);
   const { job } = readJob(record);
+  const { isLocked = false } = ahead;
+  const isBeingReplaced = isLocked && factsOf(record).debounce !== undefined;
   const { reason, until } = decideWait({
     limits,
     handler,
@@ -61,7 +64,7 @@ export async function explainJobWait(
     dueAt,
     delay: delayOf(record),
     isBehindInGroup: ahead.inGroup !== undefined,
-    isBehindSameKey: ahead.sameKey !== undefined,
+    isBehindSameKey: ahead.sameKey !== undefined || isBeingReplaced,
     workers: slots,
   });
   if (reason !== "paused" && (record.reservedUntil ?? now) > now) {
@@ -97,11 +100,13 @@ export async function explainJobWait(
     pauses,
     isDue: dueAt <= now,
     isAtProcessLimit,
+    isLocked,
+    hasPredecessor: ahead.sameKey !== undefined,
   });
   const end = until === undefined ? "" : `, until ${new Date(until).toISOString()}`;
   return {
     reason,
-    message: `${id} ${cause}${end}`,
+    message: `${id} ${cause}${end}${isLocked ? LOCKED : ""}`,
     ...(until !== undefined && { until: new Date(until) }),
     ...(blockedBy.length > 0 && { blockedBy }),
   };
@@ -154,12 +159,13 @@ interface Circumstances {
   readonly pauses: ReadonlyMap<string, WorkPause>;
   readonly isDue: boolean;
   readonly isAtProcessLimit: boolean;
+  readonly isLocked: boolean;
+  readonly hasPredecessor: boolean;
 }
 
-function describeWait(
-  reason: WaitReason,
-  { work, queue, group, limits, pauses, isDue, isAtProcessLimit }: Circumstances,
-): string {
+function describeWait(reason: WaitReason, circumstances: Circumstances): string {
+  const { work, queue, group, limits, pauses } = circumstances;
+  const { isDue, isAtProcessLimit, isLocked, hasPredecessor } = circumstances;
   const { concurrency, rateLimit } = limits;
   const inGroup = `${queue} in the group ${group}`;
   switch (reason) {
@@ -172,7 +178,7 @@ function describeWait(
     case "dependency":
       return "waits for another Job";
     case "debounced":
-      return isDue ? "waits for the previous Job with its key" : "is debounced";
+      return isDue && hasPredecessor ? "waits for the previous Job with its key" : "is debounced";
     case "paused": {
       const note = (pauses.get(NO_GROUP) ?? [...pauses.values()][0])?.reason;
       const scope = pauses.has(NO_GROUP) ? queue : inGroup;
@@ -195,7 +201,7 @@ function describeWait(
         ? `waits because ${queue} is at its limit of ${concurrency?.perProcess} in every process`
         : `waits because no worker has a free slot for ${work}`;
     case "ready":
-      return "is ready, and starts when it is its turn";
+      return isLocked ? "is due" : "is ready, and starts when it is its turn";
   }
 }
 

@@ -106,9 +106,12 @@ export interface FlowTransaction {
   /** @deprecated The store keeps the order of turns itself. */
   saveTurn(scope: Scope): Promise<void>;
   /** The ids of the group's first waiting Job and of a blocker with the same debounce key. */
-  predecessors(
-    job: JobKey,
-  ): Promise<{ readonly inGroup?: string | undefined; readonly sameKey?: string | undefined }>;
+  predecessors(job: JobKey): Promise<{
+    readonly inGroup?: string | undefined;
+    readonly sameKey?: string | undefined;
+    /** An open transaction has locked the Job, so claims skip it. */
+    readonly isLocked?: boolean | undefined;
+  }>;
 
   /** The same reads, in which `work` names a shared queue and they cover all of its handlers. */
   ofSharedQueue?(): QueueReads;

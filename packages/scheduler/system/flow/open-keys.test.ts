@@ -60,6 +60,30 @@ describe.skipIf(!serverUrl)("keys in open transactions", () => {
     },
   );
 
+  it.each([
+    ["a debounce request", "debounced"],
+    ["a debounce request in a savepoint", "debounced"],
+    ["a cancellation", "noWorker"],
+  ])("whyJob names the open transaction that holds %s", async (call, reason) => {
+    const queue = cluster({});
+    const isCancel = call === "a cancellation";
+    const request = isCancel ? {} : { debounce: { key: "k", seconds: 0 } };
+    const id = (await queue.enqueue([request]))[0]?.id as string;
+    const whyJob = () => queue.client.whyJob(id);
+    await expect.poll(whyJob, WAIT).toMatchObject({ reason: "noWorker" });
+    const before = await whyJob();
+    const transaction = await queue.begin();
+    if (call.endsWith("savepoint")) await transaction.query("savepoint inner_part");
+    await (isCancel
+      ? queue.client.cancel(id, { transaction })
+      : queue.enqueue([request], transaction));
+    if (call.endsWith("savepoint")) await transaction.query("release inner_part");
+    const message = expect.stringContaining("an open transaction has locked it");
+    expect(await whyJob()).toEqual({ reason, message });
+    await transaction.query("rollback");
+    expect(await whyJob()).toEqual(before);
+  });
+
   it("a unique key stays taken when release 9348852 claims a Job that had to wait", async () => {
     const queue = cluster({});
     await queue.enqueue([{ id: "x", unique: "k" }]);

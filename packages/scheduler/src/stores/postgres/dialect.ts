@@ -19,6 +19,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     lockName: "select pg_advisory_xact_lock(hashtextextended($1, 0))",
     workerFlags: ["skips_reserved"],
     rowLock: (clause) => clause,
+    isRowLocked: IS_ROW_LOCKED,
     indexedBy: () => "",
     among: (query) => `= any(array(${query}))`,
     jsonValues: (parameter) => `json_array_elements_text(${parameter}::text::json)`,
@@ -37,6 +38,15 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     census: census(jobs),
   };
 }
+
+/**
+ * `xmax` has the low 32 bits of the transaction that last locked the row, which are completed from
+ * a recent id. Trying the lock instead would need write access, and make claims skip the row.
+ * `pg_xact_status` fails for a future id, which the `xmax` of several lockers can resemble.
+ */
+const IS_ROW_LOCKED = `(select case when age(c.xmax) between 1 and least(id, 1 << 30) then
+    pg_xact_status((id - (id - c.xmax::text::bigint)::bit(32)::int)::text::xid8) = 'in progress' end
+  from (select pg_snapshot_xmax(pg_current_snapshot())::text::bigint as id) recent)`;
 
 function rows(columns: Columns): string {
   const types = columns.map(([field, , type]) => `"${field}" ${type}`).join(", ");

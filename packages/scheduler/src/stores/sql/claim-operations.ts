@@ -75,6 +75,7 @@ export function claimOperations(
       return {
         inGroup: (row?.in_group ?? undefined) as string | undefined,
         sameKey: (row?.same_key ?? undefined) as string | undefined,
+        ...(row?.is_locked === true && { isLocked: true }),
       };
     },
   } satisfies Partial<FlowTransaction>;

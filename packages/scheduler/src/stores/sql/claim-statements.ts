@@ -174,7 +174,8 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
       where work = $1 and (last_group is null or last_group <> $2)`,
 
     predecessors: `select (${sameKeyAheadOf(dialect)}) as same_key,
-        nullif((${firstOfGroup("id", "own.queue_name", "own.own_group")}), c.id) as in_group
+        nullif((${firstOfGroup("id", "own.queue_name", "own.own_group")}), c.id) as in_group,
+        ${dialect.isRowLocked ?? "null"} as is_locked
       from ${jobs} c
       join (select coalesce(h.queue, j.work) as queue_name, j.group_key as own_group
         from ${jobs} j left join ${handlers} h on h.work = j.work

@@ -26,6 +26,8 @@ export interface SqlDialect extends Dialect {
   readonly lockName?: string;
   /** The locking clause, or nothing where no row is ever locked. */
   rowLock(clause: string): string;
+  /** Whether an open transaction has locked the row `c`. Absent where no row is ever locked. */
+  readonly isRowLocked?: string;
   /** Follows a table to name the index that a planner without statistics must use. */
   indexedBy(index: string): string;
   /** Follows a value to test whether `query` returns it. */
