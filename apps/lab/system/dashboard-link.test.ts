@@ -36,8 +36,12 @@ inChromium("the dashboard and its service", () => {
     const resume = await service.pause();
     await waitForText(page, /^disconnected since \d\d:\d\d$/);
     await waitForText(page, "nightly");
-    const { did } = await doAction(page, "Pause all");
-    expect(did).toBe("Action failed: The server is not responding.");
+    const dialog = page.getByRole("dialog");
+    for (const within of [page, dialog]) {
+      await within.getByRole("button", { name: "Pause all" }).click();
+    }
+    expect(await dialog.getByRole("alert").textContent()).toBe("The server is not responding.");
+    await dialog.getByRole("button", { name: "Go back" }).click();
     await resume();
     await waitForText(page, /^live$/);
     await service.scheduler.apply({ ...nightly, name: "since-then" });

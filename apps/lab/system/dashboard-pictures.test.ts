@@ -7,6 +7,7 @@ import { inChromium, openPage, startBrowser, WIDE, waitForText } from "./browser
 import { startDashboardService } from "./dashboard-service.ts";
 import { INCIDENT } from "./incident.ts";
 import { startIncidentWithHistory } from "./incident-history.ts";
+import { MEDIA_LIMITS, startMedia } from "./media.ts";
 import { startOutage } from "./outage.ts";
 import { MORNING, shopWork, writeShop } from "./shop.ts";
 
@@ -57,6 +58,13 @@ inChromium("the documentation's screenshots", () => {
     const service = await startOutage();
     onTestFinished(service.stop);
     await save(await open(service, "#/overview", "next attempt"), "outage.png", 720);
+  });
+
+  it("show a queue's limits", async () => {
+    const service = await startMedia();
+    onTestFinished(service.stop);
+    await service.scheduler.setLimits("media", { ...MEDIA_LIMITS, concurrency: { global: 1 } });
+    await save(await open(service, "#/overview?work=thumbnail", "In the code"), "limits.png", 600);
   });
 
   it("show an incident and the activity before it", async () => {

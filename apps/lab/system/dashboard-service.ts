@@ -1,7 +1,13 @@
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { createScheduler, type Scheduler, type SchedulerOptions, toExpress } from "@mesh/scheduler";
+import {
+  createScheduler,
+  type JobHandlers,
+  type Scheduler,
+  type SchedulerOptions,
+  toExpress,
+} from "@mesh/scheduler";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
 
@@ -15,7 +21,8 @@ export interface DashboardService {
   readonly stop: () => Promise<void>;
 }
 
-export interface ServiceOptions extends Pick<SchedulerOptions, "work" | "authorize"> {
+export interface ServiceOptions extends Pick<SchedulerOptions, "queues" | "authorize"> {
+  readonly work?: SchedulerOptions<JobHandlers>["work"];
   /** Writes what the service finds when it starts. */
   readonly seed?: ((file: string) => Promise<void>) | undefined;
   /** When the service believes it starts. */
@@ -33,6 +40,7 @@ export async function startDashboardService(options: ServiceOptions): Promise<Da
     title: "Shop",
     graceSeconds: 1,
     work: options.work,
+    queues: options.queues,
     authorize: options.authorize ?? (() => true),
     onEvent: () => undefined,
   });

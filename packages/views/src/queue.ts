@@ -26,13 +26,47 @@ export interface HandlerOverview {
   /** Since when the oldest queued Job has been due; absent if none is due. */
   readonly oldestDueAt?: At | undefined;
   readonly backlog: Backlog;
+  readonly queue: HandlerQueue;
+  /** Those of its queue, with the use of all handlers in it. */
   readonly limits: readonly LimitUse[];
   /** Up to ten groups with the most queued and running Jobs. */
   readonly groups: readonly GroupLoad[];
+  /** Those of its queue. */
   readonly pauses: readonly HandlerPause[];
   /** The number of live workers that have this handler. */
   readonly workers: number;
   readonly lastHour: Activity;
+}
+
+/** A handler's queue, which has the handler's name unless its definition gives another. */
+export interface HandlerQueue {
+  readonly name: string;
+  /** Up to ten of its `handlerCount` handlers, by name. */
+  readonly handlers: readonly string[];
+  readonly handlerCount: number;
+  /** Those in force. */
+  readonly limits: QueueLimits;
+  /** Those of the code; present only while `setLimits` overrides them. */
+  readonly overriddenLimits?: QueueLimits | undefined;
+}
+
+/** Limits as `setLimits` takes them. */
+export interface QueueLimits {
+  readonly concurrency?:
+    | {
+        readonly global?: number | undefined;
+        readonly perProcess?: number | undefined;
+        readonly perGroup?: number | undefined;
+      }
+    | undefined;
+  readonly rateLimit?:
+    | {
+        readonly starts: number;
+        readonly perSeconds: number;
+        readonly perGroup?: boolean | undefined;
+      }
+    | undefined;
+  readonly ordered?: boolean | undefined;
 }
 
 /** A limit per group or per process is shown with its highest use. */
@@ -52,7 +86,7 @@ export interface GroupLoad {
 }
 
 export interface HandlerPause {
-  /** Absent if the whole handler is paused. */
+  /** Absent if the whole queue is paused. */
   readonly group?: GroupName | undefined;
   /** Absent if it lasts until resumed. */
   readonly until?: At | undefined;

@@ -189,10 +189,12 @@ export function deleteJob({ namespace, id, dependents }: JobRow, onDeleted: () =
   };
 }
 
-interface Field {
+export interface Field {
   readonly name: string;
   readonly label: string;
-  readonly type: "text" | "datetime-local";
+  readonly type: "text" | "datetime-local" | "number" | "checkbox";
+  /** What it holds at first. A checked checkbox has the value `true`. */
+  readonly value?: number | boolean | undefined;
 }
 
 /** Lets a long operation report its progress, and the user stop it. */

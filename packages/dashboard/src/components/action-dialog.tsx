@@ -1,7 +1,7 @@
 import { formatCount } from "@mesh/views";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { Proposal } from "../api/actions.ts";
-import { onPropose, ProgressBar } from "./kit.tsx";
+import type { Field, Proposal } from "../api/actions.ts";
+import { ErrorMessage, onPropose, ProgressBar } from "./kit.tsx";
 
 interface Toast {
   readonly text: string;
@@ -71,6 +71,7 @@ function useConfirmation({ proposal, onResult, onClose }: ConfirmationProps) {
   const [action, setAction] = useState(proposal);
   const [phase, setPhase] = useState<"asking" | "running" | "stopping">("asking");
   const [done, onProgress] = useState(0);
+  const [refusal, setRefusal] = useState<Error>();
   const [stopped] = useState(() => new AbortController());
   const control = { signal: stopped.signal, onProgress };
   const close = (): void => {
@@ -95,10 +96,19 @@ function useConfirmation({ proposal, onResult, onClose }: ConfirmationProps) {
     const form = new FormData(event.currentTarget as HTMLFormElement);
     const given = [...form].flatMap(([name, value]) => (value === "" ? [] : [[name, `${value}`]]));
     setPhase("running");
+    setRefusal(undefined);
     onProgress(0);
     // The submit button is about to be disabled.
     dialog.current?.querySelector("button")?.focus();
-    void action.run(Object.fromEntries(given), control).then(success, failure).then(finish);
+    action.run(Object.fromEntries(given), control).then(
+      (text) => finish(success(text)),
+      (error: Error) => {
+        if (action.fields === undefined || stopped.signal.aborted) return finish(failure(error));
+        // The form stays open, so that its input can be corrected.
+        setRefusal(error);
+        setPhase("asking");
+      },
+    );
   };
   const stop = ({ detail }: MouseEvent): void => {
     // The second half of a double click on the submit button can land here.
@@ -106,11 +116,11 @@ function useConfirmation({ proposal, onResult, onClose }: ConfirmationProps) {
     stopped.abort();
     setPhase("stopping");
   };
-  return { dialog, action, phase, done, submit, stop, close };
+  return { dialog, action, phase, done, refusal, submit, stop, close };
 }
 
 function Confirmation(props: ConfirmationProps) {
-  const { dialog, action, phase, done, submit, stop, close } = useConfirmation(props);
+  const { dialog, action, phase, done, refusal, submit, stop, close } = useConfirmation(props);
   const { name, will, scope = [], fields = [], total, isDanger } = action;
   const isCounting = "count" in action;
   const hasProgress = phase !== "asking" && total !== undefined;
@@ -134,11 +144,9 @@ function Confirmation(props: ConfirmationProps) {
       {hasProgress && <ProgressBar done={done} total={total} />}
       <form onSubmit={submit}>
         {fields.map((field) => (
-          <label key={field.name} class="field">
-            {field.label}
-            <input name={field.name} type={field.type} />
-          </label>
+          <Input key={field.name} field={field} />
         ))}
+        <ErrorMessage error={refusal} />
         <div class="row end">
           <button type="button" onClick={hasProgress ? stop : close}>
             {hasProgress ? "Stop" : "Go back"}
@@ -153,5 +161,18 @@ function Confirmation(props: ConfirmationProps) {
         </div>
       </form>
     </dialog>
+  );
+}
+
+function Input({ field: { name, label, type, value } }: { readonly field: Field }) {
+  const attributes =
+    type === "checkbox"
+      ? { type, value: "true", defaultChecked: value === true }
+      : { type, step: type === "number" ? "any" : undefined, defaultValue: value?.toString() };
+  return (
+    <label class={`field ${type}`}>
+      {label}
+      <input name={name} {...attributes} />
+    </label>
   );
 }

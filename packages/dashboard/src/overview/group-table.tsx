@@ -29,7 +29,7 @@ export function GroupTable({ handler }: { readonly handler: HandlerOverview }) {
       <div class="row tools">
         <h2>Busiest groups</h2>
         <span class="push">
-          <ActionButton kind="plain" action={pauseGroupByName(work)} />
+          <ActionButton kind="plain" action={pauseGroupByName(handler)} />
         </span>
       </div>
       {rows.length === 0 ? (

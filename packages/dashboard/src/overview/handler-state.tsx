@@ -1,14 +1,15 @@
-import { formatDuration, type HandlerOverview, type LimitUse } from "@mesh/views";
-import { Usage } from "../components/usage.tsx";
+import type { HandlerOverview } from "@mesh/views";
 import { countOf } from "../format/words.ts";
 import { pauseOf } from "./pauses.tsx";
+import { isShared, queueLabel } from "./queues.ts";
 
-/** Badges for what keeps a handler's Jobs from starting. */
+/** Badges for a handler's shared queue, and for what keeps its Jobs from starting. */
 export function HandlerBadges({ handler }: { readonly handler: HandlerOverview }) {
   const groups = handler.pauses.filter(({ group }) => group !== undefined).length;
   const label = `${countOf(groups, "group")} paused`;
   return (
     <>
+      {isShared(handler) ? <span class="pill queue">{queueLabel(handler)}</span> : null}{" "}
       {pauseOf(handler) ? <span class="pill paused">paused</span> : null}{" "}
       {groups === 0 ? null : <span class="pill paused">{label}</span>}{" "}
       {handler.workers > 0 ? null : (
@@ -16,23 +17,4 @@ export function HandlerBadges({ handler }: { readonly handler: HandlerOverview }
       )}
     </>
   );
-}
-
-export function Limits({ limits }: { readonly limits: readonly LimitUse[] }) {
-  return limits.map((use) => (
-    <Usage key={use.kind} used={use.used} limit={use.limit} label={limitLabel(use)} />
-  ));
-}
-
-function limitLabel({ kind, perSeconds = 1 }: LimitUse): string {
-  const rate = `starts in ${perSeconds < 60 ? `${perSeconds}s` : formatDuration(perSeconds * 1e3)}`;
-  const labels = {
-    global: "in total",
-    perGroup: "per group",
-    perProcess: "per process",
-    ordered: "per group, in order",
-    rate,
-    ratePerGroup: `${rate} per group`,
-  };
-  return labels[kind];
 }

@@ -5,7 +5,8 @@ import { useSteady } from "../components/steady.ts";
 import { latency } from "../format/times.ts";
 import { causeLink } from "./backlog.tsx";
 import { ageOf, CountCell, STATUS_LABELS } from "./counts.tsx";
-import { HandlerBadges, Limits } from "./handler-state.tsx";
+import { HandlerBadges } from "./handler-state.tsx";
+import { Limits, OverrideBadge } from "./limits.tsx";
 import { PauseButton } from "./pauses.tsx";
 
 /** More rows would push the failures and charts out of sight. */
@@ -31,7 +32,9 @@ export function HandlerTable({ overview }: { readonly overview: Overview }) {
   const { value: ranks, listeners } = useSteady(latestRanks);
   const rankOf = ({ work }: HandlerOverview): number => ranks?.get(work) ?? handlers.length;
   const matches = handlers
-    .filter(({ work }) => work.toLowerCase().includes(search.trim().toLowerCase()))
+    .filter(({ work, queue }) =>
+      `${work}\n${queue.name}`.toLowerCase().includes(search.trim().toLowerCase()),
+    )
     .sort((a, b) => rankOf(a) - rankOf(b));
   const shown = isExpanded ? matches : matches.slice(0, SHOWN_HANDLERS);
   return (
@@ -124,7 +127,8 @@ function HandlerRow(props: { readonly handler: HandlerOverview; readonly asOf: s
         {notes.length === 0 ? null : <small class="quiet">{notes.join(" ")}</small>}
       </td>
       <td class="record-usage">
-        <Limits limits={handler.limits} />
+        <Limits handler={handler} />
+        <OverrideBadge handler={handler} />
       </td>
       {STATUSES.map((status) => (
         <CountCell key={status} status={status} count={counts[status]} filter={{ work }} />

@@ -4,12 +4,13 @@ import { post, useNow } from "../api/connection.ts";
 import { ActionButton } from "../components/kit.tsx";
 import { moment } from "../format/times.ts";
 import { groupFilter, groupKey, groupLabel } from "./groups.ts";
+import { isShared, queueLabel, queueScope } from "./queues.ts";
 
-/** The pause of one group, or without `group` that of the whole handler. */
+/** The pause of one group, or without `group` that of the whole queue. */
 export const pauseOf = (handler: HandlerOverview, group?: GroupName): HandlerPause | undefined =>
   handler.pauses.find((pause) => groupKey(pause.group) === groupKey(group));
 
-/** Pauses or resumes a handler, or one of its groups. */
+/** Pauses or resumes a handler's queue, or one of its groups. */
 export function PauseButton(props: {
   readonly handler: HandlerOverview;
   readonly group?: GroupName | undefined;
@@ -17,9 +18,16 @@ export function PauseButton(props: {
   const { handler, group } = props;
   const isPaused = pauseOf(handler, group) !== undefined;
   return (
-    <ActionButton action={isPaused ? resume(handler, group) : pause(handler.work, group)}>
+    <ActionButton action={isPaused ? resume(handler, group) : pause(handler, group)}>
       {isPaused ? "Resume" : "Pause"}
-      <span class="hidden"> {subjectOf(handler.work, group)}</span>
+      {group === undefined && isShared(handler) ? (
+        <>
+          {" queue"}
+          <span class="hidden"> {handler.queue.name}</span>
+        </>
+      ) : (
+        <span class="hidden"> {subjectOf(handler, group)}</span>
+      )}
     </ActionButton>
   );
 }
@@ -27,7 +35,8 @@ export function PauseButton(props: {
 /** Every pause of a handler, including those of groups that have no Jobs. */
 export function PauseList({ handler }: { readonly handler: HandlerOverview }) {
   const now = useNow();
-  const scopeOf = (group?: GroupName) => (group ? `Group ${groupLabel(group)}` : "This handler");
+  const whole = isShared(handler) ? `The ${queueLabel(handler)}` : "This handler";
+  const scopeOf = (group?: GroupName) => (group ? `Group ${groupLabel(group)}` : whole);
   if (handler.pauses.length === 0) return null;
   return (
     <ul class="card caution pauses" aria-label="Pauses">
@@ -46,18 +55,19 @@ export function PauseList({ handler }: { readonly handler: HandlerOverview }) {
 }
 
 /** For a group that is not among the busiest. */
-export const pauseGroupByName = (work: string): Action => ({
+export const pauseGroupByName = (handler: HandlerOverview): Action => ({
   name: "Pause a group",
-  will: `No Job of this group starts in ${work} ${PAUSE_EFFECT}`,
+  will: `No Job of this group starts in ${queueLabel(handler)} ${PAUSE_EFFECT}`,
+  scope: queueScope(handler),
   fields: [
     { name: "group", label: "Group", type: "text" },
     { name: "namespace", label: "Namespace (optional)", type: "text" },
     ...PAUSE_FIELDS,
   ],
   async run({ group, namespace = "default", ...fields }) {
-    // Without a group, the request would pause the whole handler.
+    // Without a group, the request would pause the whole queue.
     if (group === undefined) throw new Error("Enter the name of the group to pause.");
-    return sendPause(work, { namespace, name: group }, fields);
+    return sendPause(handler, { namespace, name: group }, fields);
   },
 });
 
@@ -68,18 +78,23 @@ const PAUSE_FIELDS = [
   { name: "reason", label: "Reason (optional)", type: "text" },
 ] as const;
 
-const subjectOf = (work: string, group: GroupName | undefined): string =>
-  group === undefined ? work : `group ${groupLabel(group)}`;
+const subjectOf = (handler: HandlerOverview, group: GroupName | undefined): string =>
+  group === undefined ? queueLabel(handler) : `group ${groupLabel(group)}`;
 
-const pause = (work: string, group: GroupName | undefined): Action => ({
-  name: `Pause ${subjectOf(work, group)}`,
-  will: `No Job of ${group ? `this group starts in ${work}` : `${work} starts`} ${PAUSE_EFFECT}`,
-  fields: PAUSE_FIELDS,
-  run: (fields) => sendPause(work, group, fields),
-});
+function pause(handler: HandlerOverview, group: GroupName | undefined): Action {
+  const label = queueLabel(handler);
+  const jobs = group ? `this group starts in ${label}` : `${label} starts`;
+  return {
+    name: `Pause ${subjectOf(handler, group)}`,
+    will: `No Job of ${jobs} ${PAUSE_EFFECT}`,
+    scope: queueScope(handler),
+    fields: PAUSE_FIELDS,
+    run: (fields) => sendPause(handler, group, fields),
+  };
+}
 
 async function sendPause(
-  work: string,
+  handler: HandlerOverview,
   group: GroupName | undefined,
   { until, reason }: Readonly<Record<string, string>>,
 ): Promise<string> {
@@ -88,8 +103,8 @@ async function sendPause(
     ...(until && { until: new Date(until).toISOString() }),
     ...(reason && { reason }),
   });
-  await post(`work/${encodeURIComponent(work)}/pause?${query}`);
-  return `Paused ${subjectOf(work, group)}.`;
+  await post(`work/${encodeURIComponent(handler.work)}/pause?${query}`);
+  return `Paused ${subjectOf(handler, group)}.`;
 }
 
 function resume(handler: HandlerOverview, group: GroupName | undefined): Action {
@@ -97,14 +112,15 @@ function resume(handler: HandlerOverview, group: GroupName | undefined): Action 
   const condition =
     group === undefined
       ? pauses.length > 1 && ", except those of paused groups"
-      : pauseOf(handler) && ` once ${work} is resumed too`;
+      : pauseOf(handler) && ` once ${queueLabel(handler)} is resumed too`;
   return {
-    name: `Resume ${subjectOf(work, group)}`,
+    name: `Resume ${subjectOf(handler, group)}`,
     will: `Its queued Jobs start again${condition || ""}.`,
+    scope: queueScope(handler),
     async run() {
       const query = new URLSearchParams(groupFilter(group));
       await post(`work/${encodeURIComponent(work)}/resume?${query}`);
-      return `Resumed ${subjectOf(work, group)}.`;
+      return `Resumed ${subjectOf(handler, group)}.`;
     },
   };
 }

@@ -10,8 +10,9 @@ import { countOf } from "../format/words.ts";
 import { BacklogCard } from "../overview/backlog.tsx";
 import { ageOf, Totals } from "../overview/counts.tsx";
 import { GroupTable } from "../overview/group-table.tsx";
-import { HandlerBadges, Limits } from "../overview/handler-state.tsx";
+import { HandlerBadges } from "../overview/handler-state.tsx";
 import { HandlerTable } from "../overview/handler-table.tsx";
+import { LimitsCard } from "../overview/limits.tsx";
 import { PauseButton, PauseList } from "../overview/pauses.tsx";
 
 const SHOWN_ERRORS = 8;
@@ -99,8 +100,7 @@ function OneHandler(props: {
   if (handler === undefined) {
     return <p class="card quiet">No Job or worker has a handler with this name.</p>;
   }
-  const { work, backlog, counts, limits, oldestDueAt } = handler;
-  const isPartitioned = limits.some(({ kind }) => kind !== "global" && kind !== "rate");
+  const { work, backlog, counts, oldestDueAt } = handler;
   return (
     <>
       <PauseList handler={handler} />
@@ -108,18 +108,7 @@ function OneHandler(props: {
       <Totals counts={counts} oldestAge={ageOf(oldestDueAt, asOf)} work={work} />
       <RetryGroups work={work} />
       <div class="handler-load">
-        <section aria-label="Limits">
-          <div class="row tools">
-            <h2>Limits</h2>
-          </div>
-          <div class="card">
-            <Limits limits={limits} />
-            {limits.length === 0 ? <p class="quiet">This handler has no limits.</p> : null}
-            {isPartitioned ? (
-              <small class="quiet">A limit per group or process shows its highest use.</small>
-            ) : null}
-          </div>
-        </section>
+        <LimitsCard handler={handler} />
         <GroupTable handler={handler} />
       </div>
     </>

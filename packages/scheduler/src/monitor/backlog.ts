@@ -10,13 +10,15 @@ export interface Waiting extends Scope {
   readonly count: number;
   readonly isEstimate: boolean;
   readonly hasFailedDependency?: boolean | undefined;
+  /** Set if the cause lies in a shared queue. */
+  readonly queue?: string | undefined;
 }
 
 /** A handler or group is named if it has this share of its reason's Jobs, or is one of two. */
 const NAMED_SHARE = 0.2;
 const CAUSES_IN_SUMMARY = 4;
 
-/** `named` takes the handler or group in which the cause lies. */
+/** `named` takes the handler, queue or group in which the cause lies. */
 const PHRASES: Readonly<
   Record<Waiting["reason"], { readonly plain: string; readonly named?: (name: string) => string }>
 > = {
@@ -66,16 +68,17 @@ function causesOf(sameReason: readonly Waiting[]): readonly BacklogCause[] {
   const least = NAMED_SHARE * sumOf(sameReason, countOf);
   const causes: BacklogCause[] = [];
   const unnamed: Waiting[][] = [];
-  const byName = groupBy(sameReason, ({ work, groupKey }) => groupKey || work);
+  const byName = groupBy(sameReason, ({ work, groupKey, queue }) => groupKey || queue || work);
   for (const own of byName.values()) {
     if (byName.size > 2 && sumOf(own, countOf) < least) {
       unnamed.push(own);
       continue;
     }
-    const { work, groupKey } = own[0] as Waiting;
+    const { work, groupKey, queue } = own[0] as Waiting;
     const group = groupKey === NO_GROUP ? undefined : groupOfKey(groupKey);
     const prefix = group?.namespace === "default" ? "" : `${group?.namespace}/`;
-    causes.push({ ...causeOf(own, named(group ? `group ${prefix}${group.name}` : work)), group });
+    const whole = queue === undefined ? work : `queue ${queue}`;
+    causes.push({ ...causeOf(own, named(group ? `group ${prefix}${group.name}` : whole)), group });
   }
   return unnamed.length === 0 ? causes : [...causes, causeOf(unnamed.flat(), plain)];
 }

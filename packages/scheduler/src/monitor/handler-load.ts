@@ -101,7 +101,7 @@ async function readUsages(store: Store, facts: HandlerFacts, limits: FlowLimits)
 }
 
 function waitingOf(
-  { work, census, paused, workers }: HandlerFacts,
+  { work, queue: { name, isShared }, census, paused, workers }: HandlerFacts,
   limits: FlowLimits,
   { handler, groups, stalled }: Usages,
   now: Instant,
@@ -116,7 +116,8 @@ function waitingOf(
   const waiting: Waiting[] = [];
   const add = (reason: Waiting["reason"], count: number, key: string = NO_GROUP): void => {
     const groupKey = ofGroup[reason] ? key : NO_GROUP;
-    if (count > 0) waiting.push({ work, groupKey, reason, count, isEstimate });
+    const queue = isShared && reason !== "noWorker" ? name : undefined;
+    if (count > 0) waiting.push({ work, queue, groupKey, reason, count, isEstimate });
   };
   add("unknown", unexamined);
   for (const { state: reason, count, hasFailedDependency } of rows) {

@@ -1,4 +1,10 @@
-import { FOREVER, type HandlerOverview, type HandlerPause, type Overview } from "@mesh/views";
+import {
+  FOREVER,
+  type HandlerOverview,
+  type HandlerPause,
+  type HandlerQueue,
+  type Overview,
+} from "@mesh/views";
 import { isoText } from "../inspect/job-page.ts";
 import { countJobs, NO_JOBS, sumCounts } from "../inspect/list.ts";
 import { slotsFor } from "../inspect/why-job.ts";
@@ -7,12 +13,15 @@ import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { activityOf, RANGES } from "../model/tally.ts";
 import type { Scope, WorkPause } from "../stores/flow.ts";
 import { checkPart, partsOf } from "../stores/optional.ts";
-import { ofQueue, queueDirectory } from "../stores/queue-directory.ts";
+import { ofQueue, type QueueEntry, queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
 import { backlogOf, type Waiting } from "./backlog.ts";
 import { NOTHING_QUEUED, takeCensus } from "./census.ts";
 import { readLoad } from "./handler-load.ts";
+
+/** Every handler's entry repeats those of its queue. */
+const LISTED_HANDLERS = 10;
 
 /** The state of every handler. It sends one statement at a time, to leave workers their clients. */
 export async function readOverview(store: Store): Promise<Overview> {
@@ -25,7 +34,9 @@ export async function readOverview(store: Store): Promise<Overview> {
   const leasesByHandler = groupBy(leases, ({ work }) => work);
   const leasesByWorker = groupBy(leases, ({ worker }) => worker);
   const workers = await flow.workers();
-  const directory = queueDirectory(await flow.handlers());
+  const records = await flow.handlers();
+  const directory = queueDirectory(records);
+  const declared = new Map(records.map(({ work, limits }) => [work, limits]));
   const pauses = groupBy(await flow.pauses(), ({ work }) => work);
   const oldest = new Map((await store.waitingWorks()).map(({ work, since }) => [work, since]));
   const recent = await readRecent(store, RANGES.hour.count);
@@ -56,8 +67,9 @@ export async function readOverview(store: Store): Promise<Overview> {
       counts: { ...(counts.get(work) ?? NO_JOBS), pending: backlog.queued },
       oldestDueAt: dueAt <= now ? isoText(dueAt) : undefined,
       backlog,
+      queue: queueOf(queue, declared.get(queue.name)),
       ...load,
-      pauses: ownPauses.map(pauseOf),
+      pauses: Array.from(groupBy(ownPauses, ({ groupKey }) => groupKey).values(), pauseOf),
       workers: slots.length,
       lastHour: recent.get(work) ?? activityOf([]),
     });
@@ -70,7 +82,20 @@ export async function readOverview(store: Store): Promise<Overview> {
   };
 }
 
-function pauseOf({ groupKey, until, reason }: Scope & WorkPause): HandlerPause {
+function queueOf(queue: QueueEntry, declared = "{}"): HandlerQueue {
+  const { name, handlers, limits = "{}", hasOverride } = queue;
+  return {
+    name,
+    handlers: handlers.slice(0, LISTED_HANDLERS),
+    handlerCount: handlers.length,
+    limits: JSON.parse(limits),
+    overriddenLimits: hasOverride ? JSON.parse(declared) : undefined,
+  };
+}
+
+/** Each handler of a queue may have been paused for the same scope. The longest pause counts. */
+function pauseOf(sameScope: readonly (Scope & WorkPause)[]): HandlerPause {
+  const { groupKey, until, reason } = sameScope.reduce((a, b) => (b.until > a.until ? b : a));
   return {
     group: groupKey === NO_GROUP ? undefined : groupOfKey(groupKey),
     until: until === FOREVER ? undefined : isoText(until),

@@ -20,6 +20,7 @@ export function outageContract(name: string, make: MakeStore): void {
   describe(`retrying Jobs on ${name}`, () => retries(make));
   describe(`the dashboard's Delete on ${name}`, () => deleting(make));
   describe(`dependents and schedule names on ${name}`, () => relations(make));
+  describe(`shared queues in the overview on ${name}`, () => sharedQueues(make));
 }
 
 function retries(make: MakeStore): void {
@@ -195,6 +196,46 @@ function relations(make: MakeStore): void {
     expect(page.why[0]).not.toMatch(/-k[\da-f]{16}(?!-)/);
     await scheduler.remove(name, { key });
     expect((await get(`jobs/${id}`)).scheduleLabel).toBe(label);
+  });
+}
+
+function sharedQueues(make: MakeStore): void {
+  const inMedia = defineWork({ queue: "media", handler() {} });
+  const declared = { rateLimit: { starts: 1, perSeconds: 60 } };
+  const media = { queues: { media: declared }, work: { crop: inMedia, mail() {}, scale: inMedia } };
+  const handlers = ["crop", "scale"];
+
+  it("name each handler's queue, and the limits that an override replaces", async () => {
+    const { scheduler, enqueue, get, post } = await serviceOn(make, media);
+    await enqueue(6, (i) => ({ work: ["crop", "scale", "mail"][i % 3] as string }));
+    await scheduler.runDue();
+    const queue = { name: "media", handlers, handlerCount: 2, limits: declared };
+    const own = { name: "mail", handlers: ["mail"], handlerCount: 1, limits: {} };
+    const queues = async () =>
+      (await get("queue/overview")).handlers.map((one: { queue: object }) => one.queue);
+    expect(await queues()).toEqual([queue, own, queue]);
+    await post("queues/media/limits", { global: "2" });
+    await post("queues/mail/limits", {});
+    const changed = {
+      ...queue,
+      limits: { concurrency: { global: 2 } },
+      overriddenLimits: declared,
+    };
+    expect(await queues()).toEqual([changed, { ...own, overriddenLimits: {} }, changed]);
+    await post("queues/media/reset-limits", {});
+    expect((await queues())[0]).toEqual(queue);
+  });
+
+  it("show the longest pause once for every handler, as one cause of the backlog", async () => {
+    const { scheduler, enqueue, get } = await serviceOn(make, media);
+    await scheduler.runDue();
+    await enqueue(4, (i) => ({ work: handlers[i % 2] as string }));
+    await scheduler.pauseWork("crop", { until: START + MINUTE });
+    await scheduler.pauseWork("scale", { reason: "disk full" });
+    const overview = await get("queue/overview");
+    const pauses = [{ reason: "disk full" }];
+    expect(overview.handlers).toMatchObject(handlers.map((work) => ({ work, pauses })));
+    expect(overview.backlog.summary).toBe("4 queued: 4 paused in queue media");
   });
 }
 

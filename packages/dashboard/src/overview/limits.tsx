@@ -1,0 +1,163 @@
+import type { HandlerOverview, LimitUse, QueueLimits } from "@mesh/views";
+import type { Action, Field } from "../api/actions.ts";
+import { post } from "../api/connection.ts";
+import { ActionButton, to } from "../components/kit.tsx";
+import { Usage } from "../components/usage.tsx";
+import {
+  describeLimits,
+  isShared,
+  otherHandlers,
+  queueLabel,
+  queueScope,
+  rateWindow,
+} from "./queues.ts";
+
+interface Props {
+  readonly handler: HandlerOverview;
+}
+
+/** How much of each limit is in use. */
+export function Limits({ handler }: Props) {
+  return handler.limits.map((use) => (
+    <Usage key={use.kind} used={use.used} limit={use.limit} label={limitLabel(use)} />
+  ));
+}
+
+export function OverrideBadge({ handler }: Props) {
+  const { overriddenLimits } = handler.queue;
+  if (overriddenLimits === undefined) return null;
+  return (
+    <span class="pill paused" title={`In the code: ${describeLimits(overriddenLimits)}`}>
+      override
+    </span>
+  );
+}
+
+/** The limits of a handler's queue, who shares them, and the buttons that change them. */
+export function LimitsCard({ handler }: Props) {
+  const { limits, queue } = handler;
+  const { overriddenLimits } = queue;
+  const isPartitioned = limits.some(({ kind }) => kind !== "global" && kind !== "rate");
+  return (
+    <section aria-label="Limits">
+      <div class="row tools">
+        <h2>Limits</h2>
+        <div class="row push">
+          {overriddenLimits && (
+            <ActionButton kind="plain" action={resetLimits(handler, overriddenLimits)}>
+              Reset limits
+            </ActionButton>
+          )}
+          <ActionButton kind="plain" action={editLimits(handler)}>
+            Edit limits
+          </ActionButton>
+        </div>
+      </div>
+      <div class="card">
+        {isShared(handler) && (
+          <p>
+            The queue <strong>{queue.name}</strong> has one set of limits and one pause for{" "}
+            {queue.handlers.map((work, index) => (
+              <span key={work}>
+                {index > 0 && ", "}
+                <a class="queue-handler" href={to.handler(work)}>
+                  {work}
+                </a>
+              </span>
+            ))}
+            {otherHandlers(queue)}.
+          </p>
+        )}
+        {overriddenLimits && (
+          <p>
+            <OverrideBadge handler={handler} /> In the code: {describeLimits(overriddenLimits)}.
+          </p>
+        )}
+        <Limits handler={handler} />
+        {limits.length === 0 && (
+          <p class="quiet">This {isShared(handler) ? "queue" : "handler"} has no limits.</p>
+        )}
+        {isPartitioned && (
+          <small class="quiet">A limit per group or process shows its highest use.</small>
+        )}
+      </div>
+    </section>
+  );
+}
+
+function limitLabel({ kind, perSeconds = 1 }: LimitUse): string {
+  const rate = `starts in ${rateWindow(perSeconds)}`;
+  const labels = {
+    global: "in total",
+    perGroup: "per group",
+    perProcess: "per process",
+    ordered: "per group, in order",
+    rate,
+    ratePerGroup: `${rate} per group`,
+  };
+  return labels[kind];
+}
+
+const pathOf = ({ queue }: HandlerOverview): string => `queues/${encodeURIComponent(queue.name)}`;
+
+function editLimits(handler: HandlerOverview): Action {
+  const { limits, overriddenLimits } = handler.queue;
+  const order = limits.ordered ? " Groups stay in order." : "";
+  // Without the parameter the code decides, which would undo an override of the order.
+  const kept = overriddenLimits && { ordered: `${limits.ordered === true}` };
+  return {
+    name: `Set limits of ${queueLabel(handler)}`,
+    will:
+      "They override the code in all processes, also after a deploy, until they are reset. " +
+      `An empty field means no limit. Running Jobs finish.${order}`,
+    scope: [...queueScope(handler), ["In the code", describeLimits(overriddenLimits ?? limits)]],
+    fields: fieldsOf(limits),
+    async run({ ratePerGroup, ...given }) {
+      // Emptying both numbers removes the rate limit, whatever the checkbox says.
+      const rate = ratePerGroup && (given.starts ?? given.perSeconds) ? { ratePerGroup } : {};
+      await post(
+        `${pathOf(handler)}/limits?${new URLSearchParams({ ...given, ...rate, ...kept })}`,
+      );
+      return `The limits of ${queueLabel(handler)} are overridden.`;
+    },
+  };
+}
+
+/** The labels name the options, to which the server's errors refer. */
+const fieldsOf = ({ concurrency = {}, rateLimit }: QueueLimits): readonly Field[] => [
+  { name: "global", label: "Running in total (global)", type: "number", value: concurrency.global },
+  {
+    name: "perProcess",
+    label: "Running per process",
+    type: "number",
+    value: concurrency.perProcess,
+  },
+  { name: "perGroup", label: "Running per group", type: "number", value: concurrency.perGroup },
+  { name: "starts", label: "Rate limit: starts", type: "number", value: rateLimit?.starts },
+  {
+    name: "perSeconds",
+    label: "Rate limit: per seconds",
+    type: "number",
+    value: rateLimit?.perSeconds,
+  },
+  {
+    name: "ratePerGroup",
+    label: "Rate limit: for each group",
+    type: "checkbox",
+    value: rateLimit?.perGroup,
+  },
+];
+
+const resetLimits = (handler: HandlerOverview, declared: QueueLimits): Action => ({
+  name: `Reset limits of ${queueLabel(handler)}`,
+  will: "The limits in the code apply again, in all processes. Running Jobs finish.",
+  scope: [
+    ...queueScope(handler),
+    ["Override", describeLimits(handler.queue.limits)],
+    ["In the code", describeLimits(declared)],
+  ],
+  async run() {
+    await post(`${pathOf(handler)}/reset-limits`);
+    return `The limits of ${queueLabel(handler)} are those of the code.`;
+  },
+});

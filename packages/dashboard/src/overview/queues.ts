@@ -1,0 +1,46 @@
+import {
+  formatCount,
+  formatDuration,
+  type HandlerOverview,
+  type HandlerQueue,
+  type QueueLimits,
+} from "@mesh/views";
+import { countOf } from "../format/words.ts";
+
+// A queue and its limits in words.
+
+/** Whether the queue is more than this handler under its own name. */
+export const isShared = ({ work, queue }: HandlerOverview): boolean =>
+  queue.name !== work || queue.handlerCount > 1;
+
+/** What a limit or pause of this handler applies to: `mail`, `queue media`. */
+export const queueLabel = (handler: HandlerOverview): string =>
+  isShared(handler) ? `queue ${handler.queue.name}` : handler.work;
+
+/** What follows the listed handlers of a queue, if it has more. */
+export const otherHandlers = ({ handlers, handlerCount }: HandlerQueue): string =>
+  handlerCount > handlers.length ? ` and ${formatCount(handlerCount - handlers.length)} more` : "";
+
+/** The rows of a confirmation that name the handlers which it affects; none for a single one. */
+export function queueScope(handler: HandlerOverview): readonly (readonly [string, string])[] {
+  const { queue } = handler;
+  return isShared(handler) ? [["Handlers", queue.handlers.join(", ") + otherHandlers(queue)]] : [];
+}
+
+export const rateWindow = (seconds: number): string =>
+  seconds < 60 ? `${seconds}s` : formatDuration(seconds * 1e3);
+
+/** `4 in total, 10 starts in 1m` */
+export function describeLimits({ concurrency = {}, rateLimit, ordered }: QueueLimits): string {
+  const { global, perProcess, perGroup } = concurrency;
+  const rate =
+    rateLimit && `${countOf(rateLimit.starts, "start")} in ${rateWindow(rateLimit.perSeconds)}`;
+  const parts = [
+    global && `${formatCount(global)} in total`,
+    perProcess && `${formatCount(perProcess)} per process`,
+    perGroup && `${formatCount(perGroup)} per group`,
+    rateLimit?.perGroup ? `${rate} per group` : rate,
+    ordered && "groups in order",
+  ];
+  return parts.filter(Boolean).join(", ") || "no limits";
+}
