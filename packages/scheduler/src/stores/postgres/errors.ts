@@ -3,8 +3,8 @@ import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { quoteName } from "../sql/builder.ts";
 import { type Index, indexesOf } from "../sql/migrate.ts";
-import { RENAMED } from "./migrations/011-maintenance.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
+import { RENAMED } from "./migrations/maintenance-routines.ts";
 
 export const LOCK_TIMEOUT = "55P03";
 export const READ_ONLY = "25006";

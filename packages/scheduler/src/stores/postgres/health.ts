@@ -7,7 +7,7 @@ import type { StoreWarning } from "../notifications.ts";
 import { INDEX_ORDER, quoteName } from "../sql/builder.ts";
 import type { Index } from "../sql/migrate.ts";
 import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "./errors.ts";
-import { advanceSequences } from "./migrations/011-maintenance.ts";
+import { advanceSequences } from "./migrations/maintenance-routines.ts";
 
 /** Rejects if a guarantee cannot hold, warns of what is only slow, and repairs derived data. */
 export async function checkHealth(

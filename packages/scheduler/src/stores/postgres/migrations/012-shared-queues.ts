@@ -1,5 +1,5 @@
-import { CLAIM_FUNCTIONS } from "./011-claim.ts";
-import { routines } from "./011-turns.ts";
+import { CLAIM_FUNCTIONS } from "./claim-routines.ts";
+import { routines } from "./routines.ts";
 import type { PostgresMigration } from "./script.ts";
 
 /** Lets handlers share a queue, and an operator override a queue's limits. It touches no Job. */

@@ -10,9 +10,9 @@
 // rows. `../cursors.ts` decides when to read from the start again. The caller pins the plans with
 // `INDEX_ORDER`.
 //
-// The functions that read one queue have a second form for shared queues: see `012-queue-scans.ts`.
+// The functions that read one queue have a second form for shared queues: see `queue-scans.ts`.
 
-import { refuseOtherSchema } from "./011-maintenance.ts";
+import { refuseOtherSchema } from "./maintenance-routines.ts";
 import {
   IS_STILL_DUE,
   LIMITS_IN_FORCE,
@@ -22,7 +22,7 @@ import {
   sharedQueueScans,
   singleHandlerScans,
   UNRESERVED,
-} from "./012-queue-scans.ts";
+} from "./queue-scans.ts";
 
 const QUEUE_FUNCTIONS = ["claim_queue", "pick_groups", "pick_successors", "pick_ungrouped"];
 
