@@ -36,9 +36,11 @@ export const verbsOfFilter = ({ status, waiting }: JobFilter): readonly Verb[] =
 interface Scope {
   readonly statuses: readonly (string | undefined)[];
   readonly hasQueue: boolean;
+  /** Whether the Jobs come from a filter, and not from a selection. */
+  readonly isFilter?: boolean;
 }
 
-function effectOf(verb: Verb, { statuses, hasQueue }: Scope): string {
+function effectOf(verb: Verb, { statuses, hasQueue, isFilter }: Scope): string {
   switch (verb) {
     case "retry":
       return (
@@ -55,9 +57,10 @@ function effectOf(verb: Verb, { statuses, hasQueue }: Scope): string {
     }
     case "delete": {
       const effect = "They are deleted permanently, with their results, steps and logs.";
-      return statuses.includes("failed")
-        ? `${effect} Jobs that wait for them are cancelled.`
-        : effect;
+      if (!statuses.includes("failed")) return effect;
+      return isFilter
+        ? `${effect} Those that other Jobs wait for are left out.`
+        : `${effect} Jobs that wait for them are cancelled.`;
     }
   }
 }
@@ -72,7 +75,7 @@ interface Step {
 /** Applies to the Jobs that match when they are counted, and to none that match only later. */
 export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
   const { label } = VERBS[verb];
-  const effect = effectOf(verb, { statuses: [filter.status], hasQueue: true });
+  const effect = effectOf(verb, { statuses: [filter.status], hasQueue: true, isFilter: true });
   const scope = describeFilter(filter);
   const isDanger = isDestructive(verb);
   const noun = `${WORDS[filter.status ?? ""]} Job`;

@@ -204,7 +204,7 @@ export interface DeleteCalls {
     jobId: string,
     options?: InNamespace & { readonly transaction?: unknown },
   ): Promise<boolean>;
-  /** Deletes the matching finished Jobs, in batches. */
+  /** Deletes the matching finished Jobs in batches, except failed ones that others wait for. */
   deleteMany(filter: BulkFilter): Promise<{ readonly count: number }>;
 }
 

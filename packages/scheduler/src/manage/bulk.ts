@@ -7,11 +7,12 @@ import { findJobs } from "../inspect/list.ts";
 import { type PendingEvent, sendEvents } from "../jobs/transitions.ts";
 import { sumOf } from "../model/collections.ts";
 import { readJob } from "../model/job-state.ts";
-import type { JobRecord } from "../model/records.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
 import { promotion } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobPosition, JobScan } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
+import type { Store } from "../stores/store.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 import { deletion, MAX_ROUNDS, rewriteJobs, type WriteOf, writesOf } from "./rewrite.ts";
 
@@ -84,8 +85,9 @@ export async function bulkStep(
       error ??
       waiting ??
       (status === "failed" ? (since ?? until) : undefined)) === undefined;
-  // Only the Jobs that are not due yet can be promoted, which a count by status cannot tell.
-  if (dryRun && isIndexed && verb !== "promote") {
+  // A count by status cannot tell which Jobs are not due yet, or which have dependents.
+  const skipsSome = verb === "promote" || (verb === "delete" && status === "failed");
+  if (dryRun && isIndexed && !skipsSome) {
     const after = cursor === undefined ? undefined : parseCursor(cursor);
     const { scan } = selectionOf(runtime, query);
     const { counts, next } = await partsOf(runtime.store).manage.tally({ ...scan, order, after });
@@ -137,7 +139,19 @@ function promoting(runtime: Runtime, filter: BulkFilter): Change {
 }
 
 function deleting(runtime: Runtime, filter: BulkFilter): Change {
-  return rewriting(runtime, filter, deletion);
+  const remove = rewriting(runtime, filter, deletion);
+  return async (records) => remove(await withoutAwaited(runtime.store, records));
+}
+
+/** Deleting a failed Job would cancel the Jobs that wait for its retry. */
+async function withoutAwaited(
+  { jobData }: Store,
+  records: readonly JobRecord[],
+): Promise<readonly JobRecord[]> {
+  const failed = records.filter(({ status }) => status === "failed");
+  const edges = (failed.length > 0 && (await jobData?.dependents?.(failed, 1))) || [];
+  const awaited = new Set(edges.map(({ namespace, afterId: id }) => keyText({ namespace, id })));
+  return records.filter((record) => !awaited.has(keyText(record)));
 }
 
 function rewriting({ store }: Runtime, { dryRun }: BulkFilter, writeOf: WriteOf): Change {

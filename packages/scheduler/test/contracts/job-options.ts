@@ -238,13 +238,17 @@ function deleting(make: MakeStore): void {
     expect((await scheduler.job(id))?.status).toBe("pending");
   });
 
-  it("keeps a run's result in the ledger, and cancels what waits for a failed Job", async () => {
+  it("keeps a run's result, and only delete cancels what waits for a failed Job", async () => {
     const { scheduler, pass } = worldOf(make, { ok() {}, fail });
     await scheduler.apply({ name: "s", schedule: "1 0 * * *", jobTemplate: { work: "ok" } });
     await scheduler.enqueue({ work: "fail", id: "a" });
     await scheduler.enqueue({ work: "ok", id: "b", after: ["a"] });
     await pass(60);
-    expect(await scheduler.deleteMany({})).toEqual({ count: 2 });
+    expect(await scheduler.deleteMany({ dryRun: true })).toEqual({ count: 1 });
+    expect(await scheduler.deleteMany({})).toEqual({ count: 1 });
+    await pass(1);
+    expect((await scheduler.job("b"))?.status).toBe("pending");
+    await scheduler.delete("a");
     await pass(1);
     expect(await scheduler.runs()).toMatchObject([{ status: "succeeded" }]);
     expect((await scheduler.job("b"))?.status).toBe("cancelled");
