@@ -11,7 +11,7 @@ import {
   type JobScan,
   type ScannedJobs,
 } from "../stores/listing.ts";
-import { partsOf } from "../stores/optional.ts";
+import { findKeyHolders, partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { DashboardFilter, JobsFilter, Selection } from "./filter.ts";
@@ -98,7 +98,7 @@ async function findHolders(
   const works = filter.work ? [filter.work] : Object.keys(await countJobs(store, namespace));
   const keys = works.map((work) => ({ work, uniqueKey }));
   if (keys.length === 0) return [];
-  const found = await partsOf(store).flow.transact((tx) => tx.findByKey(keys));
+  const found = await findKeyHolders(partsOf(store).flow, keys);
   await redactor?.prepare(found);
   return found
     .filter((job) => isInScan(job, scan) && matches(job))

@@ -10,7 +10,7 @@ import { stateOf } from "../model/schedule.ts";
 import { retryWrite } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
-import { partsOf } from "../stores/optional.ts";
+import { findKeyHolders, partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 /** A failed Job that can be reopened. */
@@ -129,7 +129,7 @@ async function keyHolders(
     const { uniqueKey } = flowOf(record);
     return uniqueKey === undefined ? [] : [{ work: record.work, uniqueKey }];
   });
-  return flow && keys.length > 0 ? flow.transact((tx) => tx.findByKey(keys)) : [];
+  return flow && keys.length > 0 ? findKeyHolders(flow, keys) : [];
 }
 
 async function saveRetries(store: Store, retries: readonly Retry[]): Promise<readonly JobKey[]> {

@@ -177,6 +177,8 @@ export interface FlowStore {
     transaction?: unknown,
     insert?: { readonly isOneCall: boolean; readonly kept?: KeptJobs | undefined },
   ): Promise<T>;
+  /** Reads outside a transaction, which on SQLite would wait for the write lock. */
+  findByKey?(keys: Parameters<FlowTransaction["findByKey"]>[0]): Promise<readonly JobRecord[]>;
   handlers(transaction?: unknown): Promise<readonly HandlerRecord[]>;
   /** The same without waiting, or undefined if the driver is asynchronous. */
   handlersSync?(transaction: unknown): readonly HandlerRecord[] | undefined;

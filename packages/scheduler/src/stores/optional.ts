@@ -11,7 +11,7 @@ import type {
   LedgerRecord,
   ScheduleRecord,
 } from "../model/records.ts";
-import type { FlowTransaction } from "./flow.ts";
+import type { FlowStore, FlowTransaction } from "./flow.ts";
 import type { ListedRun, Occurrence, OldRunFilter } from "./listing.ts";
 import type { Store } from "./store.ts";
 
@@ -150,3 +150,10 @@ async function searchSuccesses(
     (job?.status ?? row.finalStatus) === "succeeded" ? row : [],
   );
 }
+
+/** The unfinished Jobs that hold these keys. */
+export const findKeyHolders = (
+  flow: FlowStore,
+  keys: Parameters<FlowTransaction["findByKey"]>[0],
+): Promise<readonly JobRecord[]> =>
+  flow.findByKey?.(keys) ?? flow.transact((tx) => tx.findByKey(keys));

@@ -62,6 +62,8 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
       else await driver.notifyAfter(transaction, [...works]);
       return result;
     },
+    findByKey: async (items) =>
+      (await run(sql.findByKey, [{ columns: UNIQUE_KEY, items }])).map(jobOf),
     async handlers(transaction) {
       const send = transaction === undefined ? run : database.within(transaction);
       return (await send(sql.handlers, [])).map(handlerOf);

@@ -41,6 +41,7 @@ describe("while another connection writes", () => {
     other.exec("begin immediate; delete from mesh_jobs");
     const waiting = enqueue("second");
     expect((await scheduler.jobs()).items).toMatchObject([{ id: "first" }]);
+    expect((await scheduler.jobs({ unique: "key" })).items).toEqual([]);
     other.exec("commit");
     await waiting;
     expect((await scheduler.jobs()).items).toMatchObject([{ id: "second" }]);
