@@ -14,6 +14,9 @@ export const LIMITS: LimitsByWork = {
 const BURST_SIZE = 300;
 const RETRIES = { backoffLimit: 2, backoff: { kind: "Constant", delaySeconds: 1 } } as const;
 
+/** The name under which the journal expects the `onFailed` of a Job. */
+const hookOf = (id: string): string => `onFailed of ${id}`;
+
 interface Tools {
   readonly random: { below(limit: number): number; happens(probability: number): boolean };
   note(entry: Note): void;
@@ -36,16 +39,24 @@ export function journaled<Input extends Label>(
 }
 
 export function flowHandlers({ random, note }: Tools): JobHandlers {
+  const handlerOf = (work: string, maxMs: number) =>
+    journaled(work, note, async () => {
+      await sleep(random.below(maxMs));
+      if (random.happens(0.1)) throw new Error("random failure");
+    });
   const definition = (work: string, maxMs: number): JobHandlers[string] => ({
     ...LIMITS[work],
     defaults: RETRIES,
-    handler: journaled(work, note, async () => {
-      await sleep(random.below(maxMs));
-      if (random.happens(0.1)) throw new Error("random failure");
-    }),
+    handler: handlerOf(work, maxMs),
   });
   return {
     limited: definition("limited", 100),
+    // The journal has it under its queue's name, so the laws count both handlers together.
+    joined: { queue: "limited", defaults: RETRIES, handler: handlerOf("limited", 100) },
+    doomed: {
+      handler: () => Promise.reject(new Error("certain failure")),
+      onFailed: ({ id }) => note({ type: "attempt.end", run: hookOf(id) }),
+    },
     ordered: definition("ordered", 30),
     metered: definition("metered", 1),
     debounced: definition("debounced", 400),
@@ -72,7 +83,9 @@ export async function enqueueRound(scheduler: Scheduler, { random, note }: Tools
   const credit = (): EnqueuedJob => ({ work: "credit", input: 1 + random.below(100) });
   await scheduler.enqueueMany(Array.from({ length: 8 }, credit));
   await enqueue(BURST_SIZE, () => ({ work: "burst", input: {} }));
-  await enqueue(8, () => inGroup("limited", `tenant-${random.below(3)}`));
+  await enqueue(8, (i) => inGroup(i % 2 ? "limited" : "joined", `tenant-${random.below(3)}`));
+  const doomed = await scheduler.enqueue({ work: "doomed" });
+  note({ type: "enqueued", runs: [hookOf(doomed.id)] });
   // The unique keys keep the rate limit saturated without a growing backlog.
   await enqueue(12, (i) => ({ work: "metered", unique: `call-${i}`, input: {} }));
   for (let request = 0; request < 4; request += 1) {
