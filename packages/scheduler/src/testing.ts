@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob } from "@mesh/jobs";
 import { jobKey } from "./api/arguments.ts";
-import { type FlowCalls, flowCalls } from "./api/flow.ts";
+import { type FlowCalls, flowCalls, type QueuePauses } from "./api/flow.ts";
 import type { BatchCalls, DeleteCalls, JobCalls, ManageCalls, PromoteCalls } from "./api/jobs.ts";
 import { jobCalls, manageCalls } from "./api/jobs.ts";
 import { type QueueCalls, queueCalls } from "./api/queues.ts";
@@ -53,6 +53,11 @@ export interface TestScheduler<W extends JobHandlers>
   runDue(options?: Pick<RunDueOptions, "maxSeconds">): Promise<RunDueResult>;
 }
 
+type TestOptions<W extends JobHandlers> = Pick<
+  SchedulerOptions<W>,
+  "work" | "zones" | "keepDays" | "onEvent" | "middleware" | "queues"
+> & { readonly now: When };
+
 /**
  * A scheduler in memory, with a clock of its own that begins at `now`.
  *
@@ -61,11 +66,11 @@ export interface TestScheduler<W extends JobHandlers>
  * await test.apply(nightly);
  * await test.runUntil("2026-10-26T00:00Z");
  */
+export function createTestScheduler<W extends JobHandlers, Q extends string = string>(
+  options: TestOptions<W> & { readonly queues?: { readonly [K in Q]: unknown } | undefined },
+): TestScheduler<W> & QueuePauses<Q>;
 export function createTestScheduler<W extends JobHandlers>(
-  options: Pick<SchedulerOptions, "zones" | "keepDays" | "onEvent" | "middleware" | "queues"> & {
-    readonly work?: W | undefined;
-    readonly now: When;
-  },
+  options: TestOptions<W>,
 ): TestScheduler<W> {
   checkNames("createTestScheduler", options ?? null, [
     "now",

@@ -1,11 +1,13 @@
 import { expectTypeOf, it } from "vitest";
 import {
   type CronJobFor,
+  createScheduler,
   defineWork,
   type InputSchema,
   type JobFor,
   type JobHandlers,
   type Scheduler,
+  type Store,
   type StrictScheduler,
   type WorkContext,
 } from "../src/index.ts";
@@ -26,6 +28,23 @@ const test = createTestScheduler({ now: 0, work });
 
 it("a scheduler with definitions is a Scheduler", () => {
   expectTypeOf<Scheduler<typeof work>>().toExtend<Scheduler>();
+});
+
+it("pauseWork takes the name of a handler or of a declared queue", () => {
+  expectTypeOf(async (store: Store) => {
+    const options = { queues: { media: {} }, work };
+    for (const one of [
+      createScheduler({ ...options, store }),
+      createTestScheduler({ ...options, now: 0 }),
+    ]) {
+      await one.pauseWork("media");
+      await one.resumeWork("mail");
+      // @ts-expect-error no such queue
+      await one.pauseWork("medai");
+    }
+    // @ts-expect-error this scheduler has no queues
+    await test.pauseWork("media");
+  }).returns.resolves.toBeVoid();
 });
 
 it("enqueue checks the name and the input, and types the result", () => {

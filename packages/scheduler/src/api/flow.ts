@@ -49,6 +49,11 @@ export interface FlowCalls<W extends JobHandlers> {
   workers(): Promise<readonly WorkerView[]>;
 }
 
+/** Lets the names in the option `queues` be paused too. Adds nothing if they are not known. */
+export type QueuePauses<Q extends string> = string extends Q
+  ? unknown
+  : Pick<FlowCalls<Record<Q, () => void>>, "pauseWork" | "resumeWork">;
+
 export function flowCalls<W extends JobHandlers>(ready: () => Promise<Runtime>): FlowCalls<W> {
   return {
     async pauseWork(name, options = {}) {

@@ -35,7 +35,10 @@ export function queueCalls(ready: () => Promise<Runtime>): QueueCalls {
       const { store, emit } = runtime;
       const { flow } = partsOf(store);
       checkPart(store, "sharedQueues");
-      const declared = declaredLimits(queue, await knownRecords(runtime));
+      const records = await knownRecords(runtime);
+      // A handler keeps its override while it is in another queue, in case of a rollback.
+      const isReset = limits === null && records.some((one) => one.work === queue && one.override);
+      const declared = isReset ? {} : declaredLimits(queue, records);
       const override = limits && { ...limits, ordered: limits.ordered ?? declared.ordered };
       if (override !== null) checkLimits(queue, override);
       const text = override === null ? undefined : (limitsText(override) ?? NO_LIMITS);

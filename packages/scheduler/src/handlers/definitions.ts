@@ -7,11 +7,12 @@ import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Definitions } from "../runtime/context.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import { checkPart, partsOf } from "../stores/optional.ts";
-import { queueDirectory } from "../stores/queue-directory.ts";
+import { isUndeclared, queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 import { checkInput } from "../validation/schema.ts";
 import {
   describeRecord,
+  limitsText,
   mergeRecords,
   ownRecords,
   type QueueLimits,
@@ -122,7 +123,11 @@ export function definitionsOf(
       );
     },
     unusedQueues: () =>
-      Object.keys(queues).filter((name) => !directory.queues.some((one) => one.name === name)),
+      Object.entries(queues).flatMap(([name, limits = {}]) => {
+        if (records.some(({ work }) => work === name)) return [];
+        const declared = directory.queues.find((one) => one.name === name);
+        return declared && declared.declaredLimits === limitsText(limits) ? [] : name;
+      }),
     async declare(emit, select = async (names) => names) {
       if (records.length === 0) return;
       const found = await flow.handlers();
@@ -152,10 +157,6 @@ export function definitionsOf(
     },
   };
 }
-
-/** The record holds nothing but an override. */
-const isUndeclared = ({ isQueueOnly, queue }: HandlerRecord): boolean =>
-  isQueueOnly === true && queue === undefined;
 
 const storedDefaultsOf = ({ defaults = "{}" }: HandlerRecord): StoredDefaults =>
   JSON.parse(defaults);

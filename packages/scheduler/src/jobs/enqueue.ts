@@ -26,9 +26,9 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   readonly delaySeconds?: number | undefined;
   /** Whether an attempt lost with its worker counts against `backoffLimit`. */
   readonly countsLost?: boolean | undefined;
-  /** Higher starts first, among the due Jobs of its handler and group. 0 by default. */
+  /** Higher starts first, among the due Jobs of its queue and group. 0 by default. */
   readonly priority?: number | undefined;
-  /** Typically a tenant. The groups of a handler take turns, and can have limits. */
+  /** Typically a tenant. The groups of a queue take turns, and can have limits. */
   readonly group?: string | undefined;
   /** While a Job of this handler with this key is waiting or running, that Job is returned. */
   readonly unique?: string | undefined;

@@ -94,7 +94,7 @@ export interface Definitions {
   queueOf(work: string): string;
   /** The queues of this process's handlers. Another worker's declaration can have moved them. */
   servedQueues(): readonly ServedQueue[];
-  /** The names in the option `queues` that no handler of any process is in. */
+  /** The entries of `queues` without a handler here, unless another process declares the same. */
   unusedQueues(): readonly string[];
   /**
    * Stores the queues, limits and defaults of this process, and reports those that change. If any

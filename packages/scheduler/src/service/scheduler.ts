@@ -1,4 +1,4 @@
-import { type FlowCalls, flowCalls } from "../api/flow.ts";
+import { type FlowCalls, flowCalls, type QueuePauses } from "../api/flow.ts";
 import type {
   BatchCalls,
   DeleteCalls,
@@ -65,9 +65,10 @@ export interface Scheduler<W extends JobHandlers = Handlers>
  * Creates a scheduler that runs cron schedules and Jobs in this process and stores them in your
  * database. Any number of processes can share one PostgreSQL database or SQLite file.
  */
-export function createScheduler<W extends JobHandlers = JobHandlers>(
-  options: SchedulerOptions<W>,
-): Scheduler<W> {
+export function createScheduler<W extends JobHandlers = JobHandlers, Q extends string = string>(
+  options: SchedulerOptions<W> & { readonly queues?: { readonly [K in Q]: unknown } | undefined },
+): Scheduler<W> & QueuePauses<Q>;
+export function createScheduler<W extends JobHandlers>(options: SchedulerOptions<W>): Scheduler<W> {
   checkOptions(options);
   const definitions = definitionsOf(
     options.store,

@@ -15,6 +15,8 @@ export interface QueueEntry {
   readonly isShared: boolean;
   /** Those in force, as JSON; undefined for none. */
   readonly limits: string | undefined;
+  /** Those of the code, in the same form. */
+  readonly declaredLimits: string | undefined;
   readonly hasOverride: boolean;
 }
 
@@ -42,6 +44,7 @@ export function queueDirectory(records: readonly HandlerRecord[]): QueueDirector
       handlers: own?.map(({ work }) => work).sort() ?? [name],
       isShared: own?.some(({ queue }) => queue !== undefined) ?? false,
       limits: limitsInForce(record),
+      declaredLimits: record.limits,
       hasOverride: record.override !== undefined,
     };
   };
@@ -67,7 +70,25 @@ export function ofQueue<T extends { readonly work: string }>(
 export const keepingOverrides =
   (records: readonly HandlerRecord[]) =>
   (stored: ReadonlyMap<string, HandlerRecord>): readonly HandlerRecord[] =>
-    records.map((record) => ({ ...record, override: stored.get(record.work)?.override }));
+    records.map((record) => ({
+      ...record,
+      override: overrideFor(record, stored.get(record.work)),
+    }));
+
+/** Handlers rely on `ordered` to be correct, so a change of it also reaches the override. */
+function overrideFor(record: HandlerRecord, before: HandlerRecord | undefined): string | undefined {
+  if (before?.override === undefined || isUndeclared(before)) return before?.override;
+  const { ordered } = limitsOf(record.limits);
+  if (ordered === limitsOf(before.limits).ordered) return before.override;
+  const { concurrency, rateLimit } = limitsOf(before.override);
+  const { perGroup: _, ...others } = concurrency ?? {};
+  const compatible = Object.keys(others).length === 0 ? undefined : others;
+  return JSON.stringify({ concurrency: ordered ? compatible : concurrency, rateLimit, ordered });
+}
+
+/** The record holds nothing but an override. */
+export const isUndeclared = ({ isQueueOnly, queue }: HandlerRecord): boolean =>
+  isQueueOnly === true && queue === undefined;
 
 /** The record to store for `saveOverride`. */
 export const withOverride =
@@ -93,12 +114,13 @@ export function rateChanges({
   const stored = new Map(before.map((record) => [record.work, limitsInForce(record)]));
   return after.flatMap((record) => {
     const { work } = record;
-    const [from, to] = [rateLimitOf(stored.get(work)), rateLimitOf(limitsInForce(record))];
+    const [from, to] = [stored.get(work), limitsInForce(record)].map(
+      (text) => limitsOf(text).rateLimit,
+    );
     if (to === undefined) return [];
     const isSame = from?.perSeconds === to.perSeconds && !from.perGroup === !to.perGroup;
     return isSame ? [] : { work, from, to };
   });
 }
 
-const rateLimitOf = (limits = "{}"): FlowLimits["rateLimit"] =>
-  (JSON.parse(limits) as FlowLimits).rateLimit;
+const limitsOf = (text = NO_LIMITS): FlowLimits => JSON.parse(text);

@@ -49,7 +49,7 @@ export const queueMembers: Check = (value, _, problems) => {
       refuse(`${at}/queue`, `is the name under which onFailed of ${owner} runs`, "rename it");
     } else if (!queues.has(queue) && !handlers.has(queue)) {
       const similar = nearestName(queue, [...queues.keys(), ...handlers.keys()]);
-      const add = `add it to the option queues, as in queues: { ${quote(queue)}: {} }`;
+      const add = "add it to the option queues, with the limits that its other workers have, or {}";
       const help = similar ? `did you mean ${quote(similar)}? Otherwise ${add}` : add;
       refuse(`${at}/queue`, `names the unknown queue ${quote(queue)}`, help);
     }

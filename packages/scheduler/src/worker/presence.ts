@@ -58,8 +58,8 @@ export async function enlist(runtime: Runtime, options: WorkerOptions): Promise<
   }
   for (const work of definitions?.unusedQueues() ?? []) {
     const message =
-      `no handler is in the queue ${work}, so its limits apply to nothing: ` +
-      "set queue in a definition, or remove it from the option queues";
+      `no handler of this worker is in the queue ${work}, so the limits given here are not used: ` +
+      "set queue in a definition, or give the limits to a worker of that queue";
     emit({ type: "worker.warning", code: "unusedQueue", at: store.now(), work, message });
   }
   return leave;

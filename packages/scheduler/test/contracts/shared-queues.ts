@@ -249,7 +249,9 @@ function moves(make: MakeStore): void {
     const { connect, handler, events, media } = worldOf(make);
     await media().runDue();
     await connect({ queues: { media: {}, mial: {} }, work: { mail: handler } }).runDue();
-    expect(events).toMatchObject([{ type: "worker.warning", code: "unusedQueue", work: "mial" }]);
+    await connect({ queues: { media: { ordered: true } }, work: { mail: handler } }).runDue();
+    const warning = { type: "worker.warning", code: "unusedQueue" };
+    expect(events).toMatchObject(["mial", "media"].map((work) => ({ ...warning, work })));
   });
 }
 
@@ -314,6 +316,33 @@ function operating(make: MakeStore): void {
     expect((await scheduler.queues())[0]?.limits.ordered).toBe(true);
     await scheduler.setLimits("media", { ordered: false });
     expect((await scheduler.queues())[0]?.limits).toEqual({});
+  });
+
+  it("lets a deploy order a queue that has an override, and undo that", async () => {
+    const { media, producer, clock } = worldOf(make);
+    const limitsAfter = async (limits: FlowLimits) => {
+      clock.now += 1;
+      await media(limits).runDue();
+      return (await producer.queues())[0]?.limits;
+    };
+    await limitsAfter({});
+    await producer.setLimits("media", { concurrency: { global: 8, perGroup: 2 } });
+    const concurrency = { global: 8 };
+    expect(await limitsAfter({ ordered: true })).toEqual({ concurrency, ordered: true });
+    expect(await limitsAfter({})).toEqual({ concurrency });
+  });
+
+  it("resets the override of a handler that has since moved to a queue", async () => {
+    const { media, connect, handler, producer, clock } = worldOf(make);
+    const alone = connect({ work: { a: handler } });
+    await alone.runDue();
+    await producer.setLimits("a", { concurrency: { global: 1 } });
+    clock.now += 1;
+    await media({}, ["a"]).runDue();
+    await producer.setLimits("a", null);
+    clock.now += 1;
+    await alone.runDue();
+    expect(await producer.queues()).toMatchObject([{ name: "a", override: false }]);
   });
 
   it("counts earlier starts against an overridden rate", async () => {
