@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import type { Backlog } from "@mesh/views";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Store, type WorkContext } from "../../src/index.ts";
 import { readStore, WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
@@ -29,6 +30,17 @@ export const recordingOf = ({ kind, folder }: ReleasedStore) =>
 
 /** Wording may change between releases; the instants, ids and counts in an explanation may not. */
 const factsIn = (text: unknown) => String(text).match(/[\w-]*\d(?:[\w:+-]*\w)?/g) ?? [];
+
+/** The release counted Jobs behind a failed dependency together with those behind any other. */
+function withMergedCauses(value: unknown): unknown {
+  const { backlog } = Object(value) as { backlog?: Backlog };
+  const [first, second] = backlog?.causes.filter(({ reason }) => reason === "dependency") ?? [];
+  if (!backlog || !first || !second) return value;
+  const causes = backlog.causes
+    .filter((cause) => cause !== second)
+    .map((cause) => (cause === first ? { ...cause, count: first.count + second.count } : cause));
+  return { ...Object(value), backlog: { ...backlog, causes } };
+}
 
 /** Outside the default namespace, a run id is `namespace/id`. */
 const jobIdOf = (runId: string) => runId.replace(/^.*\//, "");
@@ -70,7 +82,7 @@ export function releasedStoreContract(released: ReleasedStore, read: typeof read
     for (const key of Object.keys(recorded)) {
       if (key.startsWith("why ")) {
         expect(factsIn(found[key]), key).toEqual(expect.arrayContaining(factsIn(recorded[key])));
-      } else expect(found[key], key).toMatchObject(recorded[key]);
+      } else expect(withMergedCauses(found[key]), key).toMatchObject(recorded[key]);
     }
   });
 
