@@ -54,7 +54,13 @@ export function checkFlowLimits(value: unknown, pointer = ""): readonly Diagnost
 }
 
 function limitsShape(): Check {
-  const count = wholeNumber(1, 100_000);
+  const inRange = wholeNumber(1, 100_000);
+  const count: Check = (value, pointer, problems) => {
+    const found: Diagnostic[] = [];
+    inRange(value, pointer, found);
+    const help = "to start no Jobs, pause the queue; for no limit, leave it out";
+    problems.push(...found.map((one) => (value === 0 ? { ...one, help } : one)));
+  };
   const perSeconds = numberFrom(0.001, 31 * 86_400);
   return mapOf(
     {},

@@ -49,11 +49,13 @@ export function definitionsOf(
   const own = defaultsByWork(records);
   let stored: typeof own = new Map();
   let directory = queueDirectory(records);
+  let queueNames = handlersByQueueName(records);
   let readAt = -Infinity;
   let reading: Promise<void> | undefined;
   const keep = (records: readonly HandlerRecord[]): undefined => {
     stored = defaultsByWork(records);
     storedHooks = worksWithHook(records);
+    queueNames = handlersByQueueName(complete(records));
     readAt = performance.now();
   };
   const complete: Definitions["complete"] = (declared) => {
@@ -73,8 +75,13 @@ export function definitionsOf(
     handlers: new Map(entries.map(([name, given]) => [name, composeHandler(given, middleware)])),
     checkInput(job, index) {
       const schema = schemas.get(job.work);
-      if (schema === undefined) return undefined;
+      const members = own.has(job.work) ? undefined : queueNames.get(job.work);
+      if (schema === undefined && members === undefined) return undefined;
       const prefix = index === undefined ? "" : `jobs[${index}]: `;
+      if (schema === undefined) {
+        const fix = `name one of its handlers, such as ${members?.[0]}`;
+        throw typeError("invalidArgument", `${prefix}work: ${job.work} is a queue: ${fix}`);
+      }
       // The handler will get what is stored, so that is what the schema must accept.
       const stored = decodeInput(encodeInput({ work: job.work, input: job.input }));
       return checkInput(schema, stored, (message) =>
@@ -157,6 +164,16 @@ export function definitionsOf(
     },
   };
 }
+
+/** The shared queues that are not named after a handler. */
+const handlersByQueueName = (
+  records: readonly HandlerRecord[],
+): ReadonlyMap<string, readonly string[]> =>
+  new Map(
+    queueDirectory(records)
+      .queues.filter(({ name, handlers }) => !handlers.includes(name))
+      .map(({ name, handlers }) => [name, handlers]),
+  );
 
 const storedDefaultsOf = ({ defaults = "{}" }: HandlerRecord): StoredDefaults =>
   JSON.parse(defaults);

@@ -80,7 +80,7 @@ export interface Definitions {
   awaitsDefaults(job: Pick<WorkSpec, "work" | "backoffLimit">): RunFacts["awaitsDefaults"];
   /** The `perProcess` limits that this process declares, by what they limit. */
   readonly perProcess: ReadonlyMap<string, number>;
-  /** Rejects for an input that its schema refuses. Undefined if this process knows no schema. */
+  /** Refuses the name of a queue, and an input that its schema refuses. Undefined without one. */
   checkInput(
     job: { readonly work: string; readonly input?: unknown },
     index?: number,

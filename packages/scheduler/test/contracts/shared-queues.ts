@@ -144,6 +144,18 @@ function order(make: MakeStore): void {
     expect(await onlyA.runDue()).toEqual({ count: 0, timedOut: false });
   });
 
+  it("refuses a Job or schedule that names the queue instead of a handler", async () => {
+    const { media, producer } = worldOf(make);
+    const [scheduler, job] = [media(), { work: "media" }];
+    const message = "work: media is a queue: name one of its handlers, such as a";
+    await expect(scheduler.enqueue(job)).rejects.toThrow(message);
+    await scheduler.runDue();
+    await expect(producer.enqueueMany([{ work: "a" }, job])).rejects.toThrow(`jobs[1]: ${message}`);
+    const schedule = { name: "s", everySeconds: 5, jobTemplate: job };
+    await expect(producer.apply(schedule)).rejects.toThrow(message);
+    expect([await producer.counts(), await producer.schedules()]).toEqual([{}, []]);
+  });
+
   it("keeps keys, counts and lists by handler", async () => {
     const { media, enqueue, producer } = worldOf(make);
     await media().runDue();
@@ -358,7 +370,7 @@ function operating(make: MakeStore): void {
   it.each([
     ["medai", {}, "there is no queue medai: did you mean media?"],
     ["a", {}, "a is a handler in the queue media: set the limits of media"],
-    ["media", { concurrency: { global: 0 } }, /global.*from 1/],
+    ["media", { concurrency: { global: 0 } }, /global.*from 1.*pause/s],
     ["media", { concurrency: 2 }, /concurrency/],
     ["media", { concurrency: { perGroup: 2 } }, /perGroup.*contradicts ordered/],
     ["media", undefined, "setLimits takes limits, or null to reset them"],
