@@ -1,17 +1,18 @@
 // How soon another process begins what one process enqueues, at 200 Jobs a second:
-// `node bench/latency.mjs URL`. Two processes on one PostgreSQL, for ten seconds.
+// `node bench/latency.mjs URL`. Two processes on one PostgreSQL or SQLite file, for ten seconds.
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import pg from "pg";
 import { createScheduler } from "../dist/index.js";
 import { postgresStore } from "../dist/postgres.js";
+import { sqliteStore } from "../dist/sqlite.js";
 
 const [url, role = "caller"] = process.argv.slice(2);
 const EVERY_MS = 5;
 const COUNT = 2_000;
 
-const pool = new pg.Pool({ connectionString: url });
+const pool = url.includes("://") ? new pg.Pool({ connectionString: url }) : undefined;
 const waits = [];
 const work = {
   note: ({ input }) => {
@@ -19,8 +20,8 @@ const work = {
     if (waits.length === COUNT) process.send(waits);
   },
 };
-if (role === "caller") await pool.query("drop schema if exists mesh cascade");
-const scheduler = createScheduler({ store: postgresStore(pool), work });
+if (role === "caller") await pool?.query("drop schema if exists mesh cascade");
+const scheduler = createScheduler({ store: pool ? postgresStore(pool) : sqliteStore(url), work });
 
 async function call() {
   const worker = fork(fileURLToPath(import.meta.url), [url, "worker"]);
@@ -47,5 +48,5 @@ else {
   await once(process, "message");
 }
 await scheduler.stop();
-await pool.end();
+await pool?.end();
 process.exit(0);

@@ -11,7 +11,6 @@ type StoreKind = (typeof STORES)[number];
 
 interface Workload {
   readonly name: string;
-  readonly stores?: readonly StoreKind[];
   /** Set where one long run already aggregates many observations. */
   readonly runs?: number;
   /** The title of each published field of the sample. */
@@ -22,7 +21,6 @@ interface Workload {
 const WORKLOADS: readonly Workload[] = [
   {
     name: "pickup",
-    stores: ["postgres"],
     runs: 1,
     rows: {
       p50: "enqueue to start in another process at 200 Jobs per second: p50, ms",
@@ -65,9 +63,9 @@ export const operations: Section = {
   workloads: WORKLOADS.map(({ name }) => name),
   async run(bench) {
     const figures: string[][] = [];
-    for (const { name, stores = STORES, runs = bench.runs, rows, measure } of WORKLOADS) {
+    for (const { name, runs = bench.runs, rows, measure } of WORKLOADS) {
       if (!bench.workloads.includes(name)) continue;
-      const cases = stores.map((store) => ({
+      const cases = STORES.map((store) => ({
         name: `${name} ${store}`,
         measure: () => withStorage(bench, store, (location) => measure(bench, store, location)),
       }));
