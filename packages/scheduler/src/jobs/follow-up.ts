@@ -1,7 +1,8 @@
+import { createHash } from "node:crypto";
 import { hookJobOf } from "../model/failure-hook.ts";
-import { readJob } from "../model/job-state.ts";
+import { factsOf, readJob, startsOf } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
-import type { JobWrite } from "../model/records.ts";
+import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 
 /** A Job that fails at its deadline counts only once its attempt has stopped. */
@@ -17,4 +18,29 @@ export function withFollowUp(runtime: Runtime, write: JobWrite): JobWrite {
   }
   const context = { uid: newId(), now: store.now(), retention };
   return { ...write, followUp: hookJobOf(readJob(write.next), context) };
+}
+
+/** Stores the hooks of those failed Jobs whose deadline passed before a worker declared any. */
+export async function storeLateHooks(
+  { store, retention }: Runtime,
+  failed: readonly JobRecord[],
+): Promise<void> {
+  const writes = failed.flatMap((record) => {
+    try {
+      const state = readJob(record);
+      if (factsOf(record).awaitsDefaults === undefined || startsOf(state).count > 0) return [];
+      // The same id each time, so that a start that is repeated adds no second hook.
+      const hash = createHash("sha256").update(`${record.createdAt} ${record.id}`);
+      const context = { uid: hash.digest("hex").slice(0, 18), now: store.now(), retention };
+      const next = { ...record, version: record.version + 1 };
+      return { before: record, next, followUp: hookJobOf(state, context) };
+    } catch {
+      // A newer release wrote it.
+      return [];
+    }
+  });
+  if (writes.length === 0) return;
+  const stored = await store.loadJobs(writes.map(({ followUp }) => followUp));
+  const existing = new Set(stored.map(keyText));
+  await store.saveJobs(writes.filter(({ followUp }) => !existing.has(keyText(followUp))));
 }

@@ -7,6 +7,7 @@ import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobPosition } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
+import { storeLateHooks } from "./follow-up.ts";
 
 // A Job that is created before any worker has declared its handler is marked `awaitsDefaults`. The
 // worker that claims it stores the defaults before the attempt, so they also reach a Job whose
@@ -32,27 +33,35 @@ export async function storeLateDefaults(
   return records.map((record, i) => (written.has(keyText(record)) && filled[i]) || record);
 }
 
-/**
- * A priority decides which Job is claimed, so it cannot wait for the claim. This stores the
- * defaults of the waiting Jobs of those handlers that have one and are about to be declared.
- */
-export async function storeLatePriorities(
+/** Does for the handlers that are about to be declared what cannot wait for a claim. */
+export async function catchUpWithDefinitions(
   runtime: Runtime,
   works: readonly string[],
 ): Promise<void> {
   const { store, definitions } = runtime;
-  const prioritized = works.filter((work) => definitions?.defaultsOf(work)?.priority);
-  if (prioritized.length === 0 || store.manage === undefined) return;
+  const { manage } = store;
+  const hasPriority = (work: string): boolean => Boolean(definitions?.defaultsOf(work)?.priority);
+  const affected = works.filter((work) => hasPriority(work) || definitions?.hasOnFailed(work));
+  if (affected.length === 0 || manage === undefined) return;
   const records = await partsOf(store).flow.handlers();
   const declared = new Set(records.flatMap(({ work, isQueueOnly }) => (isQueueOnly ? [] : work)));
-  const scan = { status: "pending", createdUntil: store.now(), order: "asc", limit: PAGE } as const;
-  for (const work of prioritized.filter((name) => !declared.has(name))) {
+  const bounds = { createdUntil: store.now(), order: "asc", limit: PAGE } as const;
+  const pages = async function* (work: string, status: "pending" | "failed") {
     let after: JobPosition | undefined;
     do {
-      const { records, next } = await store.manage.scan({ ...scan, work, after });
-      await storeLateDefaults(runtime, records.filter(isQueued));
-      after = next;
+      const page = await manage.scan({ ...bounds, work, status, after });
+      yield page.records;
+      after = page.next;
     } while (after !== undefined);
+  };
+  for (const work of affected.filter((name) => !declared.has(name))) {
+    // A priority decides which Job is claimed.
+    for await (const jobs of hasPriority(work) ? pages(work, "pending") : []) {
+      await storeLateDefaults(runtime, jobs.filter(isQueued));
+    }
+    for await (const jobs of definitions?.hasOnFailed(work) ? pages(work, "failed") : []) {
+      await storeLateHooks(runtime, jobs);
+    }
   }
 }
 

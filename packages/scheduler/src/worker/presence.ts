@@ -2,7 +2,7 @@ import { hostname } from "node:os";
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { decideOwnership } from "../handlers/declarations.ts";
-import { storeLatePriorities } from "../jobs/late-defaults.ts";
+import { catchUpWithDefinitions } from "../jobs/late-defaults.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
@@ -48,7 +48,7 @@ export async function enlist(runtime: Runtime, options: WorkerOptions): Promise<
   // The first heartbeat repeats a listing that fails.
   await saveListing(store, self, self.startedAt, self.leaseMs).catch(() => undefined);
   try {
-    await storeLatePriorities(runtime, self.works);
+    await catchUpWithDefinitions(runtime, self.works);
     await definitions?.declare(emit, async (works) => {
       return (await readOwnership(runtime, { ...self, works }, { isStarting: true })).owned;
     });

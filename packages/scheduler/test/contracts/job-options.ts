@@ -329,6 +329,22 @@ function hooks(make: MakeStore): void {
     expect(calls[0]?.error.message).toBe("the deadline has passed");
   });
 
+  it("runs once for a deadline that passed before the handler's first worker", async () => {
+    const { connect, store, clock, pass, calls } = hooked();
+    const other = connect();
+    await other.enqueueMany(["a", "b"].map((id) => ({ id, work: "w", activeDeadlineSeconds: 5 })));
+    clock.now += 5_000;
+    await other.runDue();
+    const saveHandlers = () => Promise.reject(new Error("crash"));
+    const crashing = { ...store, flow: { ...store.flow, saveHandlers } } as Store;
+    const w = { handler() {}, onFailed() {} };
+    await expect(connect({ w }, { store: crashing }).runDue()).rejects.toThrow("crash");
+    await pass(0);
+    await pass(1);
+    expect(calls.map(({ id }) => id).sort()).toEqual(["a", "b"]);
+    expect(new Set(calls.map(({ idempotencyKey }) => idempotencyKey)).size).toBe(2);
+  });
+
   it("runs after the last attempt was lost with its worker", async () => {
     const { scheduler, store, pass, calls } = hooked();
     await scheduler.enqueue({ work: "w", countsLost: true });
