@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobContext, type JobsQuery, type Store } from "../../src/index.ts";
+import { findKeyHolders } from "../../src/stores/optional.ts";
 import { gate } from "../support/started.ts";
 import { waitUntil } from "../support/time.ts";
 import type { StoreUnderTest } from "./jobs.ts";
@@ -209,10 +210,10 @@ function retrying(make: Make): void {
     await scheduler.enqueueMany([{ ...ONCE, id: "a", unique: "k" }, ONCE]);
     await drain();
     const flow = store.flow as NonNullable<typeof store.flow>;
-    // The first transaction finds the key free.
-    const transact: typeof flow.transact = (work) =>
-      flow.transact(work).finally(() => scheduler.enqueue({ ...ONCE, unique: "k" }));
-    const late = connect({ flow: { ...flow, transact } });
+    // The first lookup finds the key free.
+    const findByKey: typeof flow.findByKey = (keys) =>
+      findKeyHolders(flow, keys).finally(() => scheduler.enqueue({ ...ONCE, unique: "k" }));
+    const late = connect({ flow: { ...flow, findByKey } });
     expect(await late.retryMany({})).toEqual({ count: 1 });
     expect(await ids({ status: "failed" })).toEqual(["a"]);
   });
