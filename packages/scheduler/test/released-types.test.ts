@@ -39,6 +39,17 @@ it("an inferred test scheduler is a TestScheduler of any handlers", () => {
   expectTypeOf(createTestScheduler({ now, work: { mail } })).toExtend<TestScheduler<Handlers>>();
 });
 
+it("the factories take one type argument, and their types can be derived", () => {
+  type Work = { mail: typeof mail };
+  const options: Parameters<typeof createScheduler<Work>>[0] = { store, work: { mail } };
+  expectTypeOf<SchedulerOptions<Work>>().toExtend<typeof options>();
+  expectTypeOf(createScheduler<Work>(options)).toEqualTypeOf<Scheduler<Work>>();
+  expectTypeOf<ReturnType<typeof createScheduler<Work>>>().toEqualTypeOf<Scheduler<Work>>();
+  expectTypeOf(createScheduler).toExtend<(options: SchedulerOptions) => Scheduler>();
+  const test = createTestScheduler<Work>({ now: 0, work: { mail } });
+  expectTypeOf(test).toEqualTypeOf<TestScheduler<Work>>();
+});
+
 it("a generic wrapper can return a Scheduler", () => {
   const wrap = <W extends Handlers>(options: SchedulerOptions<W>): Scheduler =>
     createScheduler(options);

@@ -74,19 +74,17 @@ export function definitionsOf(
   return {
     handlers: new Map(entries.map(([name, given]) => [name, composeHandler(given, middleware)])),
     checkInput(job, index) {
-      const schema = schemas.get(job.work);
-      const members = own.has(job.work) ? undefined : queueNames.get(job.work);
-      if (schema === undefined && members === undefined) return undefined;
-      const prefix = index === undefined ? "" : `jobs[${index}]: `;
-      if (schema === undefined) {
-        const fix = `name one of its handlers, such as ${members?.[0]}`;
-        throw typeError("invalidArgument", `${prefix}work: ${job.work} is a queue: ${fix}`);
+      const refusal = (message: string): Error =>
+        typeError("invalidArgument", index === undefined ? message : `jobs[${index}]: ${message}`);
+      const [member] = (!own.has(job.work) && queueNames.get(job.work)) || [];
+      if (member !== undefined) {
+        throw refusal(`work: ${job.work} is a queue: name one of its handlers, such as ${member}`);
       }
+      const schema = schemas.get(job.work);
+      if (schema === undefined) return undefined;
       // The handler will get what is stored, so that is what the schema must accept.
       const stored = decodeInput(encodeInput({ work: job.work, input: job.input }));
-      return checkInput(schema, stored, (message) =>
-        typeError("invalidArgument", prefix + message),
-      );
+      return checkInput(schema, stored, refusal);
     },
     refresh(works, transaction) {
       if (works?.every(isKnown)) return undefined;

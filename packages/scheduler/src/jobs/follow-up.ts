@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { isStateError } from "@mesh/jobs";
 import { hookJobOf } from "../model/failure-hook.ts";
 import { factsOf, readJob, startsOf } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
@@ -34,9 +35,10 @@ export async function storeLateHooks(
       const context = { uid: hash.digest("hex").slice(0, 18), now: store.now(), retention };
       const next = { ...record, version: record.version + 1 };
       return { before: record, next, followUp: hookJobOf(state, context) };
-    } catch {
+    } catch (error) {
       // A newer release wrote it.
-      return [];
+      if (isStateError(error)) return [];
+      throw error;
     }
   });
   if (writes.length === 0) return;
