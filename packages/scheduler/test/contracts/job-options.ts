@@ -331,7 +331,7 @@ function hooks(make: MakeStore): void {
 
   it("runs once for a deadline that passed before the handler's first worker", async () => {
     const { connect, store, clock, pass, calls } = hooked();
-    const other = connect();
+    const other = connect() as ReturnType<typeof createScheduler>;
     await other.enqueueMany(["a", "b"].map((id) => ({ id, work: "w", activeDeadlineSeconds: 5 })));
     clock.now += 5_000;
     await other.runDue();
