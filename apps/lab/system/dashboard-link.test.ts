@@ -1,5 +1,5 @@
 import type { CronJob } from "@mesh/scheduler";
-import type { Browser } from "playwright-core";
+import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import {
   doAction,
@@ -14,6 +14,11 @@ import { expectIds, gate, link, liveUpdates, recordRequests } from "./job-pages.
 
 const nightly = { name: "nightly", schedule: "0 2 * * *", jobTemplate: { work: "nightly" } };
 const work = { nightly: () => undefined };
+
+const setHidden = (page: Page, isHidden: boolean) =>
+  page.evaluate(`
+    Object.defineProperty(document, "hidden", { value: ${isHidden}, configurable: true });
+    document.dispatchEvent(new Event("visibilitychange"))`);
 
 inChromium("the dashboard and its service", () => {
   let browser: Browser;
@@ -68,10 +73,7 @@ inChromium("the dashboard and its service", () => {
   it("a hidden tab loads nothing until it is shown", async () => {
     const { service, page } = await open({}, [nightly]);
     await waitForText(page, "nightly");
-    const setHidden = (isHidden: boolean) =>
-      page.evaluate(`Object.defineProperty(document, "hidden", { value: ${isHidden}, configurable: true });
-        document.dispatchEvent(new Event("visibilitychange"))`);
-    await setHidden(true);
+    await setHidden(page, true);
     const visible = await page.context().newPage();
     await visible.goto(service.url);
     await waitForText(visible, "nightly");
@@ -79,8 +81,24 @@ inChromium("the dashboard and its service", () => {
     await service.scheduler.apply({ ...nightly, name: "since-then" });
     await liveUpdates(visible);
     expect(requests).toEqual([]);
-    await setHidden(false);
+    await setHidden(page, false);
     await waitForText(page, "since-then");
+  });
+
+  it("a reload that waits behind a slow response does not start in a hidden tab", async () => {
+    const { service, page } = await open({});
+    await service.scheduler.enqueue({ work: "nightly", id: "slow" });
+    const response = gate();
+    const requests = recordRequests(page, /queue\/jobs/);
+    await page.route(/queue\/jobs/, (route) => response.opened.then(() => route.continue()));
+    await link(page, "Jobs").click();
+    await liveUpdates(page);
+    await setHidden(page, true);
+    response.open();
+    await expectIds(page).toEqual(["slow"]);
+    expect(requests).toHaveLength(1);
+    await setHidden(page, false);
+    await expect.poll(() => requests.length).toBeGreaterThan(1);
   });
 
   it("without schedules it reports it, and that nothing needs anybody", async () => {

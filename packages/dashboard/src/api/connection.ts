@@ -18,7 +18,7 @@ export interface Link {
   readonly since: number;
   /** The server does not take the token that it was sent. */
   readonly isRefused: boolean;
-  /** Rises with each change on the server. */
+  /** Rises with each change on the server, and when the tab is shown or hidden. */
   readonly version: number;
   /** Rises with each change that was made from here. */
   readonly own: number;
@@ -96,9 +96,6 @@ export async function postStep<T>(path: string): Promise<T> {
 
 export const reloadAll = (): void => change({ version: link.version + 1, own: link.own + 1 });
 
-/** A hidden tab loads nothing, and catches up when it is shown. */
-const nextVersion = (): number => link.version + (document.hidden ? 0 : 1);
-
 let wake = (): void => undefined;
 const pause = (ms: number): Promise<void> =>
   new Promise((resolve) => {
@@ -116,7 +113,7 @@ const SILENT_MS = 15_000;
 
 /** Follows the notification stream while the dashboard is open, and reconnects by itself. */
 export async function follow(): Promise<never> {
-  document.addEventListener("visibilitychange", () => change({ version: nextVersion() }));
+  document.addEventListener("visibilitychange", () => change({ version: link.version + 1 }));
   for (let tries = 0; ; tries += 1) {
     const gone = new AbortController();
     let late = setTimeout(() => gone.abort(), SILENT_MS);
@@ -129,7 +126,7 @@ export async function follow(): Promise<never> {
         tries = 0;
         clearTimeout(late);
         late = setTimeout(() => gone.abort(), SILENT_MS);
-        change({ state: "live", version: nextVersion() });
+        change({ state: "live", version: link.version + 1 });
       }
     } catch {
       // What is wrong is the link's state.
@@ -188,20 +185,24 @@ export function useLoaded<T>(
   const loaded = loader?.current() ?? {};
   useEffect(() => loader?.close, [loader]);
   useEffect(() => loader?.reload(), [loader, isLive ? version : own]);
-  // Even an expensive request is repeated after an outage.
+  // Even an expensive request is repeated after an outage, and made when its tab is shown.
   useEffect(() => {
     if (!isLive && loaded.error && (loaded.error.status ?? 500) >= 500) loader?.reload();
+    else loader?.resume();
   }, [version]);
   const isPolling = loaded.value !== undefined && !loaded.error && pollWhile?.(loaded.value);
   useEffect(() => {
     if (!isPolling) return;
-    const timer = setInterval(() => document.hidden || loader?.reload(), POLL_MS);
+    const timer = setInterval(() => loader?.reload(), POLL_MS);
     return () => clearInterval(timer);
   }, [loader, isPolling]);
   return loaded;
 }
 
-/** Keeps one read in flight. Reloads requested meanwhile become one more read after it. */
+/**
+ * Keeps one read in flight. Reloads requested meanwhile become one more read after it.
+ * A hidden tab starts no read; `resume` starts the one that it has left out.
+ */
 function createLoader<T>(
   read: (signal: AbortSignal) => Promise<T>,
   onChange: (loaded: Loaded<T>) => void,
@@ -212,7 +213,7 @@ function createLoader<T>(
   let isStale = false;
   const readUntilFresh = async (): Promise<void> => {
     isReading = true;
-    while (isStale && !closed.signal.aborted) {
+    while (isStale && !document.hidden && !closed.signal.aborted) {
       isStale = false;
       const next: Loaded<T> = await read(closed.signal).then(
         (value) => ({ value }),
@@ -224,12 +225,14 @@ function createLoader<T>(
     }
     isReading = false;
   };
+  const resume = (): void => void (isReading || readUntilFresh());
   return {
+    resume,
     current: () => loaded,
     close: () => closed.abort(),
     reload(): void {
       isStale = true;
-      if (!isReading) void readUntilFresh();
+      resume();
     },
   };
 }

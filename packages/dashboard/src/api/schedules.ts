@@ -20,7 +20,7 @@ export function useSchedules(): Listed {
   useEffect(() => {
     const isShort = (listed.all?.length ?? 0) < PAGE;
     const isNew = !isShort && Date.now() - last.current.at < LIST_MS;
-    if (isNew && last.current.own === own) return;
+    if (document.hidden || (isNew && last.current.own === own)) return;
     last.current = { at: Date.now(), own };
     const read = async (): Promise<void> => {
       const all: ScheduleRow[] = [];
