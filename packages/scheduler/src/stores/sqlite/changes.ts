@@ -1,6 +1,7 @@
 // SQLite has no notifications, but it tells cheaply whether another connection has committed. That
 // covers every writer, also one that exits right after its commit.
 
+import { watch } from "node:fs";
 import type { WaitingWork } from "../../model/records.ts";
 import type { Run } from "../database.ts";
 import type { NewsListener } from "../notifications.ts";
@@ -9,7 +10,12 @@ import { jobStatements } from "../sql/job-statements.ts";
 import { realTimers } from "./commits.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
 
-const POLL_MS = 50;
+const POLL_MS = { afterWrite: 10, awake: 50, asleep: 1_000 };
+/**
+ * After how many polls without a change the log is watched, and polls become rare. A commit that
+ * was written before the watch began can become visible between the two.
+ */
+const QUIET_POLLS = { watch: 2, sleep: 10 };
 
 /**
  * What the topic `changes` is about: leased Jobs that an event has changed, definitions and live
@@ -25,15 +31,17 @@ export const CHANGES_DIGEST = `select json_array(
 interface Source {
   /** Changes with each commit of another connection. Undefined while the file is not open. */
   dataVersion(): number | undefined;
+  /** The path of the write-ahead log. */
+  logPath(): string;
   readonly read: Run;
 }
 
 /** Calls `notify` soon after commits of other connections. Returns the function that stops it. */
-export function watchChanges({ dataVersion, read }: Source, notify: NewsListener): () => void {
+export function watchChanges(source: Source, notify: NewsListener): () => void {
+  const { dataVersion, logPath, read } = source;
   const { waitingHandlers } = jobStatements(SQLITE_DIALECT);
   let version = dataVersion();
   let digest: unknown;
-  let isReading = false;
   const announce = async (): Promise<void> => {
     const [waiting, [row]] = await Promise.all([
       select<WaitingWork>(read, waitingHandlers, ["[]"]),
@@ -45,19 +53,91 @@ export function watchChanges({ dataVersion, read }: Source, notify: NewsListener
     if (row?.digest !== digest) notify("changes");
     digest = row?.digest;
   };
-  const poll = async (): Promise<void> => {
-    const current = isReading ? undefined : dataVersion();
-    if (current === undefined || current === version) return;
-    isReading = true;
+  const poll: Polling["poll"] = async () => {
+    const current = dataVersion();
+    if (current === undefined) return "unknown";
+    if (current === version) return "same";
     try {
       await announce();
       version = current;
+      return "changed";
     } catch {
       // The next poll tries again, and the scheduler's own calls report the error.
+      return "unknown";
     }
-    isReading = false;
   };
-  const timer = realTimers.setInterval(poll, POLL_MS);
-  timer.unref();
-  return () => realTimers.clearInterval(timer);
+  return pollNearWrites({ poll, watch: (onWrite) => watchFile(logPath(), onWrite), after });
+}
+
+interface Polling {
+  poll(): Promise<"changed" | "same" | "unknown">;
+  /** Reports writes to the log, if that is possible. Returns the function that stops it. */
+  watch(onWrite: () => void): (() => void) | undefined;
+  /** Starts a timer. Returns the function that clears it. */
+  after(ms: number, run: () => void): () => void;
+}
+
+/**
+ * Polls often while the log is being written, and rarely while a watcher says that it is not. A
+ * watcher that misses a commit, as on some mounts, is not used again.
+ */
+export function pollNearWrites({ poll, watch, after }: Polling): () => void {
+  let quietPolls = 0;
+  let canWatch = true;
+  let isStopped = false;
+  let unwatch: (() => void) | undefined;
+  let clearTimer: (() => void) | undefined;
+  const isAsleep = (): boolean =>
+    canWatch && unwatch !== undefined && quietPolls >= QUIET_POLLS.sleep;
+  // A busy log would report every page, so it is not watched.
+  const wake = (): void => {
+    quietPolls = 0;
+    unwatch?.();
+    unwatch = undefined;
+  };
+  const pollIn = (ms: number): void => {
+    clearTimer?.();
+    clearTimer = after(ms, async () => {
+      clearTimer = undefined;
+      const result = await poll();
+      if (isStopped) return;
+      if (result === "same") quietPolls += 1;
+      // The watcher stays for now, because its report may only be late.
+      else if (result === "changed" && isAsleep()) canWatch = false;
+      else wake();
+      if (canWatch && quietPolls === QUIET_POLLS.watch) unwatch = watch(onWrite);
+      pollIn(isAsleep() ? POLL_MS.asleep : POLL_MS.awake);
+    });
+  };
+  const onWrite = (): void => {
+    const hasLongWait = isAsleep() && clearTimer !== undefined;
+    canWatch = true;
+    wake();
+    if (hasLongWait) pollIn(POLL_MS.afterWrite);
+  };
+  pollIn(POLL_MS.awake);
+  return () => {
+    isStopped = true;
+    clearTimer?.();
+    wake();
+  };
+}
+
+/** Only Node.js on Linux is known to watch without opening the file, which would release locks. */
+const mayWatch = (): boolean =>
+  process.platform === "linux" && !("Bun" in globalThis || "Deno" in globalThis);
+
+function watchFile(path: string, onWrite: () => void): (() => void) | undefined {
+  if (!mayWatch()) return undefined;
+  try {
+    const watcher = watch(path, { persistent: false }, onWrite).on("error", onWrite);
+    return () => watcher.close();
+  } catch {
+    return undefined;
+  }
+}
+
+function after(ms: number, run: () => void): () => void {
+  const timer = realTimers.setTimeout(run, ms).unref();
+  return () => realTimers.clearTimeout(timer);
 }

@@ -212,7 +212,8 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
       const end = topics.listen(listener);
       if (name === IN_MEMORY || mode.lock === "exclusive") return end;
       const read: Run = async (text, values) => opened().commits.read(text, values);
-      stopWatching ??= watchChanges({ dataVersion: () => file?.dataVersion(), read }, topics.emit);
+      const source = { dataVersion: () => file?.dataVersion(), logPath: () => `${path}-wal`, read };
+      stopWatching ??= watchChanges(source, topics.emit);
       return () => {
         end();
         if (topics.hasListeners()) return;
