@@ -79,12 +79,14 @@ export async function makeCall(
   call.to = Math.min(call.to, now());
 }
 
-/** The Job that an argument such as `#2` stands for. */
-function jobAt(argument: string, { requests }: Journal, namespace?: string) {
-  const jobs = [...requests.values()].flatMap(({ stored, namespace: own }) =>
-    stored?.isNew && own === (namespace ?? own) ? { id: stored.id, namespace: own } : [],
+/** The Job that an argument such as `#2` stands for. `#busy` is one that runs, or else the last. */
+function jobAt(argument: string, { requests, attempts }: Journal, namespace?: string) {
+  const jobs = [...requests].flatMap(([tag, { stored, namespace: own }]) =>
+    stored?.isNew && own === (namespace ?? own) ? { tag, id: stored.id, namespace: own } : [],
   );
-  return jobs.at(Number(argument.slice(1)) % jobs.length);
+  if (argument !== "#busy") return jobs.at(Number(argument.slice(1)) % jobs.length);
+  const running = attempts.filter(({ to, abortedAt }) => Math.min(to, abortedAt) === Infinity);
+  return jobs.findLast((job) => running.some(({ tag }) => tag === job.tag)) ?? jobs.at(-1);
 }
 
 /** With `cursor`, the query continues the last list. */

@@ -72,16 +72,19 @@ function share(action: Action, shared: Partial<EnqueuedJob>): Action {
   return { ...action, args: [Array.isArray(jobs) ? jobs.map(complete) : complete(jobs), options] };
 }
 
-/** The fields and methods that change what happens to a Job, rather than only read it. */
-const FIELDS: readonly (keyof EnqueuedJob)[][] = [
-  ["id"],
-  ["unique"],
-  ["debounce"],
-  ["after"],
-  ["group"],
-  ["startAt", "activeDeadlineSeconds"],
-  ["ttlSecondsAfterFinished"],
-  ["backoffLimit"],
+/** The fields that change what happens to a Job, each with the operations that it affects most. */
+const FEATURES: readonly (readonly [fields: (keyof EnqueuedJob)[], operations: Method[]])[] = [
+  [["id"], ["delete", "retry"]],
+  [["unique"], ["cancel", "cancel", "retry"]],
+  [["debounce"], ["retry", "retryMany", "promote"]],
+  [["after"], ["runDue", "runDue", "cancel", "delete", "delete"]],
+  [["group"], ["pauseWork", "setLimits"]],
+  [
+    ["startAt", "activeDeadlineSeconds"],
+    ["promote", "pauseWork"],
+  ],
+  [["ttlSecondsAfterFinished"], ["rerun", "delete"]],
+  [["backoffLimit"], ["cancel", "promote"]],
 ];
 const OPERATIONS: readonly Method[] = [
   "cancel",
@@ -101,12 +104,15 @@ const OPERATIONS: readonly Method[] = [
  */
 const repetitive: fc.Arbitrary<Scenario> = fc
   .tuple(
-    fc.subarray([...FIELDS], { minLength: 2, maxLength: 3 }),
-    fc.subarray([...OPERATIONS], { minLength: 1, maxLength: 2 }),
+    fc.subarray([...FEATURES], { minLength: 2, maxLength: 3 }),
+    fc.noShrink(fc.nat(999)),
+    fc.subarray([...OPERATIONS], { maxLength: 1 }),
     one(0, 0, 0, 1),
   )
-  .chain(([groups, methods, faults]) => {
-    const names = groups.flat();
+  .chain(([features, index, others, faults]) => {
+    const names = features.flatMap(([fields]) => fields);
+    const related = features.flatMap(([, operations]) => operations);
+    const methods = [related[index % related.length] as Method, ...others];
     const own = Object.fromEntries(names.map((name) => [name, jobFields[name]]));
     const input = fc.array(behaviour, { minLength: 1, maxLength: 2 }).map((calls) => ({ calls }));
     const request = some<Record<string, unknown>>({ ...own, work, input }, 0.8, [

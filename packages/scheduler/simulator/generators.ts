@@ -54,7 +54,9 @@ const key = one("k", "l");
 const namespace = one("default", "other");
 const count = one(1, 2, 3);
 const instant = one(0, 1, 5, 20, 60, 120).map((seconds) => START + 1_000 * seconds);
-const job = one(0, 1, 2, 3, 5, 8, -1, -1, -1, -2).map((index) => `#${index}`);
+const job = one<(number | string)[]>(0, 1, 2, 3, 5, 8, -1, -1, -2, "busy", "busy", "busy").map(
+  (index) => `#${index}`,
+);
 const name = one("s", "T.t");
 
 export const behaviour = some<Behaviour>(

@@ -73,7 +73,7 @@ export interface TransactionPlan {
 export type Method = Exclude<keyof Scheduler, "start" | "stop">;
 
 export type Action =
-  /** An argument such as `#2` stands for the id of the third Job, and `#-1` for the newest. */
+  /** `#2` stands for the id of the third Job, `#-1` for the newest, `#busy` for a running one. */
   | { readonly kind: "call"; readonly method: Method; readonly args: readonly unknown[] }
   | Deploy
   | { readonly kind: "crash" | "outage" | "delay" | "stepClock"; readonly ms: number }
