@@ -158,7 +158,8 @@ const claim = (schema: string): string => `create or replace function ${schema}.
     r ${schema}.claim_request := jsonb_populate_record(null::${schema}.claim_request, request);
     began timestamptz := clock_timestamp();
     began_at bigint := date_part('epoch', began) * 1000;
-    queues ${schema}.claim_state[];
+    queues ${schema}.claim_state[] := '{}';
+    shared_count int;
     queue ${schema}.claim_state;
     names text[];
     quota int;
@@ -175,7 +176,8 @@ const claim = (schema: string): string => `create or replace function ${schema}.
     inspect_ms float8;
     -- Index 1 is for queues that are one handler, and 2 for shared ones.
     has_drained boolean[] := array[false, false];
-    outlooks jsonb;
+    has_met_ungrouped boolean := false;
+    outlooks jsonb := '{}';
   begin
     ${refuseOtherSchema(schema, "split_part(r.lock_prefix, ':', 2)")};
     -- By a clock that is ahead, the reservations of live workers would look expired.
@@ -190,9 +192,15 @@ const claim = (schema: string): string => `create or replace function ${schema}.
     from (select pg_current_snapshot() as snapshot offset 0) taken
     cross join lateral (select pg_snapshot_xmax(snapshot)::text::bigint as next_xid) bounds
     left join lateral (select pg_snapshot_xip(snapshot)::text::bigint as xid) running on true;
-    queues := array(${inspect(singleHandlerScans(schema))});
-    if cardinality(queues) < jsonb_array_length(request -> 'queues') then
+    -- Starting a large plan costs more than running it, so none starts that would find no queue.
+    shared_count := jsonb_array_length(jsonb_path_query_array(request, '$.queues[*].works'));
+    if shared_count < jsonb_array_length(request -> 'queues') then
+      queues := array(${inspect(singleHandlerScans(schema))});
+    end if;
+    if shared_count > 0 then
       queues := queues || array(${inspect(sharedQueueScans(schema))});
+    end if;
+    if shared_count between 1 and cardinality(queues) - 1 then
       names := array(select value ->> 'name' from jsonb_array_elements(request -> 'queues'));
       queues := array(select q::${schema}.claim_state from unnest(queues) q
         order by array_position(names, q.name));
@@ -283,12 +291,13 @@ const claim = (schema: string): string => `create or replace function ${schema}.
     foreach queue in array queues loop
       continue when queue.state <> 'drained';
       has_drained[1 + (queue.works is not null)::int] := true;
+      has_met_ungrouped := has_met_ungrouped or queue.first_seq <> 0 or queue.has_sorted;
     end loop;
     if has_drained[1] then
-      outlooks := (${outlook(singleHandlerScans(schema))});
+      ${addOutlooks(singleHandlerScans(schema))};
     end if;
     if has_drained[2] then
-      outlooks := coalesce(outlooks, '{}') || (${outlook(sharedQueueScans(schema))});
+      ${addOutlooks(sharedQueueScans(schema))};
     end if;
     report := json_build_object('queues', queues, 'outlooks', outlooks, 'inspectMs', inspect_ms,
       'at', began_at,
@@ -419,8 +428,15 @@ const nextTimer = ({ schema, first }: QueueScans): string => `least(
           where work = q.name and ready_at > 0 and ready_at >= q.since
           order by ready_at limit 1))`;
 
+/** The smaller plan suffices if the inspection has found no waiting Job without a group. */
+const addOutlooks = (scans: QueueScans): string => `if has_met_ungrouped then
+        outlooks := outlooks || (${outlook(scans, { readsUngrouped: true })});
+      else
+        outlooks := outlooks || (${outlook(scans, { readsUngrouped: false })});
+      end if`;
+
 /** For each drained queue: whether Jobs wait for their group or key, and when the next is due. */
-const outlook = (scans: QueueScans): string => {
+const outlook = (scans: QueueScans, { readsUngrouped }: { readsUngrouped: boolean }): string => {
   const { schema, isShared } = scans;
   /** A reserved first Job is free when that ends, and the first unreserved one may be earlier. */
   const firstFreeAt = (where: string, order: readonly string[]): string => {
@@ -431,13 +447,11 @@ const outlook = (scans: QueueScans): string => {
   const fifo = `lane = 'fifo' and ${WAITING} and (due_at, seq) >= (q.first_due_at, q.first_seq)`;
   const sorted = `q.has_sorted and q.is_rewind
     and group_key = '' and lane = 'sorted' and ${WAITING} and ${isFirstOfKey(schema)}`;
+  const ungrouped = [firstFreeAt(fifo, BY_DUE_TIME), firstFreeAt(sorted, BY_RANK)];
   return `select jsonb_object_agg(q.name, jsonb_build_array(
       q.has_debounce or (select true from ${schema}.turns where work = q.name and is_bookmark
         order by group_key desc, seq desc limit 1) is not null,
-      least(
-        ${nextTimer(scans)},
-        ${firstFreeAt(fifo, BY_DUE_TIME)},
-        ${firstFreeAt(sorted, BY_RANK)})))
+      least(${[nextTimer(scans), ...(readsUngrouped ? ungrouped : [])].join(",\n")})))
     from unnest(queues) q
     where q.state = 'drained' and q.works is ${isShared ? "not null" : "null"}`;
 };
