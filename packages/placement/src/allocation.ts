@@ -1,5 +1,5 @@
 import type { Leaf } from "./load-tree.ts";
-import type { Capacity, NodeState, PlacementConstraint } from "./node.ts";
+import type { Capacity, NodeState, PendingTask, PlacementConstraint } from "./node.ts";
 
 /** The nodes in the order of their names, and what the tasks placed so far take from them. */
 export interface Allocation {
@@ -45,6 +45,18 @@ export function leafAt(allocation: Allocation, position: number): Leaf {
 
 export function satisfies(node: NodeState, { key, operator, value }: PlacementConstraint): boolean {
   return (labelOf(node, key) === value) === (operator === "equals");
+}
+
+/** The first of the task's needs that the node does not offer. */
+export function missingOffer({ offers }: NodeState, { needs }: PendingTask): string | undefined {
+  return needs?.find((need) => !offers?.includes(need));
+}
+
+/** Whether the node could take the task if it had room, and no claim were bound elsewhere. */
+export function suits(node: NodeState, task: PendingTask): boolean {
+  const { placement = [] } = task;
+  const isOffered = missingOffer(node, task) === undefined;
+  return node.isReady && isOffered && placement.every((constraint) => satisfies(node, constraint));
 }
 
 export function labelOf({ labels }: NodeState, key: string): string | undefined {

@@ -1,8 +1,8 @@
-import { type Allocation, labelOf, leafAt, satisfies } from "./allocation.ts";
+import { type Allocation, labelOf, leafAt, suits } from "./allocation.ts";
 import { createLoadTree, type LoadTree, leastLoaded, updateLeaf } from "./load-tree.ts";
-import type { Capacity, NodeState, PlacementConstraint } from "./node.ts";
+import type { NodeState, PendingTask, PlacementConstraint } from "./node.ts";
 
-/** The ready nodes that satisfy a set of constraints, with a tree that finds the least loaded. */
+/** The ready nodes that suit a set of constraints and needs. A tree finds the least loaded. */
 interface Group {
   /** Positions in ascending order, so that the first name wins between equally loaded nodes. */
   readonly positions: readonly number[];
@@ -22,14 +22,10 @@ export function createGroups(): Groups {
   return { byConstraints: new Map(), byLabel: new Map() };
 }
 
-/** The position of the least loaded node that satisfies all constraints and has room, or -1. */
-export function leastLoadedOf(
-  groups: Groups,
-  allocation: Allocation,
-  constraints: readonly PlacementConstraint[],
-  request: Capacity,
-): number {
-  const group = groupFor(groups, allocation, constraints);
+/** The position of the least loaded node that suits the task and has room, or -1. */
+export function leastLoadedOf(groups: Groups, allocation: Allocation, task: PendingTask): number {
+  const { request } = task;
+  const group = groupFor(groups, allocation, task);
   const { placed } = allocation;
   for (; group.included < placed.length; group.included += 1) {
     const position = placed[group.included] as number;
@@ -40,20 +36,17 @@ export function leastLoadedOf(
   return group.positions[leaf] ?? -1;
 }
 
-function groupFor(
-  groups: Groups,
-  allocation: Allocation,
-  constraints: readonly PlacementConstraint[],
-): Group {
+function groupFor(groups: Groups, allocation: Allocation, task: PendingTask): Group {
+  const { placement: constraints = [], needs = [] } = task;
   const signature = constraints
     .map(({ key, operator, value }) => JSON.stringify([key, operator, value]))
+    .concat(needs.map((need) => JSON.stringify(need)))
     .join();
   const known = groups.byConstraints.get(signature);
   if (known !== undefined) return known;
-  const positions = candidates(groups, allocation, constraints).filter((position) => {
-    const node = allocation.nodes[position] as NodeState;
-    return node.isReady && constraints.every((constraint) => satisfies(node, constraint));
-  });
+  const positions = candidates(groups, allocation, constraints).filter((position) =>
+    suits(allocation.nodes[position] as NodeState, task),
+  );
   const group: Group = {
     positions,
     leafOf: new Map(positions.map((position, leaf) => [position, leaf])),

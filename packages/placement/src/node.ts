@@ -23,6 +23,10 @@ export interface PendingTask {
   readonly placement?: readonly PlacementConstraint[] | undefined;
   /** The names of the task's volume claims. They must be unique across all namespaces. */
   readonly claims?: readonly string[] | undefined;
+  /** The node must offer all of these. Each is shown as it is, as in "does not offer a GPU". */
+  readonly needs?: readonly string[] | undefined;
+  /** Nodes to use only if no other can take the task. The last of them is used last. */
+  readonly avoid?: readonly string[] | undefined;
 }
 
 /** A node, as it is when the tasks are placed. */
@@ -33,6 +37,8 @@ export interface NodeState {
   readonly capacity: Capacity;
   /** The sum of the requests of all live tasks on the node. */
   readonly used: Capacity;
+  /** What tasks can name in `needs`. */
+  readonly offers?: readonly string[] | undefined;
   /** The names of the volume claims that are bound to this node. */
   readonly claims?: readonly string[] | undefined;
 }

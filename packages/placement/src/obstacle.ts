@@ -1,9 +1,10 @@
-import { type Allocation, labelOf, satisfies } from "./allocation.ts";
+import { type Allocation, labelOf, missingOffer, satisfies } from "./allocation.ts";
 import type { Capacity, NodeState, PendingTask } from "./node.ts";
 import type { UnplacedReason } from "./unplaced.ts";
 
 type Count<R extends UnplacedReason> = { -readonly [K in keyof R]: R[K] };
 type Elsewhere = Count<Extract<UnplacedReason, { reason: "claimElsewhere" }>>;
+type NotOffered = Count<Extract<UnplacedReason, { reason: "notOffered" }>>;
 type Label = Count<Extract<UnplacedReason, { reason: "label" }>>;
 
 /** Why the nodes cannot take the task. Each node is counted once, for the first reason it has. */
@@ -11,6 +12,7 @@ export function obstaclesTo(allocation: Allocation, task: PendingTask): readonly
   if (allocation.nodes.length === 0) return [{ reason: "noNodes", nodes: 0 }];
   const counts = { notReady: 0, cpu: 0, memory: 0 };
   const elsewhere = new Map<string, Elsewhere>();
+  const notOffered = new Map<string, NotOffered>();
   const labels = new Map<string, Label>();
   for (const [position, node] of allocation.nodes.entries()) {
     if (!node.isReady) {
@@ -34,6 +36,11 @@ export function obstaclesTo(allocation: Allocation, task: PendingTask): readonly
       count(labels, place, { reason: "label", nodes: 0, key, ...known });
       continue;
     }
+    const need = missingOffer(node, task);
+    if (need !== undefined) {
+      count(notOffered, need, { reason: "notOffered", nodes: 0, need });
+      continue;
+    }
     const free =
       node.capacity.cpuMillicores - (allocation.used[position] as Capacity).cpuMillicores;
     counts[free < task.request.cpuMillicores ? "cpu" : "memory"] += 1;
@@ -42,6 +49,7 @@ export function obstaclesTo(allocation: Allocation, task: PendingTask): readonly
     ...some("notReady", counts.notReady),
     ...mostFirst(elsewhere),
     ...mostFirst(labels),
+    ...mostFirst(notOffered),
     ...some("cpu", counts.cpu),
     ...some("memory", counts.memory),
   ];

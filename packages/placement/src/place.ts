@@ -1,4 +1,4 @@
-import { type Allocation, checkAmount, leafAt, satisfies, startAllocation } from "./allocation.ts";
+import { type Allocation, checkAmount, leafAt, startAllocation, suits } from "./allocation.ts";
 import { createGroups, type Groups, leastLoadedOf } from "./group.ts";
 import type { NodeState, PendingTask } from "./node.ts";
 import { obstaclesTo } from "./obstacle.ts";
@@ -16,11 +16,12 @@ export interface Placements {
 
 /**
  * Chooses a node for each task, in the order given. The node must be ready, satisfy the task's
- * constraints, and have enough free cpu and memory. If a volume claim of the task is bound to a
- * node, it must be this one; a claim that is not bound yet is then bound to it. If several nodes
- * are possible, the least loaded one is chosen, or the first by name if they are equal. The load is
- * the used share of cpu or of memory, whichever is larger.
- * It takes about O((tasks + nodes) · log nodes) for each different set of constraints.
+ * constraints and needs, and have enough free cpu and memory. If a volume claim of the task is
+ * bound to a node, it must be this one; a claim that is not bound yet is then bound to it. If
+ * several nodes are possible, the least loaded one that the task does not avoid is chosen, or the
+ * first by name if they are equal. The load is the used share of cpu or of memory, whichever is
+ * larger. It takes about O((tasks + nodes) · log nodes) for each different set of constraints and
+ * needs, and O(nodes) more for each task that avoids the least loaded node.
  * Throws a `RangeError` for an amount that is negative or not a number, an unknown operator, an id
  * that is given twice, and a claim that is bound to two nodes.
  */
@@ -59,23 +60,36 @@ export function placeTasks(
 
 /** The position of the node for the task, or -1 if there is none. */
 function choose(allocation: Allocation, groups: Groups, task: PendingTask): number {
-  const constraints = task.placement ?? [];
   const pinned = new Set<number>();
   for (const claim of task.claims ?? []) {
     const position = allocation.bound.get(claim);
     if (position !== undefined) pinned.add(position);
   }
-  if (pinned.size === 0) return leastLoadedOf(groups, allocation, constraints, task.request);
-  if (pinned.size > 1) return -1;
-  const [position = -1] = pinned;
-  const node = allocation.nodes[position] as NodeState;
+  if (pinned.size > 0) {
+    const [position = -1] = pinned;
+    return pinned.size === 1 && fits(allocation, position, task) ? position : -1;
+  }
+  const position = leastLoadedOf(groups, allocation, task);
+  const isAvoided = task.avoid?.includes(allocation.nodes[position]?.nodeId as string);
+  return isAvoided ? leastAvoided(allocation, task) : position;
+}
+
+function fits(allocation: Allocation, position: number, task: PendingTask): boolean {
   const { cpu, memory } = leafAt(allocation, position);
-  const fits =
-    node.isReady &&
-    cpu >= task.request.cpuMillicores &&
-    memory >= task.request.memoryBytes &&
-    constraints.every((constraint) => satisfies(node, constraint));
-  return fits ? position : -1;
+  const hasRoom = cpu >= task.request.cpuMillicores && memory >= task.request.memoryBytes;
+  return hasRoom && suits(allocation.nodes[position] as NodeState, task);
+}
+
+/** The position of the node that fits and is avoided least, and of those the least loaded. */
+function leastAvoided(allocation: Allocation, task: PendingTask): number {
+  let best = { position: -1, rank: Infinity, load: Infinity };
+  for (const [position, { nodeId }] of allocation.nodes.entries()) {
+    if (!fits(allocation, position, task)) continue;
+    const rank = task.avoid?.lastIndexOf(nodeId) ?? -1;
+    const { load } = leafAt(allocation, position);
+    if ((rank - best.rank || load - best.load) < 0) best = { position, rank, load };
+  }
+  return best.position;
 }
 
 /** Adds the task's request to what the node uses, and binds the task's claims to the node. */
@@ -96,8 +110,9 @@ function rememberObstacles(
   return (task) => {
     if (placed !== allocation.placed.length) known.clear();
     placed = allocation.placed.length;
-    const { request, placement, claims } = task;
-    const key = JSON.stringify([request.cpuMillicores, request.memoryBytes, placement, claims]);
+    const { request, placement, claims, needs } = task;
+    const { cpuMillicores, memoryBytes } = request;
+    const key = JSON.stringify([cpuMillicores, memoryBytes, placement, claims, needs]);
     const reasons = known.get(key) ?? obstaclesTo(allocation, task);
     known.set(key, reasons);
     return reasons;

@@ -19,6 +19,7 @@ export type UnplacedReason =
       readonly key: string;
       readonly found?: string;
     }
+  | { readonly reason: "notOffered"; readonly nodes: number; readonly need: string }
   /** Not enough cpu is free. */
   | { readonly reason: "cpu"; readonly nodes: number }
   | { readonly reason: "memory"; readonly nodes: number };
@@ -51,6 +52,8 @@ function explainReason(reason: UnplacedReason): string {
       return reason.found === undefined
         ? `${nodes} ${one ? "has" : "have"} no label ${reason.key}`
         : `${nodes} ${one ? "has" : "have"} ${reason.key}=${reason.found}`;
+    case "notOffered":
+      return `${nodes} ${one ? "does" : "do"} not offer ${reason.need}`;
     case "cpu":
       return `${nodes} ${one ? "lacks" : "lack"} cpu`;
     case "memory":

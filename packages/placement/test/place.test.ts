@@ -252,3 +252,35 @@ describe("a programming mistake is thrown with what is wrong", () => {
     expect(() => placeTasks(pending, nodes)).toThrow(new RangeError(message));
   });
 });
+
+describe("needs", () => {
+  const nodes = [node("a"), cpu("b", 1000, { offers: ["folder x", "network y"] })];
+
+  it("a task goes to a node that offers all of them", () => {
+    const tasks = [task("t1", { needs: ["folder x", "network y"] }), task("t2")];
+    expect(placed(tasks, nodes)).toBe("t1:b t2:a");
+  });
+
+  it("each node is named with the first that it lacks", () => {
+    const { unplaced } = placeTasks([task("t1", { needs: ["folder x", "folder z"] })], nodes);
+    expect(explainUnplaced(unplaced[0]?.reasons ?? [])).toBe(
+      "2 nodes: 1 does not offer folder x, 1 does not offer folder z",
+    );
+  });
+
+  it("they hold for the node of a claim too", () => {
+    const pinned = task("t1", { claims: ["c"], needs: ["folder x"] });
+    expect(placeTasks([pinned], [node("a", { claims: ["c"] })]).assignments).toEqual([]);
+  });
+});
+
+it.each([
+  [["a"], "b"],
+  [["a", "b"], "c"],
+  [["c", "a", "b"], "c"],
+  [["a", "c", "b", "a"], "c"],
+  [["b", "c"], "a"],
+])("a task that avoids %j goes to %s", (avoid, nodeId) => {
+  const nodes = [cpu("a", 0), cpu("b", 500), cpu("c", 1000), cpu("full", 2000)];
+  expect(placed([task("t1", { avoid })], nodes)).toBe(`t1:${nodeId}`);
+});
