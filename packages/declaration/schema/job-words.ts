@@ -48,6 +48,14 @@ const jobTemplate: MapWords = {
     description: "Persistent volumes. A volume is created on first use, on that node.",
     examples: [[{ claim: "data", target: "/data" }]],
   },
+  hostFolders: {
+    description: "Folders that a host's policy offers. The Job waits for a node that has them all.",
+    examples: [[{ name: "photos", target: "/photos", readOnly: true }]],
+  },
+  networks: {
+    description: "Container networks that a host's policy offers, in place of the default network.",
+    examples: [["database"]],
+  },
   backoffLimit: {
     description: "The number of retries after a failure. With 0 there is only one attempt.",
     examples: [0, 2],
@@ -231,6 +239,7 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
     target,
     readOnly,
   },
+  "host folder": { name: name("The folder's name in the host's policy"), target, readOnly },
   "backoff None": { kind: { description: "Retry immediately.", examples: ["None"] } },
   "backoff Constant": {
     kind: { description: "Wait the same time after each failure.", examples: ["Constant"] },

@@ -193,6 +193,11 @@ function templateModel() {
     secrets: fc.uniqueArray(secret, { maxLength: 3, selector: ({ name, file = name }) => file }),
     placement: fc.array(fc.record({ key: labels(), operator, value: labels() }), { maxLength: 3 }),
     volumeClaims: mounts,
+    // No other generated target has a dot.
+    hostFolders: fc
+      .uniqueArray(labels(), { maxLength: 2 })
+      .map((names) => names.map((name) => ({ name, target: `/host.${name}` }))),
+    networks: fc.uniqueArray(labels(), { maxLength: 2 }),
     backoffLimit: fc.nat(10_000),
     backoff: backoffs(),
     activeDeadlineSeconds: seconds(),

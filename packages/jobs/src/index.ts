@@ -46,6 +46,7 @@ export type {
   Backoff,
   FailurePolicy,
   FailureRule,
+  HostFolder,
   ImagePullPolicy,
   JobPolicy,
   JobSpec,

@@ -358,3 +358,29 @@ describe("a failure policy", () => {
     expect(jobAfter(state, stopped("09:05", 0)).status).toBe("succeeded");
   });
 });
+
+describe("a failure of the worker", () => {
+  const failWorker = (spec: Partial<JobPolicy>, times: number) => {
+    let state = atlas(spec);
+    for (let i = 1; i <= times; i += 1) {
+      const report = { taskId: `t${i}`, status: "failed", isWorkerError: true } as const;
+      state = after(state, { type: "taskReported", at: at("09:00") + i, ...report });
+    }
+    return state;
+  };
+  const failFast = { action: "Fail", onExitCodes: { in: [1] } } as const;
+
+  it.each([
+    [{}, 10, { status: "pending", attempts: 1, ignoredFailures: 10 }],
+    [{}, 11, { status: "failed", reason: "backoffLimit" }],
+    [{ failurePolicy: { rules: [failFast] } }, 1, { status: "pending", attempts: 1 }],
+    [{ failurePolicy: { rules: [], maxIgnored: 0 } }, 1, { status: "failed" }],
+  ])("with %j, %i times, leaves %j", (spec, times, job) => {
+    expect(failWorker({ backoffLimit: 0, ...spec }, times).job).toMatchObject(job);
+  });
+
+  it("is retried without a backoff", () => {
+    const { tasks } = failWorker({ backoff: { kind: "Constant", delaySeconds: 60 } }, 1);
+    expect(tasks.map(({ notBefore }) => notBefore)).toEqual([undefined, undefined]);
+  });
+});

@@ -80,6 +80,13 @@ function workOf(reporter: Reporter, path: Path, name: string, template: JobTempl
       help: "write the program as entrypoint or command",
     });
   }
+  for (const field of ["hostFolders", "networks"] as const) {
+    if (!template[field]?.length) continue;
+    reporter.refuse("kubernetes.no-equal", [...path, field], {
+      message: `${field} names what a host's policy offers, and Kubernetes has no such policy`,
+      help: `remove ${field}, and add a hostPath volume or a Service to the exported Job`,
+    });
+  }
   const storage = [
     secretVolume(reporter, path, template),
     ...claimVolumes(reporter, path, template),

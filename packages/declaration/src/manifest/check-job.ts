@@ -11,7 +11,7 @@ import {
   checkPlacementWord,
   MAX_SCHEDULE_NAME,
 } from "../values/names.ts";
-import { isWithin } from "../values/paths.ts";
+import { checkTarget, isWithin } from "../values/paths.ts";
 import { DEFAULT_REQUESTS, readQuantity } from "../values/quantity.ts";
 import {
   checkCommand,
@@ -86,9 +86,51 @@ function checkTemplate(findings: Findings, path: Path, template: JobTemplate): v
       findings.add([...path, "volumeClaims", index, "target"], coversSecrets(target));
     });
   }
+  checkHostFolders(findings, path, template);
+  checkNetworks(findings, [...path, "networks"], template.networks);
   template.failurePolicy?.rules.forEach((rule, index) => {
     checkFailureRule(findings, [...path, "failurePolicy", "rules", index], rule);
   });
+}
+
+/** No mount lies in a host folder, where a link could redirect it, and none lies around one. */
+function checkHostFolders(findings: Findings, path: Path, template: JobTemplate): void {
+  const { hostFolders = [], volumeClaims = [], secrets = [] } = template;
+  const targets = volumeClaims.map(({ target }) => target);
+  if (secrets.length > 0) targets.push(SECRETS_FOLDER);
+  hostFolders.forEach(({ name, target }, index) => {
+    const place = [...path, "hostFolders", index];
+    findings.add([...place, "name"], checkOfferName(name, "a host folder's name"));
+    if (findings.add([...place, "target"], checkTarget(target))) return;
+    const other = targets.find((one) => isWithin(one, target) || isWithin(target, one));
+    targets.push(target);
+    if (other === undefined) return;
+    findings.add([...place, "target"], {
+      code: "volume.target",
+      message: `a host folder's target must be apart from the other mount at ${other}`,
+      found: quote(target),
+      help: "use paths side by side, such as /source and /backups",
+    });
+  });
+}
+
+function checkNetworks(findings: Findings, path: Path, networks: readonly string[] = []): void {
+  networks.forEach((name, index) => {
+    if (findings.add([...path, index], checkOfferName(name, "a network's name"))) return;
+    if (networks.indexOf(name) === index) return;
+    findings.add([...path, index], {
+      code: "name.duplicate",
+      message: "this network is listed twice",
+      found: quote(name),
+      help: "remove one of the two",
+    });
+  });
+}
+
+function checkOfferName(name: string, what: string): Problem | undefined {
+  const problem = checkLabel(name, what);
+  if (problem === undefined || !name.includes("/")) return problem;
+  return { ...problem, help: "use a name that the host's policy offers; a Job cannot name a path" };
 }
 
 /** Checks that each limit is `none`, or a quantity no smaller than the request. */

@@ -77,6 +77,7 @@ const CRONJOB = {
 const ITEMS: Readonly<Record<string, unknown>> = {
   secrets: { key: "value" },
   volumeClaims: { readOnly: false },
+  hostFolders: { readOnly: false },
   volumes: { readOnly: false },
 };
 

@@ -159,6 +159,12 @@ const jobTemplate = {
       }),
     ),
   ),
+  hostFolders: v.optional(
+    v.array(
+      closedMap("host folder", { name: nonEmpty, target: nonEmpty, readOnly: v.optional(flag) }),
+    ),
+  ),
+  networks: v.optional(v.array(nonEmpty)),
   backoffLimit: v.optional(whole(0, 10_000)),
   backoff: v.optional(backoff),
   activeDeadlineSeconds: v.optional(whole(1, MAX_SECONDS)),

@@ -107,7 +107,7 @@ function finish<S extends JobPolicy>(
   const decision: RetryDecision =
     ending.status === "failed" && ending.isPermanent
       ? { retry: false, reason: "failurePolicy" }
-      : decideRetry(state.job, ended, at);
+      : decideRetry(state.job, ended, at, ending.status === "failed" && ending.isWorkerError);
   if (decision.retry === false) {
     job.status = "failed";
     job.reason = decision.reason;
@@ -136,7 +136,7 @@ function effectiveEnding(
   report: TaskEnding,
 ): Exclude<TaskEnding, { status: "removed" }> {
   if (task.desiredStatus === "removed") {
-    return { ...report, status: "failed", reason: "deadlineExceeded" };
+    return { ...report, status: "failed", reason: "deadlineExceeded", isWorkerError: false };
   }
   return report.status === "removed" ? { status: "failed" } : report;
 }

@@ -21,6 +21,11 @@ export type TaskEnding =
       readonly reason?: FailureReason | undefined;
       /** Fails the Job without a retry, like a failure rule with the action `Fail`. */
       readonly isPermanent?: boolean | undefined;
+      /**
+       * The worker failed, not the work. Like a first failure rule with the action `Ignore`, so
+       * `maxIgnored` applies. `isPermanent` takes precedence.
+       */
+      readonly isWorkerError?: boolean | undefined;
       readonly message?: string | undefined;
     }
   | { readonly status: "removed" };

@@ -106,6 +106,13 @@ export interface VolumeClaim {
   readonly readOnly?: boolean | undefined;
 }
 
+/** A folder that a host offers under this name, and the path in the container for it. */
+export interface HostFolder {
+  readonly name: string;
+  readonly target: string;
+  readonly readOnly?: boolean | undefined;
+}
+
 /** A container that runs to completion. */
 export interface JobSpec
   extends Omit<JobPolicy, "ttlSecondsAfterSucceeded" | "ttlSecondsAfterFailed"> {
@@ -122,4 +129,7 @@ export interface JobSpec
   readonly secrets?: readonly SecretReference[] | undefined;
   readonly placement?: readonly PlacementConstraint[] | undefined;
   readonly volumeClaims?: readonly VolumeClaim[] | undefined;
+  readonly hostFolders?: readonly HostFolder[] | undefined;
+  /** The names of container networks that a host offers. They replace the default network. */
+  readonly networks?: readonly string[] | undefined;
 }

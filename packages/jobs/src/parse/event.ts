@@ -68,13 +68,14 @@ function shapeOfEvent(): Check {
   const request = mapOf(head);
   const report = { ...head, taskId: text, status: text };
   const begun = mapOf(report, { containerId: text });
+  const causes = { isPermanent: flag, isWorkerError: flag };
   return variantOf("type", {
     taskAssigned: mapOf({ ...head, taskId: text, nodeId: text }),
     taskReported: variantOf("status", {
       running: begun,
       healthy: begun,
       stopped: mapOf(report, { exitCode, message }),
-      failed: mapOf(report, { exitCode, reason: failureReason, message, isPermanent: flag }),
+      failed: mapOf(report, { exitCode, reason: failureReason, message, ...causes }),
       removed: mapOf(report),
     }),
     cancelRequested: request,

@@ -9,17 +9,22 @@ export type RetryDecision =
   | { readonly retry: false; readonly reason: JobReason };
 
 /** What follows a failed attempt. Checks the deadline, the failure rules, then the retry limit. */
-export function decideRetry(job: Job<JobPolicy>, failed: Task, at: Instant): RetryDecision {
+export function decideRetry(
+  job: Job<JobPolicy>,
+  failed: Task,
+  at: Instant,
+  isWorkerError = false,
+): RetryDecision {
   const deadline = deadlineOf(job);
   if (deadline !== undefined && at >= deadline) {
     return { retry: false, reason: "deadlineExceeded" };
   }
   const policy = job.spec.failurePolicy;
+  const mayIgnore = job.ignoredFailures < (policy?.maxIgnored ?? 10);
+  if (isWorkerError && mayIgnore) return { retry: "ignored" };
   const rule = policy?.rules.find((candidate) => matchesRule(candidate, failed));
   if (rule?.action === "Fail") return { retry: false, reason: "failurePolicy" };
-  if (rule?.action === "Ignore" && job.ignoredFailures < (policy?.maxIgnored ?? 10)) {
-    return { retry: "ignored" };
-  }
+  if (rule?.action === "Ignore" && mayIgnore) return { retry: "ignored" };
   if (job.attempts > (job.spec.backoffLimit ?? 0)) return { retry: false, reason: "backoffLimit" };
   return { retry: "counted" };
 }
