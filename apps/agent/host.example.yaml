@@ -26,6 +26,13 @@ bound:
     cpu: "2"
     pids: 512
 
+# What Jobs may ask for by name; nothing if left out. See docs/fleet/host-offers.md.
+# offers:
+#   folders:
+#     photos: { path: /srv/photos, uid: 1000, gid: 1000 }
+#     backups: { path: /var/backups/photos, writable: true }
+#   networks: { database: shop_default }
+
 # For images of every kind of container alike.
 # registryCredentials:
 #   ghcr.io: {username: atlas, password: secret}

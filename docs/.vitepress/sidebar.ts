@@ -27,7 +27,8 @@ const sections: readonly Section[] = [
   {
     text: "Fleet",
     folders: ["fleet", "operate"],
-    order: `quickstart install operations import containers secrets access security monitoring
+    order: `quickstart install operations import containers host-offers secrets
+      access security monitoring
       webhooks time-zones outages backup upgrade troubleshooting`,
   },
   { text: "Pure packages", folders: ["pure"], order: "cron jobs concurrency declaration" },

@@ -47,6 +47,12 @@ groups:
         annotations:
           summary: "Node {{ $labels.name }} is unreachable"
           description: "mesh status shows the cause and what to do."
+      - alert: MeshNodeUnhealthy
+        expr: max by (namespace, name) (mesh_problems{kind="unhealthy"}) > 0
+        for: 1m
+        annotations:
+          summary: "Node {{ $labels.name }} cannot run work"
+          description: "mesh status shows the cause and what to do."
       - alert: MeshNodeLost
         expr: max by (namespace, name) (mesh_problems{kind="lost"}) > 0
         annotations:

@@ -9,6 +9,7 @@ const text = v.pipe(v.string(), v.nonEmpty());
 const path = v.pipe(v.string(), v.startsWith("/"));
 const seconds = v.pipe(v.number(), v.minValue(0));
 const whole = v.pipe(v.number(), v.safeInteger(), v.minValue(1));
+const id = v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(2 ** 31 - 1));
 const cpu = v.pipe(
   v.string(),
   v.check(
@@ -60,6 +61,22 @@ const hostFileSchema = v.strictObject({
           fileBytes: v.optional(whole),
         }),
       ),
+    }),
+  ),
+  offers: v.optional(
+    v.strictObject({
+      folders: v.optional(
+        v.record(
+          text,
+          v.strictObject({
+            path,
+            writable: v.optional(v.boolean()),
+            uid: v.optional(id),
+            gid: v.optional(id),
+          }),
+        ),
+      ),
+      networks: v.optional(v.record(text, text)),
     }),
   ),
   registryCredentials: v.optional(

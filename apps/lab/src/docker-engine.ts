@@ -18,6 +18,8 @@ export interface DockerEngine extends Stoppable {
   readonly docker: Docker;
   /** Ends the daemon as a crash would, and starts it again on the same data. */
   readonly restart: () => Promise<void>;
+  /** Suspends the daemon. Returns the function that lets it continue. */
+  readonly freeze: () => () => void;
 }
 
 interface Bridge {
@@ -52,6 +54,10 @@ export async function startDockerEngine(): Promise<DockerEngine> {
     restart: async () => {
       await daemon.stop();
       daemon = await start();
+    },
+    freeze: () => {
+      process.kill(daemon.pid, "SIGSTOP");
+      return () => void process.kill(daemon.pid, "SIGCONT");
     },
     stop: async () => {
       if (!daemon.exited()) await removeContainers(docker);

@@ -12,9 +12,9 @@ import { count, exitCode, instant, list, name, stringMap, text } from "./fields.
 
 /**
  * The version of these messages that this release's agent understands. Agents refuse unknown
- * fields, so the server sends those of version 2 only to a node that has registered with it.
+ * fields, so the server sends those of a later version only to a node that has registered with it.
  */
-export const AGENT_PROTOCOL = 2;
+export const AGENT_PROTOCOL = 3;
 
 const limit = v.union([count, v.literal("none")]);
 const toleranceSeconds = v.pipe(v.number(), v.minValue(0), v.maxValue(86_400));
@@ -23,6 +23,12 @@ const toleranceSeconds = v.pipe(v.number(), v.minValue(0), v.maxValue(86_400));
 export const engineSchema = v.strictObject({
   kind: v.picklist(["docker", "podman", "raw-exec", "simulated"]),
   version: text,
+});
+
+/** What the host's policy lets Jobs ask for. Only the names leave the host. */
+const offersSchema = v.strictObject({
+  folders: list(v.strictObject({ name, writable: v.boolean() }), 1000),
+  networks: list(name, 1000),
 });
 
 /** `POST /v1/agent/register`: adds the node or updates its data. It is safe to repeat. */
@@ -35,6 +41,8 @@ export const registerRequestSchema = v.strictObject({
   zoneData: text,
   /** 1 if absent. */
   protocol: v.optional(v.pipe(count, v.minValue(1), v.maxValue(1000))),
+  /** Version 3. */
+  offers: v.optional(offersSchema),
 });
 
 /** How far the node has applied its declaration. A failed or skipped run does not change it. */
@@ -46,6 +54,8 @@ export const nodeStatusSchema = v.strictObject({
     v.strictObject({ module: name, key: v.optional(text), code: text, message: text }),
     200,
   ),
+  /** Why the node cannot run work now, such as a stopped engine or a full disk. Version 3. */
+  unhealthy: v.optional(text),
 });
 
 /** `POST /v1/agent/heartbeat`: renews the node's lease and sends its status. */
@@ -251,6 +261,11 @@ export const taskAssignmentSchema = v.strictObject({
     volumeClaims: v.optional(
       v.array(v.strictObject({ claim: name, target: text, readOnly: v.optional(v.boolean()) })),
     ),
+    /** Version 3, like `networks`. */
+    hostFolders: v.optional(
+      v.array(v.strictObject({ name, target: text, readOnly: v.optional(v.boolean()) })),
+    ),
+    networks: v.optional(v.array(name)),
   }),
 });
 

@@ -111,6 +111,7 @@ export interface NodeView {
   readonly engine: Engine;
   readonly agentVersion: string;
   readonly zoneData: string;
+  /** Its lease holds, and `status` does not say that it is unhealthy. */
   readonly ready: boolean;
   /** The node gets no new tasks. */
   readonly cordoned?: boolean;
@@ -119,6 +120,11 @@ export interface NodeView {
   /** The generation of the newest declaration for the node. `status` says if it is applied. */
   readonly generation: number;
   readonly status?: NodeStatus;
+  /** Absent if its policy offers no folder and no network. */
+  readonly offers?: {
+    readonly folders: readonly { readonly name: string; readonly writable: boolean }[];
+    readonly networks: readonly string[];
+  };
 }
 
 /** With this token new nodes can join, until it expires. */

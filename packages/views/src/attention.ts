@@ -39,6 +39,7 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
     overdue: `has been overdue since ${since}`,
     unreachable: `is unreachable, last seen ${since}`,
     lost: `is lost, last seen ${since}`,
+    unhealthy: `has been unable to run work since ${since}`,
     node: "cannot apply a module",
     container: `failed ${span}`,
   };

@@ -26,6 +26,8 @@ interface RunOptions {
   readonly attemptDeadlineSeconds?: string;
   readonly secret?: readonly string[];
   readonly volume?: readonly string[];
+  readonly folder?: readonly string[];
+  readonly network?: readonly string[];
   readonly on?: readonly string[];
   readonly detach: boolean;
   readonly onSignal: SignalChoice;
@@ -61,6 +63,8 @@ export function addRunCommand(program: Command, s: Surroundings): void {
     .option("--attempt-deadline, --attempt-deadline-seconds <time>", "timeout for each attempt")
     .option("--secret <name[/key]>", "a secret, mounted at $MESH_SECRETS/NAME", several)
     .option("-v, --volume <claim:path[:ro]>", "a volume claim and where it is mounted", several)
+    .option("--folder <name:path[:ro]>", "a folder that a host offers, and its mount", several)
+    .option("--network <name>", "a container network that a host offers", several)
     .option(...onOption)
     .option("-d, --detach", "print the Job's name and leave it running", false)
     .addOption(signalOption())
@@ -156,6 +160,8 @@ function changesOf(base: JobManifest, options: RunOptions, s: Surroundings): Par
     attemptDeadlineSeconds: secondsOf(each, "--attempt-deadline"),
     secrets: added(base.secrets, secret.map(secretOf)),
     volumeClaims: added(base.volumeClaims, volume.map(volumeOf)),
+    hostFolders: added(base.hostFolders, (options.folder ?? []).map(folderOf)),
+    networks: added(base.networks, options.network ?? []),
     placement: added(base.placement, on.map(parseConstraint)),
   });
 }
@@ -203,10 +209,19 @@ function secretOf(text: string) {
 }
 
 function volumeOf(text: string) {
-  const [, claim, target, readOnly] = /^([^:/]+):(\/[^:]*)(:ro)?$/.exec(text) ?? [];
-  if (claim !== undefined && target !== undefined) {
-    return { claim, target, ...(readOnly === undefined ? {} : { readOnly: true }) };
+  const { name: claim, ...mount } = mountOf(text, "--volume", "CLAIM");
+  return { claim, ...mount };
+}
+
+const folderOf = (text: string) => mountOf(text, "--folder", "NAME");
+
+function mountOf(text: string, flag: string, source: string) {
+  const [, name, target, readOnly] = /^([^:/]+):(\/[^:]*)(:ro)?$/.exec(text) ?? [];
+  if (name !== undefined && target !== undefined) {
+    return { name, target, ...(readOnly === undefined ? {} : { readOnly: true }) };
   }
-  const help = "name a volume claim, for example --volume data:/data, not a folder of this machine";
-  throw badInput("usage.volume", `--volume: ${JSON.stringify(text)} is not CLAIM:PATH`, help);
+  const help =
+    "name a volume claim, as in --volume data:/data, or a folder that a host's policy offers, " +
+    "as in --folder photos:/photos:ro; a Job cannot name a path of a machine";
+  throw badInput("usage.volume", `${flag}: ${JSON.stringify(text)} is not ${source}:PATH`, help);
 }

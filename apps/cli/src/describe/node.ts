@@ -19,11 +19,14 @@ export function nodeLines(
   const lease = view.leaseExpiresAt;
   const labels = Object.entries(view.labels).map(([key, value]) => `${key}=${value}`);
   const problems = view.status?.problems ?? [];
+  const unhealthy = lease > context.s.now() ? view.status?.unhealthy : undefined;
+  const { folders = [], networks = [] } = view.offers ?? {};
+  const folderNames = folders.map(({ name, writable }) => name + (writable ? "" : " (read-only)"));
   return [
     ...fieldLines(
       [
         ["name", view.node],
-        ["ready", view.ready ? "yes" : "no: its lease has expired"],
+        ["ready", view.ready ? "yes" : `no: ${unhealthy ?? "its lease has expired"}`],
         ["cordoned", view.cordoned ? "yes: it gets no new tasks" : undefined],
         ["current", currentText(view)],
         ["generation", view.generation],
@@ -32,6 +35,8 @@ export function nodeLines(
         ["agent", view.agentVersion],
         ["zone data", view.zoneData],
         ["labels", labels.join(", ")],
+        ["folders", folderNames.join(", ") || undefined],
+        ["networks", networks.join(", ") || undefined],
         ["cpu", cpuText(view.used, view.capacity)],
         ["memory", memoryText(view.used, view.capacity)],
         ["modules", view.modules.join(", ")],

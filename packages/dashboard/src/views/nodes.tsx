@@ -23,6 +23,7 @@ interface Node {
         readonly applied: boolean;
         readonly current: boolean;
         readonly problems: readonly { readonly message: string }[];
+        readonly unhealthy?: string | undefined;
       }
     | undefined;
 }
@@ -84,9 +85,13 @@ function Containers() {
   );
 }
 
+const isAway = ({ ready, status, leaseExpiresAt }: Node): boolean =>
+  !ready && (status?.unhealthy === undefined || leaseExpiresAt <= Date.now());
+
 /** The most important fact about a node, in words. */
-function stateOf({ ready, cordoned, status, generation }: Node): readonly [string, string] {
-  if (!ready) return ["failed", "away"];
+function stateOf(node: Node): readonly [string, string] {
+  const { ready, cordoned, status, generation } = node;
+  if (!ready) return ["failed", isAway(node) ? "away" : "unhealthy"];
   if (status !== undefined && status.problems.length > 0) return ["failed", "has a problem"];
   if (status === undefined || status.generation < generation || !status.applied) {
     return ["running", "updating"];
@@ -95,7 +100,7 @@ function stateOf({ ready, cordoned, status, generation }: Node): readonly [strin
 }
 
 function One({ node }: { readonly node: Node }) {
-  const { node: name, capacity, used, engine, modules, status, ready, leaseExpiresAt } = node;
+  const { node: name, capacity, used, engine, modules, status, leaseExpiresAt } = node;
   const [kind, words] = stateOf(node);
   const gib = (bytes: number): string => `${(bytes / 2 ** 30).toFixed(1)} GiB`;
   return (
@@ -107,7 +112,8 @@ function One({ node }: { readonly node: Node }) {
           {engine.kind} {engine.version}
         </span>
       </header>
-      {ready ? null : (
+      {status?.unhealthy && <p class="bad">It gets no new Jobs: {status.unhealthy}.</p>}
+      {isAway(node) && (
         <p class="bad">
           No heartbeat since its lease expired, <Ago at={iso(leaseExpiresAt)} />.
         </p>

@@ -28,6 +28,12 @@ export const MIGRATIONS: readonly Migration[] = [
     `update ${of("nodes")} set is_lost = not is_ready`,
   ],
   problemTables,
+  // A node reports what its policy offers, and why it cannot run work.
+  ({ of }) => [
+    `alter table ${of("nodes")} add column offers text`,
+    `alter table ${of("nodes")} add column unhealthy text`,
+    `alter table ${of("nodes")} add column unhealthy_at bigint`,
+  ],
 ];
 
 /** Brings the fleet's tables up to date. */

@@ -44,6 +44,9 @@ export const NODE: Columns = [
   ["status", "status", "text"],
   ["generation", "generation", "bigint"],
   ["declaration", "declaration", "text"],
+  ["offers", "offers", "text"],
+  ["unhealthy", "unhealthy", "text"],
+  ["unhealthyAt", "unhealthy_at", "bigint"],
 ];
 
 export const EVENT: Columns = [
@@ -96,7 +99,7 @@ export const HAPPENING: Columns = [
   ["reason", "reason", "text"],
 ];
 
-/** A node as it is stored; labels, engine, status and declaration are JSON. */
+/** A node as it is stored; labels, engine, status, declaration and offers are JSON. */
 export interface NodeRecord {
   readonly name: string;
   readonly labels: string;
@@ -124,4 +127,8 @@ export interface NodeRecord {
   /** The number of the newest declaration for it. */
   readonly generation: number;
   readonly declaration: string;
+  readonly offers?: string | undefined;
+  /** Why it cannot run work, as its last heartbeat said, and since when it has said so. */
+  readonly unhealthy?: string | undefined;
+  readonly unhealthyAt?: number | undefined;
 }

@@ -2,7 +2,7 @@ import type { JobSpec } from "@mesh/jobs";
 import type { TaskAssignment } from "@mesh/protocol";
 import { factsOf, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";
 import type { NodeRecord } from "../db/tables.ts";
-import { fieldsNeedingCurrentAgent, limitsOf } from "../model/agent-features.ts";
+import { limitsOf, unsupportedFields } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
 import { demandOf, nameOf, specOfRecord } from "../model/job-spec.ts";
@@ -28,7 +28,7 @@ export async function assignmentsOf(
     // A task that runs needs nothing more, and its agent would stop it if it were not listed.
     const hasStarted = state.tasks.at(-1)?.startedAt !== undefined;
     // Placement avoids older agents, but an agent can be downgraded while it has a task.
-    const unsupported = protocol >= 2 ? [] : fieldsNeedingCurrentAgent(spec);
+    const unsupported = unsupportedFields(spec, protocol);
     if (unsupported.length > 0 && !hasStarted) {
       const message = `the node's agent does not support ${unsupported.join(", ")}; upgrade it`;
       await failStart(fleet, record, state, message);
@@ -41,7 +41,8 @@ export async function assignmentsOf(
     }
     const secrets = "missing" in found ? [] : found.values;
     const assignment = assignmentOf(record, state, { spec, secrets });
-    assignments.push(protocol >= 2 ? withVersion2(assignment, record, spec) : assignment);
+    const second = protocol >= 2 ? withVersion2(assignment, record, spec) : assignment;
+    assignments.push(protocol >= 3 ? withVersion3(second, spec) : second);
   }
   return assignments;
 }
@@ -110,4 +111,9 @@ function withVersion2(
       limits: limitsOf(spec.resources),
     },
   };
+}
+
+function withVersion3(assignment: TaskAssignment, spec: JobSpec): TaskAssignment {
+  const [hostFolders, networks] = [spec.hostFolders?.slice(), spec.networks?.slice()];
+  return { ...assignment, work: { ...assignment.work, hostFolders, networks } };
 }

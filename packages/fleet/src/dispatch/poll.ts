@@ -5,7 +5,7 @@ import type { NodeRecord } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { refreshDeclaration } from "../nodes/modules.ts";
-import { declarationOf, requireNode } from "../nodes/registry.ts";
+import { declarationOf, requireNode, takesTasks } from "../nodes/registry.ts";
 import { assignmentsOf } from "./assignments.ts";
 
 /** The timeout of a long poll. */
@@ -95,7 +95,7 @@ async function waitForChanges(
         const now = known ?? (await requireNode(fleet, node.name));
         known = undefined;
         // Placement uses the node's state at the start of the poll, so a change ends the poll.
-        const isSame = now.isCordoned === node.isCordoned && now.isReady === node.isReady;
+        const isSame = takesTasks(now) === takesTasks(node) && now.offers === node.offers;
         if (!isSame) isOver.abort();
         return changesFor(fleet, now, request);
       },

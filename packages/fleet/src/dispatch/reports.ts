@@ -102,7 +102,11 @@ async function transitionsOf(fleet: Fleet, node: string, reports: readonly TaskR
         const text = `runs on node ${node}${attempt === 1 ? "" : `, attempt ${attempt}`}`;
         fleet.feed.emit(jobEvent(record, "attempt.started", text, { node, attempt }));
       }
-      const event = parseJobEvent({ type: "taskReported", taskId: task.id, at, ...taskReport });
+      // Agents give this reason only if the container has not started.
+      const isNodeError = taskReport.status === "failed" && taskReport.reason === "engineError";
+      const cause = isNodeError && task.startedAt === undefined ? { isWorkerError: true } : {};
+      const reported = { type: "taskReported", taskId: task.id, at, ...taskReport, ...cause };
+      const event = parseJobEvent(reported);
       return [{ report, transition: { record, state, event } }];
     } catch {
       // Acknowledge it anyway, or the agent would resend it forever and block later reports.

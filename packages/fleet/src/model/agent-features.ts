@@ -1,7 +1,7 @@
 import { parseQuantity } from "@mesh/declaration";
 import type { JobSpec, Resources } from "@mesh/jobs";
 import type { Capacity, PlacementConstraint } from "@mesh/placement";
-import type { TaskAssignment } from "@mesh/protocol";
+import type { NodeView, TaskAssignment } from "@mesh/protocol";
 
 /** Keeps a Job off older agents. Manifests cannot use the key, because it has a colon. */
 export const CURRENT_AGENT: PlacementConstraint = {
@@ -15,16 +15,40 @@ export function agentLabel(protocol: number): Readonly<Record<string, string>> {
   return { [CURRENT_AGENT.key]: protocol >= 2 ? CURRENT_AGENT.value : "outdated" };
 }
 
-/** The fields of a Job that an agent of protocol version 1 would not honour. */
-export function fieldsNeedingCurrentAgent(
-  spec: Pick<JobSpec, "entrypoint" | "imagePullPolicy" | "resources">,
-): readonly string[] {
-  const { entrypoint, imagePullPolicy, resources } = spec;
-  const fields: string[] = [];
-  if (entrypoint !== undefined) fields.push("entrypoint");
-  if (imagePullPolicy === "Always" || imagePullPolicy === "Never") fields.push("imagePullPolicy");
-  if (limitsOf(resources) !== undefined) fields.push("resources.limits");
-  return fields;
+type Features = "entrypoint" | "imagePullPolicy" | "resources" | "hostFolders" | "networks";
+
+/** The fields of a Job that an agent of this protocol version would not honour. */
+export function unsupportedFields(spec: Pick<JobSpec, Features>, protocol: number): string[] {
+  const { entrypoint, imagePullPolicy, resources, hostFolders = [], networks = [] } = spec;
+  const fields: readonly [name: string, since: number, isUsed: boolean][] = [
+    ["entrypoint", 2, entrypoint !== undefined],
+    ["imagePullPolicy", 2, imagePullPolicy === "Always" || imagePullPolicy === "Never"],
+    ["resources.limits", 2, limitsOf(resources) !== undefined],
+    ["hostFolders", 3, hostFolders.length > 0],
+    ["networks", 3, networks.length > 0],
+  ];
+  return fields.filter(([, since, isUsed]) => isUsed && since > protocol).map(([name]) => name);
+}
+
+const folderOffer = (name: string, isWritable: boolean): string =>
+  `${isWritable ? "write access to " : ""}folder ${name}`;
+
+/** What a node must offer to run the Job, in the words that explain a wait. */
+export function needsOf({ hostFolders = [], networks = [] }: Pick<JobSpec, Features>): string[] {
+  const needs = [
+    ...hostFolders.map(({ name, readOnly }) => folderOffer(name, !readOnly)),
+    ...networks.map((name) => `network ${name}`),
+  ];
+  return [...new Set(needs)].sort();
+}
+
+/** The needs that a node with these offers meets. */
+export function needsMetBy(offers: NodeView["offers"]): readonly string[] {
+  const { folders = [], networks = [] } = offers ?? {};
+  const hostFolders = folders.flatMap(({ name, writable }) =>
+    [true, !writable].map((readOnly) => ({ name, target: "", readOnly })),
+  );
+  return needsOf({ hostFolders, networks });
 }
 
 /** The requests as numbers; 0 for an absent one. */

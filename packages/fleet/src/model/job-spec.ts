@@ -3,7 +3,7 @@ import { createJob, type JobSpec } from "@mesh/jobs";
 import type { Capacity, PlacementConstraint } from "@mesh/placement";
 import type { JobTemplate } from "@mesh/scheduler";
 import { newStoredJob, type StoredJob, type WorkSpec } from "@mesh/scheduler/control-plane";
-import { CURRENT_AGENT, fieldsNeedingCurrentAgent, requestOf } from "./agent-features.ts";
+import { CURRENT_AGENT, needsOf, requestOf, unsupportedFields } from "./agent-features.ts";
 
 /** What a task needs from its node. Tasks with equal demands are one kind of work. */
 export interface Demand {
@@ -12,22 +12,27 @@ export interface Demand {
   readonly placement: readonly PlacementConstraint[];
   /** Names of volume claims, in order. */
   readonly claims: readonly string[];
+  /** The host folders and networks that the node must offer. */
+  readonly needs: readonly string[];
 }
 
-/** The part of a Job's spec that is for the node. */
-type ContainerWork = Pick<
-  JobSpec,
-  | "image"
-  | "imagePullPolicy"
-  | "entrypoint"
-  | "disconnectToleranceSeconds"
-  | "command"
-  | "environment"
-  | "resources"
-  | "secrets"
-  | "placement"
-  | "volumeClaims"
->;
+/** The fields of a Job's spec that are for the node. */
+const CONTAINER_FIELDS = [
+  "image",
+  "command",
+  "environment",
+  "resources",
+  "secrets",
+  "placement",
+  "volumeClaims",
+  "entrypoint",
+  "imagePullPolicy",
+  "disconnectToleranceSeconds",
+  "hostFolders",
+  "networks",
+] as const;
+
+type ContainerWork = Pick<JobSpec, (typeof CONTAINER_FIELDS)[number]>;
 
 /** What each run of a schedule does, as the scheduler keeps it. */
 export function workOf(namespace: string, template: ManifestTemplate): JobTemplate {
@@ -46,32 +51,11 @@ export function newJob(namespace: string, spec: JobSpec, now: number): StoredJob
 
 /** Splits a complete spec into the scheduler's policy and the node's input. */
 function splitSpec(namespace: string, spec: Omit<JobSpec, "name">): JobTemplate {
-  const {
-    image,
-    command,
-    environment,
-    resources,
-    secrets,
-    placement,
-    volumeClaims,
-    entrypoint,
-    imagePullPolicy,
-    disconnectToleranceSeconds,
-    ...policy
-  } = spec;
-  const input = {
-    image,
-    command,
-    environment,
-    resources,
-    secrets,
-    placement,
-    volumeClaims,
-    entrypoint,
-    imagePullPolicy,
-    disconnectToleranceSeconds,
-  };
-  return { ...policy, work: kindOf(namespace, input), input, countsLost: true };
+  const policy: Partial<Record<keyof JobSpec, unknown>> = { ...spec };
+  for (const field of CONTAINER_FIELDS) delete policy[field];
+  const entries = CONTAINER_FIELDS.map((field) => [field, spec[field]]);
+  const input = Object.fromEntries(entries) as ContainerWork;
+  return { ...(policy as object), work: kindOf(namespace, input), input, countsLost: true };
 }
 
 /** The spec with its defaults filled in. */
@@ -99,6 +83,12 @@ type EncodedDemand = readonly [
   claims?: readonly string[],
 ];
 
+/**
+ * A need is encoded as a constraint on this label, which no node has. An older server then leaves
+ * the Job waiting, instead of running it without its folder.
+ */
+const NEED_KEY = "mesh:need";
+
 /** The longest kind that the scheduler's index accepts. */
 const LONGEST_KIND = 500;
 
@@ -109,8 +99,10 @@ const LONGEST_KIND = 500;
 function kindOf(namespace: string, work: ContainerWork): string {
   const { resources, placement = [], volumeClaims = [] } = work;
   const { cpuMillicores, memoryBytes } = requestOf(resources);
-  const agent = fieldsNeedingCurrentAgent(work).length > 0 ? [CURRENT_AGENT] : [];
-  const constraints = [...placement, ...agent].map(
+  const { hostFolders: _, networks: __, ...others } = work;
+  const agent = unsupportedFields(others, 1).length > 0 ? [CURRENT_AGENT] : [];
+  const needs = needsOf(work).map((value) => ({ key: NEED_KEY, operator: "equals", value }));
+  const constraints = [...placement, ...agent, ...needs].map(
     ({ key, operator, value }) => [key, operator === "equals" ? "=" : "!=", value] as const,
   );
   const claims = [...new Set(volumeClaims.map(({ claim }) => claim))].sort();
@@ -124,7 +116,7 @@ function kindOf(namespace: string, work: ContainerWork): string {
   const kind = JSON.stringify(encoded);
   if (kind.length <= LONGEST_KIND) return kind;
   throw new RangeError(
-    "placement and volumeClaims are too long: use fewer of them, or shorter names",
+    "placement, volumeClaims, hostFolders and networks are too long: use fewer or shorter names",
   );
 }
 
@@ -141,11 +133,14 @@ export function demandOf(kind: string): Demand {
   const demand: Demand = {
     namespace,
     request: { cpuMillicores, memoryBytes },
-    placement: placement.map(([key, is, value]) => ({
-      key,
-      operator: is === "=" ? "equals" : "not_equals",
-      value,
-    })),
+    needs: placement.flatMap(([key, , value]) => (key === NEED_KEY ? value : [])),
+    placement: placement
+      .filter(([key]) => key !== NEED_KEY)
+      .map(([key, is, value]) => ({
+        key,
+        operator: is === "=" ? "equals" : "not_equals",
+        value,
+      })),
     claims,
   };
   if (demands.size >= KNOWN_DEMANDS) demands.clear();

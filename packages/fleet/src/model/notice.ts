@@ -8,6 +8,7 @@ export const KINDS = [
   "waiting",
   "node-unreachable",
   "node-lost",
+  "node-unhealthy",
   "module-failed",
   "container-failed",
   "container-blocked",

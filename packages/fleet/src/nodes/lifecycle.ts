@@ -25,6 +25,7 @@ export async function registerNode(fleet: Fleet, request: RegisterRequest): Prom
     agentVersion,
     zoneData,
     protocol,
+    offers: request.offers && JSON.stringify(request.offers),
     ...renewal(fleet.settings, seenAt),
   };
   const known = await findNode(fleet, name);
@@ -34,6 +35,8 @@ export async function registerNode(fleet: Fleet, request: RegisterRequest): Prom
     const text = `${insertRows(database, database.table("nodes"), NODE)} on conflict do nothing`;
     await database.run(text, [{ columns: NODE, items: [node] }]);
   } else await updateNode(fleet, name, described);
+  // A poll of the node's previous agent must not get Jobs for what is no longer offered.
+  if (known !== undefined && known.offers !== described.offers) await database.notify("changes");
   leases.seen(name, seenAt);
   if (!known?.isReady) {
     const how = known === undefined ? "joins" : "is back";
@@ -49,15 +52,17 @@ export async function acceptHeartbeat(
 ): Promise<Lease> {
   const known = await requireNode(fleet, name);
   const seenAt = fleet.scheduler.now();
+  const { unhealthy } = status;
   await updateNode(fleet, name, {
     ...renewal(fleet.settings, seenAt),
     status: JSON.stringify(status),
+    unhealthy,
+    unhealthyAt: unhealthy === undefined ? undefined : (known.unhealthyAt ?? seenAt),
   });
   fleet.leases.seen(name, seenAt);
-  if (!known.isReady) {
-    await fleet.database.notify("changes");
-    fleet.feed.emit(nodeEvent(name, "node.joined", "is back"));
-  }
+  if (!known.isReady || unhealthy !== known.unhealthy) await fleet.database.notify("changes");
+  if (!known.isReady) fleet.feed.emit(nodeEvent(name, "node.joined", "is back"));
+  if (unhealthy !== known.unhealthy) fleet.feed.emit(healthEvent(name, unhealthy));
   for (const event of statusEvents(name, known.status, status)) fleet.feed.emit(event);
   return leaseFor(fleet.settings, known.protocol);
 }
@@ -74,6 +79,11 @@ function leaseFor(settings: FleetSettings, protocol: number): Lease {
   const { leaseSeconds, disconnectToleranceSeconds } = settings;
   if (protocol < 2) return { leaseSeconds, serverVersion };
   return { leaseSeconds, disconnectToleranceSeconds, serverVersion };
+}
+
+function healthEvent(node: string, unhealthy: string | undefined) {
+  if (unhealthy === undefined) return nodeEvent(node, "node.healthy", "is healthy again");
+  return nodeEvent(node, "node.unhealthy", `is unhealthy, and gets no new tasks: ${unhealthy}`);
 }
 
 /** The events for a changed status: the node became current, or has new problems. */

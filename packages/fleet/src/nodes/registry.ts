@@ -11,6 +11,15 @@ import { demandOf } from "../model/job-spec.ts";
 
 const nodeOf = (row: Row): NodeRecord => fromRow<NodeRecord>(NODE, row);
 
+/** Whether its lease holds and it can run work. */
+export const isWorking = (node: NodeRecord): boolean =>
+  node.isReady && node.unhealthy === undefined;
+
+export const takesTasks = (node: NodeRecord): boolean => isWorking(node) && !node.isCordoned;
+
+export const offersOf = ({ offers }: NodeRecord): NodeView["offers"] =>
+  readStored<NodeView["offers"]>(offers, undefined);
+
 export async function findNode({ database }: Fleet, name: string): Promise<NodeRecord | undefined> {
   const text = `select ${selectList(NODE)} from ${database.table("nodes")} where name = $1`;
   const [row] = await database.run(text, [name]);
@@ -66,6 +75,7 @@ export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
   return nodes.map((node): NodeView => {
     const { name, labels, cpuMillicores, memoryBytes, engine, seenAt } = node;
     const status = readStored<NodeStatus | undefined>(node.status, undefined);
+    const offers = offersOf(node);
     return {
       node: name,
       labels: readStored(labels, {}),
@@ -74,12 +84,13 @@ export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
       engine: readStored(engine, { kind: "simulated", version: "unknown" } as const),
       agentVersion: node.agentVersion,
       zoneData: node.zoneData,
-      ready: node.isReady,
+      ready: isWorking(node),
       ...(node.isCordoned ? { cordoned: true } : {}),
       leaseExpiresAt: Math.min(seenAt, scheduler.now()) + settings.leaseSeconds * 1000,
       modules: modules.flatMap((row) => (row.node === name ? [row.module as string] : [])),
       generation: node.generation,
       ...(status === undefined ? {} : { status: status }),
+      ...(offers === undefined ? {} : { offers }),
     };
   });
 }

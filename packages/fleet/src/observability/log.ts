@@ -87,6 +87,7 @@ const ERROR = /unreachable$/;
 const WARNING = new RegExp(
   `(${[
     "failed",
+    "unhealthy",
     "retried",
     "missed",
     "expired",

@@ -132,7 +132,7 @@ function createGauges(registry: Registry) {
     jobs: gauge("jobs", "Unfinished Jobs, capped at 10000 per kind", "namespace", "status"),
     oldest: gauge("jobs_waiting_seconds", "Wait time of the oldest waiting Job", "namespace"),
     overdue: gauge("schedules_overdue_seconds", "Delay of the most overdue schedule"),
-    nodes: gauge("nodes", "Nodes: ready, lost (or unreachable), or cordoned and ready", "state"),
+    nodes: gauge("nodes", "Nodes: ready, lost (or unreachable), unhealthy, or cordoned", "state"),
     capacity: gauge(
       "capacity",
       "Capacity of ready nodes: cpu in cores, memory in bytes",
@@ -151,14 +151,16 @@ async function readWork(fleet: Fleet, gauges: Gauges): Promise<readonly string[]
   const { run, table } = database;
   const now = scheduler.now();
   const nodes = await run(
-    `select name, is_ready as ready, is_cordoned as cordoned, cpu_millicores as cpu,
-      memory_bytes as memory from ${table("nodes")}`,
+    `select name, is_ready as ready, is_cordoned as cordoned, unhealthy,
+      cpu_millicores as cpu, memory_bytes as memory from ${table("nodes")}`,
     [],
   );
-  for (const state of ["ready", "lost", "cordoned"]) gauges.nodes.set({ state }, 0);
-  for (const { ready, cordoned, cpu, memory } of nodes) {
-    gauges.nodes.inc({ state: ready ? (cordoned ? "cordoned" : "ready") : "lost" });
-    if (!ready) continue;
+  for (const state of ["ready", "lost", "unhealthy", "cordoned"]) gauges.nodes.set({ state }, 0);
+  for (const { ready, cordoned, unhealthy, cpu, memory } of nodes) {
+    const usable = cordoned ? "cordoned" : "ready";
+    const state = ready ? (unhealthy === null ? usable : "unhealthy") : "lost";
+    gauges.nodes.inc({ state });
+    if (state !== usable) continue;
     gauges.capacity.inc({ resource: "cpu" }, (cpu as number) / 1000);
     gauges.capacity.inc({ resource: "memory" }, memory as number);
   }

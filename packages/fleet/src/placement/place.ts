@@ -1,17 +1,20 @@
-import { type NodeState, placeTasks } from "@mesh/placement";
-import { keyText, type StoredJob } from "@mesh/scheduler/control-plane";
+import { type NodeState, type PendingTask, placeTasks } from "@mesh/placement";
+import { keyText, readJob, type StoredJob } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
-import { agentLabel } from "../model/agent-features.ts";
+import { agentLabel, needsMetBy } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf } from "../model/job-ids.ts";
 import { type Demand, demandOf } from "../model/job-spec.ts";
-import { usedByNode } from "../nodes/registry.ts";
+import { listNodes, offersOf, takesTasks, usedByNode } from "../nodes/registry.ts";
 
 /** How many tasks get a node in one transaction. */
 const PAGE = 500;
 /** When to retry Jobs that another server has just locked. */
 const LOCKED_MS = 20;
+/** How long a retry waits for a node on which it has not failed, if that one is between polls. */
+const OTHER_NODE_MS = 2_000;
+const MAX_NODES = 10_000;
 
 /** Assigns due Jobs to nodes that can take them, longest wait first. */
 export async function placeJobs(
@@ -20,7 +23,7 @@ export async function placeJobs(
   rate: StartRate,
 ): Promise<{ readonly jobs: readonly StoredJob[]; readonly nextAt?: number | undefined }> {
   const { scheduler } = fleet;
-  const able = polling.filter(({ isReady, isCordoned }) => isReady && !isCordoned);
+  const able = polling.filter(takesTasks);
   if (able.length === 0) return { jobs: [] };
   const now = scheduler.now();
   const waiting = await scheduler.assignments.backlog();
@@ -37,22 +40,72 @@ export async function placeJobs(
   if (works.length === 0) return { jobs: [], nextAt };
   const limit = Math.min(PAGE, rate.available(now));
   if (limit === 0) return { jobs: [], nextAt: rate.nextAt(now) };
-  const jobs = await scheduler.assignments.assign({ works, limit }, (found) => {
-    const left = new Map<string, number>();
-    const allowed = found.filter(({ namespace }) => {
-      const count = (left.get(namespace) ?? room(namespace)) - 1;
-      left.set(namespace, count);
-      return count >= 0;
-    });
-    const tasks = allowed.map(({ work }, i) => taskOf({ work: String(i), ...demandOf(work) }));
-    return placeTasks(tasks, nodes).assignments.map(({ taskId, nodeId }) => ({
-      job: allowed[Number(taskId)] as StoredJob,
-      worker: nodeId,
-    }));
-  });
+  const choice: Choice = { nodes, room, now, hasHeld: false };
+  const assign = () =>
+    scheduler.assignments.assign({ works, limit }, (found) => chooseNodes(found, choice));
+  let jobs = await assign();
+  // The other nodes are read only for a retry that would return to a node on which it has failed.
+  if (jobs.length === 0 && choice.hasHeld) {
+    const all = (await listNodes(fleet, MAX_NODES)).filter(takesTasks);
+    choice.allNodes = await nodeStates(fleet, all, demands);
+    jobs = await assign();
+  }
   rate.take(jobs.length, now);
   remember(fleet, jobs);
   return { jobs, nextAt: jobs.length === 0 ? now + LOCKED_MS : nextAt };
+}
+
+interface Choice {
+  /** The nodes that are polling this server. */
+  readonly nodes: readonly NodeState[];
+  /** All nodes that take tasks, once they have been read. */
+  allNodes?: readonly NodeState[];
+  readonly room: (namespace: string) => number;
+  readonly now: number;
+  hasHeld: boolean;
+}
+
+/** Chooses a node for each Job that one can take, but holds back a retry that has a better one. */
+function chooseNodes(found: readonly StoredJob[], choice: Choice) {
+  const { nodes, allNodes, room, now } = choice;
+  const left = new Map<string, number>();
+  const allowed = found.filter(({ namespace }) => {
+    const count = (left.get(namespace) ?? room(namespace)) - 1;
+    left.set(namespace, count);
+    return count >= 0;
+  });
+  const tasks = allowed.map((job, i) => ({
+    ...taskOf({ work: String(i), ...demandOf(job.work) }),
+    ...retryOf(job),
+  }));
+  const hasBetterNode = (task: PendingTask, nodeId: string): boolean => {
+    const [best] = placeTasks([task], allNodes ?? []).assignments;
+    const rank = (node: string): number => task.avoid?.lastIndexOf(node) ?? -1;
+    return allNodes === undefined || (best !== undefined && rank(best.nodeId) < rank(nodeId));
+  };
+  return placeTasks(tasks, nodes).assignments.flatMap(({ taskId, nodeId }) => {
+    const [job, task] = [
+      allowed[Number(taskId)] as StoredJob,
+      tasks[Number(taskId)] as (typeof tasks)[number],
+    ];
+    const mayWait = task.avoid?.includes(nodeId) && now < task.dueAt + OTHER_NODE_MS;
+    if (!(mayWait && hasBetterNode(task, nodeId))) return { job, worker: nodeId };
+    choice.hasHeld = true;
+    return [];
+  });
+}
+
+/** The nodes of the Job's earlier attempts, in order, and since when this one is due. */
+function retryOf(job: StoredJob): { avoid?: readonly string[]; dueAt: number } {
+  if (job.version === 1) return { dueAt: 0 };
+  try {
+    const { tasks } = readJob(job);
+    const { createdAt = 0, notBefore = createdAt } = tasks.at(-1) ?? {};
+    return { avoid: tasks.flatMap(({ nodeId }) => nodeId ?? []), dueAt: notBefore };
+  } catch {
+    // It is reported when its assignment is built.
+    return { dueAt: 0 };
+  }
 }
 
 const REMEMBERED = 10_000;
@@ -71,11 +124,13 @@ export const taskOf = ({
   request,
   placement,
   claims,
+  needs,
   namespace,
 }: Demand & { work: string }) => ({
   taskId: work,
   request,
   placement,
+  needs,
   claims: claims.map((claim) => `${namespace}/${claim}`),
 });
 
@@ -96,7 +151,8 @@ export async function nodeStates(
     const { name, labels, cpuMillicores, memoryBytes } = node;
     return {
       nodeId: name,
-      isReady: node.isReady && !node.isCordoned,
+      isReady: takesTasks(node),
+      offers: needsMetBy(offersOf(node)),
       labels: { ...readStored(labels, {}), ...agentLabel(node.protocol) },
       capacity: { cpuMillicores, memoryBytes },
       used: used.get(name) ?? { cpuMillicores: 0, memoryBytes: 0 },

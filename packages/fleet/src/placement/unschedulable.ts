@@ -3,7 +3,7 @@ import { unqualified } from "../db/rows.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { demandOf } from "../model/job-spec.ts";
 import { jobEvent } from "../model/job-views.ts";
-import { listNodes } from "../nodes/registry.ts";
+import { isWorking, listNodes } from "../nodes/registry.ts";
 import { nodeStates, roomOfNamespaces, taskOf } from "./place.ts";
 
 export interface Wait {
@@ -22,7 +22,9 @@ export async function whyWaiting(
   const nodes = await listNodes(fleet, 10_000);
   const demands = works.map((work) => ({ work, ...demandOf(work) }));
   const states = await nodeStates(fleet, nodes, demands);
-  const cordoned = nodes.filter((node) => node.isReady && node.isCordoned).map(({ name }) => name);
+  const cordoned = nodes
+    .filter((node) => isWorking(node) && node.isCordoned)
+    .map(({ name }) => name);
   const uncordoned = states.map((state) =>
     cordoned.includes(state.nodeId) ? { ...state, isReady: true } : state,
   );

@@ -48,7 +48,7 @@ export async function findProblems(fleet: Fleet): Promise<readonly Problem[]> {
   const nodes = await listNodes(fleet, MAX_NODES);
   return [
     ...(await waitingProblems(fleet)),
-    ...nodes.flatMap((node) => (node.isReady ? [] : [silentNode(node)])),
+    ...nodes.flatMap((node) => (node.isReady ? unhealthyNode(node) : [silentNode(node)])),
     ...(await blockedSchedules(fleet)),
     ...(await overdueSchedules(fleet)),
     ...nodes.flatMap(moduleProblems),
@@ -75,6 +75,19 @@ function silentNode({ name: node, isLost, seenAt }: NodeRecord): Problem {
     },
     notice: { type: `node-${condition}`, message: `Node ${node} is ${condition}: ${message}` },
   };
+}
+
+function unhealthyNode(record: NodeRecord): readonly Problem[] {
+  const { name: node, unhealthy: message, unhealthyAt = 0 } = record;
+  if (message === undefined) return [];
+  const subject = { kind: "node", namespace: "", work: node, node } as const;
+  return [
+    {
+      key: `unhealthy:${node}`,
+      attention: { ...subject, condition: "unhealthy", message, ...since(unhealthyAt) },
+      notice: { type: "node-unhealthy", message: `Node ${node} is unhealthy: ${message}` },
+    },
+  ];
 }
 
 function moduleProblems(record: NodeRecord): readonly Problem[] {

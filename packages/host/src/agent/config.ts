@@ -10,6 +10,7 @@ import type { RegistryCredentials } from "../engine/docker/image-pull.ts";
 import type { Clock } from "../runtime/clock.ts";
 import type { HostSettings } from "../runtime/settings.ts";
 import { StartError } from "../runtime/start-error.ts";
+import { type OffersConfig, readOffers } from "./offers.ts";
 
 /** What runs containers: a container engine's socket, or the host's own processes. */
 export type EngineChoice =
@@ -47,6 +48,7 @@ export interface AgentConfig {
   readonly accounts?: "mapped" | "own" | undefined;
   /** What differs from the bound as delivered; `rawExec` follows from the engine chosen. */
   readonly bound?: BoundChanges | undefined;
+  readonly offers?: OffersConfig | undefined;
   readonly registryCredentials?: RegistryCredentials | undefined;
   /** A scheduled run that takes longer is stopped and has failed; unset: no limit. */
   readonly maxRunSeconds?: number | undefined;
@@ -102,6 +104,9 @@ export function settingsOf(config: AgentConfig): HostSettings {
   const base = defaultBound(node);
   const maximum = { ...base.maximum, ...present(bound.maximum ?? {}) };
   const host = createHash("sha256").update(`${node}\n${dataDir}`).digest("hex").slice(0, 16);
+  const folders = { dataDir, secretsFolder: secretsFolder(config, host, dataDir) };
+  const { roots = base.roots } = bound;
+  const isolates = engine.kind !== "raw-exec";
   return {
     node,
     host,
@@ -111,6 +116,7 @@ export function settingsOf(config: AgentConfig): HostSettings {
       memoryBytes: totalmem(),
     },
     bound: { ...base, ...present(bound), maximum, rawExec: engine.kind === "raw-exec" },
+    offers: readOffers(config.offers ?? {}, { ...config, ...folders, roots, isolates }),
     allowsNoLimit: {
       cpu: bound.maximum?.cpu === undefined,
       memory: bound.maximum?.memory === undefined,
@@ -124,7 +130,7 @@ export function settingsOf(config: AgentConfig): HostSettings {
     stopGraceSeconds: config.stopGraceSeconds ?? DEFAULT_GRACE_SECONDS,
     output: { ...OUTPUT, ...present(config.output ?? {}) },
     volumesFolder: join(dataDir, "volumes"),
-    secretsFolder: secretsFolder(config, host, dataDir),
+    secretsFolder: folders.secretsFolder,
     agentVersion: packageFile.version,
     zoneData: process.versions.tz ?? engineZones().version,
   };

@@ -23,6 +23,7 @@ import type { AgentClient } from "../server/context.ts";
 import { createLeaseGuard } from "../tasks/lease-guard.ts";
 import { createTasks, type Tasks } from "../tasks/runner.ts";
 import type { Secrets } from "../tasks/secrets.ts";
+import { createHealth, type DiskCheck } from "./health.ts";
 import { createIntake } from "./intake.ts";
 import { recover } from "./recover.ts";
 
@@ -35,6 +36,7 @@ export interface HostParts {
   readonly files: ModuleFiles;
   readonly accounts: Accounts;
   readonly secrets: Secrets;
+  readonly checkDisks: DiskCheck;
   readonly client: AgentClient;
   readonly log: Log;
 }
@@ -139,9 +141,11 @@ function wire(parts: HostParts, end: End) {
     createWakeSignal(),
   ];
   const specs = createContainerSpecs(settings, parts.files, parts.accounts);
-  const outputs = createOutputs({ ...parts, signal, onFatal, onOutput: output.notify });
-  const common = { ...parts, specs, outputs, signal, onFatal, onReport: reports.notify };
   const onChange = heartbeats.notify;
+  const health = createHealth({ ...parts, signal: accepting, onChange });
+  const { isDiskFull } = health;
+  const outputs = createOutputs({ ...parts, signal, onFatal, isDiskFull, onOutput: output.notify });
+  const common = { ...parts, specs, outputs, signal, onFatal, onReport: reports.notify };
   const runs = createRuns(common);
   const services = createServices({ ...common, signal: accepting, onChange });
   const schedules = createSchedules({ ...common, runs, signal: accepting });
@@ -156,8 +160,8 @@ function wire(parts: HostParts, end: End) {
     signal: accepting,
     onExpiry: (taskIds, graceSeconds) => tasks.stopAll("nodeLost", graceSeconds, taskIds),
   });
-  const tasks = createTasks({ ...common, holdsLease: guard.holds });
-  const intake = createIntake({ ...parts, reconciler, services, tasks, onChange });
+  const tasks = createTasks({ ...common, health, holdsLease: guard.holds });
+  const intake = createIntake({ ...parts, reconciler, services, tasks, health, onChange });
   const link = createLink({
     ...parts,
     registration: registrationOf(settings, parts.engine),
@@ -173,6 +177,7 @@ function wire(parts: HostParts, end: End) {
     onAcknowledged: tasks.afterAcknowledgement,
   });
   const begin = async (): Promise<void> => {
+    health.watch().catch(onFatal);
     await recover({ ...parts, signal, runs, tasks });
     if (accepting.aborted) return;
     tasks.afterAcknowledgement();
@@ -205,6 +210,11 @@ async function stopEverything(
 function registrationOf(settings: HostSettings, engine: Engine): RegisterRequest {
   const { node, labels, capacity, agentVersion, zoneData } = settings;
   const { kind, version } = engine;
+  const { folders, networks } = settings.offers;
+  const offers = {
+    folders: Array.from(folders, ([name, { writable = false }]) => ({ name, writable })),
+    networks: [...networks.keys()],
+  };
   return {
     node,
     labels: { ...labels },
@@ -213,5 +223,6 @@ function registrationOf(settings: HostSettings, engine: Engine): RegisterRequest
     agentVersion,
     zoneData,
     protocol: AGENT_PROTOCOL,
+    ...(folders.size + networks.size > 0 && { offers }),
   };
 }

@@ -5,6 +5,7 @@ import { validateDeclaration } from "../modules/validate.ts";
 import type { Log } from "../runtime/log.ts";
 import type { HostSettings } from "../runtime/settings.ts";
 import type { Tasks } from "../tasks/runner.ts";
+import type { Health } from "./health.ts";
 
 /** Validates the server's desired state, passes it on, and reports the node's status. */
 export interface Intake {
@@ -22,6 +23,7 @@ export interface IntakeContext {
   readonly reconciler: Reconciler;
   readonly services: Services;
   readonly tasks: Tasks;
+  readonly health: Health;
   readonly settings: HostSettings;
   readonly log: Log;
   readonly onChange: () => void;
@@ -54,11 +56,13 @@ export function createIntake(context: IntakeContext): Intake {
         message,
       }));
       const all = [...problems, ...crashLoops, ...(refusal === undefined ? [] : [refusal])];
+      const unhealthy = context.health.problem();
       return {
         generation,
         applied,
         current: applied && all.length === 0,
         problems: truncated(all),
+        ...(unhealthy === undefined ? {} : { unhealthy }),
       };
     },
   };

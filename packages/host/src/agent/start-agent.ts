@@ -1,7 +1,8 @@
+import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pino } from "pino";
 import { mappedAccounts, ownAccount } from "../containers/accounts.ts";
-import { queryVersion } from "../engine/docker/detect.ts";
+import { queryStorageFolder, queryVersion } from "../engine/docker/detect.ts";
 import { dockerEngine } from "../engine/docker/engine.ts";
 import type { Engine } from "../engine/engine.ts";
 import { rawExecEngine } from "../engine/raw-exec/engine.ts";
@@ -13,6 +14,7 @@ import { nodeClient } from "../server/client.ts";
 import { limitedFetch } from "../server/limited-fetch.ts";
 import { secretFiles } from "../tasks/secrets.ts";
 import { type AgentConfig, prefersRuntimeFolder, RUNTIME_FOLDER, settingsOf } from "./config.ts";
+import { diskCheck } from "./health.ts";
 import { startHost } from "./host.ts";
 
 export interface RunningAgent {
@@ -44,6 +46,8 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   const clock = config.clock ?? systemClock();
   const log = pino({ name: "agent", level: config.log ?? "info", base: { node: config.node } });
   const engine = await openEngine(config, clock);
+  const storage =
+    config.engine.kind === "raw-exec" ? [] : await queryStorageFolder(config.engine.socketPath);
   const journal = sqliteJournal(join(config.dataDir, "journal.sqlite"));
   const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   const isRoot = owner.uid === 0;
@@ -54,6 +58,12 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
     const help = "under systemd, set RuntimeDirectory=mesh-agent as in the shipped unit";
     const folder = settings.secretsFolder;
     log.warn({ folder, help }, `${RUNTIME_FOLDER} is not writable: secrets are kept on disk`);
+  }
+  for (const [name, { path, writable }] of settings.offers.folders) {
+    if (!existsSync(path)) log.warn({ name, path }, "an offered folder does not exist");
+    if (!writable && !engine.isolates) {
+      log.warn({ name, path }, "raw-exec cannot make a folder read-only: its permissions decide");
+    }
   }
   const host = startHost({
     settings,
@@ -71,6 +81,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
         ? mappedAccounts(journal, settings.bound.accountRange)
         : ownAccount(owner),
     secrets: secretFiles(settings.secretsFolder),
+    checkDisks: diskCheck([config.dataDir, settings.volumesFolder, ...storage]),
     client: nodeClient({
       node: config.node,
       baseUrl: config.serverUrl,

@@ -27,11 +27,12 @@ export function runEndOf(exit: Exit): RunEnd {
   return { ...failure("outOfMemory", "out of memory"), exitCode: exit.exitCode };
 }
 
-/** Converts a failed start into the end of its run. */
-export function runEndOfError(error: unknown): RunEnd {
-  const away = isEngineError(error) && error.code === "unavailable";
-  const reason = away ? "engineError" : "neverStarted";
-  return failure(reason, messageOf(error));
+/** Converts a failed start into the end of its run. `engineError` blames the node. */
+export function runEndOfError(error: unknown): Extract<RunEnd, { kind: "failure" }> {
+  const message = messageOf(error);
+  const isAway = isEngineError(error) && error.code === "unavailable";
+  const isDiskFull = /no space left on device/i.test(message);
+  return failure(isAway || isDiskFull ? "engineError" : "neverStarted", message);
 }
 
 export function failure(

@@ -43,6 +43,8 @@ export interface Work {
   readonly id: string;
   /** The id of an existing container, or a function that returns the spec of a new one. */
   readonly container: string | (() => ContainerSpec);
+  /** Fails a new container with the signal's reason, unless its start has been requested. */
+  readonly giveUp?: AbortSignal;
   /** Throws if the container must not start any more. */
   readonly checkStart?: () => void;
   readonly onCreated?: (containerId: string) => void;
@@ -77,21 +79,28 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
     // Before it has started, the start itself checks the stop reason.
     if (id !== undefined && isStarted) await retry(clock, signal, () => engine.stop(id, grace));
   };
+  const { giveUp = new AbortController().signal } = work;
   const create = async (spec: ContainerSpec): Promise<string> => {
-    const either = AbortSignal.any([unwanted.signal, signal]);
-    await pullImage(context, spec, either).catch((error: unknown) => {
+    const any = AbortSignal.any([unwanted.signal, signal, giveUp]);
+    await pullImage(context, spec, any).catch((error: unknown) => {
       checkWanted();
       throw error;
     });
     checkWanted();
-    containerId = await engine.create(spec);
+    const creating = engine.create(spec);
+    containerId = await orAborted(creating, giveUp).catch((error: unknown) => {
+      // An engine that was frozen still creates it when it continues.
+      creating.then(engine.remove).catch(() => undefined);
+      throw error;
+    });
     work.onCreated?.(containerId);
     return containerId;
   };
   const start = async (): Promise<string> => {
     const { container } = work;
+    giveUp.throwIfAborted();
     const id = typeof container === "string" ? container : await create(container());
-    const found = await ensureRunning(context, id, () => {
+    const found = await ensureRunning(context, id, giveUp, () => {
       checkWanted();
       work.checkStart?.();
     });
@@ -115,7 +124,8 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
     }
     const reason = stopReason;
     await outputs.finish(work.id);
-    const output = await lastOutput(engine, containerId);
+    const hasGivenUp = giveUp.aborted && !isStarted;
+    const output = hasGivenUp ? undefined : await lastOutput(engine, containerId);
     signal.throwIfAborted();
     finishedAt ??= clock.now();
     return { end, stopReason: reason, finishedAt, output, containerId };
@@ -151,10 +161,11 @@ function pullImage(
 async function ensureRunning(
   { engine, clock, signal }: SupervisorContext,
   id: string,
+  giveUp: AbortSignal,
   beforeStart: () => void,
 ): Promise<Exclude<ContainerState, { phase: "created" }> | undefined> {
   const inspect = () => retry(clock, signal, () => engine.inspect(id));
-  const found = await inspect();
+  const found = await orAborted(inspect(), giveUp);
   if (found?.phase !== "created") return found;
   beforeStart();
   try {

@@ -24,6 +24,7 @@ export interface OutputsContext {
   readonly log: Log;
   /** Aborts when the agent ends; the next one goes on reading. */
   readonly signal: AbortSignal;
+  readonly isDiskFull: () => boolean;
   /** Called after something new is to be sent. */
   readonly onOutput: () => void;
   readonly onFatal: (error: unknown) => void;
@@ -36,7 +37,7 @@ const FINISH_MS = 2000;
 /** A piece may hold twice as much, but a server limits the size of a request. */
 const PIECE_LENGTH = 32_768;
 /** While so much waits for the server, of each container only the last part is kept. */
-const MOST_WAITING = 64 * 1024 * 1024;
+const MOST_WAITING = { usually: 64 * 1024 * 1024, onFullDisk: 256 * 1024 };
 const LAST_PART = 4096;
 
 /** What was read of a container's output and is not on disk yet. */
@@ -165,9 +166,10 @@ function isDue({ journal, clock }: OutputsContext, { state, quietUntil }: Source
 /**
  * Puts all that was read into the journal, as pieces, with the position at which reading resumes.
  */
-function put({ journal, clock, settings }: OutputsContext, source: Source): void {
+function put({ journal, clock, settings, isDiskFull }: OutputsContext, source: Source): void {
   const { state, text } = source;
-  const { start, end, cut } = journal.piecesLength() > MOST_WAITING ? lastPart(text) : text;
+  const mostWaiting = isDiskFull() ? MOST_WAITING.onFullDisk : MOST_WAITING.usually;
+  const { start, end, cut } = journal.piecesLength() > mostWaiting ? lastPart(text) : text;
   const pieces = [
     ...split(start).map((part) => ({ text: part })),
     ...(cut > 0 ? split(end, true) : split(end)).map((part, index) =>

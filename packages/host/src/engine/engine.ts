@@ -73,6 +73,8 @@ export interface ContainerSpec {
   readonly uid: number;
   readonly gid: number;
   readonly mounts: readonly Mount[];
+  /** The engine's names of the networks to join, instead of its default one. */
+  readonly networks?: readonly string[] | undefined;
   readonly memoryBytes: number | "none";
   readonly cpuMillicores: number | "none";
   readonly pids: number;

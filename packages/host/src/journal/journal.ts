@@ -128,6 +128,8 @@ export interface Journal {
   uid(account: string): number | undefined;
   accounts(): ReadonlyMap<string, number>;
   setUid(account: string, uid: number): void;
+  /** Restores the room that lets the journal be written on a full disk, if that is possible. */
+  reserveRoom(): void;
   close(): void;
 }
 

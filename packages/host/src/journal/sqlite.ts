@@ -1,5 +1,4 @@
 import { randomUUID } from "node:crypto";
-import { rmSync, writeFileSync } from "node:fs";
 import { isScheduleStateError, parseScheduleState } from "@mesh/concurrency";
 import type { AppliedResource, HostDeclaration } from "@mesh/declaration";
 import type { Report } from "@mesh/protocol";
@@ -94,6 +93,13 @@ export function sqliteJournal(file: string): Journal {
     uid: (account) => entries.get<number>("account", account),
     accounts: () => new Map(entries.all<number>("account")),
     setUid: (account, uid) => entries.put("account", account, uid),
+    reserveRoom: () => {
+      try {
+        if (file !== ":memory:" && freeBytes(database) < ROOM_BYTES / 2) reserveRoom(database);
+      } catch {
+        // The disk has just become full. What is left of the room may still be enough.
+      }
+    },
     close: () => database.close(),
   };
 }
@@ -117,11 +123,11 @@ function open(file: string): DatabaseSyncInstance {
   try {
     database = new DatabaseSync(file);
     database.exec(`pragma busy_timeout = 250; pragma locking_mode = exclusive;
-      pragma journal_mode = wal; pragma synchronous = full`);
+      pragma journal_mode = wal; pragma synchronous = full; pragma wal_autocheckpoint = 250`);
     migrate(database);
     const found = pragma(database, "quick_check(1)");
     if (found !== "ok") throw damaged(file, new Error(String(found)));
-    if (file !== ":memory:") checkRoom(file);
+    if (file !== ":memory:") reserveRoom(database);
     return database;
   } catch (error) {
     database?.close();
@@ -130,22 +136,23 @@ function open(file: string): DatabaseSyncInstance {
 }
 
 /** Room for the records of some hours, without much output. */
-const ROOM_BYTES = 1024 * 1024;
+const ROOM_BYTES = 4 * 1024 * 1024;
 
 /**
- * On a full disk an agent would register, end at its first record, and be started again: so its
- * node would never be lost, and keep Jobs that it cannot run.
+ * Grows the file and its log, and frees the new pages. SQLite shrinks neither, so a Job that fills
+ * the disk cannot take this room, as it would take that of a file deleted in time of need.
  */
-function checkRoom(file: string): void {
-  const probe = `${file}-room`;
-  try {
-    writeFileSync(probe, Buffer.alloc(ROOM_BYTES));
-  } catch (error) {
-    throw notWritable(file, error);
-  } finally {
-    rmSync(probe, { force: true });
-  }
+function reserveRoom(database: DatabaseSyncInstance): void {
+  transact(database, () =>
+    database.exec(`insert or replace into entries
+      values ('meta', 'room', hex(zeroblob(${ROOM_BYTES / 2})))`),
+  );
+  database.exec(`pragma wal_checkpoint(restart);
+    delete from entries where kind = 'meta' and key = 'room'`);
 }
+
+const freeBytes = (database: DatabaseSyncInstance): number =>
+  Number(pragma(database, "freelist_count")) * Number(pragma(database, "page_size"));
 
 const pragma = (database: DatabaseSyncInstance, name: string): unknown =>
   Object.values(database.prepare(`pragma ${name}`).get() ?? {})[0];

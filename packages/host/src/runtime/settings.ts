@@ -8,6 +8,7 @@ export interface HostSettings {
   readonly labels: Readonly<Record<string, string>>;
   readonly capacity: { readonly cpuMillicores: number; readonly memoryBytes: number };
   readonly bound: HostBound;
+  readonly offers: HostOffers;
   /** Whether a Job may run without a limit: only if the host's file sets no maximum for it. */
   readonly allowsNoLimit: { readonly cpu: boolean; readonly memory: boolean };
   /** What a container gets that asks for nothing; never unlimited. */
@@ -22,6 +23,24 @@ export interface HostSettings {
   readonly secretsFolder: string;
   readonly agentVersion: string;
   readonly zoneData: string;
+}
+
+/** A folder of the host that Jobs may mount. */
+export interface OfferedFolder {
+  readonly path: string;
+  /** Otherwise Jobs may only read it. */
+  readonly writable?: boolean | undefined;
+  /** A Job that mounts it runs with these ids, instead of those of its namespace. */
+  readonly uid?: number | undefined;
+  readonly gid?: number | undefined;
+}
+
+/** The folders and networks that Jobs may ask for, by name. */
+export interface HostOffers {
+  readonly folders: ReadonlyMap<string, OfferedFolder>;
+  readonly networks: ReadonlyMap<string, string>;
+  /** The folders in which containers can create links. */
+  readonly writablePaths: readonly string[];
 }
 
 /** How much of what a container prints is sent to the server. */

@@ -9,6 +9,7 @@ import { EngineError } from "../engine/errors.ts";
 import type { Owner } from "../engine/labels.ts";
 import type { ContainerSpecs } from "../modules/container-spec.ts";
 import type { HostSettings } from "../runtime/settings.ts";
+import { grantOffers } from "./offers.ts";
 import { isSecretName, SECRETS_TARGET, type Secrets } from "./secrets.ts";
 
 export interface TaskSpecContext {
@@ -31,7 +32,9 @@ export function taskSpec(context: TaskSpecContext, assignment: TaskAssignment): 
   const limits = work.limits ?? work;
   const cpuMillicores = allowedLimit("cpu", limits.cpuMillicores, settings);
   const memoryBytes = allowedLimit("memory", limits.memoryBytes, settings);
-  const user = accounts(namespaceAccount(namespace));
+  const granted = grantOffers(settings.offers, work);
+  const account = accounts(namespaceAccount(namespace));
+  const user = { ...account, ...granted.user };
   const owner: Owner = { kind: "task", taskId };
   const facts = { name: jobName, attempt, runId: jobId, scheduledAt, standsFor, taskId, namespace };
   const secrets = secretMounts(context, assignment, user);
@@ -46,7 +49,8 @@ export function taskSpec(context: TaskSpecContext, assignment: TaskAssignment): 
       ...(secrets.length === 0 ? {} : { [SECRETS_VARIABLE]: SECRETS_TARGET }),
     },
     ...user,
-    mounts: [...claimMounts(settings, assignment, user), ...secrets],
+    mounts: [...claimMounts(settings, assignment, account), ...granted.mounts, ...secrets],
+    ...(granted.networks.length === 0 ? {} : { networks: granted.networks }),
     cpuMillicores,
     memoryBytes,
   });
@@ -81,7 +85,13 @@ function checkWork({ namespace, jobName, work }: TaskAssignment, bound: HostBoun
   if (work.cpuMillicores > maximum.cpu)
     refuse(`this host allows ${maximum.cpu} millicores at most`);
   // The same rules as where the Job was written: names, targets, what no process can be given.
-  const fields = { entrypoint, command, environment, volumeClaims };
+  const { hostFolders, networks } = work;
+  const mounts = {
+    volumeClaims,
+    hostFolders,
+    secrets: secrets.length > 0 ? [{ name: "any" }] : [],
+  };
+  const fields = { entrypoint, command, environment, networks, ...mounts };
   const validated = safeParseManifest({ kind: "Job", name: jobName, image, ...present(fields) });
   // Names that no manifest may have are those that schedules give to their runs.
   const violation = (validated.ok ? [] : validated.diagnostics).find(

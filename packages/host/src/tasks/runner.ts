@@ -39,9 +39,18 @@ export interface Tasks {
   afterAcknowledgement(): void;
 }
 
+/** Whether the node can run work. */
+export interface NodeHealth {
+  /** Aborts with the reason when the node is unhealthy, or becomes so. */
+  whileHealthy(): AbortSignal;
+  /** Checks a healthy node now. */
+  recheck(): Promise<void>;
+}
+
 export interface TasksContext extends TaskSpecContext, SupervisorContext {
   readonly journal: Journal;
   readonly log: Log;
+  readonly health: NodeHealth;
   /** Whether the lease allows work to go on. */
   readonly holdsLease: () => boolean;
   readonly onReport: () => void;
@@ -142,6 +151,8 @@ function createActiveTasks(context: TasksContext) {
       const supervised = supervise(context, {
         id: taskId,
         container,
+        // Another node can have a task only if it is certain not to have started here.
+        ...(typeof container === "string" ? {} : { giveUp: context.health.whileHealthy() }),
         onCreated: (containerId) => {
           const stored = context.journal.task(taskId);
           context.journal.putTask({ ...stored, taskId, phase: "starting", containerId });
@@ -151,7 +162,12 @@ function createActiveTasks(context: TasksContext) {
         },
       });
       const ended = supervised.end
-        .then((end) => {
+        .then(async (end) => {
+          // The server must learn of a broken node before it places the retry.
+          if (end.end.kind === "failure" && end.end.reason === "engineError") {
+            await context.health.recheck();
+            signal.throwIfAborted();
+          }
           const stored = context.journal.task(taskId) ?? { taskId, phase: "starting" };
           recordEnd(context, stored, reportOf(end), end.output);
         })

@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
@@ -136,12 +136,20 @@ describe("the journal", () => {
     journal = sqliteJournal(file);
   });
 
-  it("is not opened on a full disk: the agent would end at its first record (S4)", () => {
-    journal.close();
-    symlinkSync("/dev/full", `${file}-room`);
-    expect(codeOf(() => sqliteJournal(file))).toBe("data-dir.not-writable");
-    journal = sqliteJournal(file);
-    expect(existsSync(`${file}-room`)).toBe(false);
+  it("takes records without growing, so that it works on a full disk", () => {
+    const sizes = () => [file, `${file}-wal`].map((path) => statSync(path).size);
+    const write = () => {
+      const text = "x".repeat(32_000);
+      for (let number = 0; number < 80; number += 1) {
+        journal.addPiece({ of: "t1", number, at: 0, text });
+      }
+    };
+    for (const _ of ["as opened", "after its room was restored"]) {
+      const before = sizes();
+      write();
+      expect(sizes()).toEqual(before);
+      journal.reserveRoom();
+    }
   });
 
   it("is held by one agent alone, and refused when a newer one wrote it", () => {

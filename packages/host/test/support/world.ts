@@ -5,6 +5,7 @@ import {
   renderDeclaration,
 } from "@mesh/declaration";
 import { defaultBound } from "../../src/agent/config.ts";
+import type { DiskCheck } from "../../src/agent/health.ts";
 import { type Host, startHost } from "../../src/agent/host.ts";
 import { mappedAccounts } from "../../src/containers/accounts.ts";
 import type { Journal } from "../../src/journal/journal.ts";
@@ -72,6 +73,7 @@ export interface WorldOptions {
   readonly disconnectToleranceSeconds?: number;
   readonly files?: ModuleFiles;
   readonly secrets?: Secrets;
+  readonly checkDisks?: DiskCheck;
 }
 
 const NO_SECRETS: Secrets = {
@@ -86,6 +88,7 @@ const SETTINGS: HostSettings = {
   labels: {},
   capacity: { cpuMillicores: 4000, memoryBytes: 8 * 1024 ** 3 },
   bound: { ...defaultBound("n1"), registries: ["ghcr.io"] },
+  offers: { folders: new Map(), networks: new Map(), writablePaths: [] },
   allowsNoLimit: { cpu: true, memory: true },
   defaults: { cpuMillicores: 1000, memoryBytes: 512 * 1024 * 1024, pids: 256 },
   stopGraceSeconds: 10,
@@ -123,7 +126,8 @@ export function createWorld(options: WorldOptions = {}): World {
     start: async ({ killAt } = {}) => {
       life = createLife();
       if (killAt !== undefined) life.killAt(killAt);
-      const parts = { clock, engine, journal, server, settings, files, secrets };
+      const { checkDisks = () => undefined } = options;
+      const parts = { clock, engine, journal, server, settings, files, secrets, checkDisks };
       host = startLife(life, parts) ?? host;
       await clock.settle();
     },
@@ -157,6 +161,7 @@ function startLife(
   parts: Pick<World, "clock" | "engine" | "journal" | "server" | "settings"> & {
     readonly files: ModuleFiles;
     readonly secrets: Secrets;
+    readonly checkDisks: DiskCheck;
   },
 ): Host | undefined {
   const { settings, files } = parts;
@@ -170,6 +175,7 @@ function startLife(
       engine: life.killable<SimulatedEngine>(parts.engine),
       accounts: mappedAccounts(journal, settings.bound.accountRange),
       secrets: parts.secrets,
+      checkDisks: parts.checkDisks,
       client: life.killable(parts.server.client),
       log: silentLog,
     });

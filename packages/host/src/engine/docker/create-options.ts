@@ -48,6 +48,7 @@ function createOptions(
   spec: ContainerSpec,
 ): Dockerode.ContainerCreateOptions {
   const { entrypoint, memoryBytes, cpuMillicores } = spec;
+  const [network] = spec.networks ?? [];
   // The engine reads 0 as no limit, and [""] as no entrypoint.
   const memory = memoryBytes === "none" ? 0 : Math.max(memoryBytes, LEAST_MEMORY_BYTES);
   const cpu = cpuMillicores === "none" ? 0 : Math.max(cpuMillicores, LEAST_CPU_MILLICORES);
@@ -70,6 +71,7 @@ function createOptions(
         Target: mount.target,
         ReadOnly: mount.readOnly,
       })),
+      ...(network === undefined ? {} : { NetworkMode: network }),
       Privileged: false,
       CapDrop: ["ALL"],
       SecurityOpt: ["no-new-privileges"],

@@ -33,6 +33,13 @@ export async function queryVersion(socketPath: string): Promise<FoundEngine> {
   return { kind: isPodman ? "podman" : "docker", socketPath, version: Version };
 }
 
+/** The folder of the engine's images and containers, if it tells. */
+export async function queryStorageFolder(socketPath: string): Promise<readonly string[]> {
+  const info = socketClient({ socketPath, timeout: TIMEOUT_MS }).info();
+  const { DockerRootDir: folder } = await info.catch(() => ({}));
+  return typeof folder === "string" && folder !== "" ? [folder] : [];
+}
+
 function usualSockets(environment: NodeJS.ProcessEnv): readonly string[] {
   const { DOCKER_HOST: named, XDG_RUNTIME_DIR: own } = environment;
   return [

@@ -37,7 +37,11 @@ export function dockerEngine(options: {
     isolates: true,
     hasImage: images.has,
     ensureImage: images.ensure,
-    create: (spec) => createContainer(connection, kind, spec),
+    create: async (spec) => {
+      const id = await createContainer(connection, kind, spec);
+      await joinNetworks(connection, id, spec.networks?.slice(1) ?? []);
+      return id;
+    },
     start: (id) => startContainer(connection, id),
     wait: (id, signal) => waitForEnd(connection, id, signal),
     inspect,
@@ -112,6 +116,26 @@ async function createContainer(
     const found = taken ? await inspectContainer(connection, spec.name) : undefined;
     if (found !== undefined && hasLabels(found.Config.Labels, spec.labels)) return found.Id;
     throw new EngineError("neverStarted", withoutValues(engineText(error), environmentOf(spec)));
+  }
+}
+
+/** Before version 25, Docker creates a container with only one network. */
+async function joinNetworks(
+  connection: Connection,
+  id: string,
+  networks: readonly string[],
+): Promise<void> {
+  for (const network of networks) {
+    try {
+      await withTimeout(
+        connection,
+        connection.docker.getNetwork(network).connect({ Container: id }),
+      );
+    } catch (error) {
+      if (statusOf(error) === undefined) throw unavailable(error);
+      if (!/already/.test(engineText(error)))
+        throw new EngineError("neverStarted", engineText(error));
+    }
   }
 }
 

@@ -57,7 +57,11 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
   const ended = (id: string, within: AbortSignal) =>
     waitForEnd(options.clock, id, inspect, children, within);
   const kill = async (id: string): Promise<void> => {
-    writeJson(join(location(id).folder, "killed"), { at: options.clock.now() });
+    try {
+      writeJson(join(location(id).folder, "killed"), { at: options.clock.now() });
+    } catch {
+      // It may be what has filled the disk. Without the record, its end is unknown.
+    }
     signal(id, "SIGKILL");
     await ended(id, new AbortController().signal);
   };

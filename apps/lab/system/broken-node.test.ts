@@ -1,0 +1,60 @@
+import { execFileSync } from "node:child_process";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { startDockerEngine } from "../src/docker-engine.ts";
+import { eventually, startWorld, type World } from "../src/index.ts";
+import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
+import { onEngine, services } from "./scenario.ts";
+
+const untilReady = ({ client }: World, node: string, ready: boolean) =>
+  eventually(`${node} to have ready ${ready}`, async () =>
+    (await client.node(node)).ready === ready ? true : undefined,
+  );
+
+onEngine("a node that cannot run work", () => {
+  it("gives its Job to another while its engine is frozen, and recovers", async () => {
+    const engine = await startDockerEngine();
+    onTestFinished(engine.stop);
+    const world = await startWorld(services);
+    onTestFinished(world.stop);
+    await world.addNode("ams", { engine: { kind: "docker", socket: engine.socket } });
+    const thaw = engine.freeze();
+    onTestFinished(thaw);
+    const work = { name: "once", image: world.image, command: ["true"] };
+    await world.client.createJob("default", { kind: "Job", ...work });
+    await world.addNode("ber");
+    const { job, tasks } = await eventually("the Job's end", async () => {
+      const { state } = await world.client.job("default", "once");
+      return state.job.completedAt === undefined ? undefined : state;
+    });
+    expect(job).toMatchObject({ status: "succeeded", attempts: 1 });
+    expect(tasks.map(({ nodeId }) => nodeId)).toEqual(["ams", "ber"]);
+    const status = await world.mesh("status", "--check");
+    expect(status).toMatchObject({ code: 1 });
+    expect(status.stdout).toMatch(/ams has been unable to run work.*\n.*docker does not respond/);
+    thaw();
+    await untilReady(world, "ams", true);
+  });
+
+  it("reports the Job that has filled its disk, and recovers", async () => {
+    const disk = await temporaryFolder("disk");
+    execFileSync("mount", ["-t", "tmpfs", "-o", "size=32m", "tmpfs", disk]);
+    onTestFinished(async () => {
+      execFileSync("umount", ["-l", disk]);
+      await removeFolder(disk);
+    });
+    const world = await startWorld(services);
+    onTestFinished(world.stop);
+    const { agent } = await world.addNode("ams", { dataDir: disk });
+    const fill =
+      "dd if=/dev/zero of=/data/all bs=1M; for i in $(seq 50); do seq 2000; done; exit 3";
+    const run = await world.mesh("run", "-v", "dumps:/data", world.image, "--", "sh", "-c", fill);
+    expect(run.code).toBe(3);
+    await untilReady(world, "ams", false);
+    expect((await world.mesh("describe", "node", "ams")).stdout).toContain(`${disk} is full`);
+    rmSync(join(disk, "volumes/default/dumps/all"));
+    await untilReady(world, "ams", true);
+    expect(agent.exited()).toBe(false);
+  });
+});

@@ -1,0 +1,60 @@
+import { execFileSync } from "node:child_process";
+import { chownSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { startWorld, type World } from "../src/index.ts";
+import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
+import { onEngine, services } from "./scenario.ts";
+
+onEngine("what a host offers", () => {
+  const networks = { front: `front-${process.pid}`, back: `back-${process.pid}` };
+  let world: World;
+  let root: string;
+
+  beforeAll(async () => {
+    world = await startWorld(services);
+    root = await temporaryFolder("offers");
+    const [photos, backups] = [join(root, "photos"), join(root, "backups")];
+    for (const folder of [photos, backups]) mkdirSync(folder, { mode: 0o700 });
+    writeFileSync(join(photos, "cat.jpg"), "meow", { mode: 0o600 });
+    for (const path of [photos, backups, join(photos, "cat.jpg")]) chownSync(path, 1000, 1000);
+    for (const Name of Object.values(networks)) await world.docker.createNetwork({ Name });
+    const folders = {
+      photos: { path: photos, uid: 1000, gid: 1000 },
+      backups: { path: backups, writable: true },
+    };
+    await world.addNode("ams");
+    await world.addNode("ber", { offers: { folders, networks } });
+  });
+
+  afterAll(async () => {
+    await world?.stop();
+    for (const name of Object.values(networks)) await world?.docker.getNetwork(name).remove();
+    await removeFolder(root);
+  });
+
+  const run = (flags: string, line: string) =>
+    world.mesh("run", world.image, ...flags.split(" "), "--", "sh", "-c", line);
+
+  it("a Job archives one folder into another, and cannot change the first", async () => {
+    const flags = "--folder photos:/photos:ro --folder backups:/backups";
+    const line = "tar czf /backups/all.tgz -C /photos . && ! touch /photos/new";
+    expect(await run(flags, line)).toMatchObject({ code: 0 });
+    const archive = join(root, "backups/all.tgz");
+    expect(execFileSync("tar", ["xzOf", archive, "./cat.jpg"]).toString()).toBe("meow");
+    expect(readdirSync(join(root, "photos"))).toEqual(["cat.jpg"]);
+  });
+
+  it("a Job reaches a container on its second network by name", async () => {
+    const database = await world.docker.createContainer({
+      name: `database-${process.pid}`,
+      Image: world.image,
+      Cmd: ["sh", "-c", "while :; do echo dump | nc -l -p 5432; done"],
+      HostConfig: { NetworkMode: networks.back },
+    });
+    onTestFinished(() => database.remove({ force: true }));
+    await database.start();
+    const line = `for i in 1 2 3 4 5; do nc database-${process.pid} 5432 && break; sleep 1; done`;
+    expect((await run("--network front --network back", line)).stdout).toContain("dump");
+  });
+});

@@ -1,0 +1,85 @@
+import { expect, it } from "vitest";
+import { whyWaiting } from "../../src/placement/unschedulable.ts";
+import { hostOf, IMAGE, nodeRequest, onlyTask, refusalOf, startBench } from "../support/harness.ts";
+
+const offers = {
+  folders: [
+    { name: "photos", writable: false },
+    { name: "backups", writable: true },
+  ],
+  networks: ["database"],
+};
+const folder = (name: string, readOnly?: boolean) => ({ name, target: `/${name}`, readOnly });
+
+/** The node `a` offers nothing, and `b` everything. */
+async function fleetWithOffers() {
+  const bench = await startBench();
+  const { mesh, fleet } = bench;
+  await mesh.register({ ...nodeRequest("a"), protocol: 2 });
+  await mesh.register({ ...nodeRequest("b"), protocol: 3, offers });
+  return {
+    mesh,
+    a: hostOf(bench, "a"),
+    b: hostOf(bench, "b"),
+    create: (spec: object) =>
+      mesh.createJob("default", { kind: "Job", name: "j", image: IMAGE, ...spec }),
+    async why() {
+      const works = (await fleet.scheduler.assignments.backlog()).map(({ work }) => work);
+      return [...(await whyWaiting(fleet, works)).values()][0]?.why;
+    },
+  };
+}
+
+it.each([
+  { hostFolders: [folder("photos", true), folder("backups", false)] },
+  { hostFolders: [folder("backups", true)], networks: ["database"] },
+])("a Job with %j goes to the node that offers that", async (spec) => {
+  const { a, b, create, mesh } = await fleetWithOffers();
+  await create(spec);
+  expect(await a.tasks()).toEqual([]);
+  expect(await b.tasks()).toMatchObject([{ work: spec }]);
+  expect((await mesh.job("default", "j")).state.job.spec).toMatchObject(spec);
+  expect((await mesh.node("b")).offers).toEqual(offers);
+});
+
+it.each([
+  [{ hostFolders: [folder("music", true)] }, "2 nodes: 2 do not offer folder music"],
+  [{ hostFolders: [folder("photos")] }, "2 nodes: 2 do not offer write access to folder photos"],
+  [{ networks: ["cache"] }, "2 nodes: 2 do not offer network cache"],
+])("a Job with %j waits: %s", async (spec, reason) => {
+  const { b, create, why } = await fleetWithOffers();
+  await create(spec);
+  expect(await b.tasks()).toEqual([]);
+  expect(await why()).toBe(reason);
+});
+
+it("an agent that restarts without an offer withdraws it", async () => {
+  const { b, create, mesh } = await fleetWithOffers();
+  await mesh.register({ ...nodeRequest("b"), protocol: 3 });
+  await create({ networks: ["database"] });
+  expect(await b.tasks()).toEqual([]);
+});
+
+it("a downgraded agent does not run a Job without its folder", async () => {
+  const { b, create, mesh } = await fleetWithOffers();
+  await create({ hostFolders: [folder("backups")] });
+  await onlyTask(b);
+  await mesh.register({ ...nodeRequest("b"), protocol: 2 });
+  expect(await b.tasks()).toEqual([]);
+  const { tasks } = (await mesh.job("default", "j")).state;
+  expect(tasks[0]?.message).toContain("does not support hostFolders");
+});
+
+it.each([
+  [{ hostFolders: [{ name: "/etc", target: "/etc" }] }, "a Job cannot name a path"],
+  [{ hostFolders: [{ name: "a", target: "/a", path: "/etc" }] }, "path"],
+  [{ hostFolders: [folder("a"), { name: "b", target: "/a/b" }] }, "apart from"],
+  [{ hostFolders: [folder("a")], volumeClaims: [{ claim: "c", target: "/a/c" }] }, "apart from"],
+  [{ hostFolders: [folder("run")], secrets: [{ name: "s" }] }, "/run/secrets"],
+  [{ hostFolders: [folder("proc")] }, "cannot be mounted"],
+  [{ networks: ["container:db"] }, "a network's name"],
+  [{ networks: ["a", "a"] }, "listed twice"],
+])("%j is refused", async (spec, text) => {
+  const { create } = await fleetWithOffers();
+  expect(JSON.stringify((await refusalOf(create(spec))).error)).toContain(text);
+});

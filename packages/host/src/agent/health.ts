@@ -1,0 +1,133 @@
+import { setMaxListeners } from "node:events";
+import { statfsSync } from "node:fs";
+import type { Engine } from "../engine/engine.ts";
+import { EngineError, messageOf } from "../engine/errors.ts";
+import type { Journal } from "../journal/journal.ts";
+import { type Clock, orAborted, pause } from "../runtime/clock.ts";
+import type { Log } from "../runtime/log.ts";
+import type { NodeHealth } from "../tasks/runner.ts";
+
+// Whether this node can run work: its engine responds, and its disks have room.
+
+export interface Health extends NodeHealth {
+  /** Why the node cannot run work now. */
+  problem(): string | undefined;
+  isDiskFull(): boolean;
+  /** Checks every few seconds until the agent stops. */
+  watch(): Promise<void>;
+}
+
+/** Returns why a disk counts as full. One that was full needs twice the room to recover. */
+export type DiskCheck = (wasFull: boolean) => string | undefined;
+
+interface HealthContext {
+  readonly engine: Engine;
+  readonly journal: Journal;
+  readonly checkDisks: DiskCheck;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+  readonly onChange: () => void;
+}
+
+const CHECK_MS = 3_000;
+/** An engine that is only busy still lists containers within this time. */
+const RESPONSE_MS = 10_000;
+/** No container has it. An engine that is deadlocked can still answer a ping, but not a list. */
+const PROBE_LABEL = { "mesh.probe": "health" };
+
+export function createHealth(context: HealthContext): Health {
+  const { journal, checkDisks, clock, log, signal } = context;
+  const problems: { engine?: string | undefined; disk?: string | undefined } = {};
+  let healthy = newController();
+  let probing: Promise<void> | undefined;
+  const problem = (): string | undefined =>
+    [problems.engine, problems.disk].filter(Boolean).join("; ") || undefined;
+  const record = (kind: keyof typeof problems, found: string | undefined): void => {
+    if (found === problems[kind] || signal.aborted) return;
+    problems[kind] = found;
+    const reason = problem();
+    if (reason === undefined) {
+      healthy = newController();
+      log.info({}, "the node is healthy again");
+    } else {
+      healthy.abort(new EngineError("unavailable", reason));
+      log.error({ reason }, "the node is unhealthy, and accepts no tasks");
+    }
+    context.onChange();
+  };
+  const checkDisk = (): void => record("disk", checkDisks(problems.disk !== undefined));
+  const check = async (): Promise<void> => {
+    checkDisk();
+    probing ??= probeEngine(context).then((found) => {
+      probing = undefined;
+      record("engine", found);
+    });
+    await probing;
+  };
+  checkDisk();
+  return {
+    problem,
+    isDiskFull: () => problems.disk !== undefined,
+    whileHealthy: () => healthy.signal,
+    recheck: async () => (problem() === undefined ? check() : undefined),
+    async watch() {
+      for (await pause(clock, CHECK_MS, signal); !signal.aborted; ) {
+        await check();
+        if (problems.disk === undefined && !signal.aborted) journal.reserveRoom();
+        await pause(clock, CHECK_MS, signal);
+      }
+    },
+  };
+}
+
+/** Every task that is starting listens to it. */
+function newController(): AbortController {
+  const controller = new AbortController();
+  setMaxListeners(0, controller.signal);
+  return controller;
+}
+
+async function probeEngine({ engine, clock, signal }: HealthContext): Promise<string | undefined> {
+  if (!engine.isolates) return undefined;
+  const late = new AbortController();
+  const cancel = clock.after(RESPONSE_MS, () => late.abort());
+  const giveUp = (): void => late.abort();
+  signal.addEventListener("abort", giveUp);
+  try {
+    await orAborted(engine.list(PROBE_LABEL), late.signal);
+    return undefined;
+  } catch (error) {
+    if (late.signal.aborted) return `${engine.kind} does not respond in ${RESPONSE_MS / 1000} s`;
+    return `${engine.kind} is not available: ${messageOf(error).slice(0, 500)}`;
+  } finally {
+    cancel();
+    signal.removeEventListener("abort", giveUp);
+  }
+}
+
+const MiB = 1024 ** 2;
+/** A disk is full with less free space than this, or than this share of a small one. */
+const LEAST_FREE = { bytes: 100 * MiB, share: 0.05, inodes: 100 };
+
+/** Checks the disks of these folders. One that this process cannot see is skipped. */
+export function diskCheck(folders: readonly string[]): DiskCheck {
+  return (wasFull) =>
+    folders.map((folder) => shortageIn(folder, wasFull ? 2 : 1)).find((found) => found);
+}
+
+function shortageIn(folder: string, margin: number): string | undefined {
+  try {
+    const { bavail, blocks, bsize, files, ffree } = statfsSync(folder);
+    const leastBytes = Math.min(LEAST_FREE.bytes, blocks * bsize * LEAST_FREE.share);
+    if (bavail * bsize < leastBytes * margin) {
+      const wanted = Math.ceil((2 * leastBytes) / MiB);
+      return `the disk of ${folder} is full, and needs ${wanted} MiB of free space`;
+    }
+    // Some file systems have no fixed number of inodes, and report none.
+    const lacksInodes = files > 0 && ffree < LEAST_FREE.inodes * margin;
+    return lacksInodes ? `the disk of ${folder} has too many files` : undefined;
+  } catch {
+    return undefined;
+  }
+}
