@@ -13,6 +13,8 @@ engine: { kind: docker, socket: /var/run/docker.sock }
 labels: { zone: ams }
 stopGraceSeconds: 10
 # maxRunSeconds: 86400
+# Unused images that this agent pulled are removed after 15 days, or never.
+# pruneImagesAfterSeconds: 1296000
 
 bound:
   roots: [/var/lib/mesh, /etc/mesh]

@@ -27,6 +27,16 @@ const memory = v.pipe(
   v.transform((value) => amount(value, "memory") ?? 0),
 );
 
+/** With less than a minute, an image could be removed before its container is created. */
+const unusedSeconds = v.pipe(
+  v.unknown(),
+  v.check(
+    (value) => value === "never" || (Number.isFinite(value) && (value as number) >= 60),
+    "must be at least 60 seconds, or never",
+  ),
+  v.transform((value) => value as number | "never"),
+);
+
 /** The host's own file: the only source of what this host allows. */
 const hostFileSchema = v.strictObject({
   node: text,
@@ -84,6 +94,7 @@ const hostFileSchema = v.strictObject({
   ),
   maxRunSeconds: v.optional(seconds),
   stopGraceSeconds: v.optional(seconds),
+  pruneImagesAfterSeconds: v.optional(unusedSeconds),
   output: v.optional(
     v.strictObject({
       wholeCharacters: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0))),

@@ -69,6 +69,16 @@ describe("the host's own file", () => {
     });
   });
 
+  it("sets when images are pruned", () => {
+    const read = (value: string) =>
+      readHostConfig(file(`${LEAST}pruneImagesAfterSeconds: ${value}\n`), {});
+    expect(read("60").pruneImagesAfterSeconds).toBe(60);
+    expect(read("never").pruneImagesAfterSeconds).toBe("never");
+    for (const value of ["0", "7d", ".inf", "false"]) {
+      expect(() => read(value)).toThrow(/pruneImagesAfterSeconds: .*at least 60 seconds, or never/);
+    }
+  });
+
   it("limits how much output is sent", () => {
     const path = file(`${LEAST}output: {wholeCharacters: 0, charactersPerSecond: 10}\n`);
     expect(readHostConfig(path, {}).output).toEqual({

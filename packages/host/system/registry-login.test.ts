@@ -115,6 +115,8 @@ async function runEachKind(credentials: RegistryCredentials, guarded: string) {
       defaults: { cpuMillicores: 500, memoryBytes: 64 * 1024 * 1024, pids: 32 },
       output: { wholeCharacters: 1000, charactersPerSecond: 1000 },
       stopGraceSeconds: 1,
+      pruneImagesAfterSeconds: "never",
+      offers: { folders: new Map(), networks: new Map(), writablePaths: [] },
       volumesFolder: join(folder, "volumes"),
       secretsFolder: join(folder, "secrets"),
       agentVersion: "test",

@@ -54,6 +54,8 @@ export interface AgentConfig {
   readonly maxRunSeconds?: number | undefined;
   /** 10 if absent. */
   readonly stopGraceSeconds?: number | undefined;
+  /** For how long an image that the agent has pulled may be unused; 15 days if absent. */
+  readonly pruneImagesAfterSeconds?: number | "never" | undefined;
   /** How much of what a container prints is sent: 262144 whole, and then 65536 a second. */
   readonly output?:
     | { readonly [K in keyof HostSettings["output"]]?: number | undefined }
@@ -67,6 +69,8 @@ export const RUNTIME_FOLDER = "/run/mesh-agent";
 
 const MiB = 1024 * 1024;
 const DEFAULT_GRACE_SECONDS = 10;
+/** The image of a weekly Job stays, even if one run is skipped. */
+const PRUNE_IMAGES_AFTER_SECONDS = 15 * 86_400;
 const OUTPUT = { wholeCharacters: 256 * 1024, charactersPerSecond: 64 * 1024 };
 /** Far above what distributions give to people and services. */
 const ACCOUNT_RANGE = { first: 200_000, last: 265_535 };
@@ -124,10 +128,11 @@ export function settingsOf(config: AgentConfig): HostSettings {
     defaults: {
       cpuMillicores: Math.min(1000, maximum.cpu),
       memoryBytes: Math.min(512 * MiB, maximum.memory),
-      pids: Math.min(256, maximum.pids),
+      pids: maximum.pids,
     },
     maxRunSeconds: config.maxRunSeconds,
     stopGraceSeconds: config.stopGraceSeconds ?? DEFAULT_GRACE_SECONDS,
+    pruneImagesAfterSeconds: config.pruneImagesAfterSeconds ?? PRUNE_IMAGES_AFTER_SECONDS,
     output: { ...OUTPUT, ...present(config.output ?? {}) },
     volumesFolder: join(dataDir, "volumes"),
     secretsFolder: folders.secretsFolder,

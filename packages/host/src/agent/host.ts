@@ -1,6 +1,7 @@
 import { setMaxListeners } from "node:events";
 import { AGENT_PROTOCOL, type NodeStatus, type RegisterRequest } from "@mesh/protocol";
 import type { Accounts } from "../containers/accounts.ts";
+import { createImagePruner } from "../containers/image-pruner.ts";
 import { createOutputs } from "../containers/log-collector.ts";
 import type { Engine } from "../engine/engine.ts";
 import { messageOf } from "../engine/errors.ts";
@@ -43,6 +44,8 @@ export interface HostParts {
 
 export interface Host {
   status(): NodeStatus;
+  /** Pulls the image unless it is there. */
+  pull(image: string): Promise<void>;
   /** Resolves with the reason if the agent had to end by itself. */
   readonly failed: Promise<unknown>;
   /**
@@ -60,12 +63,15 @@ export function startHost(outside: HostParts): Host {
   const { clock, log } = outside;
   const end = createEnd(log);
   const journal = guardedJournal(outside.journal, end.fail);
-  const parts = { ...outside, journal };
-  const { runs, tasks, services, link, intake, begin } = wire(parts, end);
+  const pruner = createImagePruner({ ...outside, journal, signal: end.accepting });
+  const parts = { ...outside, journal, engine: pruner.engine };
+  const { runs, tasks, services, link, intake, health, begin } = wire(parts, end);
+  pruner.watch(health.isDiskFull).catch(end.fail);
   const begun = begin().catch(end.fail);
   const linked = link.run(begun);
   return {
     status: intake.status,
+    pull: (image) => parts.engine.ensureImage(image, { policy: "IfNotPresent" }),
     failed: end.failed,
     stop: async ({ stopWorkloads = false } = {}) => {
       end.stopAccepting();
@@ -185,7 +191,7 @@ function wire(parts: HostParts, end: End) {
     schedules.start();
     reconciler.resume();
   };
-  return { runs, tasks, services, link, intake, begin };
+  return { runs, tasks, services, link, intake, health, begin };
 }
 
 async function stopEverything(

@@ -94,7 +94,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   return {
     node: config.node,
     hasImage: engine.hasImage,
-    pull: (image) => engine.ensureImage(image, { policy: "IfNotPresent" }),
+    pull: host.pull,
     failed: host.failed,
     stop: host.stop,
   };

@@ -6,6 +6,8 @@ export interface Engine {
   readonly version: string;
   /** False for `raw-exec`, which starts plain processes: no image, no isolation, no limits. */
   readonly isolates: boolean;
+  /** Absent if the engine stores no images. */
+  readonly images?: ImageStore;
   hasImage(image: string): Promise<boolean>;
   /** Pulls the image as the policy says. Rejects with `neverStarted` and the reason. */
   ensureImage(image: string, options?: PullOptions): Promise<void>;
@@ -39,6 +41,22 @@ export interface Engine {
   outputTail(id: string, limit: number): Promise<string>;
 }
 
+/** All images of an engine, whoever has put them there. */
+export interface ImageStore {
+  list(): Promise<readonly StoredImage[]>;
+  find(nameOrId: string): Promise<StoredImage | undefined>;
+  /** The images of all containers, running or not, and those on which others were built. */
+  usedIds(): Promise<ReadonlySet<string>>;
+  /** Removes a name, and the image with its last one. It never uses force. */
+  remove(nameOrId: string): Promise<void>;
+}
+
+export interface StoredImage {
+  readonly id: string;
+  /** Its references by tag and by digest. */
+  readonly names: readonly string[];
+}
+
 export interface PullOptions {
   /** If absent, `:latest` is pulled again with the local copy as fallback, other images once. */
   readonly policy?: ImagePullPolicy | undefined;
@@ -46,6 +64,8 @@ export interface PullOptions {
   readonly signal?: AbortSignal | undefined;
   /** Called with the pull's error if the local copy is used instead. */
   readonly onFallback?: ((reason: string) => void) | undefined;
+  /** Awaited before a pull begins. */
+  readonly beforePull?: (() => Promise<void>) | undefined;
 }
 
 export interface Printed {

@@ -74,6 +74,14 @@ export interface Grant {
   readonly disconnectToleranceSeconds?: number | undefined;
 }
 
+/** An image that the engine did not have before this agent pulled it. */
+export interface PulledImage {
+  readonly id: string;
+  /** The repositories that it was pulled from, and the tags that those pulls added. */
+  readonly names: readonly string[];
+  readonly usedAt: number;
+}
+
 type WithoutId<T> = T extends unknown ? Omit<T, "id"> : never;
 /** A report before the journal has given it its id. */
 export type NewReport = WithoutId<Report>;
@@ -128,6 +136,10 @@ export interface Journal {
   uid(account: string): number | undefined;
   accounts(): ReadonlyMap<string, number>;
   setUid(account: string, uid: number): void;
+  images(): readonly PulledImage[];
+  image(id: string): PulledImage | undefined;
+  putImage(image: PulledImage): void;
+  removeImage(id: string): void;
   /** Restores the room that lets the journal be written on a full disk, if that is possible. */
   reserveRoom(): void;
   close(): void;

@@ -11,6 +11,7 @@ import type {
   OpenRun,
   OutputPiece,
   OutputState,
+  PulledImage,
   TaskRecord,
 } from "./journal.ts";
 
@@ -35,7 +36,7 @@ CREATE INDEX reports_pending ON reports (seq) WHERE acknowledged = 0;
 PRAGMA user_version = ${FORMAT};
 `;
 
-type Kind = "meta" | "applied" | "schedule" | "run" | "task" | "account" | "output";
+type Kind = "meta" | "applied" | "schedule" | "run" | "task" | "account" | "output" | "image";
 
 /**
  * The journal in one SQLite file, or in memory for `:memory:`. It is on disk at each commit, and
@@ -93,6 +94,10 @@ export function sqliteJournal(file: string): Journal {
     uid: (account) => entries.get<number>("account", account),
     accounts: () => new Map(entries.all<number>("account")),
     setUid: (account, uid) => entries.put("account", account, uid),
+    images: () => entries.all<PulledImage>("image").map(([, image]) => image),
+    image: (id) => entries.get<PulledImage>("image", id),
+    putImage: (image) => entries.put("image", image.id, image),
+    removeImage: (id) => entries.remove("image", id),
     reserveRoom: () => {
       try {
         if (file !== ":memory:" && freeBytes(database) < ROOM_BYTES / 2) reserveRoom(database);

@@ -16,6 +16,7 @@ export interface HostSettings {
   /** A scheduled run that takes longer is stopped and has failed; absent: never. */
   readonly maxRunSeconds?: number | undefined;
   readonly stopGraceSeconds: number;
+  readonly pruneImagesAfterSeconds: number | "never";
   readonly output: OutputLimits;
   /** Where volume claims live. */
   readonly volumesFolder: string;

@@ -92,6 +92,7 @@ const SETTINGS: HostSettings = {
   allowsNoLimit: { cpu: true, memory: true },
   defaults: { cpuMillicores: 1000, memoryBytes: 512 * 1024 * 1024, pids: 256 },
   stopGraceSeconds: 10,
+  pruneImagesAfterSeconds: 86_400,
   output: { wholeCharacters: 1000, charactersPerSecond: 100 },
   volumesFolder: "/nowhere/volumes",
   secretsFolder: "/nowhere/secrets",

@@ -8,6 +8,7 @@ import { demultiplex, lastCharacters } from "../output.ts";
 import { type Connection, socketClient, TIMEOUT_MS, withTimeout } from "./connection.ts";
 import { createRequest, environmentOf, withoutValues } from "./create-options.ts";
 import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
+import { dockerImageStore } from "./image-store.ts";
 import { followLog } from "./logs.ts";
 
 /** Longest pause between two tries to reach an engine that went away. */
@@ -35,6 +36,7 @@ export function dockerEngine(options: {
     kind,
     version: options.version,
     isolates: true,
+    images: dockerImageStore(connection),
     hasImage: images.has,
     ensureImage: images.ensure,
     create: async (spec) => {

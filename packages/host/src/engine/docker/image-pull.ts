@@ -40,11 +40,12 @@ export function createImagePuller(
     }
   };
   const ensure = async (image: string, options: PullOptions = {}): Promise<void> => {
-    const { policy, onFallback, signal = new AbortController().signal } = options;
+    const { policy, onFallback, beforePull, signal = new AbortController().signal } = options;
     if (policy !== "Always" && (await has(image))) {
       if (policy !== undefined || !isLatest(image)) return;
       const backoff = pulls.backoff(image);
       if (backoff !== undefined) return onFallback?.(backoff.reason);
+      await beforePull?.();
       return pulls.run(image, REFRESH_IDLE_MS).catch((error) => onFallback?.(messageOf(error)));
     }
     if (policy === "Never") {
@@ -54,6 +55,7 @@ export function createImagePuller(
     const backoff = pulls.backoff(image);
     if (backoff !== undefined) await pause(connection.clock, backoff.remainingMs, signal);
     signal.throwIfAborted();
+    await beforePull?.();
     return pulls.run(image, IDLE_MS);
   };
   return { has, ensure };
