@@ -16,7 +16,10 @@ export const KINDS = [
 
 /** A notification, as a receiver gets it. */
 export interface Notice {
-  /** The same however often it is sent. */
+  /**
+   * The same however often it is sent. It is random, because anything derived from the database
+   * would repeat in another installation or after a restore.
+   */
   readonly id: string;
   readonly type: (typeof KINDS)[number];
   readonly message: string;

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { randomUUID } from "node:crypto";
 import { explainReason, type OutcomeReason, parseScheduleState } from "@mesh/concurrency";
 import { explainFailure, explainJobReason, type JobState } from "@mesh/jobs";
 import { type Columns, keyText } from "@mesh/scheduler/control-plane";
@@ -78,10 +78,8 @@ export interface QueuedNotice {
 
 function problemNotice({ id, scheduleUid: key, notice }: Happening): readonly QueuedNotice[] {
   if (notice === undefined) return [];
-  // The id is sent in a header, so it cannot hold the key, which may have any character.
-  const digest = createHash("sha256").update(notice).digest("hex").slice(0, 16);
   const stored = JSON.parse(notice) as Omit<Notice, "id">;
-  return [{ row: String(id), scheduleUid: key, notice: { id: `${digest}-${id}`, ...stored } }];
+  return [{ row: String(id), scheduleUid: key, notice: { id: randomUUID(), ...stored } }];
 }
 
 /** Notices about finished runs. */
@@ -188,7 +186,7 @@ function noticeOf(
 ): QueuedNotice {
   const subject = schedule ? `CronJob ${namespace}/${schedule}` : `Job ${namespace}/${jobId}`;
   const message = `${subject} ${predicate}`;
-  const notice = { id: `${scheduleUid}-${id}`, type, message, namespace, schedule, ...more };
+  const notice = { id: randomUUID(), type, message, namespace, schedule, ...more };
   return { row: String(id), scheduleUid, notice };
 }
 

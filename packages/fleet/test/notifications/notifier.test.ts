@@ -46,6 +46,23 @@ async function runOnce({ host, ...bench }: Watched, exitCode: number): Promise<v
 
 const typesOf = ({ got }: Inbox) => got.map(({ type }) => type);
 
+it("installations with the same history send no id twice", async () => {
+  const ids: string[] = [];
+  for (const bench of [await watched(), await watched()]) {
+    await bench.mesh.createJob("default", {
+      kind: "Job",
+      name: "j",
+      image: IMAGE,
+      backoffLimit: 0,
+    });
+    await runOnce(bench, 1);
+    await bench.advance(MINUTE);
+    expect(typesOf(bench.inbox)).toEqual(expect.arrayContaining(["job-failed", "node-lost"]));
+    ids.push(...bench.inbox.got.map(({ id }) => id));
+  }
+  expect(new Set(ids).size).toBe(ids.length);
+});
+
 describe("which notifications are sent (S9)", () => {
   it("a run that failed is notified with its reason and its last lines", async () => {
     const bench = await watched();
