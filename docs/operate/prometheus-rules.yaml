@@ -4,10 +4,21 @@ groups:
   - name: mesh
     rules:
       - alert: MeshRunFailed
-        expr: sum by (namespace) (increase(mesh_runs_total{outcome="failed"}[10m])) > 0
+        # increase() does not see what a series had counted before its first scrape.
+        expr: |
+          sum by (namespace) (
+            (mesh_runs_total{outcome="failed"} unless mesh_runs_total offset 10m)
+            or increase(mesh_runs_total{outcome="failed"}[10m])
+          ) > 0
         annotations:
           summary: "Runs of namespace {{ $labels.namespace }} have failed"
           description: "mesh get jobs --failed -n {{ $labels.namespace }} shows which."
+      - alert: MeshFailureUnresolved
+        # Read from the database, so it also covers a failure just before or after a restart.
+        expr: max by (namespace, name) (mesh_problems{kind="failed"}) > 0
+        annotations:
+          summary: "{{ or $labels.name \"A Job\" }} of namespace {{ $labels.namespace }} has failed, and not succeeded since"
+          description: "mesh status shows the cause and what to do."
       - alert: MeshNothingPlaced
         expr: max by (namespace) (mesh_jobs_waiting_seconds) > 600
         for: 5m

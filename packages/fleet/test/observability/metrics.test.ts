@@ -7,6 +7,7 @@ import {
   hostOf,
   IMAGE,
   MINUTE,
+  onlyTask,
   refusalOf,
   SECOND,
   withHost,
@@ -80,6 +81,24 @@ describe("Prometheus metrics (S9)", () => {
     const text = await scrape(bench);
     expect(text).toContain("mesh_health_problems 1");
     expect(text).toContain("process_resident_memory_bytes");
+  });
+
+  it("the first scrape after a failure has a series on which a rule alerts at once", async () => {
+    const bench = await withHost();
+    await bench.mesh.createJob("default", {
+      kind: "Job",
+      name: "j",
+      image: IMAGE,
+      backoffLimit: 0,
+    });
+    await bench.host.report(await onlyTask(bench.host), { status: "stopped", exitCode: 1 });
+    expect(await scrape(bench)).toContain(
+      'mesh_problems{kind="failed",namespace="default",name=""} 1',
+    );
+    const rules = new URL("../../../../docs/operate/prometheus-rules.yaml", import.meta.url);
+    expect(readFileSync(rules, "utf8")).toMatch(
+      /\(mesh_problems\{kind="failed"\}\) > 0\n +annotations/,
+    );
   });
 
   it.each(["prometheus-rules.yaml", "grafana-dashboard.json"])(
