@@ -9,11 +9,16 @@ export interface BackfillSpan {
   readonly only?: "missed" | undefined;
 }
 
+interface Abortable {
+  /** An `AbortSignal` that ends the request. */
+  readonly signal?: unknown;
+}
+
 /** What the dashboard can do, too, over all schedules. Instants are ISO 8601 strings. */
 export interface DashboardCalls {
-  about(): Promise<AboutView>;
+  about(options?: Abortable): Promise<AboutView>;
   /** What needs attention, as the dashboard shows it. */
-  attention(): Promise<readonly AttentionView[]>;
+  attention(options?: Abortable): Promise<readonly AttentionView[]>;
   /**
    * Schedules by namespace and name, of all namespaces unless one is given. `after` is the last
    * `namespace/name` of the page before.
@@ -52,13 +57,18 @@ export interface DashboardCalls {
   ): Promise<{ readonly why: string }>;
 }
 
-type Call = <T>(method: string, path: string | undefined, body?: unknown) => Promise<T>;
+type Call = <T>(
+  method: string,
+  path: string | undefined,
+  body?: unknown,
+  signal?: unknown,
+) => Promise<T>;
 
 /** `/v1` accepts ISO 8601 instants, but returns epoch milliseconds: they are converted here. */
 export const dashboardCalls = (call: Call, list: List): DashboardCalls => ({
-  about: () => call("GET", "/api/about"),
-  async attention() {
-    const items = await list<Parsed<AttentionItem>>(at("attention"), ALL);
+  about: (o) => call("GET", "/api/about", undefined, o?.signal),
+  async attention(o) {
+    const items = await list<Parsed<AttentionItem>>(at("attention"), { ...ALL, ...o });
     return items.map((item) => ({ ...item, firstAt: iso(item.firstAt), lastAt: iso(item.lastAt) }));
   },
   schedules: (o) => call("GET", withQuery("/api/schedules", { ...o })),

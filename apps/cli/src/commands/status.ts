@@ -1,8 +1,9 @@
-import type { AttentionView } from "@mesh/protocol";
+import type { AboutView, AttentionView, MeshClient } from "@mesh/protocol";
 import { describeAttention } from "@mesh/views";
 import type { Command } from "commander";
 import { pauseLines } from "../describe/pause.ts";
 import { CommandError } from "../errors/command-error.ts";
+import { failureOf } from "../errors/report.ts";
 import { examples } from "../output/help.ts";
 import { printable } from "../output/paint.ts";
 import { fieldLines } from "../output/table.ts";
@@ -15,7 +16,9 @@ import { DEFAULT_BACKFILL, MAX_BACKFILL } from "./manual-runs.ts";
 export function addStatusCommand(program: Command, s: Surroundings): void {
   program
     .command("status")
-    .description("Show failed, missed, blocked and waiting runs, and unreachable nodes")
+    .description(
+      "Show failed, missed, blocked and waiting runs, and problems of nodes and the server",
+    )
     .option("--check", "exit with code 1 if anything needs attention", false)
     .addHelpText(
       "after",
@@ -23,20 +26,62 @@ export function addStatusCommand(program: Command, s: Surroundings): void {
     )
     .action(async ({ check }: { check: boolean }, command: Command) => {
       const context = contextOf(command, s);
-      const { client } = context;
-      const [{ pause }, attention] = await Promise.all([client.about(), client.attention()]);
+      const { pause, attention, serverProblems } = await readStatus(context.client);
+      const isCalm = attention.length === 0 && serverProblems === undefined;
       const problems = await Promise.all(attention.map((one) => linesOf(context, one)));
-      show(context, { ...(pause && { pause }), attention }, () => [
-        ...pauseLines(context, pause),
-        ...(pause === undefined ? [] : [`  to resume: ${context.lineFor("resume --all")}`]),
-        ...(attention.length === 0 ? ["nothing needs attention"] : []),
-        ...problems.flat(),
-      ]);
-      if (check && attention.length > 0) {
+      show(
+        context,
+        { ...(pause && { pause }), attention, ...(serverProblems && { serverProblems }) },
+        () => [
+          ...serverLines(context, serverProblems),
+          ...pauseLines(context, pause),
+          ...(pause === undefined ? [] : [`  to resume: ${context.lineFor("resume --all")}`]),
+          ...(isCalm ? ["nothing needs attention"] : []),
+          ...problems.flat(),
+        ],
+      );
+      if (check && !isCalm) {
         const message = "something needs attention";
         throw new CommandError({ exitCode: 1, code: "status.check", message, framesOnly: true });
       }
     });
+}
+
+interface Status {
+  readonly pause?: AboutView["pause"] | undefined;
+  readonly attention: readonly AttentionView[];
+  /** Absent while the server is healthy. */
+  readonly serverProblems?: readonly string[];
+}
+
+/** How long an unhealthy server may take to list the other problems: its database may be frozen. */
+const UNHEALTHY_TIMEOUT_MS = 10_000;
+
+async function readStatus(client: MeshClient): Promise<Status> {
+  const read = async (signal?: AbortSignal): Promise<Status> => {
+    const [{ pause }, attention] = await Promise.all([
+      client.about({ signal }),
+      client.attention({ signal }),
+    ]);
+    return { pause, attention };
+  };
+  const { status, problems } = await client.health();
+  if (status !== "failing") return read();
+  const timeout = AbortSignal.timeout(UNHEALTHY_TIMEOUT_MS);
+  try {
+    return { ...(await read(timeout)), serverProblems: problems };
+  } catch (error) {
+    const reason = timeout.aborted ? "the request timed out" : failureOf(error)?.message;
+    if (reason === undefined) throw error;
+    const unlisted = `problems of Jobs, schedules and nodes cannot be listed: ${reason}`;
+    return { attention: [], serverProblems: [...problems, unlisted] };
+  }
+}
+
+function serverLines({ paint }: Context, problems: Status["serverProblems"]): readonly string[] {
+  if (problems === undefined) return [];
+  const details = problems.map((problem) => `  ${printable(problem)}`);
+  return [`${paint("the server", "red")} is unhealthy`, ...details];
 }
 
 async function linesOf(context: Context, one: AttentionView): Promise<readonly string[]> {

@@ -1,4 +1,6 @@
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { chmodSync } from "node:fs";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { mesh } from "../support/mesh.ts";
 import {
   eventually,
   registerNode,
@@ -100,4 +102,49 @@ it("reports that all schedules are paused, until when and why", async () => {
   expect(out).toMatch(/^all schedules are paused until \w{3} 2999-01-01 .*: database upgrade$/m);
   await server.client.resumeAll();
   expect((await server.mesh(["status"])).out).not.toContain("paused");
+});
+
+it("counts failed Jobs against their own images", async () => {
+  const own = await startTestServer();
+  onTestFinished(own.stop);
+  await registerNode(own.client, "n1");
+  for (const name of ["a-1", "b-1", "a-2", "c-1", "b-2"]) {
+    const manifest = `name: ${name}\nimage: example.org/${name[0]}:1\nbackoffLimit: 0\n`;
+    await own.mesh(["apply", "-f", "-"], manifest);
+    await runNextTask(own.client, { node: "n1", exitCode: 1 });
+  }
+  const groups = (await own.client.attention()).map(({ work, jobIds }) => [work, jobIds]);
+  expect(Object.fromEntries(groups)).toEqual({
+    "example.org/a:1": ["a-1", "a-2"],
+    "example.org/b:1": ["b-1", "b-2"],
+    "example.org/c:1": ["c-1"],
+  });
+});
+
+it("lists a database that cannot be written, and fails the check", async () => {
+  const own = await startTestServer();
+  onTestFinished(own.stop);
+  chmodSync(`${own.folder}/data/mesh.db`, 0o400);
+  const { exitCode, out } = await own.mesh(["status", "--check"]);
+  expect(out).toMatch(/^the server is unhealthy\n {2}\S+mesh\.db is read-only; [^\n]+$/);
+  expect(exitCode).toBe(1);
+  const listed = await own.mesh(["status", "-o", "json"]);
+  expect(listed.exitCode).toBe(0);
+  expect(JSON.parse(listed.out).serverProblems).toEqual([expect.stringContaining("read-only")]);
+});
+
+it("lists the server's problems when its database cannot be read either", async () => {
+  const problems = ["PostgreSQL is not writable: connection refused"];
+  const error = { code: "database.unusable", message: "connection refused" };
+  const failing: typeof fetch = async (url) =>
+    Response.json(`${url}`.endsWith("/health") ? { status: "failing", problems } : { error }, {
+      status: 503,
+    });
+  const { exitCode, out } = await mesh(["status", "--check"], { fetch: failing });
+  expect(out.split("\n")).toEqual([
+    "the server is unhealthy",
+    "  PostgreSQL is not writable: connection refused",
+    "  problems of Jobs, schedules and nodes cannot be listed: connection refused",
+  ]);
+  expect(exitCode).toBe(1);
 });

@@ -8,7 +8,6 @@ import { runFailureReason } from "../jobs/failure-reasons.ts";
 import { lastLine } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
-import { specOfRecord } from "../model/job-spec.ts";
 import { listNodes } from "../nodes/registry.ts";
 import { blockedSchedules } from "./blocked.ts";
 import { containerProblems } from "./containers.ts";
@@ -32,7 +31,9 @@ export async function listProblems(
 
 /** How the scheduler's views name a fleet's Jobs and find their output. */
 export const namingOf = (fleet: Fleet): Naming => ({
-  workOf: (record) => specOfRecord(record).image,
+  // One unreadable Job must not hide the problems of the others.
+  workOf: (record) =>
+    readStored<{ input?: { image?: string } }>(record.spec, {})?.input?.image ?? "",
   attemptId: (record, taskId) => taskIdOf(record, jobIdOf(record), taskId),
   lastLine: (run) => lastLine(fleet, run),
 });

@@ -29,7 +29,7 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   const { store } = runtime;
   const now = store.now();
   const [failed, missed, withProblem] = await Promise.all([
-    findOpenFailures(store, now - 7 * DAY),
+    findOpenFailures(store, now - 7 * DAY, naming.workOf),
     findMissed(store, now - DAY),
     store.listSchedules({ hasProblem: true, limit: SHOWN }),
   ]);

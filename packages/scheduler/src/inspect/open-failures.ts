@@ -7,6 +7,7 @@ import { failureGroupOf } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { readDependents } from "./dependents.ts";
+import type { Naming } from "./job-page.ts";
 
 // Finds the failed Jobs whose work has not been done since. They are read in pages, newest first,
 // with a constant number of queries for each page. Later pages leave out the groups of which
@@ -24,8 +25,12 @@ export interface Failure {
   readonly at: Instant;
 }
 
-/** The failures of one schedule, or of one handler's other Jobs in one namespace. */
+/** The failures of one schedule, or of one namespace's other Jobs with the same work and label. */
 export interface FailureGroup {
+  /** What the store knows it by. Groups that differ only in their label share it. */
+  readonly storeKey: string;
+  /** Whether the store can omit this group without omitting another. */
+  readonly isSeparable: boolean;
   /** The stored name of the schedule. */
   readonly schedule: string | undefined;
   /** Newest first. Work that failed again is one failure. */
@@ -37,6 +42,7 @@ export interface FailureGroup {
 export async function findOpenFailures(
   store: Store,
   since: Instant,
+  labelOf: Naming["workOf"],
 ): Promise<readonly FailureGroup[]> {
   const groups = new Map<string, FailureGroup>();
   const except = new Set<string>();
@@ -54,16 +60,17 @@ export async function findOpenFailures(
     const resolved = failures.filter((one) => !open.has(one) && one.job.scheduleUid === undefined);
     for (const failure of await stillAwaited(store, resolved)) open.add(failure);
     for (const failure of failures.filter((one) => open.has(one))) {
-      addFailure(groups, failure, ofSchedules.names);
+      addFailure(groups, failure, ofSchedules.names, labelOf);
     }
     total += open.size;
     for (const uid of ofSchedules.settled) except.add(uid);
     const isLast = groups.size >= MAX_GROUPS;
-    for (const [key, group] of after === undefined ? [] : groups) {
-      const isFull = isLast || total >= MAX_IN_ALL || group.failures.size >= MAX_IN_GROUP;
-      if (!isFull || except.has(key)) continue;
+    const unfinished = after === undefined ? [] : [...groups.values()];
+    for (const group of unfinished.filter(({ storeKey }) => !except.has(storeKey))) {
+      const isFull = group.isSeparable && group.failures.size >= MAX_IN_GROUP;
+      if (!isFull && !isLast && total < MAX_IN_ALL) continue;
       group.isComplete = false;
-      except.add(key);
+      except.add(group.storeKey);
     }
   } while (after !== undefined && groups.size < MAX_GROUPS);
   return [...groups.values()].slice(0, MAX_GROUPS);
@@ -83,11 +90,20 @@ function addFailure(
   groups: Map<string, FailureGroup>,
   failure: Failure,
   names: ReadonlyMap<string, string>,
+  labelOf: Naming["workOf"],
 ): void {
   const { job, at } = failure;
-  const key = failureGroupOf(job);
-  const schedule = names.get(key);
-  const group = groups.get(key) ?? { schedule, failures: new Map(), isComplete: true };
+  const storeKey = failureGroupOf(job);
+  const schedule = names.get(storeKey);
+  const label = schedule === undefined ? labelOf(job) : undefined;
+  const key = JSON.stringify([storeKey, label]);
+  const group = groups.get(key) ?? {
+    storeKey,
+    isSeparable: label === undefined || label === job.work,
+    schedule,
+    failures: new Map(),
+    isComplete: true,
+  };
   groups.set(key, group);
   const work = schedule === undefined ? repeatNames(job.id, 1)[0] : at;
   if (!group.failures.has(work)) group.failures.set(work, failure);
