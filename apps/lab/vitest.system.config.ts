@@ -11,6 +11,9 @@ const LONG_WAITS = ["recurring-module", "database-outage", "offline-host", "supe
  */
 const IN_CHROMIUM = ["system/dashboard-*.test.ts"];
 
+/** Installing the packages and booting two machines takes both cores, so this file runs alone. */
+const UNDER_SYSTEMD = ["system/systemd.test.ts"];
+
 class LongWaitsFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number =>
@@ -25,7 +28,7 @@ const shared = mergeConfig(systemTestOptions("lab"), { test: { fileParallelism: 
 const scenarios = mergeConfig(shared, {
   test: {
     name: "scenarios",
-    exclude: IN_CHROMIUM,
+    exclude: [...IN_CHROMIUM, ...UNDER_SYSTEMD],
     maxWorkers: 8,
     sequence: { groupOrder: 1 },
     // Eight worlds that start at once can take over a minute, before any wait for a schedule.
@@ -45,11 +48,23 @@ const dashboard = {
   },
 };
 
+const systemd = {
+  ...shared,
+  test: {
+    ...shared.test,
+    name: "systemd",
+    include: UNDER_SYSTEMD,
+    sequence: { groupOrder: 3 },
+    testTimeout: 420_000,
+    hookTimeout: 600_000,
+  },
+};
+
 export default defineConfig({
   test: {
     reporters: ["default", "json"],
     outputFile: { json: ".results/system.json" },
     sequence: { sequencer: LongWaitsFirst },
-    projects: [scenarios, dashboard],
+    projects: [scenarios, dashboard, systemd],
   },
 });

@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import type { AddressInfo } from "node:net";
 import { createSecureContext } from "node:tls";
 import { isStoreError, type Store } from "@mesh/scheduler";
 import { createControlPlane } from "@mesh/scheduler/control-plane";
@@ -173,13 +174,25 @@ function readTls(files: { readonly certificate: string; readonly key: string }) 
 }
 
 async function listen(app: FastifyInstance, host: string, port: number): Promise<number> {
+  const { server } = app;
+  const boundAddress = server.address.bind(server);
+  // For 0.0.0.0, Fastify lists the network interfaces, only for a log line that is discarded.
+  // Where a sandbox forbids that, it throws from an event listener, which no caller can catch.
+  server.address = () => withoutWildcard(boundAddress());
   try {
     await app.listen({ host, port });
   } catch (error) {
     throw listenError(error, host, port);
+  } finally {
+    server.address = boundAddress;
   }
-  const address = app.server.address();
+  const address = server.address();
   return typeof address === "object" && address !== null ? address.port : port;
+}
+
+function withoutWildcard(bound: AddressInfo | string | null): AddressInfo | string | null {
+  const isWildcard = typeof bound === "object" && bound?.address === "0.0.0.0";
+  return isWildcard ? { ...bound, address: "127.0.0.1" } : bound;
 }
 
 function listenError(error: unknown, host: string, port: number): unknown {

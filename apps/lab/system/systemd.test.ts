@@ -1,0 +1,178 @@
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { connectMachines, importMachineImage, type Machine, startMachine } from "../src/machine.ts";
+import { eventually, needProgram } from "../src/service-process.ts";
+import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
+import {
+  enableTls,
+  type Guide,
+  installAgent,
+  installPrograms,
+  installServer,
+  OPERATOR_TOKEN,
+  SERVER_NAME,
+} from "./installation.ts";
+import { services, untilExists } from "./scenario.ts";
+
+const socket = services.MESH_TEST_DOCKER_SOCKET;
+const archive = process.env.MESH_TEST_SYSTEMD_ROOT;
+
+const IMAGE = "docker.io/library/busybox:1.36";
+const AUTHORITY = "/etc/mesh/ca.pem";
+const OPERATOR = {
+  MESH_SERVER: `https://${SERVER_NAME}:7373`,
+  MESH_TOKEN: OPERATOR_TOKEN,
+  NODE_EXTRA_CA_CERTS: AUTHORITY,
+};
+
+const cleanups: (() => Promise<void>)[] = [];
+let guide: Guide;
+/** Runs the server and a node. */
+let web1: Machine;
+let web2: Machine;
+let joinToken: string;
+
+const operate = (script: string): Promise<string> => web1.run(script, OPERATOR);
+const until = (script: string): Promise<string> =>
+  eventually(script, () => operate(script), { everyMs: 1000 });
+
+async function untilReady(node: string, isReady: boolean): Promise<void> {
+  const probe = async (): Promise<true | undefined> => {
+    const { ready } = JSON.parse(await operate(`mesh describe node ${node} -o json`));
+    return ready === isReady || undefined;
+  };
+  await eventually(`${node} to have ready ${isReady}`, probe, { everyMs: 1000 });
+}
+
+/** Appends to the agent's file, and waits until the restarted agent offers `folder`. */
+async function offer(machine: Machine, lines: string, folder: string): Promise<void> {
+  const edit = 'cat agent.yaml - <<<"$POLICY" >/etc/mesh/agent.yaml; systemctl restart mesh-agent';
+  await machine.run(edit, { POLICY: lines });
+  const node = (await machine.run("hostname")).trim();
+  await until(`mesh describe node ${node} | grep -w ${folder}`);
+}
+
+async function bootMachines(prefix: string): Promise<void> {
+  const image = await importMachineImage(socket as string, archive as string);
+  cleanups.push(image.stop);
+  const busybox = await needProgram("busybox", "busybox-static");
+  const mounts = { "/usr/local": prefix, "/opt/image/bin/busybox": busybox };
+  const boot = async (hostname: string): Promise<Machine> => {
+    const machine = await startMachine(image, { hostname, mounts });
+    cleanups.push(machine.stop);
+    await machine.run(`
+      echo '192.0.2.1 ${SERVER_NAME}' >>/etc/hosts
+      useradd --create-home --uid 1000 joe
+      cd /opt/image
+      for name in $(bin/busybox --list | grep -vx busybox); do ln -s busybox "bin/$name"; done
+      tar c . | docker import - ${IMAGE}`);
+    return machine;
+  };
+  web1 = await boot("web-1");
+  web2 = await boot("web-2");
+  await connectMachines([
+    { machine: web1, address: "192.0.2.1" },
+    { machine: web2, address: "192.0.2.2" },
+  ]);
+}
+
+async function installFleet(): Promise<void> {
+  await installServer(web1, guide);
+  const [, check = ""] = guide("Start the server");
+  await until(check.replace("…", OPERATOR_TOKEN));
+  const authority = await enableTls(web1, guide);
+  for (const machine of [web1, web2]) await machine.write(AUTHORITY, authority);
+  joinToken = /MESH_JOIN_TOKEN=(\S+)/.exec(await until("mesh node token"))?.[1] ?? "";
+  for (const [node, machine] of Object.entries({ "web-1": web1, "web-2": web2 })) {
+    await machine.write("/etc/mesh/agent.env", `NODE_EXTRA_CA_CERTS=${AUTHORITY}\n`);
+    await installAgent(machine, guide("Add a node"), (config) =>
+      config.replace("web-1", node).replace("TOKEN", joinToken),
+    );
+  }
+  for (const node of ["web-1", "web-2"]) await untilReady(node, true);
+}
+
+async function printJournals(): Promise<void> {
+  for (const machine of [web1, web2]) {
+    console.error(await machine?.run("journalctl | sed -n /mesh-/p | tail -n 40"));
+  }
+}
+
+describe.skipIf(socket === undefined || archive === undefined)("a fleet under systemd", () => {
+  beforeAll(async () => {
+    const folder = await temporaryFolder("systemd");
+    cleanups.push(() => removeFolder(folder));
+    const installed = await installPrograms(folder);
+    guide = installed.guide;
+    await bootMachines(installed.prefix);
+    await installFleet().catch(async (error: unknown) => {
+      await printJournals();
+      throw error;
+    });
+  });
+
+  beforeEach(({ onTestFailed }) => onTestFailed(printJournals));
+
+  afterAll(async () => {
+    for (const cleanup of cleanups.toReversed()) await cleanup();
+  });
+
+  it("starts from the guide's commands, and no unit crashes or has a faulty line", async () => {
+    expect(await web1.run("ss -Hltn sport = :7373")).toContain("0.0.0.0:7373");
+    const restarts = "systemctl show --value --property=NRestarts";
+    expect(await web1.run(`${restarts} mesh-server`)).toBe("0\n");
+    for (const machine of [web1, web2]) {
+      expect(await machine.run(`${restarts} mesh-agent`)).toBe("0\n");
+    }
+    const units = "/usr/local/lib/node_modules/@mesh/agent/docs/operate/*.service";
+    expect(await web1.run(`systemd-analyze verify ${units} 2>&1`)).toBe("");
+  });
+
+  it("gives a container its secret, its claim, and folders in /home and /tmp", async () => {
+    await web1.run(`
+      install -d -m 700 -o joe /home/joe/notes /tmp/outbox
+      echo note >/home/joe/notes/today`);
+    const policy = `offers:
+      folders:
+        notes: {path: /home/joe/notes, uid: 1000}
+        outbox: {path: /tmp/outbox, writable: true}`;
+    await offer(web1, policy, "outbox");
+    const folders = "--folder notes:/notes:ro --folder outbox:/outbox";
+    await operate(`mesh run ${folders} ${IMAGE} -- cp /notes/today /outbox`);
+    expect(await web1.run("cat /tmp/outbox/today")).toBe("note\n");
+
+    await operate("printf hunter2 | mesh secret set password");
+    const copy = "cp /run/secrets/password /data && wc -c </data/password";
+    const run = `mesh run --secret password -v data:/data ${IMAGE} -- sh -c '${copy}'`;
+    expect(await operate(run)).toBe("7\n");
+  });
+
+  it("lets a raw-exec Job use /home and /tmp, also across a restart of its agent", async () => {
+    await web2.write("/etc/mesh/agent-joe.env", `NODE_EXTRA_CA_CERTS=${AUTHORITY}\n`);
+    await installAgent(web2, guide("Add a node without containers"), (config) =>
+      config.replaceAll("web-1", "web-2").replace("TOKEN", joinToken),
+    );
+    onTestFinished(async () => {
+      await web2.run("systemctl stop mesh-agent-raw-exec@joe");
+      await operate("mesh cordon web-2-joe");
+    });
+    await untilReady("web-2-joe", true);
+    const work = `id -un >>/tmp/draft; ${untilExists("/tmp/go")}; mv /tmp/draft /home/joe/report`;
+    await web1.write("/root/crontab", `0 3 29 2 * ${work}\n`);
+    await operate("mesh import crontab crontab --on host=web-2 >report.yaml");
+    const name = /^name: (.+)$/m.exec(await operate("cat report.yaml"))?.[1];
+    await operate(`mesh apply -f report.yaml; mesh trigger ${name} --id a`);
+    await eventually("the Job's start", () => web2.run("test -s /tmp/draft"), { everyMs: 500 });
+    await web2.run("systemctl restart mesh-agent-raw-exec@joe; touch /tmp/go");
+    await operate(`mesh trigger ${name} --id a --wait`);
+    expect(await web2.run("cat /home/joe/report")).toBe("joe\n");
+  });
+
+  it("serves on 0.0.0.0 under a unit that forbids listing the network interfaces", async () => {
+    await web1.run(`
+      sed -i '/^RestrictAddressFamilies=/s/ AF_NETLINK//' /etc/systemd/system/mesh-server.service
+      systemctl daemon-reload
+      systemctl restart mesh-server`);
+    await until("mesh version --with-server");
+    expect(await web1.run("systemctl show --value --property=NRestarts mesh-server")).toBe("0\n");
+  });
+});
