@@ -1,7 +1,8 @@
 import { type JobTemplate, safeParseQuantity } from "@mesh/declaration";
 import { isPlainMap } from "@mesh/input";
+import { takeNetworks } from "./compose-project.ts";
 import { otherFields, pairsOf, textOf, valueAt } from "./compose-values.ts";
-import { type ClaimFor, takeVolumes } from "./compose-volumes.ts";
+import { takeVolumes, type VolumeContext } from "./compose-volumes.ts";
 import type { Taken } from "./entry.ts";
 
 /** A service of a compose file, as it was read. */
@@ -26,6 +27,8 @@ const CARRIED = [
   "entrypoint",
   "environment",
   "image",
+  "network_mode",
+  "networks",
   "secrets",
   "volumes",
   ...Object.values(AMOUNTS).flatMap(({ limit, request }) => [...limit, ...request]),
@@ -52,8 +55,8 @@ const PULL_POLICIES = new Map<unknown, JobTemplate["imagePullPolicy"]>([
   ["if_not_present", "IfNotPresent"],
 ]);
 
-/** The image, variables, volumes, secrets and limits of a service; other fields are reported. */
-export function takeService(name: string, service: Service, claimFor: ClaimFor): Taken {
+/** The image, variables, mounts, networks and limits of a service; other fields are reported. */
+export function takeService(name: string, service: Service, context: VolumeContext): Taken {
   const imagePullPolicy = PULL_POLICIES.get(service.pull_policy);
   const known = [...CARRIED, ...IRRELEVANT, ...(imagePullPolicy ? ["pull_policy"] : [])];
   const others = otherFields(service, known).join(", ");
@@ -69,7 +72,8 @@ export function takeService(name: string, service: Service, claimFor: ClaimFor):
     own,
     takeVariables(service.environment),
     takeSecrets(service.secrets),
-    takeVolumes(service.volumes, claimFor),
+    takeVolumes(service.volumes, context),
+    takeNetworks(service, context.project),
   ]);
 }
 
@@ -80,6 +84,8 @@ export function combine(parts: readonly Taken[]): Taken {
   return {
     template: template.environment === undefined ? template : { ...template, environment },
     notes: parts.flatMap(({ notes }) => notes),
+    mounts: parts.flatMap(({ mounts = [] }) => mounts),
+    networks: [...new Set(parts.flatMap(({ networks = [] }) => networks))],
   };
 }
 

@@ -1,12 +1,19 @@
 import type { JobTemplate } from "@mesh/declaration";
 import { isPlainMap } from "@mesh/input";
 import { normalizeMountPath } from "@mesh/kubernetes";
+import { hostPathOf, type Project } from "./compose-project.ts";
 import { flagOf, otherFields, textOf } from "./compose-values.ts";
-import type { Taken } from "./entry.ts";
+import type { HostMount, Taken } from "./entry.ts";
 import { createNames, plainName } from "./names.ts";
 
-/** The name of the volume claim for a named volume or a host path. */
-export type ClaimFor = (source: string) => string;
+/** The name of the volume claim for a named volume. */
+type ClaimFor = (source: string) => string;
+
+/** What gives the sources of mounts their meaning. */
+export interface VolumeContext {
+  readonly project: Project;
+  readonly claimFor: ClaimFor;
+}
 
 interface Mount {
   readonly source: string;
@@ -22,15 +29,15 @@ export function createClaimNames(): ClaimFor {
   const nameFor = createNames(MAX_CLAIM_NAME);
   const claims = new Map<string, string>();
   return (source) => {
-    const key = source.replace(/\/$/, "");
-    const claim = claims.get(key) ?? nameFor(plainName(source) || "data");
-    claims.set(key, claim);
+    const claim = claims.get(source) ?? nameFor(plainName(source) || "data");
+    claims.set(source, claim);
     return claim;
   };
 }
 
-/** Volumes as claims: folders that Mesh makes on the node, empty at first. */
-export function takeVolumes(volumes: unknown, claimFor: ClaimFor): Taken {
+/** Bind mounts as host folders, and named volumes as claims, which are empty at first. */
+export function takeVolumes(volumes: unknown, { project, claimFor }: VolumeContext): Taken {
+  const mounts: HostMount[] = [];
   const claims: NonNullable<JobTemplate["volumeClaims"]>[number][] = [];
   const notes: string[] = [];
   for (const mount of mountsOf(volumes)) {
@@ -40,18 +47,25 @@ export function takeVolumes(volumes: unknown, claimFor: ClaimFor): Taken {
     if (otherOptions.length > 0) {
       notes.push(`these options of the mount ${target} are left out: ${otherOptions.join(", ")}`);
     }
+    const path = hostPathOf(source, project);
+    const unmounted = `${source || "a temporary volume"} is not mounted at ${target}`;
     if (obstacle !== undefined) {
-      notes.push(`${source || "a temporary volume"} is not mounted at ${target}: ${obstacle}`);
-      continue;
+      notes.push(`${unmounted}: ${obstacle}`);
+    } else if (path !== undefined || source.startsWith("$")) {
+      // A variable is refused later, with all others.
+      mounts.push({ path: path ?? source, target, readOnly });
+    } else if (isHostPath(source)) {
+      notes.push(`${unmounted}: write its absolute path,\nor import docker compose config`);
+    } else {
+      const claim = claimFor(source);
+      claims.push({ claim, target, ...(readOnly ? { readOnly } : {}) });
+      notes.push(
+        `${source} is the volume claim ${claim} here, which is empty: copy what it needs,\n` +
+          "or mount the path that docker volume inspect shows, and import again",
+      );
     }
-    const claim = claimFor(source);
-    claims.push({ claim, target, ...(readOnly ? { readOnly } : {}) });
-    const doubt = isHostPath(source) ? ";\nif it is a file, put it into the image instead" : "";
-    notes.push(
-      `${source} is the volume claim ${claim} here, which is empty: copy what it needs${doubt}`,
-    );
   }
-  return { template: claims.length === 0 ? {} : { volumeClaims: claims }, notes };
+  return { template: claims.length === 0 ? {} : { volumeClaims: claims }, notes, mounts };
 }
 
 /** Mounts in the short or the long syntax. */
@@ -84,7 +98,7 @@ const MOUNT_FIELDS = [
 ];
 
 /** Whether a mount gives the container the time zone of its host. */
-export function isZoneMount({ target }: Mount): boolean {
+export function isZoneMount({ target }: Pick<Mount, "target">): boolean {
   return /^\/etc\/(?:localtime|timezone|TZ)$/.test(target);
 }
 
@@ -99,8 +113,8 @@ const FILES = [
   /\/(?:s?bin|\.ssh|\.aws|\.kube|cron\.d|crontabs|run\/secrets)\/[^/]+$/,
 ];
 
-/** What to do about a mount that an empty folder cannot replace. */
-function obstacleOf(mount: Mount): string | undefined {
+/** What to do about a mount that is no folder, or none that a host can offer. */
+export function obstacleOf(mount: Pick<Mount, "source" | "target">): string | undefined {
   const { source, target } = mount;
   if (source === "") return "write to /tmp, or add a volume claim";
   if (!isHostPath(source)) return undefined;
@@ -110,5 +124,5 @@ function obstacleOf(mount: Mount): string | undefined {
   }
   const isFolder = source.endsWith("/") || target.endsWith("/");
   if (isFolder || !FILES.some((file) => file.test(target) || file.test(source))) return undefined;
-  return "put this file into the image, or make it a secret;\nfor a folder, add a volume claim";
+  return "put this file into the image, or make it a secret;\nif it is a folder, end its path with /";
 }

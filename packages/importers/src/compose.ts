@@ -17,10 +17,13 @@ import {
   zoneOf,
 } from "./ofelia-setup.ts";
 import { type Refusal, type WorkContext, workOf } from "./ofelia-work.ts";
+import { withOffers } from "./offers.ts";
 
 interface ComposeOptions extends ImportOptions {
   /** The time zone that was asked for, instead of Ofelia's own. */
   readonly given: string | undefined;
+  /** The folder of the file, to which its paths and its project name are relative. */
+  readonly directory?: string | undefined;
 }
 
 interface Context extends ComposeOptions, WorkContext {
@@ -56,10 +59,11 @@ export function importCompose(
     jobs,
     zone,
     nameFor: createNames(),
+    project: { file: compose, directory: options.directory?.replaceAll("$", () => "$$") },
     claimFor: createClaimNames(),
   };
   const entries = [
-    ...jobs.map((job) => entryOf(job, context)),
+    ...withOffers(jobs.map((job) => entryOf(job, context))),
     ...[...services].flatMap(([name, service]) =>
       unreadSources(service, daemons.includes(name)).map((text) => warningEntry(name, text)),
     ),
@@ -104,7 +108,7 @@ function unresolved(variables: ReadonlySet<string>): Refusal {
   return { message: `only compose knows these variables: ${names.join(", ")}`, help: RESOLVE };
 }
 
-type Converted = Pick<Entry, "manifests" | "notes" | "warnings" | "startsThere">;
+type Converted = Pick<Entry, "manifests" | "notes" | "warnings" | "needs" | "startsThere">;
 
 function convert(job: OfeliaJob, context: Context): Converted | Refusal {
   const { name, holder, labels } = job;
@@ -116,7 +120,14 @@ function convert(job: OfeliaJob, context: Context): Converted | Refusal {
   const variables = new Set<string>();
   const template = { image, ...work.template, ...(placement && { placement }) };
   const jobTemplate = unescaped(template, variables) as JobTemplate;
+  const { mounts = [], networks = [] } = work;
+  const needs = unescaped({ mounts, networks }, variables) as Required<Entry>["needs"];
   if (variables.size > 0) return unresolved(variables);
+  const invalid = needs?.networks.find((network) => !/^[a-z0-9][\w.-]*$/i.test(network));
+  if (invalid !== undefined) {
+    const help = "use a name that docker network ls lists";
+    return { message: `${JSON.stringify(invalid)} is not the name of a network`, help };
+  }
   const disabled = whyDisabled(services.get(holder) ?? {}, daemons.includes(holder));
   const own = nameFor(hasNamesake(job, context) ? `${holder}-${name}` : name);
   const { timeZone = zone.timeZone, startsThere } = schedule;
@@ -137,7 +148,7 @@ function convert(job: OfeliaJob, context: Context): Converted | Refusal {
     warnings.push(`${zone.doubt}, so ${timeZone} is assumed: give the time zone with --tz`);
   }
   const notes = [...schedule.notes, USER_NOTE, ...globalNotes(context)];
-  return { manifests, notes, warnings: [...warnings, ...work.notes], startsThere };
+  return { manifests, notes, warnings: [...warnings, ...work.notes], needs, startsThere };
 }
 
 /** Reasons why a job may not have run that the file does not settle. */

@@ -6,9 +6,10 @@ import {
 } from "@mesh/cron/crontab";
 import type { CronJobManifest, Diagnostic } from "@mesh/declaration";
 import { hideSecrets } from "./clear-secrets.ts";
-import { checked, type Entry, type ImportOptions } from "./entry.ts";
+import { checked, type Entry, type HostMount, type ImportOptions, type RunAs } from "./entry.ts";
 import { nameOfCommand, needsHome, pathsOfCommand } from "./host-command.ts";
 import { createNames } from "./names.ts";
+import { isWithin, withOffers } from "./offers.ts";
 import { doubtfulUser, hasUserColumn, isUserName } from "./user-column.ts";
 
 interface CrontabOptions extends ImportOptions {
@@ -18,6 +19,9 @@ interface CrontabOptions extends ImportOptions {
   readonly path?: string | undefined;
   /** The time zone of the machine that the crontab comes from. */
   readonly timeZone: string;
+  /** The host folders that every line gets. */
+  readonly folders?: readonly HostMount[] | undefined;
+  readonly runAs?: RunAs | undefined;
 }
 
 /** The lines of a crontab as CronJobs, in their order, with what changes and what cannot come. */
@@ -40,7 +44,7 @@ export function importCrontab(text: string, options: CrontabOptions): readonly E
       entries.push(entryOf(line, { ...options, place, original, isDelayed, nameFor }));
     }
   }
-  return entries;
+  return withOffers(entries);
 }
 
 interface Place extends CrontabOptions {
@@ -93,7 +97,8 @@ function entryOf(line: TimingLine, at: Place): Entry {
       ? []
       : dialectStarts(schedule, { dialect: "vixie", ...search, timeZone, dst });
   const warnings = warningsOf(line, at);
-  return checked({ place, original, manifests, notes, warnings, faults: [], startsThere });
+  const needs = { mounts: at.folders ?? [], networks: [], runAs: at.runAs };
+  return checked({ place, original, manifests, notes, warnings, needs, faults: [], startsThere });
 }
 
 function warningsOf({ command = "", user, input }: CrontabLine, at: Place): readonly string[] {
@@ -109,6 +114,15 @@ function warningsOf({ command = "", user, input }: CrontabLine, at: Place): read
     warnings.push(
       "% ends the command and the rest is its standard input, as under Vixie cron;\n" +
         "if it belongs to the command, as under supercronic or BusyBox, write \\% and import again",
+    );
+  }
+  const uncovered = pathsOfCommand(hideSecrets(command).text).filter(
+    (path) => !at.folders?.some(({ target }) => isWithin(path, target)),
+  );
+  if (at.imageGiven && uncovered.length > 0) {
+    warnings.push(
+      `no --folder covers ${listed(uncovered)}: it sees the image's files there, not the host's,\n` +
+        "and what it writes there is lost; add --folder PATH[:ro] for each folder of the host",
     );
   }
   return warnings;
@@ -169,7 +183,7 @@ function notesOf(
     remarks.push("cron started it in its user's home; here in a new folder: write full paths");
   }
   const paths = pathsOfCommand(hideSecrets(command).text);
-  if (paths.length > 0) remarks.push(`it uses ${paths.join(", ")} of its machine`);
+  if (paths.length > 0 && !imageGiven) remarks.push(`it uses ${listed(paths)} of its machine`);
   remarks.push(
     imageGiven
       ? `it runs in ${image}, which must contain its dependencies`
@@ -177,6 +191,13 @@ function notesOf(
           "user if the agent is root. Other engines need an image",
   );
   return remarks;
+}
+
+const MOST_PATHS = 5;
+
+function listed(paths: readonly string[]): string {
+  const rest = paths.length - MOST_PATHS;
+  return paths.slice(0, MOST_PATHS).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
 }
 
 function noCommand(schedule: string): Diagnostic {

@@ -17,14 +17,51 @@ export interface Entry {
   readonly faults: readonly Diagnostic[];
   /** Names of what its work has in clear text and should not. */
   readonly secrets?: readonly string[] | undefined;
+  /** What it used of its host. */
+  readonly needs?: HostNeeds | undefined;
+  /** What a host's policy must offer for its manifests. */
+  readonly offers?: Offers | undefined;
   /** When the other program would start it, by that program's own rules. */
   readonly startsThere?: ((search: Search) => readonly number[]) | undefined;
+}
+
+/** A folder of the host at a path in the container. Both are absolute and normalized. */
+export interface HostMount {
+  readonly path: string;
+  readonly target: string;
+  readonly readOnly: boolean;
+}
+
+/** The ids with which a Job opens its host folders. */
+export interface RunAs {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+interface HostNeeds {
+  readonly mounts: readonly HostMount[];
+  /** By the engine's names. */
+  readonly networks: readonly string[];
+  readonly runAs?: RunAs | undefined;
+}
+
+/** The `offers` of a host's policy. */
+export interface Offers {
+  readonly folders: Readonly<Record<string, OfferedFolder>>;
+  readonly networks: Readonly<Record<string, string>>;
+}
+
+export interface OfferedFolder extends Partial<RunAs> {
+  readonly path: string;
+  readonly writable?: true;
 }
 
 /** What a Job takes over from a service or from labels, and the notes about it. */
 export interface Taken {
   readonly template: Partial<JobTemplate>;
   readonly notes: readonly string[];
+  readonly mounts?: readonly HostMount[];
+  readonly networks?: readonly string[];
 }
 
 /** Which starts are asked for, and the zone data to find them with. */
@@ -46,7 +83,7 @@ export interface ImportOptions {
 /** Every container differs in this from one that Docker or Kubernetes starts. */
 export const USER_NOTE =
   "it runs as the node's unprivileged user for Jobs, not as root or the user of its image:\n" +
-  "install packages in the image, and write only to /tmp and volume claims";
+  "install packages in the image, and write only to /tmp and its mounts";
 
 /** A part of the source that yields no manifest and is no error. */
 export function warningEntry(place: string, warning: string): Entry {

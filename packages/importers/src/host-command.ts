@@ -1,5 +1,6 @@
 // What a command line of a shell says about itself: a name for it, and what it needs of its
 // machine. Both are only for people, so a guess is enough; nothing that runs depends on it.
+import { normalizeMountPath } from "@mesh/kubernetes";
 
 /** Programs that start another one: their options with a value, and how many words follow them. */
 const WRAPPERS: Readonly<Record<string, { valued: string; words: number }>> = {
@@ -84,15 +85,14 @@ function baseName(path: string): string {
 }
 
 /** Paths that every image has, or that mean the same in each. */
-const EVERYWHERE =
-  /^\/(?:dev|proc|tmp)(?:\/|$)|^\/(?:usr\/)?s?bin\/(?:sh|env|test|true|false)$|^\/$/;
-const MOST_PATHS = 3;
+const EVERYWHERE = /^\/(?:dev|proc)(?:\/|$)|^\/(?:usr\/)?s?bin\/(?:sh|env|test|true|false)$|^\/$/;
+const PATH = /(?:(?:^|[\s=;&|(<>"'`:,@])|\s-[a-zA-Z]+)(\/(?!\/)[\p{L}\p{N}_.@+/-]*)/gu;
 
-/** The files and folders of its machine that a command names, the first three of them. */
+/** The files and folders of its machine that a command names by their absolute paths. */
 export function pathsOfCommand(command: string): readonly string[] {
-  const found = command.slice(0, 10_000).matchAll(/(?:^|[\s=;&|(<>"'`:])(\/(?!\/)[\w.@+/-]*)/g);
-  const paths = [...found].map(([, path = ""]) => path).filter((path) => !EVERYWHERE.test(path));
-  return [...new Set(paths)].slice(0, MOST_PATHS);
+  const found = [...command.slice(0, 10_000).matchAll(PATH)];
+  const paths = found.map(([, path = ""]) => normalizeMountPath(path));
+  return [...new Set(paths)].filter((path) => !EVERYWHERE.test(path));
 }
 
 /** Whether a command counts on the folder it starts in, or on the home of its user. */

@@ -1,6 +1,7 @@
 export { hideSecrets, secretAdvice, withoutSecrets } from "./clear-secrets.ts";
 export { importCompose } from "./compose.ts";
 export { importCrontab } from "./crontab.ts";
-export type { Entry, ImportOptions, Search } from "./entry.ts";
+export type { Entry, HostMount, ImportOptions, RunAs, Search } from "./entry.ts";
 export { importKubernetes } from "./kubernetes.ts";
 export { hasMoved, type NextStart, nextStarts } from "./next-starts.ts";
+export { isWithin, offersOf } from "./offers.ts";

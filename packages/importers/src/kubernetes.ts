@@ -1,13 +1,15 @@
 import { dialectStarts } from "@mesh/cron/crontab";
 import type { Diagnostic } from "@mesh/declaration";
-import { fromKubernetes, type KubernetesImport } from "@mesh/kubernetes";
+import { fromKubernetes, type HostPathMount, type KubernetesImport } from "@mesh/kubernetes";
+import { obstacleOf } from "./compose-volumes.ts";
 import { type Entry, USER_NOTE, warningEntry } from "./entry.ts";
+import { withOffers } from "./offers.ts";
 
 /** The CronJobs and Jobs among the objects of a file, or of lists in it. */
 export function importKubernetes(documents: readonly unknown[]): readonly Entry[] {
   const taken = new Set<string>();
   const objects = fromKubernetes({ kind: "List", items: documents.filter((one) => one !== null) });
-  return objects.map((imported) => {
+  const entries = objects.map((imported) => {
     const [kind = ""] = imported.object.split("/");
     // A misspelled CronJob, or another scheduler's kind of job, stays an error.
     if (/^\w+$/.test(kind) && !/cron|job/i.test(kind)) {
@@ -20,6 +22,7 @@ export function importKubernetes(documents: readonly unknown[]): readonly Entry[
     taken.add(imported.object);
     return entry;
   });
+  return withOffers(entries);
 }
 
 function skipped(kind: string): string {
@@ -30,8 +33,10 @@ function skipped(kind: string): string {
 
 function entryOf(imported: KubernetesImport): Entry {
   const { object, namespace, manifests, diagnostics, schedule } = imported;
+  const mounts = (imported.hostPaths ?? []).filter(isFolder);
   const warnings = diagnostics
     .filter(({ severity }) => severity === "warning")
+    .filter(({ pointer }) => !mounts.some((mount) => mount.pointer === pointer))
     .map(({ message, help }) => `${message}\n${help}`);
   if (namespace !== undefined && namespace !== "default") {
     warnings.push(`it was in the namespace ${namespace}: apply it with -n ${namespace}`);
@@ -42,6 +47,7 @@ function entryOf(imported: KubernetesImport): Entry {
     manifests,
     notes: manifests.length > 0 ? [USER_NOTE] : [],
     warnings,
+    needs: { mounts, networks: [] },
     faults: diagnostics
       .filter(({ severity }) => severity === "error")
       .map((error) => ({ ...error, pointer: `${object}${error.pointer}` })),
@@ -54,6 +60,12 @@ function entryOf(imported: KubernetesImport): Entry {
           timeZone: schedule.timeZone,
         })),
   };
+}
+
+/** Without a type, the name of the path decides. */
+function isFolder({ path, type, target }: HostPathMount): boolean {
+  if (type !== "" && !type.startsWith("Directory")) return false;
+  return obstacleOf({ source: type === "" ? path : `${path}/`, target }) === undefined;
 }
 
 function sameName({ object }: KubernetesImport): Diagnostic {

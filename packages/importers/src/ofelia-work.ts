@@ -1,3 +1,4 @@
+import { takeEngineNetwork } from "./compose-project.ts";
 import {
   combine,
   resourcesOf,
@@ -6,7 +7,7 @@ import {
   takeVariables,
 } from "./compose-service.ts";
 import { flagOf, jsonOr, wordsOf } from "./compose-values.ts";
-import { type ClaimFor, takeVolumes } from "./compose-volumes.ts";
+import { takeVolumes, type VolumeContext } from "./compose-volumes.ts";
 import type { Taken } from "./entry.ts";
 import type { OfeliaJob, Services } from "./ofelia-setup.ts";
 
@@ -17,9 +18,8 @@ export interface Refusal {
 }
 
 /** What a job's container is made from, besides its labels. */
-export interface WorkContext {
+export interface WorkContext extends VolumeContext {
   readonly services: Services;
-  readonly claimFor: ClaimFor;
   /** The image of jobs that had none. */
   readonly image: string;
 }
@@ -68,7 +68,7 @@ function convert(job: OfeliaJob, context: WorkContext, take: TakeLabel): Taken |
     return { message, help: "build and push it, and name it with image" };
   }
   const start = type === "job-exec" ? execIn(name) : startOf(service, job);
-  return combine([takeService(name, service, context.claimFor), start, processOf(take)]);
+  return combine([takeService(name, service, context), start, processOf(take)]);
 }
 
 function processOf(take: TakeLabel): Taken {
@@ -78,7 +78,7 @@ function processOf(take: TakeLabel): Taken {
   ]);
 }
 
-function newContainer(take: TakeLabel, { claimFor }: WorkContext): Taken {
+function newContainer(take: TakeLabel, context: WorkContext): Taken {
   const image = take("image") ?? "";
   const label = take("pull");
   const pull = label === "always" || (label !== "never" && flagOf(label));
@@ -94,7 +94,8 @@ function newContainer(take: TakeLabel, { claimFor }: WorkContext): Taken {
     pulling,
     commandLine(take("entrypoint"), undefined),
     processOf(take),
-    takeVolumes(jsonOr(take("volume")), claimFor),
+    takeVolumes(jsonOr(take("volume")), context),
+    takeEngineNetwork(take("network"), "the network"),
   ]);
 }
 

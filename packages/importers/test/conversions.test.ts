@@ -50,12 +50,10 @@ describe("a compose file", () => {
       { resources: { memory: "64Mi", limits: { cpu: "4", memory: "64Mi" } } },
     ],
     [
-      { volumes: ["./Caddyfile:/etc/Caddyfile", "./data:/etc/conf.d", "data:/srv/a.b/"] },
+      { volumes: ["/Caddyfile:/etc/Caddyfile", "/data:/etc/conf.d", "data:/srv/a.b/"] },
       {
-        volumeClaims: [
-          { claim: "data", target: "/etc/conf.d" },
-          { claim: "data-2", target: "/srv/a.b" },
-        ],
+        hostFolders: [{ name: "data", target: "/etc/conf.d" }],
+        volumeClaims: [{ claim: "data", target: "/srv/a.b" }],
       },
     ],
   ])("converts a service with %j", (service, jobTemplate) => {

@@ -5,7 +5,7 @@ import { type Bundle, readBundle } from "./bundle.ts";
 import { type FieldReader, readFields } from "./field-reader.ts";
 import type { FindConfigMap } from "./from-environment.ts";
 import { templateOf, withoutAbsent } from "./from-job.ts";
-import { createReporter, type Reporter } from "./reporter.ts";
+import { createReporter, type HostPathMount, type Reporter } from "./reporter.ts";
 
 /** A Kubernetes object as manifests. */
 export interface KubernetesImport {
@@ -19,6 +19,8 @@ export interface KubernetesImport {
   readonly manifests: readonly Manifest[];
   /** Warnings about what differs here. Their pointers lead into the object. */
   readonly diagnostics: readonly Diagnostic[];
+  /** Its `hostPath` mounts, if any. The manifests lack them: a host offers folders by name. */
+  readonly hostPaths?: readonly HostPathMount[];
   /** When Kubernetes starts it: its own schedule, and the time zone of that. */
   readonly schedule?: { readonly text: string; readonly timeZone: string };
 }
@@ -50,6 +52,7 @@ function importObject(object: FieldReader, bundle: Bundle): KubernetesImport {
     ...read,
     manifests: isRefused() ? [] : read.manifests,
     diagnostics: reporter.diagnostics,
+    ...(reporter.hostPaths.length === 0 ? {} : { hostPaths: reporter.hostPaths }),
   };
 }
 

@@ -63,6 +63,9 @@ export function storageOf(
         message: `secrets are files in ${SECRETS} here${moved}: ${names}`,
         help: `${each}set them with mesh secret set before the Job starts`,
       });
+    } else if (volume?.hostPath !== undefined) {
+      const path = normalizeMountPath(`${volume.hostPath}/${mount.text("subPath") ?? ""}`);
+      reporter.hostPath(mount.path, { path, type: volume.type, target, readOnly: !!readOnly });
     } else {
       reporter.warn("kubernetes.volume", mount.path, {
         message: `nothing is mounted at ${target} here: the volume ${name} is left out`,
@@ -77,12 +80,17 @@ interface Volume {
   readonly claim: string | undefined;
   readonly readOnly: boolean;
   readonly found: readonly Secret[];
+  readonly hostPath: string | undefined;
+  readonly type: string;
 }
 
 /** A volume is read once, since several mounts can use it. */
 function volumeOf(volume: FieldReader): Volume {
   const source = volume.map("persistentVolumeClaim");
+  const host = volume.map("hostPath");
   return {
+    hostPath: host.text("path"),
+    type: host.text("type") ?? "",
     claim: source.text("claimName"),
     readOnly: source.flag("readOnly") === true,
     found: secretsOf(volume),

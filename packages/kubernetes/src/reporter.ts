@@ -38,9 +38,24 @@ interface Words {
   readonly found?: string;
 }
 
+/** A mount of a `hostPath` volume. */
+export interface HostPathMount {
+  /** On the node, with the mount's `subPath`. */
+  readonly path: string;
+  /** As in Kubernetes: `Directory`, `File` and so on. Empty if the volume does not say. */
+  readonly type: string;
+  readonly target: string;
+  readonly readOnly: boolean;
+  /** The pointer of the `kubernetes.volume` warning about this mount. */
+  readonly pointer: string;
+}
+
 /** Collects the differences between a manifest and its Kubernetes objects. */
 export interface Reporter {
   readonly diagnostics: readonly Diagnostic[];
+  readonly hostPaths: readonly HostPathMount[];
+  /** Records a mount that only a host's policy can allow, with a warning that it is left out. */
+  hostPath(path: Path, mount: Omit<HostPathMount, "pointer">): void;
   /** Adds a warning: Kubernetes does something a little differently. */
   warn(code: KubernetesCode, path: Path, words: Words): void;
   /** Adds an error: Kubernetes would do something else. A caller can accept it as a warning. */
@@ -52,10 +67,19 @@ export interface Reporter {
 /** A reporter for which the errors with an accepted code are only warnings. */
 export function createReporter(accepted: readonly string[]): Reporter {
   const diagnostics: Diagnostic[] = [];
+  const hostPaths: HostPathMount[] = [];
   const add = (severity: "error" | "warning", code: KubernetesCode, path: Path, words: Words) =>
     diagnostics.push({ code, severity, pointer: pointerTo(path), ...words });
   return {
     diagnostics,
+    hostPaths,
+    hostPath: (path, mount) => {
+      hostPaths.push({ ...mount, pointer: pointerTo(path) });
+      add("warning", "kubernetes.volume", path, {
+        message: `nothing is mounted at ${mount.target} here: a Job cannot name ${mount.path}`,
+        help: "offer a folder in the host's policy, and list it under hostFolders",
+      });
+    },
     warn: (code, path, words) => {
       add("warning", code, path, words);
     },

@@ -141,7 +141,6 @@ describe("fromKubernetes", () => {
       `kubernetes.no-equal ${where}/containers/0/securityContext/privileged`,
       `kubernetes.no-equal ${where}/containers/0/securityContext/runAsUser`,
       `kubernetes.no-equal ${where}/serviceAccountName`,
-      `kubernetes.no-equal ${where}/volumes/0/hostPath`,
       `kubernetes.volume ${where}/containers/0/volumeMounts/0`,
     ]);
   });

@@ -1,11 +1,11 @@
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import type { ImportOptions } from "@mesh/importers";
 import type { Command } from "commander";
 import { exampleImage } from "../dev/example.ts";
 import { badInput } from "../errors/command-error.ts";
 import type { ReportOptions } from "../import/report.ts";
 import { parseZone } from "../input/instants.ts";
-import { onOption, parseConstraint } from "../input/options.ts";
+import { onOption, parseConstraint, several } from "../input/options.ts";
 import { nameOfGiven, readGivenText } from "../input/text-files.ts";
 import { examples } from "../output/help.ts";
 import { contextOf } from "../runtime/command-context.ts";
@@ -16,6 +16,8 @@ interface ImportFlags extends ReportOptions {
   readonly on?: readonly string[];
   readonly tz?: string;
   readonly system?: boolean;
+  readonly folder?: readonly string[];
+  readonly runAs?: string;
 }
 
 /** `mesh import …`: schedules of other programs as manifests; nothing is sent to a server. */
@@ -36,16 +38,21 @@ function addCrontab(group: Command, s: Surroundings): void {
     .option("--system", "each line names a user, as in /etc/crontab (default: detected)")
     .option("--no-system", "no line names a user, as in the output of crontab -l")
     .option("--tz <zone>", "time zone of the crontab's machine (default: local)")
+    .option("--folder <path[:ro]>", "a host folder that the lines use; may be repeated", several)
+    .option("--run-as <uid:gid>", "the ids with which the lines open these folders")
     .addHelpText("after", crontabExamples)
     .action(async (file: string, options: ImportFlags, command: Command) => {
       const context = contextOf(command, s);
       const { reportImport } = await import("../import/report.ts");
       const { importCrontab } = await import("@mesh/importers");
+      const { parseHostAccess } = await import("../import/host-access.ts");
+      const access = parseHostAccess(options);
       const timeZone = parseZone(options.tz ?? s.localZone, s);
       const text = await readGivenText(file, s);
       const path = file === "-" ? undefined : resolve(s.workingDirectory, file);
       const entries = importCrontab(text, {
         ...importOptionsOf(options),
+        ...access,
         timeZone,
         path,
         userColumn: options.system,
@@ -72,7 +79,9 @@ function addCompose(group: Command, s: Surroundings): void {
         throw badInput("import.yaml", `${nameOfGiven(file)} has several documents`, help);
       }
       const given = options.tz === undefined ? undefined : parseZone(options.tz, s);
-      const { entries, timeZone } = importCompose(compose, { ...importOptionsOf(options), given });
+      const directory = file === "-" ? undefined : dirname(resolve(s.workingDirectory, file));
+      const settings = { ...importOptionsOf(options), given, directory };
+      const { entries, timeZone } = importCompose(compose, settings);
       const before = "OFELIA START";
       await reportImport(context, options, { entries, file, text, timeZone, before });
     });
@@ -108,6 +117,7 @@ const crontabExamples = examples(
   "crontab -l | mesh import crontab - > jobs.yaml",
   "mesh import crontab /etc/crontab --into jobs",
   "crontab -l | mesh import crontab - --image debian:13 --on host=web-1 | mesh apply -f -",
+  "mesh import crontab backup.cron --image debian:13 --folder /srv/photos:ro --folder /backups",
 );
 
 const composeExamples = examples(

@@ -23,6 +23,7 @@ import { type Clockface, localText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { show } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
+import { offerLines } from "./host-access.ts";
 
 /** The output options of an import. */
 export interface ReportOptions {
@@ -63,6 +64,7 @@ export async function reportImport(
     notes: notesOf(entry),
     warnings: entry.warnings ?? [],
     faults: entry.faults,
+    ...(entry.offers && { offers: entry.offers }),
     next: next[at],
   }));
   const printed = manifests.length === 0 ? [] : [documents.join("---\n").trimEnd()];
@@ -70,6 +72,7 @@ export async function reportImport(
   if (!json) for (const line of warningLines(entries)) s.terminal.err(printable(line));
   if (!json) for (const line of comparison(context, next.flat(), source)) s.terminal.err(line);
   if (!json) for (const line of secretLines(entries)) s.terminal.err(printable(line));
+  if (!json) for (const line of offerLines(entries)) s.terminal.err(printable(line));
   if (found.length > 0) throw leftOut(found, manifests.length, source);
   if (manifests.length === 0) {
     throw badInput("import.empty", `${nameOfGiven(source.file)} contains nothing to import`);

@@ -30,7 +30,8 @@ describe("mesh import compose", () => {
         concurrencyPolicy: "Skip",
         jobTemplate: {
           command: ["sh", "-c", 'tag --all "$(date)"'],
-          volumeClaims: [{ claim: "srv-music", readOnly: true }, { claim: "tags" }],
+          hostFolders: [{ name: "srv-music", readOnly: true }],
+          volumeClaims: [{ claim: "tags" }],
         },
       },
       {
@@ -50,7 +51,7 @@ describe("mesh import compose", () => {
     for (const printed of [
       "# - ofelia.slack-webhook: see mesh status for runs that failed",
       "# - it took these variables from the shell: FROM_SHELL",
-      "# - these settings of the service sync are not supported: networks",
+      "# - its node must offer /srv/music as the folder srv-music",
       "# - it ran inside the running container of db; here in a new one of its image,",
       "# - these labels are not supported: user",
     ]) {

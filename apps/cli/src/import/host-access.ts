@@ -1,0 +1,65 @@
+import { posix } from "node:path";
+import { type Entry, type HostMount, isWithin, offersOf, type RunAs } from "@mesh/importers";
+import { stringify } from "yaml";
+import { badInput } from "../errors/command-error.ts";
+
+/** The values of `--folder` and `--run-as`. */
+export function parseHostAccess(flags: {
+  readonly folder?: readonly string[];
+  readonly runAs?: string;
+}): { readonly folders: readonly HostMount[]; readonly runAs: RunAs | undefined } {
+  const folders = (flags.folder ?? []).map(parseFolder);
+  for (const inner of folders) {
+    const outer = folders.find((one) => one !== inner && isWithin(inner.path, one.path));
+    if (outer === undefined) continue;
+    const message = `--folder: ${inner.path} is part of ${outer.path}, and mounts cannot be nested`;
+    throw badInput("usage.volume", message, "name only the outer one, or folders side by side");
+  }
+  if (flags.runAs === undefined) return { folders, runAs: undefined };
+  const [, uid, gid] = /^(\d{1,9}):(\d{1,9})$/.exec(flags.runAs) ?? [];
+  if (uid === undefined || gid === undefined) {
+    const message = `--run-as: ${JSON.stringify(flags.runAs)} is not UID:GID`;
+    throw badInput("usage.user", message, "give the numbers that id prints, such as 1000:1000");
+  }
+  if (folders.length === 0) {
+    const help = "a host sets the ids for a folder that it offers: add one, such as the home";
+    throw badInput("usage.user", "--run-as needs a --folder", help);
+  }
+  return { folders, runAs: { uid: Number(uid), gid: Number(gid) } };
+}
+
+/** The lines to add to a host's file for the imported Jobs, after what to do with them. */
+export function offerLines(entries: readonly Entry[]): readonly string[] {
+  const offers = offersOf(entries);
+  const sections = Object.entries(offers).flatMap(([section, named]) => {
+    const lines = Object.entries(named).map(([name, one]) => `    ${flow(name)}: ${flow(one)}`);
+    return lines.length === 0 ? [] : [`  ${section}:`, ...lines];
+  });
+  if (sections.length === 0) return [];
+  const lacksIds = Object.values(offers.folders).some(({ uid }) => uid === undefined);
+  return [
+    "",
+    "The Jobs wait for a node with these offers. Add them to its /etc/mesh/agent.yaml,",
+    "and restart its agent.",
+    ...(lacksIds ? ["Jobs run unprivileged: add uid and gid to a folder that needs them."] : []),
+    "",
+    "offers:",
+    ...sections,
+  ];
+}
+
+function flow(value: unknown): string {
+  const style = { collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 } as const;
+  return stringify(value, { ...style, doubleQuotedAsJSON: true, blockQuote: false }).trimEnd();
+}
+
+function parseFolder(text: string): HostMount {
+  const [, given, mode] = /^(\/[^:]*)(?::(ro|rw))?$/.exec(text) ?? [];
+  const path = given === undefined ? "/" : posix.resolve(given);
+  if (path !== "/") return { path, target: path, readOnly: mode === "ro" };
+  throw badInput(
+    "usage.volume",
+    `--folder: ${JSON.stringify(text)} is not PATH or PATH:ro`,
+    "give an absolute path below /, such as /srv/photos:ro; the Job sees it at the same path",
+  );
+}
