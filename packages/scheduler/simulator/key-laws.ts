@@ -59,7 +59,7 @@ function* ids(journal: Journal): Iterable<string> {
     const [tag, owner] = owners.at(-1) ?? [];
     if (owner === undefined || owner.call.to > call.from) continue;
     const isRefused = isCallError(call.error) && call.error.code === "notFound";
-    if (isRefused && call.method === "enqueue" && !mayBeDeleted(journal, owner.job)) {
+    if (isRefused && call.method === "enqueue" && !mayBeGone(journal, owner, call.to)) {
       yield `the repeated id ${job.id} was refused: ${call.error}`;
     }
     const runId = runIdOf(namespace, job.id as string);
@@ -80,6 +80,21 @@ function* ids(journal: Journal): Iterable<string> {
     if (isExpired && stored?.id === job.id && !stored?.isNew)
       yield `${runId} outlived its retention`;
   }
+}
+
+/** Whether the Job of a request may have been deleted by then. Only a finished one can be. */
+function mayBeGone(journal: Journal, { job, namespace }: Request, at: number): boolean {
+  const hasEnded = journal.events.some(
+    (one) =>
+      /^job\.(succeeded|failed|cancelled)$/.test(one.type) &&
+      one.jobId === job.id &&
+      one.namespace === namespace &&
+      one.at - START <= at + ENQUEUE_MS,
+  );
+  // A cancellation in a transaction emits no event.
+  const mayHaveEnded =
+    hasEnded || journal.calls.some((one) => one.method === "cancel" && one.transaction);
+  return mayHaveEnded && mayBeDeleted(journal, job);
 }
 
 /** A Job exists only once its transaction has committed, and only its rivals wait for that. */

@@ -242,17 +242,21 @@ function* order(journal: Journal): Iterable<string> {
   }
 }
 
-/** No attempt starts before `startAt` or after the Job's deadline, at which the Job fails. */
+/** No attempt starts before `startAt`. At the deadline the Job fails and its attempt ends. */
 function* times(journal: Journal): Iterable<string> {
   if (wasCalled(journal, "rerun")) return;
   for (const [tag, request] of journal.requests) {
     const { job, stored, namespace } = request;
     const [startAt] = wasCalled(journal, "promote", "promoteMany") ? [0] : startOf(request);
     const deadline = deadlineOf(journal, request);
-    for (const { from, runId } of journal.attempts.filter((one) => one.tag === tag)) {
+    for (const { from, to, abortedAt, runId } of journal.attempts.filter(
+      (one) => one.tag === tag,
+    )) {
       if (hasFault(journal, 0, from, ["stepClock"])) continue;
       if (from < startAt) yield `${runId} started ${Math.ceil(startAt - from)} ms early`;
       if (from > deadline) yield `${runId} started ${Math.ceil(from - deadline)} ms late`;
+      const overMs = isUndisturbed(journal) ? Math.min(to, abortedAt) - deadline : 0;
+      if (overMs > START_MS) yield `${runId} ran ${Math.ceil(overMs)} ms past its deadline`;
     }
     if (!stored?.isNew || job.id !== undefined || !isUndisturbed(journal)) continue;
     const { at = 0 } =
