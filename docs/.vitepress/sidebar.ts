@@ -27,7 +27,7 @@ const sections: readonly Section[] = [
   {
     text: "Fleet",
     folders: ["fleet", "operate"],
-    order: `quickstart install operations import containers host-offers secrets
+    order: `quickstart install operations import containers volume-claims host-offers secrets
       access security monitoring
       webhooks time-zones outages backup upgrade troubleshooting`,
   },

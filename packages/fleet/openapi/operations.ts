@@ -185,6 +185,11 @@ const NODES: Operations = {
     query: limited(),
     response: items("TaskView"),
   },
+  "GET /v1/nodes/{name}/claims": {
+    does: "Lists the volume claims on a node",
+    query: limited(),
+    response: items("ClaimView"),
+  },
   "DELETE /v1/nodes/{name}/token": {
     does: "Revokes a node's token and the join token it used",
   },
@@ -215,6 +220,20 @@ const SERVER: Operations = {
     response: page(text),
   },
   [`PUT ${namespace}`]: { does: "Creates a namespace", response: object({ name: text }) },
+  [`GET ${namespace}/claims`]: {
+    does: "Lists volume claims",
+    query: limited(),
+    response: items("ClaimView"),
+  },
+  [`GET ${namespace}/claims/{name}`]: {
+    does: "Returns a volume claim",
+    response: ref("ClaimView"),
+  },
+  [`DELETE ${namespace}/claims/{name}`]: {
+    does: "Begins to delete a volume claim with its data",
+    status: 202,
+    response: ref("ClaimView"),
+  },
   [`GET ${namespace}/secrets`]: {
     does: "Lists the names and keys of secrets, never their values",
     query: limited(),

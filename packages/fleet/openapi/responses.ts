@@ -1,6 +1,7 @@
 import type {
   ApplyAnswer,
   AttentionItem,
+  ClaimView,
   CronJobView,
   DecisionView,
   ErrorAnswer,
@@ -34,6 +35,7 @@ import type {
 export interface Responses {
   readonly ApplyAnswer: ApplyAnswer;
   readonly AttentionItem: AttentionItem;
+  readonly ClaimView: ClaimView;
   readonly CronJobView: CronJobView;
   readonly DecisionView: DecisionView;
   readonly ErrorAnswer: ErrorAnswer;

@@ -43,6 +43,8 @@ export const registerRequestSchema = v.strictObject({
   protocol: v.optional(v.pipe(count, v.minValue(1), v.maxValue(1000))),
   /** Version 3. */
   offers: v.optional(offersSchema),
+  /** The folder that holds the node's volume claims. Version 3. */
+  volumesFolder: v.optional(text),
 });
 
 /** How far the node has applied its declaration. A failed or skipped run does not change it. */
@@ -59,7 +61,12 @@ export const nodeStatusSchema = v.strictObject({
 });
 
 /** `POST /v1/agent/heartbeat`: renews the node's lease and sends its status. */
-export const heartbeatRequestSchema = v.strictObject({ node: name, status: nodeStatusSchema });
+export const heartbeatRequestSchema = v.strictObject({
+  node: name,
+  status: nodeStatusSchema,
+  /** The results of the lease's `deleteClaims`. Version 3. */
+  deletedClaims: v.optional(list(v.strictObject({ id: name, error: v.optional(text) }), 100)),
+});
 
 /**
  * `POST /v1/agent/join`: gives the node a token of its own. `joinToken` is one that an operator has
@@ -274,6 +281,8 @@ export const leaseSchema = v.strictObject({
   leaseSeconds: v.number(),
   /** For how long tasks keep running without a heartbeat; the lease if absent. Version 2. */
   disconnectToleranceSeconds: v.optional(toleranceSeconds),
+  /** Volume claims whose data the node must remove. Only for a heartbeat. Version 3. */
+  deleteClaims: v.optional(v.array(v.strictObject({ id: name, namespace: name, claim: name }))),
   serverVersion: text,
 });
 

@@ -24,6 +24,7 @@ import { at, withQuery } from "./paths.ts";
 import type {
   ApplyAnswer,
   ApplyJobOptions,
+  ClaimView,
   CronJobView,
   DecisionView,
   DryRun,
@@ -76,6 +77,10 @@ export interface MeshClient extends DashboardCalls {
     options?: { keepOthers?: boolean | undefined },
   ): Promise<void>;
   deleteSecret(namespace: string, name: string, key?: string): Promise<void>;
+  claims(namespace: string): Promise<readonly ClaimView[]>;
+  claim(namespace: string, name: string): Promise<ClaimView>;
+  /** Begins to delete a volume claim. It is listed until its node has removed the data. */
+  deleteClaim(namespace: string, name: string): Promise<ClaimView>;
   createJob(namespace: string, manifest: JobManifest): Promise<JobView>;
   applyJob(ns: string, manifest: JobManifest, options?: ApplyJobOptions): Promise<ApplyAnswer>;
   jobs(
@@ -139,6 +144,8 @@ export interface MeshClient extends DashboardCalls {
   node(name: string): Promise<NodeView>;
   /** The tasks of Jobs that the node has now, the oldest first. */
   nodeTasks(name: string): Promise<readonly TaskView[]>;
+  /** The volume claims on the node, of all namespaces. */
+  nodeClaims(name: string): Promise<readonly ClaimView[]>;
   /** A cordoned node gets no new tasks. Those that it has go on. */
   cordonNode(name: string, cordoned: boolean): Promise<NodeView>;
   /** Removes a node that is not ready, with its token, modules and volume claims. */
@@ -182,6 +189,9 @@ export function createClient(options: {
     secrets: (ns) => list(secret(ns), ALL),
     setSecret: (ns, name, values, o) => call("PUT", secret(ns, name), { values, ...o }),
     deleteSecret: (ns, name, key) => call("DELETE", withQuery(secret(ns, name), { key })),
+    claims: (ns) => list(at("namespaces", ns, "claims"), ALL),
+    claim: (ns, name) => call("GET", at("namespaces", ns, "claims", name)),
+    deleteClaim: (ns, name) => call("DELETE", at("namespaces", ns, "claims", name)),
     createJob: (ns, manifest) => call("POST", job(ns), manifest),
     applyJob: (ns, manifest, o) =>
       call("PUT", withQuery(job(ns, manifest.name), { ...o }), manifest),
@@ -213,6 +223,7 @@ export function createClient(options: {
     nodes: () => list(at("nodes"), ALL),
     node: (name) => call("GET", at("nodes", name)),
     nodeTasks: (name) => list(at("nodes", name, "tasks"), ALL),
+    nodeClaims: (name) => list(at("nodes", name, "claims"), ALL),
     cordonNode: (name, cordoned) => call("PUT", at("nodes", name), { cordoned }),
     removeNode: (name) => call("DELETE", at("nodes", name)),
     revokeNode: (name) => call("DELETE", at("nodes", name, "token")),

@@ -44,6 +44,7 @@ export type {
   ApplyJobOptions,
   AttentionItem,
   AttentionView,
+  ClaimView,
   ContainerRunView,
   CronJobView,
   DecisionView,

@@ -147,6 +147,7 @@ export interface EventView {
       | "task"
       | "container"
       | "secret"
+      | "claim"
       | "namespace"
       | "server";
     readonly namespace?: string;
@@ -163,6 +164,24 @@ export type AttentionItem = Omit<Attention, "firstAt" | "lastAt"> & {
   readonly firstAt: number;
   readonly lastAt: number;
 };
+
+/** A volume claim, which exists from the placement of the first Job that names it. */
+export interface ClaimView {
+  readonly namespace: string;
+  readonly name: string;
+  readonly node: string;
+  /** Its folder on the node. Absent if the node's agent is too old to report it. */
+  readonly path?: string;
+  readonly status: "unused" | "inUse" | "deleting";
+  /** With `inUse`, the name of one unfinished Job that uses it. */
+  readonly usedBy?: string;
+  /** When an attempt was last given the claim. */
+  readonly lastUsedAt?: number;
+  /** With `deleting`, when that was requested. */
+  readonly deletedAt?: number;
+  /** Why the deletion is delayed. */
+  readonly problem?: string;
+}
 
 /** A key of a secret. The server sends its value only to the nodes that run a Job with it. */
 export interface SecretView {

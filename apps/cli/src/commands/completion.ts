@@ -181,7 +181,7 @@ async function namesOf(
       const failed = await client.jobs(namespace, { only: "failed", limit: OFFERED });
       return [...new Set(failed.map(({ state }) => state.job.spec.name))];
     }
-    const known = ["jobs", "cronjobs", "modules", "nodes", "namespaces"] as const;
+    const known = ["jobs", "cronjobs", "modules", "nodes", "claims", "namespaces"] as const;
     switch (resourceOf[wanted] ?? parseResource(wanted, known)) {
       case "jobs":
         return (await client.jobs(namespace)).map(({ state }) => state.job.spec.name);
@@ -191,6 +191,8 @@ async function namesOf(
         return (await client.modules()).map(({ manifest }) => manifest.module);
       case "nodes":
         return (await client.nodes()).map(({ node }) => node);
+      case "claims":
+        return (await client.claims(namespace)).map(({ name }) => name);
       default:
         return await client.namespaces();
     }

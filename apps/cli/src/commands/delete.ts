@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { pathText } from "../describe/claim.ts";
 import { badInput } from "../errors/command-error.ts";
 import { isNotFound } from "../errors/report.ts";
 import {
@@ -10,24 +11,25 @@ import {
 } from "../input/manifest-files.ts";
 import { parseResource, singular } from "../input/resources.ts";
 import { examples } from "../output/help.ts";
+import { printable } from "../output/paint.ts";
 import { fromNow } from "../output/times.ts";
 import { oneByOne, type Step } from "../runtime/batch.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { contextOf } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
-const deleted = ["jobs", "cronjobs", "modules"] as const;
+const deleted = ["jobs", "cronjobs", "modules", "claims"] as const;
 
 interface DeleteOptions extends GivenFiles {
   readonly ignoreNotFound: boolean;
 }
 
-/** `mesh delete`: Jobs, CronJobs and modules, by name or as files name them. */
+/** `mesh delete`: resources by name, or as files name them. */
 export function addDeleteCommand(program: Command, s: Surroundings): void {
   program
     .command("delete")
-    .description("Delete Jobs, CronJobs or modules and stop their containers")
-    .argument("[what]", "job | cronjob | module")
+    .description("Delete Jobs, CronJobs or modules and stop their containers, or volume claims")
+    .argument("[what]", "job | cronjob | module | claim")
     .argument("[name...]", "names")
     .option(...fileOption)
     .option(...recursiveOption)
@@ -48,14 +50,13 @@ export function addDeleteCommand(program: Command, s: Surroundings): void {
         const steps = targets.map((target): Step => {
           const name = `${singular(target.resource)}/${target.name}`;
           const run = async () => {
-            const isGone = await deleteOne(context, target, options);
-            if (!isGone) {
+            try {
+              return { data: target, lines: await deleteOne(context, target) };
+            } catch (error) {
+              if (!options.ignoreNotFound || !isNotFound(error)) throw error;
               const line = `${name} ${context.paint("not found", "dim")}`;
               return { data: { ...target, outcome: "notFound" }, lines: [line] };
             }
-            const earlier =
-              target.resource === "jobs" ? await earlierJob(context, target.name) : [];
-            return { data: target, lines: [`${name} deleted`, ...earlier] };
           };
           return { name, run };
         });
@@ -85,7 +86,7 @@ async function deleteTargets(
     throw badInput(
       "usage.delete",
       "no resource specified",
-      "mesh delete job NAME, mesh delete cronjob NAME, mesh delete module NAME, or -f FILE",
+      "mesh delete job NAME, likewise for a cronjob, module or claim, or -f FILE",
     );
   }
   const resource = parseResource(asked.what, deleted);
@@ -105,19 +106,26 @@ async function earlierJob({ client, namespace, s }: Context, name: string): Prom
   }
 }
 
-/** Deletes it. Returns false if it is absent and that is allowed. */
-async function deleteOne(
-  { client, namespace }: Context,
-  { resource, name }: Target,
-  { ignoreNotFound }: DeleteOptions,
-): Promise<boolean> {
-  try {
-    if (resource === "jobs") await client.deleteJob(namespace, name);
-    else if (resource === "cronjobs") await client.deleteCronJob(namespace, name);
-    else await client.deleteModule(name);
-    return true;
-  } catch (error) {
-    if (ignoreNotFound && isNotFound(error)) return false;
-    throw error;
+/** Deletes it, and returns the lines that say so. */
+async function deleteOne(context: Context, { resource, name }: Target): Promise<string[]> {
+  const { client, namespace } = context;
+  const done = `${singular(resource)}/${name} deleted`;
+  switch (resource) {
+    case "jobs":
+      await client.deleteJob(namespace, name);
+      return [done, ...(await earlierJob(context, name))];
+    case "cronjobs":
+      await client.deleteCronJob(namespace, name);
+      return [done];
+    case "modules":
+      await client.deleteModule(name);
+      return [done];
+    case "claims": {
+      const claim = await client.deleteClaim(namespace, name);
+      const line = `claim/${name} is being deleted: node ${claim.node} removes ${pathText(claim)}`;
+      return claim.problem === undefined
+        ? [line]
+        : [line, `  delayed: ${printable(claim.problem)}`];
+    }
   }
 }

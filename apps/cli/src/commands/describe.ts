@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { findByName } from "../client/find-by-name.ts";
+import { claimLines, claimsOnNode } from "../describe/claim.ts";
 import { cronJobLines } from "../describe/cron-job.ts";
 import { jobLines } from "../describe/job.ts";
 import { moduleLines } from "../describe/module.ts";
@@ -11,16 +12,18 @@ import type { Context } from "../runtime/command-context.ts";
 import { contextOf, show } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
-const described = ["jobs", "cronjobs", "modules", "nodes"] as const;
+/** A claim often has the name of its Job, so it is not looked up by name alone. */
+const foundByName = ["jobs", "cronjobs", "modules", "nodes"] as const;
+const described = [...foundByName, "claims"] as const;
 
 /** `mesh describe WHAT NAME`: one object in full, with the reason for its status. */
 export function addDescribeCommand(program: Command, s: Surroundings): void {
   program
     .command("describe")
-    .description("Show the state and history of a Job, CronJob, module or node")
-    .argument("<what|name>", "job | cronjob | module | node")
+    .description("Show the state and history of a Job, CronJob, module, node or claim")
+    .argument("<what|name>", "job | cronjob | module | node | claim")
     .argument("[name]", "resource name")
-    .addHelpText("after", "\nThe kind can be omitted if the name is unique.")
+    .addHelpText("after", "\nThe kind can be omitted if the name is unique, except for a claim.")
     .addHelpText(
       "after",
       examples(
@@ -45,7 +48,7 @@ async function kindOf(context: Context, name: string) {
     nodes: () => client.node(name),
   };
   const typed = { name, command: "describe", all: "Job, CronJob, module or node" };
-  return findByName(context, described, typed, async (kind) => {
+  return findByName(context, foundByName, typed, async (kind) => {
     await ask[kind]();
     return kind;
   });
@@ -93,7 +96,19 @@ async function describe(
         client,
         ({ subject }) => subject.kind === "node" && subject.name === name,
       );
-      return show(context, { ...node, events }, () => nodeLines(context, node, events));
+      const claims = await claimsOnNode(context, name);
+      return show(context, { ...node, claims, events }, () =>
+        nodeLines(context, node, { claims, events }),
+      );
+    }
+    case "claims": {
+      const claim = await client.claim(namespace, name);
+      const events = await recentEvents(
+        client,
+        ({ subject }) =>
+          subject.kind === "claim" && subject.namespace === namespace && subject.name === name,
+      );
+      return show(context, { ...claim, events }, () => claimLines(context, claim, events));
     }
   }
 }

@@ -1,5 +1,6 @@
 import type { RunView } from "@mesh/protocol";
 import type { Command } from "commander";
+import { claimColumns } from "../describe/claim.ts";
 import { pauseLines } from "../describe/pause.ts";
 import { badInput } from "../errors/command-error.ts";
 import { newestEvent } from "../follow/events.ts";
@@ -37,6 +38,7 @@ const listed = [
   "cronjobs",
   "modules",
   "nodes",
+  "claims",
   "tasks",
   "runs",
   "events",
@@ -49,7 +51,7 @@ export function addGetCommand(program: Command, s: Surroundings): void {
     .command("get")
     .description(`List ${listed.join(", ")}`)
     .argument("<what>", listed.join(" | "))
-    .argument("[name...]", "only the jobs, cronjobs, modules or nodes with these names")
+    .argument("[name...]", "only the jobs, cronjobs, modules, nodes or claims with these names")
     .option("--schedule <name>", "only runs of this CronJob")
     .option("--module <name>", "only runs of this module's containers")
     .option("--failed", "only Jobs or runs that failed", false)
@@ -89,7 +91,7 @@ function checkNames(
     const help = `${runs}, or ${lineFor(`describe job ${name}`)} for one of them`;
     throw badInput("usage.names", "get runs takes no names", help);
   }
-  if (!["jobs", "cronjobs", "modules", "nodes"].includes(resource)) {
+  if (!["jobs", "cronjobs", "modules", "nodes", "claims"].includes(resource)) {
     throw badInput("usage.names", `get ${resource} takes no names`, lineFor(`get ${resource}`));
   }
   if (!failed && since === undefined) return;
@@ -171,6 +173,14 @@ async function listResource(
     case "nodes": {
       const nodes = await these(names, client.node, client.nodes);
       return list(nodes, nodeColumns(reading), "no nodes: no agent has registered");
+    }
+    case "claims": {
+      const claims = await these(
+        names,
+        (name) => client.claim(namespace, name),
+        () => client.claims(namespace),
+      );
+      return list(claims, claimColumns(reading.now), noneHere(context, "volume claims"));
     }
     case "runs":
       return listRuns(context, options, limit);

@@ -1,6 +1,7 @@
 import type { TaskView } from "@mesh/protocol";
 import { formatDuration } from "@mesh/views";
 import type { Command } from "commander";
+import { claimsOnNode, pathText } from "../describe/claim.ts";
 import { cannot } from "../errors/command-error.ts";
 import { parseSeconds } from "../input/instants.ts";
 import { examples } from "../output/help.ts";
@@ -48,8 +49,12 @@ function addMembership(program: Command, s: Surroundings): void {
     .addHelpText("after", examples("mesh node remove web-1"))
     .action(async (name: string, _: unknown, command: Command) => {
       const context = contextOf(command, s);
+      const claims = await claimsOnNode(context, name);
       await context.client.removeNode(name);
-      show(context, { node: name }, () => [`node/${name} removed`]);
+      show(context, { node: name, ...(claims.length > 0 && { claims }) }, () => [
+        `node/${name} removed`,
+        ...claims.map((claim) => `  the data of claim ${claim.name} stays in ${pathText(claim)}`),
+      ]);
     });
 }
 

@@ -1,9 +1,10 @@
-import type { EventView, NodeView } from "@mesh/protocol";
+import type { ClaimView, EventView, NodeView } from "@mesh/protocol";
 import { cpuText, currentText, memoryText } from "../output/columns.ts";
 import type { Column } from "../output/table.ts";
 import { fieldLines, tableLines } from "../output/table.ts";
 import { bothTexts, fromNow } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
+import { claimColumns } from "./claim.ts";
 import { eventLines } from "./event.ts";
 import { section } from "./section.ts";
 
@@ -13,7 +14,7 @@ type Problem = NonNullable<NodeView["status"]>["problems"][number];
 export function nodeLines(
   context: Context,
   view: NodeView,
-  events: readonly EventView[],
+  { claims, events }: Readonly<{ claims: readonly ClaimView[]; events: readonly EventView[] }>,
 ): readonly string[] {
   const { paint, reader } = context;
   const lease = view.leaseExpiresAt;
@@ -22,6 +23,10 @@ export function nodeLines(
   const unhealthy = lease > context.s.now() ? view.status?.unhealthy : undefined;
   const { folders = [], networks = [] } = view.offers ?? {};
   const folderNames = folders.map(({ name, writable }) => name + (writable ? "" : " (read-only)"));
+  const claimTable: readonly Column<ClaimView>[] = [
+    { title: "NAMESPACE", text: ({ namespace }) => namespace },
+    ...claimColumns(context.s.now()).filter(({ title }) => title !== "NODE"),
+  ];
   return [
     ...fieldLines(
       [
@@ -49,6 +54,7 @@ export function nodeLines(
       problems.length === 0 ? [] : tableLines(problems, problemColumns, paint),
       paint,
     ),
+    ...section("Claims", claims.length === 0 ? [] : tableLines(claims, claimTable, paint), paint),
     ...section("Events", eventLines(context, events), paint),
   ];
 }

@@ -7,6 +7,7 @@ const spellings = {
   cronjobs: ["cronjob", "cj"],
   modules: ["module", "mod"],
   nodes: ["node", "no"],
+  claims: ["claim", "volumeclaims", "volumeclaim", "pvc"],
   tasks: ["task"],
   runs: ["run"],
   events: ["event", "ev"],

@@ -5,6 +5,7 @@ import type { Fleet } from "../model/fleet.ts";
 
 const TABLES = {
   secret: "secrets",
+  claim: "claims",
   module: "modules",
   node: "nodes",
   namespace: "namespaces",
@@ -77,12 +78,18 @@ async function searchNames(
   const { namespace, match, name, limit } = search;
   if (kind === "Job") return match === "like" ? [] : scheduler.jobs.searchIds({ ...search, match });
   if (kind === "CronJob") return scheduler.schedules.searchNames(search);
-  const isNamespaced = kind === "secret";
-  const text = `select distinct name from ${database.table(TABLES[kind])}
+  const isNamespaced = kind === "secret" || kind === "claim";
+  const text = `select distinct name from ${namesOf(database, kind)}
     where ${CONDITIONS[match]} ${isNamespaced ? "and namespace = $2" : ""}
     order by name ${match === "before" ? "desc" : "asc"} limit ${limit}`;
   const rows = await run(text, isNamespaced ? [name, namespace] : [name]);
   return rows.map((row) => row.name as string);
+}
+
+/** The rows of a kind, with their names in the column `name`. */
+function namesOf(database: Fleet["database"], kind: keyof typeof TABLES): string {
+  const table = database.table(TABLES[kind]);
+  return kind === "claim" ? `(select namespace, claim as name from ${table}) c` : table;
 }
 
 /** Another namespace that has the name. */
@@ -96,7 +103,7 @@ async function otherNamespace(
   const selectOthers = `select name from ${database.table("namespaces")}
     where name <> $1 order by name limit ${SEARCH_LIMIT}`;
   if (kind !== "Job" && kind !== "CronJob") {
-    const text = `select min(namespace) as namespace from ${database.table(TABLES[kind])}
+    const text = `select min(namespace) as namespace from ${namesOf(database, kind)}
       where namespace in (${selectOthers}) and name = $2`;
     const [row] = await run(text, [namespace, name]);
     return (row?.namespace as string | null) ?? undefined;

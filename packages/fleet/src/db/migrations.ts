@@ -34,6 +34,15 @@ export const MIGRATIONS: readonly Migration[] = [
     `alter table ${of("nodes")} add column unhealthy text`,
     `alter table ${of("nodes")} add column unhealthy_at bigint`,
   ],
+  // A volume claim can be located, and deleted.
+  ({ of, index }) => [
+    `alter table ${of("nodes")} add column volumes_folder text`,
+    `alter table ${of("claims")} add column used_at bigint`,
+    `alter table ${of("claims")} add column deleted_at bigint`,
+    `alter table ${of("claims")} add column deletion_id text`,
+    `alter table ${of("claims")} add column deletion_error text`,
+    index("claims_deleting", "claims", "(node) where deletion_id is not null"),
+  ],
 ];
 
 /** Brings the fleet's tables up to date. */

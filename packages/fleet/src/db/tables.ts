@@ -45,6 +45,7 @@ export const NODE: Columns = [
   ["generation", "generation", "bigint"],
   ["declaration", "declaration", "text"],
   ["offers", "offers", "text"],
+  ["volumesFolder", "volumes_folder", "text"],
   ["unhealthy", "unhealthy", "text"],
   ["unhealthyAt", "unhealthy_at", "bigint"],
 ];
@@ -128,6 +129,7 @@ export interface NodeRecord {
   readonly generation: number;
   readonly declaration: string;
   readonly offers?: string | undefined;
+  readonly volumesFolder?: string | undefined;
   /** Why it cannot run work, as its last heartbeat said, and since when it has said so. */
   readonly unhealthy?: string | undefined;
   readonly unhealthyAt?: number | undefined;

@@ -7,12 +7,13 @@ import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
 import { demandOf, nameOf, specOfRecord } from "../model/job-spec.ts";
 import { originOf } from "../model/job-views.ts";
+import { useClaims } from "../resources/claims.ts";
 import { readSecrets } from "../resources/secrets.ts";
 
 /** Builds the assignments for these Jobs. A Job whose secret is missing fails to start. */
 export async function assignmentsOf(
   fleet: Fleet,
-  { protocol }: NodeRecord,
+  { name: node, protocol }: NodeRecord,
   jobs: readonly StoredJob[],
 ): Promise<readonly TaskAssignment[]> {
   const read = await fleet.scheduler.assignments.readStates(jobs);
@@ -37,6 +38,13 @@ export async function assignmentsOf(
     const found = secretsOf(record.namespace, spec.secrets ?? []);
     if ("missing" in found && !hasStarted) {
       await failStart(fleet, record, state, `${found.missing}; set it with ${found.help}`);
+      continue;
+    }
+    // A claim can be deleted after placement has read where it is.
+    const claims = hasStarted ? [] : demandOf(record.work).claims;
+    const isWanted = state.tasks.at(-1)?.desiredStatus === "running";
+    if (isWanted && !(await useClaims(fleet, { namespace: record.namespace, node }, claims))) {
+      await fleet.scheduler.assignments.release([record]);
       continue;
     }
     const secrets = "missing" in found ? [] : found.values;

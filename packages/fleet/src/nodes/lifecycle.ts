@@ -7,6 +7,7 @@ import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import type { FleetSettings } from "../model/settings.ts";
 import { serverVersion } from "../model/version.ts";
+import { exchangeDeletions } from "../resources/claims.ts";
 import { declarationFor } from "./modules.ts";
 import { findNode, nodeEvent, requireNode, updateNode } from "./registry.ts";
 import { revoking } from "./tokens.ts";
@@ -26,6 +27,7 @@ export async function registerNode(fleet: Fleet, request: RegisterRequest): Prom
     zoneData,
     protocol,
     offers: request.offers && JSON.stringify(request.offers),
+    volumesFolder: request.volumesFolder,
     ...renewal(fleet.settings, seenAt),
   };
   const known = await findNode(fleet, name);
@@ -45,11 +47,9 @@ export async function registerNode(fleet: Fleet, request: RegisterRequest): Prom
   return leaseFor(fleet.settings, protocol);
 }
 
-/** Renews the lease, and stores the status that the node reports. */
-export async function acceptHeartbeat(
-  fleet: Fleet,
-  { node: name, status }: HeartbeatRequest,
-): Promise<Lease> {
+/** Renews the lease, stores what the node reports, and names the claims that it must delete. */
+export async function acceptHeartbeat(fleet: Fleet, request: HeartbeatRequest): Promise<Lease> {
+  const { node: name, status } = request;
   const known = await requireNode(fleet, name);
   const seenAt = fleet.scheduler.now();
   const { unhealthy } = status;
@@ -64,7 +64,8 @@ export async function acceptHeartbeat(
   if (!known.isReady) fleet.feed.emit(nodeEvent(name, "node.joined", "is back"));
   if (unhealthy !== known.unhealthy) fleet.feed.emit(healthEvent(name, unhealthy));
   for (const event of statusEvents(name, known.status, status)) fleet.feed.emit(event);
-  return leaseFor(fleet.settings, known.protocol);
+  const deletions = await exchangeDeletions(fleet, request, known.protocol);
+  return { ...leaseFor(fleet.settings, known.protocol), ...deletions };
 }
 
 /** The fields of a node that a heartbeat sets. */

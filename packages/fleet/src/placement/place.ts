@@ -1,5 +1,5 @@
 import { type NodeState, type PendingTask, placeTasks } from "@mesh/placement";
-import { keyText, readJob, type StoredJob } from "@mesh/scheduler/control-plane";
+import { keyText, type Row, readJob, type StoredJob } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import { agentLabel, needsMetBy } from "../model/agent-features.ts";
@@ -15,6 +15,8 @@ const LOCKED_MS = 20;
 /** How long a retry waits for a node on which it has not failed, if that one is between polls. */
 const OTHER_NODE_MS = 2_000;
 const MAX_NODES = 10_000;
+/** Where a claim is while it is being deleted, so that its tasks wait. No node has this name. */
+const NOWHERE = "-";
 
 /** Assigns due Jobs to nodes that can take them, longest wait first. */
 export async function placeJobs(
@@ -190,8 +192,9 @@ async function bindClaims(
 ): Promise<ReadonlyMap<string, string>> {
   const table = database.table("claims");
   const read = async () => {
-    const rows = await database.run(`select namespace, claim, node from ${table}`, []);
-    return new Map(rows.map((row) => [`${row.namespace}/${row.claim}`, row.node as string]));
+    const rows = await database.run(`select namespace, claim, node, deletion_id from ${table}`, []);
+    const nodeOf = (row: Row): string => (row.deletion_id === null ? `${row.node}` : NOWHERE);
+    return new Map(rows.map((row) => [`${row.namespace}/${row.claim}`, nodeOf(row)]));
   };
   const bound = await read();
   const isFree = (claim: string): boolean => !bound.has(claim);

@@ -4,6 +4,7 @@ import type { Fleet } from "../model/fleet.ts";
 import { demandOf } from "../model/job-spec.ts";
 import { jobEvent } from "../model/job-views.ts";
 import { isWorking, listNodes } from "../nodes/registry.ts";
+import { deletingClaims } from "../resources/claims.ts";
 import { nodeStates, roomOfNamespaces, taskOf } from "./place.ts";
 
 export interface Wait {
@@ -28,6 +29,7 @@ export async function whyWaiting(
   const uncordoned = states.map((state) =>
     cordoned.includes(state.nodeId) ? { ...state, isReady: true } : state,
   );
+  const deleting = await deletingClaims(fleet);
   const room = await roomOfNamespaces(fleet);
   const { runningTasksPerNamespace: ceiling } = fleet.settings.ceilings;
   return new Map(
@@ -35,6 +37,10 @@ export async function whyWaiting(
       const { work, namespace } = demand;
       if (room(namespace) <= 0) {
         return [[work, { why: `namespace ${namespace} is at its limit of ${ceiling} tasks` }]];
+      }
+      const claim = taskOf(demand).claims.find((one) => deleting.has(one));
+      if (claim !== undefined) {
+        return [[work, { why: `claim ${claim} is being deleted on node ${deleting.get(claim)}` }]];
       }
       const [unplaced] = placeTasks([taskOf(demand)], states).unplaced;
       if (unplaced === undefined) return [];

@@ -7,6 +7,7 @@ import { handleErrors, REQUEST_ID, requestIdOf, sendError } from "../http/error-
 import { checkUrl, duplicateKeyRefusal, noBody, parseInput } from "../http/schemas.ts";
 import { tokenReader } from "../nodes/tokens.ts";
 import { agentRoutes } from "../routes/agent.ts";
+import { claimRoutes } from "../routes/claims.ts";
 import { dashboardApiRoutes, dashboardAssetRoutes } from "../routes/dashboard.ts";
 import { cronJobRoutes, jobRoutes } from "../routes/jobs.ts";
 import { moduleRoutes, namespaceRoutes, recordRoutes } from "../routes/modules.ts";
@@ -23,6 +24,7 @@ const operatorRoutes = [
   nodeRoutes,
   recordRoutes,
   namespaceRoutes,
+  claimRoutes,
   recoveryRoutes,
 ];
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { leaveClaim } from "../support/claims.ts";
 import {
   type Bench,
   hostOf,
@@ -69,6 +70,7 @@ describe("cursors", () => {
   it("yield each item of every list once, whatever the page size", async () => {
     const bench = await withHost();
     const { host, mesh } = bench;
+    for (const name of ["a", "a-b", "ab"]) await leaveClaim(bench, host, name);
     for (const name of ["a", "a-b", "ab"]) await populate(bench, name);
     const tasks = await host.tasks();
     const of = tasks[0]?.taskId ?? "";

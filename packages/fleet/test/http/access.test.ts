@@ -2,6 +2,7 @@ import { createClient } from "@mesh/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { createLog } from "../../src/observability/log.ts";
 import { checkConfig } from "../../src/server/config.ts";
+import { currentAgent, leaveClaim } from "../support/claims.ts";
 import {
   advanceWith,
   HOUR,
@@ -52,7 +53,8 @@ async function startWorld({ isOnDisk = false } = {}) {
   await mesh.join({ node: "spare", joinToken });
   const { token: nodeToken } = await mesh.join({ node: "a", joinToken });
   const host = hostOf({ ...bench, mesh: clientOf(nodeToken) });
-  await host.join();
+  await clientOf(nodeToken).register(currentAgent("a"));
+  await leaveClaim({ mesh }, host, "data");
   await mesh.setSecret("default", "key", { value: SECRET });
   await mesh.createJob("default", { ...job("once"), secrets: [{ name: "key" }] });
   await mesh.createCronJob("default", minutely);
@@ -83,6 +85,7 @@ const NAMES: Record<string, string> = {
   modules: "held",
   nodes: "a",
   secrets: "key",
+  claims: "data",
 };
 
 function requestOf(route: string, names: Record<string, string> = {}): string {

@@ -35,6 +35,10 @@ const routes: readonly [string, string, "operator" | "node" | "join token", obje
   ["GET", "/v1/output/x", "operator"],
   ["GET", "/v1/namespaces", "operator"],
   ["PUT", "/v1/namespaces/team", "operator"],
+  ["GET", "/v1/namespaces/default/claims", "operator"],
+  ["GET", "/v1/namespaces/default/claims/x", "operator"],
+  ["DELETE", "/v1/namespaces/default/claims/x", "operator"],
+  ["GET", "/v1/nodes/a/claims", "operator"],
   ["GET", "/v1/namespaces/default/secrets", "operator"],
   ["PUT", "/v1/namespaces/default/secrets/s", "operator", { values: { value: "x" } }],
   ["DELETE", "/v1/namespaces/default/secrets/s", "operator"],
@@ -125,7 +129,7 @@ describe("every route and every kind of caller (S5)", async () => {
       routes.map(([method, url]) => {
         const path = url
           .replace(/namespaces\/(default|team)/, "namespaces/:ns")
-          .replace(/(jobs|cronjobs|secrets)\/[xs]/, "$1/:name")
+          .replace(/(jobs|cronjobs|claims|secrets)\/[xs]/, "$1/:name")
           .replace("output/x", "output/:run")
           .replace(/^\/api\/.*/, "/api/*")
           .replace(/modules\/m/, "modules/:name")

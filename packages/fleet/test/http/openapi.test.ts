@@ -3,6 +3,7 @@ import { Validator } from "@seriousme/openapi-schema-validator";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { describe, expect, it } from "vitest";
 import { openApiDocument } from "../../openapi/document.ts";
+import { leaveClaim } from "../support/claims.ts";
 import {
   advanceWith,
   type Bench,
@@ -111,6 +112,7 @@ function validator(): (path: string, body: unknown) => readonly unknown[] {
 async function benchAtWork(): Promise<Bench & { readonly taskId: string }> {
   const bench = await withHost();
   const { mesh, host } = bench;
+  await leaveClaim(bench, host, "once");
   await mesh.setSecret("default", "key", { value: "s" });
   await mesh.createJob("default", { kind: "Job", name: "once", image: IMAGE });
   await mesh.createCronJob("default", { ...minutely, concurrencyPolicy: "Skip" });

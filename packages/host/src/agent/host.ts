@@ -21,6 +21,7 @@ import type { HostSettings } from "../runtime/settings.ts";
 import { createWakeSignal } from "../runtime/wake-signal.ts";
 import { createLink } from "../server/connection.ts";
 import type { AgentClient } from "../server/context.ts";
+import { createClaimDeletions } from "../tasks/claim-deletions.ts";
 import { createLeaseGuard } from "../tasks/lease-guard.ts";
 import { createTasks, type Tasks } from "../tasks/runner.ts";
 import type { Secrets } from "../tasks/secrets.ts";
@@ -178,6 +179,7 @@ function wire(parts: HostParts, end: End) {
     status: intake.status,
     generation: intake.generation,
     stopping: tasks.stopping,
+    deletions: createClaimDeletions({ ...parts, signal: accepting, onChange }),
     onLease: guard.granted,
     onPoll: intake.take,
     onAcknowledged: tasks.afterAcknowledgement,
@@ -229,6 +231,7 @@ function registrationOf(settings: HostSettings, engine: Engine): RegisterRequest
     agentVersion,
     zoneData,
     protocol: AGENT_PROTOCOL,
+    volumesFolder: settings.volumesFolder,
     ...(folders.size + networks.size > 0 && { offers }),
   };
 }

@@ -140,6 +140,9 @@ export interface Journal {
   image(id: string): PulledImage | undefined;
   putImage(image: PulledImage): void;
   removeImage(id: string): void;
+  /** Whether the deletion of a volume claim with this id has been carried out. */
+  hasDeletedClaim(deletionId: string): boolean;
+  addDeletedClaim(deletionId: string): void;
   /** Restores the room that lets the journal be written on a full disk, if that is possible. */
   reserveRoom(): void;
   close(): void;

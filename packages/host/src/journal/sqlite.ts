@@ -19,6 +19,7 @@ import type {
 const FORMAT = 1;
 /** Acknowledged reports that are kept for inspection. */
 const KEPT_REPORTS = 5000;
+const KEPT_DELETIONS = 1000;
 
 const TABLES = `
 CREATE TABLE entries (
@@ -47,6 +48,7 @@ export function sqliteJournal(file: string): Journal {
   const entries = createEntries(database);
   const reports = createReports(database, journalId(entries));
   const two = (module: string, container: string): string => `${module} ${container}`;
+  const deletedClaims = () => entries.get<readonly string[]>("meta", "deletedClaims") ?? [];
   return {
     transaction: (work) => transact(database, work),
     declaration: () => entries.get<HostDeclaration>("meta", "declaration"),
@@ -98,6 +100,9 @@ export function sqliteJournal(file: string): Journal {
     image: (id) => entries.get<PulledImage>("image", id),
     putImage: (image) => entries.put("image", image.id, image),
     removeImage: (id) => entries.remove("image", id),
+    hasDeletedClaim: (id) => deletedClaims().includes(id),
+    addDeletedClaim: (id) =>
+      entries.put("meta", "deletedClaims", [...deletedClaims(), id].slice(-KEPT_DELETIONS)),
     reserveRoom: () => {
       try {
         if (file !== ":memory:" && freeBytes(database) < ROOM_BYTES / 2) reserveRoom(database);

@@ -92,7 +92,12 @@ async function register(context: LinkContext, session: Session): Promise<void> {
 async function beat(context: LinkContext, session: Session, wake: WakeSignal): Promise<void> {
   const { client, registration, clock, signal, onLease } = context;
   if (!session.registered) await register(context, session);
-  const request: HeartbeatRequest = { node: registration.node, status: context.status() };
+  const deletedClaims = context.deletions.results();
+  const request: HeartbeatRequest = {
+    node: registration.node,
+    status: context.status(),
+    ...(deletedClaims === undefined ? {} : { deletedClaims }),
+  };
   const sentAt = clock.elapsed();
   const response = await client.heartbeat(request).catch((error: unknown) => {
     // A server that does not know the node any more needs a new registration.
@@ -101,6 +106,7 @@ async function beat(context: LinkContext, session: Session, wake: WakeSignal): P
   });
   const grant = grantOf(response, sentAt);
   onLease(grant);
+  context.deletions.take(response.deleteClaims ?? []);
   await wake.wait(signal, { clock, withinMs: (grant.leaseSeconds * 1000) / 4 });
 }
 

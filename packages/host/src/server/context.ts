@@ -3,6 +3,7 @@ import type { Grant, Journal } from "../journal/journal.ts";
 import type { Clock } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
 import type { WakeSignal } from "../runtime/wake-signal.ts";
+import type { ClaimDeletions } from "../tasks/claim-deletions.ts";
 
 /** The calls that an agent repeats. */
 export type AgentClient = Pick<
@@ -28,6 +29,7 @@ export interface LinkContext {
   readonly generation: () => number;
   /** Tasks that the server has asked to stop, and whose end it does not know yet. */
   readonly stopping: () => readonly string[];
+  readonly deletions: ClaimDeletions;
   readonly onLease: (grant: Grant) => void;
   /** Returns whether the whole response was accepted; if not, the full state is requested again. */
   readonly onPoll: (response: PollAnswer) => boolean;

@@ -42,6 +42,11 @@ export interface AssignmentOperations {
   readStates(jobs: readonly StoredJob[]): Promise<readonly Omit<JobTransition, "event">[]>;
   /** Counts the Jobs of these workers by kind of work. */
   count(workers: readonly string[]): Promise<readonly PlacedWork[]>;
+  /**
+   * Lists at least one Job for each kind of work that has Jobs which have not ended, or which a
+   * worker must still stop. Pass `run` in a transaction.
+   */
+  unfinished(namespace: string, run?: Run): Promise<readonly Pick<StoredJob, "id" | "work">[]>;
   /** Maps each of these workers that has Jobs to the id of one. Pass `run` in a transaction. */
   busyWorkers(workers: readonly string[], run?: Run): Promise<ReadonlyMap<string, string>>;
 }
@@ -83,6 +88,7 @@ export function assignmentOperations(runtime: Runtime, sql: ControlPlaneSql): As
     listStopping: (worker) => store.placedJobs([worker], { isToStop: true }),
     readStates: (jobs) => readJobs(runtime, jobs, withoutClaim),
     count: (workers) => store.placedWorks(workers),
+    unfinished: (namespace, run) => sql.query(sql.unfinishedJobs, [namespace], run),
     async busyWorkers(workers, run) {
       if (workers.length === 0) return new Map();
       const rows = await sql.query<{ worker: string; id: string | null }>(

@@ -51,6 +51,14 @@ function jobStatements({ table, rows, bytewise }: SqlDialect) {
           where j.worker = i."value" and j.remote_state is not null limit 1) as id
       from ${rows(VALUE)} i`,
 
+    /** $1 namespace. One statement, so that a Job that changes its phase is not missed. */
+    unfinishedJobs: `select work, min(id) as id from ${jobs}
+      where status in ('pending', 'running') and namespace = $1
+      group by work
+      union
+      select work, id from ${jobs}
+      where worker is not null and remote_state is not null and namespace = $1`,
+
     /** $1 work, $2 due by, $3 limit. */
     dueJobs: `select j.namespace, j.id, j.due_at as since, s.name as schedule
       from ${jobs} j
