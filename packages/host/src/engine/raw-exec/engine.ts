@@ -23,7 +23,7 @@ import {
 } from "../engine.ts";
 import { EngineError, messageOf } from "../errors.ts";
 import { lastCharacters } from "../output.ts";
-import { followOutput, lastOutput } from "./logs.ts";
+import { followOutput, lastOutput, trimOutput, trimOutputUntil } from "./logs.ts";
 import {
   bootId,
   type ContainerFolder,
@@ -44,6 +44,7 @@ import {
  */
 export function rawExecEngine(options: { directory: string; clock: Clock }): Engine {
   const children = new Map<string, ChildProcess>();
+  const followed = new Set<string>();
   const location = (id: string): ContainerFolder => ({ folder: join(options.directory, id) });
   const inspect = (id: string): ContainerState | undefined => {
     if (children.has(id)) return { phase: "running" };
@@ -75,9 +76,13 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
     create: async (spec) => createFolder(options.directory, spec),
     start: async (id) => {
       if (isRunning(id)) return;
+      trimOutput(location(id));
       await startProcess(location(id), id, children, options.clock);
     },
-    wait: (id, within) => ended(id, within),
+    wait: (id, within) => {
+      const output = { ...location(id), clock: options.clock, isFollowed: () => followed.has(id) };
+      return trimOutputUntil(output, ended(id, within));
+    },
     inspect: async (id) => inspect(id),
     stop: async (id, graceSeconds) => {
       if (!isRunning(id)) return;
@@ -94,8 +99,9 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
     },
     list: async (labels) => listFolders(options.directory, labels),
     follow: (id, take, from) => {
-      const { clock } = options;
-      return followOutput({ ...location(id), clock, isRunning: () => isRunning(id) }, take, from);
+      const output = { ...location(id), clock: options.clock, isRunning: () => isRunning(id) };
+      followed.add(id);
+      return followOutput(output, take, from).finally(() => followed.delete(id));
     },
     outputTail: async (id, limit) => lastCharacters(lastOutput(location(id), limit * 4), limit),
   };

@@ -7,6 +7,7 @@ import type { ContainerFolder } from "./state-files.ts";
 
 /** The polling interval for the file while the process runs. */
 const POLL_MS = 100;
+const TRIM_MS = 1000;
 const READ_BYTES = 256 * 1024;
 /** A file that has become this long is emptied, but for its end. */
 const LONGEST_BYTES = 16 * 1024 * 1024;
@@ -40,6 +41,28 @@ export async function followOutput(
     if (bytes.length < READ_BYTES) await pause(location.clock, isOver ? 0 : POLL_MS, signal);
     else await setImmediate();
   }
+}
+
+/** Shortens a file that has become too long. It is for output that nobody follows. */
+export function trimOutput(location: ContainerFolder): void {
+  try {
+    if (sizeOf(location) > LONGEST_BYTES) emptyOutput(location);
+  } catch {
+    // The container has just been removed, or the disk is full. The next check tries again.
+  }
+}
+
+/** Calls `trimOutput` until `until` settles, except while the output is followed. */
+export function trimOutputUntil<T>(
+  location: ContainerFolder & { readonly clock: Clock; readonly isFollowed: () => boolean },
+  until: Promise<T>,
+): Promise<T> {
+  const check = (): void => {
+    if (!location.isFollowed()) trimOutput(location);
+    cancel = location.clock.after(TRIM_MS, check);
+  };
+  let cancel = location.clock.after(TRIM_MS, check);
+  return until.finally(() => cancel());
 }
 
 /** The last `bytes` of what was printed. */

@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { taskEndOf } from "../../../src/containers/exit-status.ts";
 import type { ContainerSpec, Engine, Printed } from "../../../src/engine/engine.ts";
 import { rawExecEngine } from "../../../src/engine/raw-exec/engine.ts";
@@ -56,6 +56,26 @@ describe("raw-exec", () => {
   it("runs the entrypoint followed by the command", async () => {
     const id = await run(specOf(undefined, { entrypoint: ["sh", "-c"], command: ["exit 7"] }));
     expect(await engine.wait(id, forever)).toMatchObject({ exit: { exitCode: 7 } });
+  });
+
+  it("shortens output that nobody follows, as that of a service", async () => {
+    const id = await run(specOf("head -c 20000000 /dev/zero; echo end; exec sleep 600"));
+    await vi.waitFor(async () => expect(await engine.outputTail(id, 4)).toBe("end\n"), POLL);
+    const ended = engine.wait(id, forever);
+    const size = () => statSync(join(folder, "raw", id, "output")).size;
+    await vi.waitFor(() => expect(size()).toBeLessThan(100_000), POLL);
+    expect(await engine.outputTail(id, 4)).toBe("end\n");
+    await engine.stop(id, 0);
+    await ended;
+  });
+
+  it("shortens the output of earlier runs at a restart", async () => {
+    const id = await run(specOf("exit 0"));
+    await engine.wait(id, forever);
+    const file = join(folder, "raw", id, "output");
+    writeFileSync(file, Buffer.alloc(20_000_000));
+    await engine.start(id);
+    expect(statSync(file).size).toBeLessThan(100_000);
   });
 
   it("a container without a command is neverStarted, with the reason", async () => {
