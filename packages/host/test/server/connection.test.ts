@@ -70,6 +70,7 @@ function linked(responses: Partial<AgentClient>, log: Log = silentLog) {
     status: () => STATUS,
     generation: () => 0,
     stopping: () => [],
+    deletions: { take: () => undefined, results: () => undefined },
     onLease: (lease) => leases.push(lease),
     onPoll: () => true,
     onAcknowledged: () => undefined,
