@@ -38,7 +38,7 @@ describe("mesh completion", () => {
   it("offers commands, what they take, options and their values", async () => {
     expect(await offered("des")).toEqual(["describe"]);
     expect(await offered("cron", "")).toEqual(["next", "describe"]);
-    expect(await offered("describe", "c")).toEqual(["cronjob"]);
+    expect(await offered("describe", "c")).toEqual(["cronjob", "claim"]);
     expect(await offered("cron", "next", "--t")).toEqual(["--tz", "--token"]);
     expect(await offered("cron", "next", "--dst", "")).toEqual(["Literal", "Once"]);
     expect(await offered("get", "jobs", "-o", "j")).toEqual(["json"]);

@@ -49,10 +49,15 @@ async function empty(path: Buffer, place: Place): Promise<void> {
     }
     const base = isLinux ? Buffer.from(`${DESCRIPTORS}/${folder.fd}`) : path;
     if ((mode & 0o700) !== 0o700) await chmod(base, 0o700);
+    // One entry that cannot be removed must not keep the others on a full disk.
+    let failure: unknown;
     for (const name of await readdir(base, { encoding: "buffer" })) {
       const inner = { ...place, shown: `${place.shown}/${name}`, device };
-      await removeEntry(Buffer.concat([base, Buffer.from("/"), name]), inner);
+      await removeEntry(Buffer.concat([base, Buffer.from("/"), name]), inner).catch((error) => {
+        failure ??= error;
+      });
     }
+    if (failure !== undefined) throw failure;
   } finally {
     await folder.close();
   }

@@ -167,7 +167,12 @@ describe("a character that is printed in two parts", () => {
         return new Promise(() => undefined);
       }) satisfies Engine["follow"],
     };
-    const idle = { onOutput: () => undefined, onFatal: () => undefined, log: silentLog };
+    const idle = {
+      onOutput: () => undefined,
+      onFatal: () => undefined,
+      isDiskFull: () => false,
+      log: silentLog,
+    };
     const agent = () => {
       const end = new AbortController();
       createOutputs({ ...world, ...idle, engine, signal: end.signal }).follow("t1", "c1");
