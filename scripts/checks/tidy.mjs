@@ -41,7 +41,8 @@ export function checkTidy(root) {
 
 function nameProblems(path) {
   const problems = [];
-  const name = basename(path);
+  // systemd requires the @ in the name of a template unit.
+  const name = basename(path).replace(/@\.service$/, ".service");
   const folders = dirname(path).split("/");
   if (!kebab.test(name.replace(/^\./, "")) && !knownNames.test(name)) {
     problems.push("the file's name is not in kebab-case");

@@ -89,7 +89,10 @@ export async function startMachine(
     // One overlay file system cannot be the upper layer of another.
     "--volume=/var/lib/docker",
     ...mounts.map(([target, source]) => `--volume=${source}:${target}:ro`),
-    ...[name, "sh", "-ec", BOOT],
+    name,
+    "sh",
+    "-ec",
+    BOOT,
   ]);
   const id = created.trim();
   const stop = async (): Promise<void> => void (await docker(socket, ["rm", "-fv", id]));

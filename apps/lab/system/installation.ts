@@ -11,8 +11,8 @@ const root = fileURLToPath(new URL("../../..", import.meta.url));
 export const SERVER_NAME = "mesh.example.org";
 export const OPERATOR_TOKEN = "the-operator-token-of-the-lab";
 
-/** Returns the code blocks of a section of the guide. */
-export type Guide = (heading: string) => readonly string[];
+/** Returns the code blocks of a section of the guide, or of another page in docs/fleet. */
+export type Guide = (heading: string, page?: string) => readonly string[];
 
 /**
  * Packs the packages and installs them with the guide's command, into the folder that machines
@@ -64,10 +64,10 @@ export async function installAgent(
 }
 
 function readGuide(folder: string): Guide {
-  const sections = readFileSync(join(folder, "docs/fleet/install.md"), "utf8").split(/^## /m);
-  return (heading) => {
+  return (heading, page = "install.md") => {
+    const sections = readFileSync(join(folder, "docs/fleet", page), "utf8").split(/^###? /m);
     const section = sections.find((text) => text.startsWith(`${heading}\n`));
-    if (section === undefined) throw new Error(`the guide has no section ${heading}`);
+    if (section === undefined) throw new Error(`${page} has no section ${heading}`);
     return [...section.matchAll(/^```\w+\n(.*?)^```/gms)].map(([, code = ""]) => code);
   };
 }

@@ -167,6 +167,35 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
     expect(await web2.run("cat /home/joe/report")).toBe("joe\n");
   });
 
+  it("archives a host folder from an imported crontab while another engine is down", async () => {
+    const [crontab = "", importLine = "", , apply = ""] = guide(
+      "Back up a host folder",
+      "import.md",
+    );
+    await web1.write("/root/backup.cron", crontab);
+    const printed = await operate(`exec 2>&1; ${importLine}`);
+    const policy = /^offers:.*/ms.exec(printed)?.[0] ?? printed;
+    // Both nodes offer the folders, so that only the engine decides between them.
+    for (const machine of [web1, web2]) {
+      await machine.run(`
+        install -d -m 700 -o joe /srv/photos /var/backups/photos
+        hostname >/srv/photos/cat.jpg`);
+      await offer(machine, policy, "srv-photos");
+    }
+    // Otherwise the socket unit would start the engine for the agent's next request.
+    await web2.run("systemctl stop docker.socket docker");
+    await untilReady("web-2", false);
+
+    await operate(apply);
+    const unpack = "ls /var/backups/photos/*.tgz | tail -n 1 | xargs tar xzOf";
+    expect(await web1.run(unpack)).toBe("web-1\n");
+    expect(await web2.run("ls /var/backups/photos")).toBe("");
+    expect(await operate("! mesh status --check")).toMatch(/web-2 has been unable to run work/);
+
+    await web2.run("systemctl start docker");
+    await untilReady("web-2", true);
+  });
+
   it("serves on 0.0.0.0 under a unit that forbids listing the network interfaces", async () => {
     await web1.run(`
       sed -i '/^RestrictAddressFamilies=/s/ AF_NETLINK//' /etc/systemd/system/mesh-server.service
