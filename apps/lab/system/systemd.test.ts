@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { connectMachines, importMachineImage, type Machine, startMachine } from "../src/machine.ts";
 import { eventually, needProgram } from "../src/service-process.ts";
 import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
@@ -43,9 +43,12 @@ async function untilReady(node: string, isReady: boolean): Promise<void> {
   await eventually(`${node} to have ready ${isReady}`, probe, { everyMs: 1000 });
 }
 
-/** Appends to the agent's file, and waits until the restarted agent offers `folder`. */
+/** Replaces the offers in the agent's file, and waits until the restarted agent offers `folder`. */
 async function offer(machine: Machine, lines: string, folder: string): Promise<void> {
-  const edit = 'cat agent.yaml - <<<"$POLICY" >/etc/mesh/agent.yaml; systemctl restart mesh-agent';
+  const edit = `
+    sed -i '/^offers:/,$d' /etc/mesh/agent.yaml
+    echo "$POLICY" >>/etc/mesh/agent.yaml
+    systemctl restart mesh-agent`;
   await machine.run(edit, { POLICY: lines });
   const node = (await machine.run("hostname")).trim();
   await until(`mesh describe node ${node} | grep -w ${folder}`);
@@ -151,10 +154,6 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
     await installAgent(web2, guide("Add a node without containers"), (config) =>
       config.replaceAll("web-1", "web-2").replace("TOKEN", joinToken),
     );
-    onTestFinished(async () => {
-      await web2.run("systemctl stop mesh-agent-raw-exec@joe");
-      await operate("mesh cordon web-2-joe");
-    });
     await untilReady("web-2-joe", true);
     const work = `id -un >>/tmp/draft; ${untilExists("/tmp/go")}; mv /tmp/draft /home/joe/report`;
     await web1.write("/root/crontab", `0 3 29 2 * ${work}\n`);
