@@ -125,7 +125,11 @@ function View({ route, loaded }: { readonly route: Router; readonly loaded: Load
   }
   if (view === "" || view === "schedules") {
     return name === "" ? (
-      <SchedulesView pause={about.pause} hasQueue={hasQueue} />
+      <SchedulesView
+        pause={about.pause}
+        hasQueue={hasQueue}
+        hasNodes={about.parts.includes("nodes")}
+      />
     ) : (
       <ScheduleView namespace={namespace} name={name} hasQueue={hasQueue} />
     );

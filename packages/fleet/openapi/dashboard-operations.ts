@@ -181,7 +181,11 @@ export const OF_SCHEDULERS = { SCHEDULES, JOBS, LINK };
 export const OF_SERVERS: Operations = {
   "GET /api/nodes": { does: "Lists nodes", response: list(ref("NodeView")) },
   "GET /api/containers": {
-    does: "Returns the last runs of each scheduled container as marks on a timeline",
+    does: "Returns each scheduled container with its runs as marks on a timeline",
+    query: {
+      from: { type: "integer", description: "Epoch milliseconds. Without a range, the last runs." },
+      to: { type: "integer", description: "Epoch milliseconds. Required with `from`." },
+    },
     response: list(ref("ContainerStrip")),
   },
   "GET /api/output/{run}": {

@@ -152,6 +152,11 @@ const CRONJOBS: Operations = {
 const MODULES: Operations = {
   "GET /v1/modules": { does: "Lists modules", query: limited(), response: items("ModuleView") },
   "GET /v1/modules/{name}": { does: "Returns one module", response: ref("ModuleView") },
+  "GET /v1/modules/{name}/steps": {
+    does: "Lists a module's run-once steps that have ended or printed",
+    query: limited(),
+    response: items("StepView"),
+  },
   "PUT /v1/modules/{name}": {
     does: "Applies a module: creates or updates it",
     query: limited(applyQuery),

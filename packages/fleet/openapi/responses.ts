@@ -14,6 +14,7 @@ import type {
   OutputPiece,
   RunView,
   SecretView,
+  StepView,
   TaskView,
 } from "@mesh/protocol";
 import type { RunView as PageRun, ScheduleView as PageSchedule } from "@mesh/scheduler";
@@ -48,6 +49,7 @@ export interface Responses {
   readonly OutputPiece: OutputPiece;
   readonly RunView: RunView;
   readonly SecretView: SecretView;
+  readonly StepView: StepView;
   readonly TaskView: TaskView;
 }
 

@@ -1,5 +1,5 @@
 import { fileURLToPath } from "node:url";
-import { engineSchema, nodeStatusSchema, runRecordSchema } from "@mesh/protocol";
+import { engineSchema, nodeStatusSchema, reportSchema, runRecordSchema } from "@mesh/protocol";
 import { type ConversionConfig, toJsonSchema } from "@valibot/to-json-schema";
 import {
   AnnotatedType,
@@ -50,6 +50,7 @@ const INFERRED: Readonly<Record<string, GenericSchema>> = {
   engineSchema,
   nodeStatusSchema,
   runRecordSchema,
+  stepRecord: reportSchema.options[2].entries.record,
 };
 
 /** A type that is inferred from a schema of the protocol stands for that schema. */

@@ -284,6 +284,21 @@ export const leaseSchema = v.strictObject({
   /** Volume claims whose data the node must remove. Only for a heartbeat. Version 3. */
   deleteClaims: v.optional(v.array(v.strictObject({ id: name, namespace: name, claim: name }))),
   serverVersion: text,
+  /**
+   * Runs of the node's scheduled containers whose end the server lacks, as after a restore. The
+   * agent reports the end of those that are no longer active. Version 3.
+   */
+  openRuns: v.optional(
+    v.array(
+      v.strictObject({
+        module: name,
+        container: name,
+        runId: name,
+        occurrenceAt: instant,
+        startedAt: instant,
+      }),
+    ),
+  ),
 });
 
 /**

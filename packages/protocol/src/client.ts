@@ -37,6 +37,7 @@ import type {
   OutputPiece,
   RunView,
   SecretView,
+  StepView,
   TaskView,
 } from "./views.ts";
 
@@ -130,6 +131,9 @@ export interface MeshClient extends DashboardCalls {
     namespace?: string | undefined;
     schedule?: string | undefined;
     module?: string | undefined;
+    /** Like `node`, it needs `module`. */
+    container?: string | undefined;
+    node?: string | undefined;
     only?: "failed" | "missed" | "failed,missed" | undefined;
     since?: number | undefined;
     limit?: number | undefined;
@@ -137,6 +141,8 @@ export interface MeshClient extends DashboardCalls {
   applyModule(manifest: ModuleManifest, options?: DryRun): Promise<ApplyAnswer>;
   modules(): Promise<readonly ModuleView[]>;
   module(name: string): Promise<ModuleView>;
+  /** The run-once steps that have ended or printed, also those of a deleted module. */
+  moduleSteps(name: string): Promise<readonly StepView[]>;
   deleteModule(name: string): Promise<void>;
   assignModule(name: string, node: string): Promise<ModuleView>;
   unassignModule(name: string, node: string): Promise<ModuleView>;
@@ -217,6 +223,7 @@ export function createClient(options: {
       call("PUT", withQuery(at("modules", manifest.module), { ...o }), manifest),
     modules: () => list(at("modules"), ALL),
     module: (name) => call("GET", at("modules", name)),
+    moduleSteps: (name) => list(at("modules", name, "steps"), ALL),
     deleteModule: (name) => call("DELETE", at("modules", name)),
     assignModule: (name, node) => call("PUT", at("modules", name, "nodes", node)),
     unassignModule: (name, node) => call("DELETE", at("modules", name, "nodes", node)),

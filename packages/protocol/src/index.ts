@@ -62,5 +62,6 @@ export type {
   ScheduledRunView,
   ScheduleView,
   SecretView,
+  StepView,
   TaskView,
 } from "./views.ts";

@@ -3,7 +3,7 @@ import type { ActiveRun, Decision, Interval, ScheduleState } from "@mesh/concurr
 import type { CronJobManifest, Diagnostic, Manifest, ModuleManifest } from "@mesh/declaration";
 import type { FailureReason, JobState } from "@mesh/jobs";
 import type { About, Attention, Pause, ScheduleRow } from "@mesh/views";
-import type { Engine, NodeStatus, RunRecord } from "./agent-link.ts";
+import type { Engine, NodeStatus, RunOnceRecord, RunRecord } from "./agent-link.ts";
 
 /** The schedule that created a Job. `origin` is `schedule` or, if a user did it, `trigger:<id>`. */
 export interface RunOrigin {
@@ -95,6 +95,20 @@ export interface ContainerRunView {
 }
 
 export type RunView = ScheduledRunView | ContainerRunView;
+
+/** One version of a run-once step on one node. All its attempts share the id and the output. */
+export interface StepView {
+  readonly node: string;
+  readonly module: string;
+  readonly container: string;
+  readonly runId: string;
+  /** When its last attempt ended or, until one has, when it last printed. */
+  readonly at: number;
+  /** Whether the node's declaration has this version of the step. */
+  readonly isDeclared: boolean;
+  /** The last attempt that has ended. */
+  readonly record?: RunOnceRecord;
+}
 
 export interface ModuleView {
   readonly module: string;

@@ -240,5 +240,7 @@ export interface ContainerStrip {
   readonly node: string;
   readonly module: string;
   readonly container: string;
+  /** Its cron expression, in UTC. Absent if the node is no longer declared to have it. */
+  readonly schedule?: string | undefined;
   readonly marks: readonly Mark[];
 }

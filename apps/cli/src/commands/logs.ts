@@ -1,10 +1,13 @@
 import type { JobView } from "@mesh/protocol";
 import type { Command } from "commander";
 import { findByName } from "../client/find-by-name.ts";
+import { allContainers, findContainer, parseRunId } from "../client/module-containers.ts";
 import { type Ask, createRetry } from "../client/retry.ts";
-import { failedStart, outputLines } from "../describe/job.ts";
+import { failedStart } from "../describe/job.ts";
 import { badInput, cannot } from "../errors/command-error.ts";
-import { type Following, followAttempt, followAttempts } from "../follow/attempts.ts";
+import { failureOf } from "../errors/report.ts";
+import { followAttempt, followAttempts } from "../follow/attempts.ts";
+import { moduleOutput, type Printer } from "../follow/module-output.ts";
 import { printOutput } from "../follow/output.ts";
 import { parseCount, parsePast } from "../input/instants.ts";
 import { parseResource } from "../input/resources.ts";
@@ -21,11 +24,13 @@ interface Options {
   readonly follow: boolean;
 }
 
-/** Prints what was asked for, and goes on until its end if it is followed. */
-type Printer = (following: Following, isFollowed: boolean) => Promise<unknown>;
-
 const kinds = ["jobs", "cronjobs", "modules"] as const;
 type Kind = (typeof kinds)[number];
+
+interface Found {
+  readonly kind: Kind;
+  readonly printLogs: Printer;
+}
 
 /** `mesh logs`: what the work printed. */
 export function addLogsCommand(program: Command, s: Surroundings): void {
@@ -35,7 +40,7 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
     .argument("<what|name>", "job | cronjob | module")
     .argument("[name]", "resource name")
     .option("--attempt <n>", "attempt number (default: the latest)")
-    .option("--container <name>", "a module's container; any if not given")
+    .option("--container <name>", "a module's scheduled container or run-once step")
     .option("--node <name>", "the node of a module's container; any if not given")
     .option("--since <time>", "only output since this time, as 10m, 18:00, yesterday or RFC 3339")
     .option("-f, --follow", "stream the logs until the run finishes, across retries", false)
@@ -47,6 +52,7 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
         "mesh logs -f cronjob nightly-report",
         "mesh logs job hello-1 --attempt 1",
         "mesh logs module greeter --since 10m",
+        "mesh logs module shop --container migrate",
       ),
     )
     .action(async (what: string, name: string | undefined, options: Options, command: Command) => {
@@ -58,10 +64,11 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
         const help = context.lineFor(`logs module NAME --node ${options.node}`);
         throw badInput("usage.filter", "--node applies only to a module", help);
       }
-      const printLogs =
+      const { kind, printLogs } =
         name === undefined
           ? await findAny(context, what, options)
-          : await find[parseResource(what, kinds)](context, name, options);
+          : await findKind(context, parseResource(what, kinds), name, options);
+      checkOptions(context, kind, options);
       const lines: string[] = [];
       const print = context.json ? (line: string) => void lines.push(line) : s.terminal.out;
       const ask: Ask = options.follow ? createRetry(context) : (question) => question();
@@ -92,24 +99,51 @@ const find: Readonly<
       return printLogs(following, isFollowed);
     };
   },
-  modules: async (context, name, { container, node }) => {
-    // Runs outlive their module; without any, an unknown name gets the usual error.
-    const runs = await context.client.runs({ module: name, limit: 1 });
-    if (runs.length === 0) await context.client.module(name);
-    return ofContainer(
-      context,
-      name,
-      (run) => run.container === (container ?? run.container) && run.node === (node ?? run.node),
-    );
-  },
+  modules: (context, module, { container, node }) =>
+    moduleOutput(context, { module, container, node }),
 };
 
-/** What has this name, if it is one thing only. */
-async function findAny(context: Context, name: string, options: Options): Promise<Printer> {
-  const [, module] = /^[^.]+\.([^.]+)\.[^.]+$/.exec(name) ?? [];
-  if (module !== undefined) return ofContainer(context, module, ({ id }) => id === name);
+/** What has this name, if it is one thing only. A module's container comes last. */
+async function findAny(context: Context, name: string, options: Options): Promise<Found> {
+  const run = parseRunId(name);
+  if (run !== undefined) {
+    const filter = { ...run, container: options.container, runId: name };
+    return { kind: "modules", printLogs: await moduleOutput(context, filter) };
+  }
   const typed = { name, command: "logs", all: "Job, CronJob, module or run" };
-  return findByName(context, kinds, typed, (kind) => find[kind](context, name, options));
+  try {
+    return await findByName(context, kinds, typed, (kind) =>
+      findKind(context, kind, name, options),
+    );
+  } catch (error) {
+    if (failureOf(error)?.code !== "not-found") throw error;
+    const all = await allContainers(context.client);
+    const found = all.some(({ module }) => module === name) ? undefined : findContainer(all, name);
+    if (found === undefined) throw error;
+    const { container = found.resource.name } = options;
+    return findKind(context, "modules", found.module, { ...options, container });
+  }
+}
+
+async function findKind(
+  context: Context,
+  kind: Kind,
+  name: string,
+  options: Options,
+): Promise<Found> {
+  return { kind, printLogs: await find[kind](context, name, options) };
+}
+
+/** Refuses an option that would have no effect on this kind. */
+function checkOptions({ lineFor }: Context, kind: Kind, { attempt, container }: Options): void {
+  if (kind === "modules" && attempt !== undefined) {
+    const help = `${lineFor("get runs --module NAME")} lists runs, and ${lineFor("logs RUN")} prints one`;
+    throw badInput("usage.filter", "--attempt applies only to a Job or CronJob", help);
+  }
+  if (kind !== "modules" && container !== undefined) {
+    const help = lineFor(`logs module NAME --container ${container}`);
+    throw badInput("usage.filter", "--container applies only to a module", help);
+  }
 }
 
 /** The run of a CronJob that was started last, which may do an earlier occurrence again. */
@@ -151,41 +185,5 @@ function ofJob({ lineFor }: Context, view: JobView, typed: string | undefined): 
     if (!isFollowed) return printOutput(following, run);
     if (typed === undefined) return followAttempts(following, view, attempt);
     return followAttempt(following, view, { attempt, run });
-  };
-}
-
-const LOOK_MS = 1_000;
-
-/** The newest run of a module's containers that is wanted. */
-async function ofContainer(
-  { client }: Context,
-  module: string,
-  isWanted: (run: Readonly<Record<"id" | "container" | "node", string>>) => boolean,
-): Promise<Printer> {
-  const newest = async () => {
-    const runs = await client.runs({ module, limit: 1000 });
-    return runs.flatMap((run) => {
-      if (run.kind !== "container" || !("runId" in run.record)) return [];
-      const { container, node, record } = run;
-      return isWanted({ id: record.runId, container, node }) ? [record] : [];
-    });
-  };
-  const [record] = await newest();
-  if (record === undefined) throw cannot("not-found", `module/${module} has no such run yet`);
-  const { runId } = record;
-  return async (following, isFollowed) => {
-    const over = new AbortController();
-    const untilOver = async (): Promise<void> => {
-      for (;;) {
-        const now = (await following.ask(newest)).find((one) => one.runId === runId);
-        if (now?.outcome !== "started") return over.abort();
-        await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-      }
-    };
-    const printing = printOutput(following, runId, isFollowed ? over.signal : undefined);
-    const [hasPrinted] = await Promise.all([printing, isFollowed ? untilOver() : undefined]);
-    // Agents of earlier releases send what was printed only with the report of the end.
-    const finalOutput = "output" in record && !hasPrinted ? record.output : undefined;
-    for (const line of outputLines(finalOutput)) following.print(line);
   };
 }

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { pauseLines } from "../describe/pause.ts";
 import { CommandError } from "../errors/command-error.ts";
 import { failureOf } from "../errors/report.ts";
+import { stepsOf } from "../follow/module-output.ts";
 import { examples } from "../output/help.ts";
 import { printable } from "../output/paint.ts";
 import { fieldLines } from "../output/table.ts";
@@ -126,6 +127,21 @@ function minimumGapMs(
   );
 }
 
+/** The command for the output of the run-once step that blocks a module on a node, if one does. */
+async function failedStepLogs(
+  context: Context,
+  { module, node }: AttentionView,
+): Promise<string | undefined> {
+  const steps = module === undefined ? [] : await stepsOf(context, module).catch(() => []);
+  const failed = steps.find(
+    (step) => step.node === node && step.isDeclared && step.record?.outcome === "failed",
+  );
+  return (
+    failed &&
+    context.lineFor(`logs module ${module} --container ${failed.container} --node ${node}`)
+  );
+}
+
 /** Suggested commands, which correspond to the dashboard's buttons. */
 async function nextSteps(
   context: Context,
@@ -172,7 +188,10 @@ async function nextSteps(
         ["cancel the run", jobId && line(`cancel ${jobId}`)],
       ];
     case "node":
-      return [["details", lineFor(`describe node ${work}`)]];
+      return [
+        ["details", lineFor(`describe node ${work}`)],
+        ["view logs", await failedStepLogs(context, one)],
+      ];
     case "container": {
       const { module, container, node } = one;
       const options = `--container ${container}${node === undefined ? "" : ` --node ${node}`}`;

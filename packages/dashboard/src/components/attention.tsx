@@ -1,6 +1,7 @@
-import { type Attention, describeAttention, type ScheduleRow } from "@mesh/views";
+import { type Attention, describeAttention } from "@mesh/views";
 import { useState } from "preact/hooks";
 import { retry, runAgain, runMissed } from "../api/actions.ts";
+import type { ListedSchedule } from "../api/containers.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import { needsSeconds, timingOf } from "../format/schedule-timing.ts";
 import { occurrenceTime } from "../format/times.ts";
@@ -24,7 +25,7 @@ export function AttentionList({
   hasQueue,
 }: {
   readonly attention?: readonly Attention[] | undefined;
-  readonly all?: readonly ScheduleRow[] | undefined;
+  readonly all?: readonly ListedSchedule[] | undefined;
   readonly now: number;
   readonly hasQueue: boolean;
 }) {
@@ -73,7 +74,7 @@ function AttentionCard({
   hasQueue,
 }: {
   readonly one: Attention;
-  readonly all: readonly ScheduleRow[];
+  readonly all: readonly ListedSchedule[];
   readonly now: number;
   readonly hasQueue: boolean;
 }) {

@@ -1,6 +1,7 @@
-import { formatDuration, type Mark, type ScheduleRow, type Strips } from "@mesh/views";
+import { formatDuration, type Mark, type Strips } from "@mesh/views";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { useData } from "../api/connection.ts";
+import type { ListedSchedule } from "../api/containers.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import {
   describedZone,
@@ -18,7 +19,7 @@ const MIN_ROW_PX = 52;
 
 /** Only what can be seen is drawn and asked for, however many there are. */
 export function Table(props: {
-  readonly rows: readonly ScheduleRow[];
+  readonly rows: readonly ListedSchedule[];
   readonly total: number;
   readonly span: Span;
   readonly now: number;
@@ -30,13 +31,14 @@ export function Table(props: {
     MIN_ROW_PX,
   );
   const visible = rows.slice(range.from, range.to);
+  const uids = visible.flatMap(({ uid, container }) => (container ? [] : [uid]));
   const query = new URLSearchParams({
-    uid: visible.map(({ uid }) => uid).join(","),
+    uid: uids.join(","),
     from: new Date(span.from).toISOString(),
     to: new Date(span.to).toISOString(),
     steps: String(TIMELINE_STEPS),
   });
-  const { value: strips } = useData<Strips>(visible.length === 0 ? undefined : `strips?${query}`);
+  const { value: strips } = useData<Strips>(uids.length === 0 ? undefined : `strips?${query}`);
   const last = useRef<Strips>({});
   if (strips !== undefined) last.current = strips;
   const paused = rows.filter(({ spec }) => spec.suspended).length;
@@ -57,10 +59,10 @@ export function Table(props: {
             key={row.uid}
             row={row}
             place={{ index: range.from + i, count: rows.length, top: offsets[range.from + i] ?? 0 }}
-            marks={last.current[row.uid] ?? []}
+            marks={row.container?.marks ?? last.current[row.uid] ?? []}
             span={span}
             now={now}
-            pausedUntil={pausedUntil}
+            pausedUntil={row.container ? now : pausedUntil}
           />
         ))}
       </ul>
@@ -76,14 +78,14 @@ function Row({
   now,
   pausedUntil,
 }: {
-  readonly row: ScheduleRow;
+  readonly row: ListedSchedule;
   readonly place: { readonly index: number; readonly count: number; readonly top: number };
   readonly marks: readonly Mark[];
   readonly span: Span;
   readonly now: number;
   readonly pausedUntil: number;
 }) {
-  const { namespace, spec, problem, waitsForRun } = row;
+  const { namespace, spec, problem, waitsForRun, container } = row;
   const name = labelOf(row);
   const timing = timingOf(row, now);
   const { next, hasEnded } = timing;
@@ -105,10 +107,11 @@ function Row({
       style={{ top: `${place.top}px` }}
     >
       <div class="name">
-        <a href={to.schedule(namespace, idOf(row))}>
-          {namespace === "default" ? "" : <span class="quiet">{namespace}/</span>}
+        <a href={container ? to.nodes : to.schedule(namespace, idOf(row))}>
+          {container || namespace === "default" ? "" : <span class="quiet">{namespace}/</span>}
           <strong>{name}</strong>
         </a>
+        {container ? <span class="pill">on {container.node}</span> : null}
         {spec.suspended ? <span class="pill">paused</span> : null}
         {problem === undefined ? null : <span class="pill failed">problem</span>}
         {hasEnded ? <span class="pill">ended</span> : null}

@@ -1,7 +1,8 @@
-import type { Attention, Pause, ScheduleRow } from "@mesh/views";
+import type { Attention, Pause } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
 import { resume, suspend, suspendAll } from "../api/actions.ts";
 import { useData, useNow } from "../api/connection.ts";
+import { type ListedSchedule, useContainers } from "../api/containers.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import { useSchedules } from "../api/schedules.ts";
 import { AttentionList } from "../components/attention.tsx";
@@ -28,28 +29,40 @@ const [FIRST = ""] = Object.keys(WINDOWS);
 export function SchedulesView(props: {
   readonly pause?: Pause | undefined;
   readonly hasQueue: boolean;
+  readonly hasNodes: boolean;
 }) {
-  const { pause, hasQueue } = props;
+  const { pause, hasQueue, hasNodes } = props;
   const now = useNow();
   /** Nothing starts before this. */
   const pausedUntil = pause === undefined ? now : Date.parse(pause.until);
-  const { all, error } = useSchedules();
+  const { all: schedules, error } = useSchedules();
   const [text, setText] = useState("");
   const [window, setWindow] = useState(FIRST);
   const { value: attention } = useData<readonly Attention[]>("attention");
   const inTrouble = new Set(
-    attention?.map(({ namespace, schedule }) => `${namespace}/${schedule}`),
+    attention?.map(({ namespace, schedule, node, module, container }) =>
+      container === undefined ? `${namespace}/${schedule}` : `${node}/${module}/${container}`,
+    ),
   );
-  const shown = useMemo(() => find(all ?? [], text, inTrouble), [all, text, attention]);
   const minute = now - (now % MINUTE);
   const span = WINDOWS[window]?.(minute) ?? { from: minute - DAY, to: minute };
-  const active = shown.filter(({ spec }) => !spec.suspended);
-  const isPaused = shown.length > 0 && active.length === 0;
+  const { containers, error: containersError } = useContainers(span, hasNodes);
+  const all = useMemo(
+    () => schedules && containers && [...schedules, ...containers],
+    [schedules, containers],
+  );
+  const pausable = useMemo(
+    () => find(schedules ?? [], text, inTrouble),
+    [schedules, text, attention],
+  );
+  const shown = [...pausable, ...find(containers ?? [], text, inTrouble)];
+  const active = pausable.filter(({ spec }) => !spec.suspended);
+  const isPaused = pausable.length > 0 && active.length === 0;
   return (
     <>
       {hasQueue ? <BacklogBanner /> : null}
       <AttentionList attention={attention} all={all} now={now} hasQueue={hasQueue} />
-      <ErrorMessage error={error} />
+      <ErrorMessage error={error ?? containersError} />
       <div class="row tools">
         <h2>Schedules</h2>
         <label class="push">
@@ -72,8 +85,8 @@ export function SchedulesView(props: {
         {text === "" && !isPaused && pause === undefined ? (
           <ActionButton action={suspendAll} />
         ) : null}
-        {(text === "" && !isPaused) || shown.length === 0 ? null : (
-          <ActionButton action={isPaused ? resume(shown) : suspend(active)}>
+        {(text === "" && !isPaused) || pausable.length === 0 ? null : (
+          <ActionButton action={isPaused ? resume(pausable) : suspend(active)}>
             {isPaused ? "Resume" : "Pause"} these
           </ActionButton>
         )}
@@ -88,14 +101,18 @@ export function SchedulesView(props: {
   );
 }
 
-function find(all: readonly ScheduleRow[], text: string, inTrouble: ReadonlySet<string>) {
+function find<Row extends ListedSchedule>(
+  all: readonly Row[],
+  text: string,
+  inTrouble: ReadonlySet<string>,
+): readonly Row[] {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   return all.filter((row) =>
     words.every((word) => {
-      const key = `${row.namespace}/${idOf(row)}`;
+      const key = row.container ? row.uid : `${row.namespace}/${idOf(row)}`;
       if (word === "paused") return row.spec.suspended === true;
       if (word === "trouble") return inTrouble.has(key);
-      return `${row.namespace}/${labelOf(row)}`.toLowerCase().includes(word);
+      return `${row.container?.node ?? row.namespace}/${labelOf(row)}`.toLowerCase().includes(word);
     }),
   );
 }

@@ -6,6 +6,7 @@ import { readStored } from "../db/json.ts";
 import { keyNumber, keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { fromRow, selectList } from "../db/rows.ts";
 import { CONTAINER_RUN } from "../db/tables.ts";
+import { refusal } from "../errors/api-error.ts";
 import { runFailureReason } from "../jobs/failure-reasons.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf } from "../model/job-ids.ts";
@@ -33,6 +34,10 @@ interface RunQuery extends ContainerFilter, PageQuery {
 
 /** Runs by their last occurrence, newest first; at one instant, CronJobs precede containers. */
 export async function readRuns(fleet: Fleet, query: RunQuery): Promise<Page<RunView>> {
+  if (query.module === undefined && (query.container ?? query.node) !== undefined) {
+    const message = "container and node select among the runs of a module";
+    throw refusal(400, "request.invalid", message, "add module=NAME");
+  }
   const after = RUNS.after(query) ?? { at: Number.MAX_SAFE_INTEGER };
   const filter = { ...query, limit: query.limit + 1 };
   const isOfSchedules = query.module === undefined;
@@ -103,6 +108,8 @@ function scheduledRun({ row, namespace, schedule, job }: StoredRun): ScheduledRu
 
 export interface ContainerFilter {
   readonly module?: string | undefined;
+  readonly container?: string | undefined;
+  readonly node?: string | undefined;
   /** Only runs with one of these outcomes. */
   readonly only?: readonly Trouble[] | undefined;
   /** Only occurrences since then. */
@@ -120,7 +127,7 @@ export async function containerRuns(
 
 async function containerRows(
   { database }: Fleet,
-  { module, only, since, limit }: ContainerFilter,
+  { only, since, limit, ...filter }: ContainerFilter,
   after?: RunKey,
 ): Promise<readonly KeyedRun<ContainerRunView>[]> {
   const values: unknown[] = [];
@@ -130,7 +137,9 @@ async function containerRows(
     // The first condition matches a partial index.
     conditions.push("c.outcome in ('failed', 'missed')", `c.outcome in (${only.map(bind)})`);
   }
-  if (module !== undefined) conditions.push(`c.module = ${bind(module)}`);
+  for (const column of ["module", "container", "node"] as const) {
+    if (filter[column] !== undefined) conditions.push(`c.${column} = ${bind(filter[column])}`);
+  }
   if (since !== undefined) conditions.push(`c.at >= ${bind(since)}`);
   if (after !== undefined) conditions.push(`c.at <= ${bind(after.at)}`);
   if (after?.container !== undefined) {

@@ -123,7 +123,10 @@ function updateCache({ placed }: Fleet, before: StoredJob, now: StoredJob | unde
   else if (placed.has(key)) placed.set(key, now);
 }
 
-/** Stores reports about modules' containers. A run's end replaces its start. */
+/**
+ * Stores reports about modules' containers. A run's end replaces its start, and a step's attempt
+ * the one before.
+ */
 async function acceptContainerReports(
   { database, feed }: Fleet,
   node: string,
@@ -135,7 +138,9 @@ async function acceptContainerReports(
     on conflict (node, module, container, key)
     do update set is_ended = excluded.is_ended, outcome = excluded.outcome,
       record = excluded.record, at = excluded.at
-    where not ${name}.is_ended and excluded.is_ended returning key`;
+    where (not ${name}.is_ended and excluded.is_ended)
+      or (excluded.key like 'step:%' and excluded.at > ${name}.at)
+    returning key`;
   for (const report of reports) {
     const { module, container, record } = report;
     const { output: _, ...details } = { output: undefined, ...record };

@@ -89,6 +89,9 @@ export const runsQuery = v.strictObject({
   namespace: v.optional(name),
   schedule: v.optional(name),
   module: v.optional(name),
+  /** Like `node`, only together with `module`. */
+  container: v.optional(name),
+  node: v.optional(name),
   /** Only runs that failed, or occurrences that were missed, or both. */
   only: v.optional(
     v.pipe(
@@ -99,6 +102,11 @@ export const runsQuery = v.strictObject({
   since,
   limit: limit(100),
   cursor,
+});
+/** The range of a timeline, in epoch milliseconds. */
+export const spanQuery = v.strictObject({
+  from: whole(0, Number.MAX_SAFE_INTEGER),
+  to: whole(0, Number.MAX_SAFE_INTEGER),
 });
 export const eventsQuery = v.strictObject({
   after: v.optional(whole(0, Number.MAX_SAFE_INTEGER), "0"),

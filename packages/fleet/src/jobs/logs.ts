@@ -23,14 +23,16 @@ const CONTAINER = /^[^.]+\.[^.]+\.[^.]+$/;
  */
 export async function storeOutput(fleet: Fleet, request: OutputRequest): Promise<void> {
   const { database, scheduler } = fleet;
-  const isOwn = await ownRuns(fleet, request);
+  const kindOf = await ownRuns(fleet, request);
   // PostgreSQL cannot store NUL in a string.
   const items = request.pieces
-    .filter(({ of }) => isOwn(of))
+    .filter(({ of }) => kindOf(of) !== undefined)
     .map((piece) => ({ ...piece, text: piece.text.replaceAll("\0", "\ufffd") }));
   if (items.length === 0) return;
   const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
+  const beginnings = items.filter(({ of, number }) => number === 0 && kindOf(of) === "container");
   await database.transact(async (run) => {
+    for (const piece of beginnings) await dropEarlierOutput(fleet, run, piece);
     const fresh = await run(
       `${insertRows(database, pieces, OUTPUT)}
       on conflict do nothing returning of_run as "of", number`,
@@ -60,19 +62,34 @@ export async function storeOutput(fleet: Fleet, request: OutputRequest): Promise
   await database.notify("output");
 }
 
-/** Which runs are the node's: its tasks, and those of its modules' containers. */
+/**
+ * An agent that has lost its journal repeats run-once steps under the same id, and numbers their
+ * chunks from 0 again. They would be taken for duplicates.
+ */
+async function dropEarlierOutput(
+  { database }: Fleet,
+  run: Run,
+  { of, at }: OutputRequest["pieces"][number],
+): Promise<void> {
+  const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
+  const earlier = `select at from ${pieces} where of_run = $1 and number = 0 and at < $2`;
+  if ((await run(earlier, [of, at])).length === 0) return;
+  for (const table of [pieces, sizes]) await run(`delete from ${table} where of_run = $1`, [of]);
+}
+
+/** Which runs are the node's own, and whether each is a task or a module's container. */
 async function ownRuns(
   fleet: Fleet,
   { node, pieces }: OutputRequest,
-): Promise<(of: string) => boolean> {
+): Promise<(of: string) => "task" | "container" | undefined> {
   // A container's run is named after node, module and container, a task after namespace and Job.
   const isContainers = (of: string): boolean => of.startsWith(`${node}.`) && CONTAINER.test(of);
   const jobs = await jobsOfTasks(fleet, node, new Set(pieces.map(({ of }) => of)));
   return (of) => {
     const { job, index } = parseTaskId(of);
     const record = jobs.get(keyText(job));
-    if (record === undefined) return isContainers(of);
-    return stateOf(record)?.tasks[index]?.nodeId === node;
+    if (record === undefined) return isContainers(of) ? "container" : undefined;
+    return stateOf(record)?.tasks[index]?.nodeId === node ? "task" : undefined;
   };
 }
 

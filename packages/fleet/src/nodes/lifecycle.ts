@@ -9,6 +9,7 @@ import type { FleetSettings } from "../model/settings.ts";
 import { serverVersion } from "../model/version.ts";
 import { exchangeDeletions } from "../resources/claims.ts";
 import { declarationFor } from "./modules.ts";
+import { abandonOrphanedRuns, reconcileOpenRuns } from "./open-runs.ts";
 import { findNode, nodeEvent, requireNode, updateNode } from "./registry.ts";
 import { revoking } from "./tokens.ts";
 
@@ -65,7 +66,8 @@ export async function acceptHeartbeat(fleet: Fleet, request: HeartbeatRequest): 
   if (unhealthy !== known.unhealthy) fleet.feed.emit(healthEvent(name, unhealthy));
   for (const event of statusEvents(name, known.status, status)) fleet.feed.emit(event);
   const deletions = await exchangeDeletions(fleet, request, known.protocol);
-  return { ...leaseFor(fleet.settings, known.protocol), ...deletions };
+  const openRuns = await reconcileOpenRuns(fleet, known, status);
+  return { ...leaseFor(fleet.settings, known.protocol), ...deletions, ...(openRuns && { openRuns }) };
 }
 
 /** The fields of a node that a heartbeat sets. */
@@ -135,6 +137,7 @@ export async function removeNode(fleet: Fleet, name: string): Promise<void> {
       await run(`delete from ${database.table(table)} where node = $1`, [name]);
     }
   });
+  await abandonOrphanedRuns(fleet);
   await database.notify("changes");
   feed.emit(nodeEvent(name, "node.removed", "is removed"));
 }

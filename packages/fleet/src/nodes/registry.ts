@@ -1,4 +1,4 @@
-import type { HostDeclaration } from "@mesh/declaration";
+import type { HostDeclaration, HostResource } from "@mesh/declaration";
 import type { NodeStatus, NodeView } from "@mesh/protocol";
 import type { Row } from "@mesh/scheduler/control-plane";
 import { notFound } from "../admission/not-found.ts";
@@ -134,3 +134,13 @@ export function nodeEvent(
 
 export const declarationOf = ({ declaration }: NodeRecord): HostDeclaration =>
   JSON.parse(declaration) as HostDeclaration;
+
+/** The containers that a node is declared to have for a module. */
+export function containersOf(
+  { declaration }: NodeRecord,
+  module: string,
+): readonly Extract<HostResource, { type: "container" }>[] {
+  const { modules = [] } = readStored<Partial<HostDeclaration>>(declaration, {});
+  const resources = modules.find((one) => one.module === module)?.resources ?? [];
+  return resources.filter((resource) => resource.type === "container");
+}

@@ -1,47 +1,10 @@
 import { explainFailure } from "@mesh/jobs";
-import type { RunRecord } from "@mesh/protocol";
-import type { ContainerStrip, Mark } from "@mesh/views";
-import { containerRuns } from "../cronjobs/runs.ts";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { containersOf } from "../nodes/registry.ts";
 import { FAILURE_WINDOW_MS, GRACE_MS, type Problem, since } from "./problem.ts";
-import { containersOf, moduleValues, redact } from "./redact.ts";
-
-const RUNS = 2_000;
-
-/** The last runs of scheduled containers, as marks on a strip of time for each of them. */
-export async function containerStrips(fleet: Fleet): Promise<readonly ContainerStrip[]> {
-  const strips = new Map<string, ContainerStrip & { readonly marks: Mark[] }>();
-  for (const { node, module, container, record } of await containerRuns(fleet, { limit: RUNS })) {
-    const key = `${node}/${module}/${container}`;
-    const strip = strips.get(key) ?? { node, module, container, marks: [] };
-    strips.set(key, strip);
-    strip.marks.unshift(markOf(record));
-  }
-  return [...strips].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, strip]) => strip);
-}
-
-function markOf(record: RunRecord): Mark {
-  if (record.outcome === "missed") {
-    const { firstAt, lastAt, count, reason } = record;
-    return { kind: "expire", firstAt, lastAt, count, why: reason };
-  }
-  const { occurrenceAt: at } = record;
-  const one = { firstAt: at, lastAt: at, count: 1 };
-  switch (record.outcome) {
-    case "started":
-      return { ...one, kind: "running", startedAt: record.startedAt };
-    case "skipped":
-      return { ...one, kind: "skip", why: record.reason };
-    case "succeeded":
-    case "failed": {
-      const { outcome: kind, startedAt, finishedAt: endedAt } = record;
-      const why = kind === "failed" ? explainFailure(record) : undefined;
-      return { ...one, kind, startedAt, endedAt, why };
-    }
-  }
-}
+import { moduleValues, redact } from "./redact.ts";
 
 /** Occurrences in a row of one container that failed, or that an active run made it skip. */
 interface Streak {
@@ -76,7 +39,8 @@ export async function containerProblems(
       min(r.at) as "firstAt", max(r.at) as "lastAt", count(*) as count
     from ${runs} c cross join ${runs} r
     where ${SAME_CONTAINER} and r.outcome = 'skipped' and r.at > c.at
-      and not c.is_ended and not exists (select 1 from ${runs} r
+      and not c.is_ended and coalesce(c.outcome, 'started') = 'started'
+      and not exists (select 1 from ${runs} r
       where ${SAME_CONTAINER} and r.outcome in ('started', 'succeeded', 'failed') and r.at > c.at)
     group by c.node, c.module, c.container having min(r.at) <= $1`;
   const streaks = [

@@ -1,9 +1,8 @@
 import { stripVTControlCharacters } from "node:util";
-import type { HostDeclaration, HostResource } from "@mesh/declaration";
 import type { JobState } from "@mesh/jobs";
-import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { containersOf } from "../nodes/registry.ts";
 
 /** Shorter values, such as `1`, are removed only where they are a whole word. */
 const MIN_LENGTH = 4;
@@ -79,14 +78,4 @@ export async function jobValues(
 /** The environment values of a module's containers on a node. */
 export function moduleValues(node: NodeRecord, module: string): readonly string[] {
   return containersOf(node, module).flatMap(({ environment }) => Object.values(environment ?? {}));
-}
-
-/** The containers that a node is declared to have for a module. */
-export function containersOf(
-  { declaration }: NodeRecord,
-  module: string,
-): readonly Extract<HostResource, { type: "container" }>[] {
-  const { modules = [] } = readStored<Partial<HostDeclaration>>(declaration, {});
-  const resources = modules.find((one) => one.module === module)?.resources ?? [];
-  return resources.filter((resource) => resource.type === "container");
 }

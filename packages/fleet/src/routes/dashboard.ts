@@ -1,13 +1,14 @@
 import type { DashboardOptions, DashboardRoute } from "@mesh/scheduler/control-plane";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { callsOf } from "../cronjobs/actions.ts";
+import { containerStrips } from "../cronjobs/container-strips.ts";
 import { isRefusal } from "../errors/api-error.ts";
 import { isReadOnly } from "../http/auth.ts";
 import type { HttpParts } from "../http/context.ts";
+import { parseInput, spanQuery } from "../http/schemas.ts";
 import { readOutput } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { listNodes, readNodes } from "../nodes/registry.ts";
-import { containerStrips } from "../problems/containers.ts";
 import { attentionOf, namingOf } from "../problems/list.ts";
 
 /** How many output chunks and nodes the dashboard shows at most. */
@@ -22,7 +23,16 @@ export const fleetRoutesOf = (fleet: Fleet): readonly DashboardRoute[] => [
     parameters: [],
     handle: async () => readNodes(fleet, await listNodes(fleet, NODES)),
   },
-  { method: "GET", path: /^containers$/, parameters: [], handle: () => containerStrips(fleet) },
+  {
+    method: "GET",
+    path: /^containers$/,
+    parameters: ["from", "to"],
+    handle: async (_, query = {}) =>
+      containerStrips(
+        fleet,
+        Object.keys(query).length === 0 ? undefined : parseInput(spanQuery, query),
+      ),
+  },
   {
     method: "GET",
     path: /^output\/([^/]+)$/,

@@ -26,6 +26,7 @@ import {
   readModule,
   readModules,
 } from "../nodes/modules.ts";
+import { readSteps } from "../nodes/steps.ts";
 import { METRICS_TYPE } from "../observability/metrics.ts";
 import { createNamespace, readNamespaces } from "../resources/namespaces.ts";
 import { deleteSecret, listSecrets, writeSecret } from "../resources/secrets.ts";
@@ -59,6 +60,10 @@ export const moduleRoutes: Routes = (app) => {
   app.get<OneName>("/v1/modules/:name", async ({ fleet, params: { name }, query }) => {
     parseInput(noQuery, query);
     return readModule(fleet, name);
+  });
+
+  app.get<OneName>("/v1/modules/:name/steps", async ({ fleet, params: { name }, query }) => {
+    return readSteps(fleet, name, parseInput(listQuery, query));
   });
 
   app.delete<OneName>("/v1/modules/:name", async ({ fleet, params: { name }, query }, reply) => {

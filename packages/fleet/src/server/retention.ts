@@ -2,6 +2,7 @@ import type { Table } from "../db/tables.ts";
 import { pruneOutput } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
 import type { FleetSettings, OutputLimits } from "../model/settings.ts";
+import { abandonOrphanedRuns } from "../nodes/open-runs.ts";
 import { forgetReceivers } from "../notifications/notifier.ts";
 import { UNLIMITED_DAYS } from "../upgrade/convert-jobs.ts";
 import type { ServerConfig } from "./config.ts";
@@ -30,6 +31,7 @@ export function pruner(fleet: Fleet): () => Promise<number> {
 async function prune(fleet: Fleet): Promise<number> {
   const { database, scheduler, feed } = fleet;
   await forgetReceivers(fleet);
+  await abandonOrphanedRuns(fleet);
   const now = scheduler.now();
   const old = async (table: Table, key: string, before: number): Promise<boolean> => {
     const name = database.table(table);

@@ -51,6 +51,15 @@ async function populate(bench: Bench, name: string): Promise<void> {
     at: NOON,
     record,
   });
+  const step = { outcome: "failed", runId: `a.a.${name}-1`, finishedAt: NOON } as const;
+  await hostOf(bench).send({
+    kind: "runOnce",
+    id: name,
+    module: "a",
+    container: name,
+    at: NOON,
+    record: step,
+  });
 }
 
 async function walk(bench: Bench, request: string, limit: number, between = async () => {}) {

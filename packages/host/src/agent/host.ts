@@ -11,6 +11,7 @@ import { guardedJournal, type Journal } from "../journal/journal.ts";
 import { createAppliers } from "../modules/appliers.ts";
 import { createContainerSpecs } from "../modules/container-spec.ts";
 import type { ModuleFiles } from "../modules/files.ts";
+import { openRunsReporter } from "../modules/open-runs.ts";
 import { createReconciler } from "../modules/reconciler.ts";
 import { createRuns, type Runs } from "../modules/runs.ts";
 import { createSchedules } from "../modules/schedules.ts";
@@ -181,6 +182,7 @@ function wire(parts: HostParts, end: End) {
     stopping: tasks.stopping,
     deletions: createClaimDeletions({ ...parts, signal: accepting, onChange }),
     onLease: guard.granted,
+    onOpenRuns: openRunsReporter(common),
     onPoll: intake.take,
     onAcknowledged: tasks.afterAcknowledgement,
   });

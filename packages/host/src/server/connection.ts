@@ -107,6 +107,7 @@ async function beat(context: LinkContext, session: Session, wake: WakeSignal): P
   const grant = grantOf(response, sentAt);
   onLease(grant);
   context.deletions.take(response.deleteClaims ?? []);
+  context.onOpenRuns(response.openRuns ?? []);
   await wake.wait(signal, { clock, withinMs: (grant.leaseSeconds * 1000) / 4 });
 }
 

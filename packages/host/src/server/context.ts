@@ -1,4 +1,4 @@
-import type { MeshClient, NodeStatus, PollAnswer, RegisterRequest } from "@mesh/protocol";
+import type { Lease, MeshClient, NodeStatus, PollAnswer, RegisterRequest } from "@mesh/protocol";
 import type { Grant, Journal } from "../journal/journal.ts";
 import type { Clock } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
@@ -31,6 +31,8 @@ export interface LinkContext {
   readonly stopping: () => readonly string[];
   readonly deletions: ClaimDeletions;
   readonly onLease: (grant: Grant) => void;
+  /** Takes the runs whose end the server does not know. */
+  readonly onOpenRuns: (runs: NonNullable<Lease["openRuns"]>) => void;
   /** Returns whether the whole response was accepted; if not, the full state is requested again. */
   readonly onPoll: (response: PollAnswer) => boolean;
   readonly onAcknowledged: () => void;

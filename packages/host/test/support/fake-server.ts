@@ -17,6 +17,8 @@ export interface FakeServer {
   readonly client: AgentClient;
   declare(declaration: unknown): void;
   setTasks(tasks: readonly TaskAssignment[]): void;
+  /** Sets the runs that heartbeats are told to be open. */
+  setOpenRuns(runs: Lease["openRuns"]): void;
   /** While cut, every call fails. */
   cut(isCut: boolean): void;
   /** Takes reports without acknowledging them. */
@@ -79,6 +81,9 @@ export function fakeServer(options: {
       state.tasks = value;
       wakeAll(state);
     },
+    setOpenRuns: (openRuns) => {
+      state.lease = { ...state.lease, openRuns };
+    },
     cut: (value) => {
       state.isCut = value;
       wakeAll(state);
@@ -102,7 +107,7 @@ export function fakeServer(options: {
 
 interface ServerState {
   readonly clock: Clock;
-  readonly lease: Lease;
+  lease: Lease;
   declaration: unknown;
   /** A declaration is sent once whatever its generation, and again while the node has another. */
   isUnsent: boolean;

@@ -35,8 +35,8 @@ export interface DashboardOptions extends Omit<ApiParts, "ready" | "more"> {
 
 /** A route of the server's own below `/api/`. */
 export interface DashboardRoute extends Omit<Route, "answer"> {
-  /** Receives the first capture group of `path`, and returns the JSON body. */
-  readonly handle: (name: string) => Promise<unknown>;
+  /** Receives the first capture group of `path` and the query, and returns the JSON body. */
+  readonly handle: (name: string, query?: Readonly<Record<string, string>>) => Promise<unknown>;
 }
 
 export function dashboardOperations(runtime: Runtime): DashboardOperations {
@@ -47,7 +47,10 @@ export function dashboardOperations(runtime: Runtime): DashboardOperations {
     asset: pageFile,
     respond({ routes, ...options }, request, permission) {
       const more = routes.map(
-        ({ handle, ...route }): Route => ({ ...route, answer: (_, name) => handle(name) }),
+        ({ handle, ...route }): Route => ({
+          ...route,
+          answer: (_, name, query) => handle(name, query),
+        }),
       );
       return handleApi({ ...options, ready, more: [...LIST_ROUTES, ...more] }, request, permission);
     },

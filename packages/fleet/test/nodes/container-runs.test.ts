@@ -1,0 +1,134 @@
+import type { Report, RunRecord } from "@mesh/protocol";
+import { describe, expect, it } from "vitest";
+import {
+  type Bench,
+  DAY,
+  HOUR,
+  IMAGE,
+  MINUTE,
+  NOON,
+  nodeRequest,
+  refusalOf,
+  startBench,
+} from "../support/harness.ts";
+import { send } from "../support/routes.ts";
+
+const sweep = { type: "container", name: "sweep", image: IMAGE, schedule: "0 * * * *" } as const;
+const runAt = (at: number) => ({ runId: `a.shop.sweep-${at}`, occurrenceAt: at, startedAt: at });
+const started = (at: number): RunRecord => ({ outcome: "started", ...runAt(at) });
+const succeeded = (at: number): RunRecord => ({
+  outcome: "succeeded",
+  ...runAt(at),
+  finishedAt: at,
+  exitCode: 0,
+});
+
+async function report({ mesh }: Bench, ...records: readonly RunRecord[]): Promise<void> {
+  const common = { kind: "run", id: "r", at: NOON, module: "shop", container: "sweep" } as const;
+  await mesh.report({
+    node: "a",
+    reports: records.map((record): Report => ({ ...common, record })),
+  });
+}
+
+async function beat({ mesh }: Bench, applied = true) {
+  const { generation } = await mesh.node("a");
+  return mesh.heartbeat({
+    node: "a",
+    status: { generation, applied, current: applied, problems: [] },
+  });
+}
+
+async function outcomes({ mesh }: Bench): Promise<readonly string[]> {
+  const runs = await mesh.runs({ module: "shop" });
+  return runs.flatMap((run) => (run.kind === "container" ? [run.record.outcome] : []));
+}
+
+/** A node whose run of two hours ago has started. */
+async function withOpenRun(protocol: number): Promise<Bench> {
+  const bench = await startBench();
+  await bench.mesh.register({ ...nodeRequest("a"), protocol });
+  await bench.mesh.applyModule({ kind: "Module", module: "shop", version: 1, resources: [sweep] });
+  await bench.mesh.assignModule("shop", "a");
+  await report(bench, started(NOON - 2 * HOUR));
+  return bench;
+}
+
+describe("a run whose end has not been reported", () => {
+  it("is named to a current agent until it reports the end", async () => {
+    const bench = await withOpenRun(3);
+    const run = { module: "shop", container: "sweep", ...runAt(NOON - 2 * HOUR) };
+    expect((await beat(bench)).openRuns).toEqual([run]);
+    await report(bench, succeeded(NOON - 2 * HOUR));
+    expect(await beat(bench)).not.toHaveProperty("openRuns");
+  });
+
+  it("of an older agent fails once a later run has started, until its end arrives", async () => {
+    const bench = await withOpenRun(2);
+    await report(bench, started(NOON));
+    expect(await beat(bench)).not.toHaveProperty("openRuns");
+    expect(await outcomes(bench)).toEqual(["started", "started"]);
+    bench.clock.pass(MINUTE);
+    await beat(bench);
+    expect(await outcomes(bench)).toEqual(["started", "failed"]);
+    await report(bench, succeeded(NOON - 2 * HOUR));
+    expect(await outcomes(bench)).toEqual(["started", "succeeded"]);
+  });
+
+  it("of an older agent fails once the node has dropped the module", async () => {
+    const bench = await withOpenRun(2);
+    await bench.mesh.unassignModule("shop", "a");
+    await beat(bench, false);
+    expect(await outcomes(bench)).toEqual(["started"]);
+    await beat(bench);
+    expect(await outcomes(bench)).toEqual(["failed"]);
+  });
+
+  it("outlasts the loss of its node, but not its removal", async () => {
+    const bench = await withOpenRun(3);
+    await bench.advance(2 * MINUTE);
+    expect(await outcomes(bench)).toEqual(["started"]);
+    await bench.mesh.removeNode("a");
+    expect(await bench.mesh.runs({ only: "failed" })).toMatchObject([
+      { record: { reason: "unknown", message: expect.stringContaining("node was removed") } },
+    ]);
+  });
+});
+
+describe("scheduled containers", () => {
+  it("have a timeline that merges the runs of one step, and keeps failures apart", async () => {
+    const bench = await withOpenRun(3);
+    const failed = {
+      outcome: "failed",
+      ...runAt(NOON + 3),
+      finishedAt: NOON,
+      exitCode: 1,
+    } as const;
+    await report(
+      bench,
+      succeeded(NOON + 1),
+      succeeded(NOON + 2),
+      failed,
+      succeeded(NOON - 2 * DAY),
+    );
+    const response = await send(bench, `GET /api/containers?from=${NOON - DAY}&to=${NOON + HOUR}`);
+    const marks = [
+      { kind: "running" },
+      { kind: "succeeded", count: 2 },
+      { kind: "failed", count: 1 },
+    ];
+    expect(response.json()).toMatchObject([
+      { container: "sweep", schedule: sweep.schedule, marks },
+    ]);
+    expect((await send(bench, "GET /api/containers")).json()[0].marks).toHaveLength(5);
+    expect((await send(bench, "GET /api/containers?from=soon")).statusCode).toBe(400);
+  });
+
+  it("have their runs filtered by container and node, within a module", async () => {
+    const { mesh } = await withOpenRun(3);
+    expect(await mesh.runs({ module: "shop", container: "sweep", node: "a" })).toHaveLength(1);
+    expect(await mesh.runs({ module: "shop", container: "other" })).toEqual([]);
+    expect(await mesh.runs({ module: "shop", node: "b" })).toEqual([]);
+    expect((await refusalOf(mesh.runs({ node: "a" }))).error.help).toBe("add module=NAME");
+  });
+});
