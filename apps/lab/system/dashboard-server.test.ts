@@ -159,6 +159,33 @@ inChromium("the dashboard of a control plane", () => {
     expect(errors).toEqual([]);
   });
 
+  it("lists a module's scheduled containers among the schedules", async () => {
+    const plane = await startControlPlane({ dev: true });
+    await joinAttic(plane);
+    const sweep = { type: "container", name: "sweep", image, schedule: "0 3 * * *" } as const;
+    await plane.operator.applyModule({
+      kind: "Module",
+      module: "tidy",
+      version: 1,
+      resources: [sweep],
+    });
+    await plane.operator.assignModule("tidy", "attic");
+    const at = Date.now() - 60_000;
+    const record = { outcome: "skipped", occurrenceAt: at, reason: "a run was active" } as const;
+    const place = { module: "tidy", container: "sweep" };
+    await plane.agent.report({
+      node: "attic",
+      reports: [{ kind: "run", id: "r", at, ...place, record }],
+    });
+    const { page, errors } = await open(plane.url);
+    await page.getByRole("group", { name: /^tidy\/sweep: 1 skipped/ }).waitFor();
+    await waitForText(page, "on attic");
+    await page.getByLabel("Search schedules").fill("sweep");
+    await page.getByRole("button", { name: /^Pause/ }).waitFor({ state: "detached" });
+    await expectAccessible(page);
+    expect(errors).toEqual([]);
+  });
+
   it("does what is asked of it", async () => {
     const { url, operator } = await startControlPlane({ dev: true });
     const schedule = { name: "nightly", schedule: "0 2 * * *", jobTemplate: { image } };

@@ -127,6 +127,8 @@ async function benchAtWork(): Promise<Bench & { readonly taskId: string }> {
   const record = { ...missed, countIsExact: true, reason: "hostDown" };
   const place = { module: "kometa", container: "sync", at: NOON } as const;
   await host.send({ kind: "run", id: "1", ...place, record });
+  const step = { outcome: "failed", runId: "a.kometa.seed-1", finishedAt: NOON } as const;
+  await host.send({ kind: "runOnce", id: "2", ...place, container: "seed", record: step });
   await advanceWith(bench, host, 3 * MINUTE);
   await host.tasks();
   return { ...bench, taskId };
