@@ -5,7 +5,7 @@ import { allContainers, findContainer, parseRunId } from "../client/module-conta
 import { type Ask, createRetry } from "../client/retry.ts";
 import { failedStart } from "../describe/job.ts";
 import { badInput, cannot } from "../errors/command-error.ts";
-import { failureOf } from "../errors/report.ts";
+import { failureOf, isNotFound } from "../errors/report.ts";
 import { followAttempt, followAttempts } from "../follow/attempts.ts";
 import { moduleOutput, type Printer } from "../follow/module-output.ts";
 import { printOutput } from "../follow/output.ts";
@@ -111,14 +111,17 @@ async function findAny(context: Context, name: string, options: Options): Promis
     return { kind: "modules", printLogs: await moduleOutput(context, filter) };
   }
   const typed = { name, command: "logs", all: "Job, CronJob, module or run" };
+  let isTaken = false;
+  const tryKind = (kind: Kind): Promise<Found> =>
+    findKind(context, kind, name, options).catch((error: unknown) => {
+      isTaken ||= !isNotFound(error);
+      throw error;
+    });
   try {
-    return await findByName(context, kinds, typed, (kind) =>
-      findKind(context, kind, name, options),
-    );
+    return await findByName(context, kinds, typed, tryKind);
   } catch (error) {
-    if (failureOf(error)?.code !== "not-found") throw error;
-    const all = await allContainers(context.client);
-    const found = all.some(({ module }) => module === name) ? undefined : findContainer(all, name);
+    if (isTaken || failureOf(error)?.code !== "not-found") throw error;
+    const found = findContainer(await allContainers(context.client), name);
     if (found === undefined) throw error;
     const { container = found.resource.name } = options;
     return findKind(context, "modules", found.module, { ...options, container });
@@ -137,7 +140,8 @@ async function findKind(
 /** Refuses an option that would have no effect on this kind. */
 function checkOptions({ lineFor }: Context, kind: Kind, { attempt, container }: Options): void {
   if (kind === "modules" && attempt !== undefined) {
-    const help = `${lineFor("get runs --module NAME")} lists runs, and ${lineFor("logs RUN")} prints one`;
+    const runs = lineFor("get runs --module NAME");
+    const help = `${runs} lists runs, and ${lineFor("logs RUN")} prints one`;
     throw badInput("usage.filter", "--attempt applies only to a Job or CronJob", help);
   }
   if (kind !== "modules" && container !== undefined) {

@@ -19,9 +19,10 @@ export function scheduledContainerLines(
   const spec = scheduleFromContainer(resource);
   const nextAt = spec && timetable(spec, { zones: s.zones }).first(s.now());
   const next = nextAt === undefined ? "" : `; its next occurrence is ${utcText(nextAt)}`;
+  const assign = lineFor(`assign ${module} --node NODE`);
   const headline =
     assigned.length === 0
-      ? `${path} does not run until its module is assigned: ${lineFor(`assign ${module} --node NODE`)}`
+      ? `${path} does not run until its module is assigned: ${assign}`
       : `${path} is scheduled "${resource.schedule}" (UTC) on ${assigned.join(", ")}${next}`;
   const details = [
     ...nodes
