@@ -27,6 +27,7 @@ export interface NodeOptions {
   readonly socketPath: string;
   /** Further fields of the agent's configuration. */
   readonly configuration?: Readonly<Record<string, unknown>> | undefined;
+  readonly wrapper?: readonly string[] | undefined;
 }
 
 /** Starts an agent on the engine at `socketPath`, linked to the server on `serverPort`. */
@@ -49,7 +50,7 @@ export async function startNode(options: NodeOptions): Promise<LabNode> {
   };
   await writeFile(configFile, JSON.stringify(configuration));
   const logFile = join(folder, `agent-${name}.log`);
-  const agent = await startProgram({ app: "agent", configFile, logFile });
+  const agent = await startProgram({ app: "agent", configFile, logFile, wrapper: options.wrapper });
   const stop = async (): Promise<void> => {
     await agent.stop();
     await link.stop();

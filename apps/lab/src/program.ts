@@ -22,12 +22,15 @@ export async function startProgram(options: {
   configFile: string;
   logFile: string;
   environment?: Readonly<Record<string, string>> | undefined;
+  /** A command that executes the rest of its arguments, such as `unshare`. */
+  wrapper?: readonly string[] | undefined;
 }): Promise<Program> {
   const main = join(apps, options.app, "dist/main.js");
+  const [command, ...words] = [...(options.wrapper ?? []), process.execPath, main];
   const launch = (): Promise<ServiceProcess> =>
     startService({
-      command: process.execPath,
-      arguments: [main, "--config", options.configFile],
+      command,
+      arguments: [...words, "--config", options.configFile],
       logFile: options.logFile,
       environment: options.environment,
     });

@@ -27,6 +27,7 @@ export interface World extends Stoppable {
   readonly addNode: (
     name: "ams" | "ber",
     configuration?: Readonly<Record<string, unknown>>,
+    wrapper?: readonly string[],
   ) => Promise<LabNode>;
   readonly mesh: (...args: readonly string[]) => Promise<CommandResult>;
   /** Writes a manifest and applies it with `mesh apply -f`; throws with what that printed. */
@@ -65,9 +66,17 @@ export async function startWorld(
     docker,
     image,
     mesh,
-    addNode: async (name, configuration) => {
+    addNode: async (name, configuration, wrapper) => {
       const token = tokenOf(name);
-      const node = await startNode({ name, token, folder, serverPort, socketPath, configuration });
+      const node = await startNode({
+        name,
+        token,
+        folder,
+        serverPort,
+        socketPath,
+        configuration,
+        wrapper,
+      });
       started.push(node);
       const isReady = async () => (await client.node(name)).ready || undefined;
       await eventually(`node ${name}`, isReady, { gone: () => endOf(node.agent) });

@@ -6,12 +6,16 @@ import { flagOf, otherFields, pairsOf, unescaped } from "./compose-values.ts";
 import { createClaimNames } from "./compose-volumes.ts";
 import { checked, type Entry, type ImportOptions, USER_NOTE, warningEntry } from "./entry.ts";
 import { createNames } from "./names.ts";
+import { readOfeliaIni } from "./ofelia-ini.ts";
 import { readOfeliaSchedule } from "./ofelia-schedule.ts";
 import {
   daemonsOf,
+  type FirstField,
+  firstFieldOf,
   globalLabels,
   jobsOf,
   type OfeliaJob,
+  type Services,
   unreadSources,
   whyDisabled,
   zoneOf,
@@ -24,12 +28,15 @@ interface ComposeOptions extends ImportOptions {
   readonly given: string | undefined;
   /** The folder of the file, to which its paths and its project name are relative. */
   readonly directory?: string | undefined;
+  /** The version of Ofelia, instead of the tag of its image. */
+  readonly version?: string | undefined;
 }
 
 interface Context extends ComposeOptions, WorkContext {
   readonly daemons: readonly string[];
   readonly jobs: readonly OfeliaJob[];
   readonly zone: ReturnType<typeof zoneOf>;
+  readonly firstField: FirstField;
   readonly nameFor: (preferred: string) => string;
 }
 
@@ -37,50 +44,75 @@ interface Context extends ComposeOptions, WorkContext {
 const SECTIONS = ["version", "name", "services", "volumes", "networks", "secrets", "configs"];
 const RESOLVE = "docker compose config | mesh import compose -";
 
-/** The jobs of Ofelia in the labels of a compose file, and the time zone of their schedules. */
-export function importCompose(
-  compose: unknown,
-  options: ComposeOptions,
-): { readonly entries: readonly Entry[]; readonly timeZone: string } {
+/** The entries of a file, and the time zone of their schedules. */
+interface Imported {
+  readonly entries: readonly Entry[];
+  readonly timeZone: string;
+}
+
+/** The jobs of Ofelia in the labels of a compose file. */
+export function importCompose(compose: unknown, options: ComposeOptions): Imported {
+  const services = servicesOf(compose);
+  const daemons = daemonsOf(services);
+  return importJobs(compose, options, {
+    jobs: jobsOf(services),
+    others: [
+      ...[...services].flatMap(([name, service]) =>
+        unreadSources(service, daemons.includes(name)).map((text) => warningEntry(name, text)),
+      ),
+      ...otherFields(compose, SECTIONS).map((key) => warningEntry(key, `not read; try ${RESOLVE}`)),
+    ],
+  });
+}
+
+/** The jobs of Ofelia's INI file. A compose file, if any, describes Ofelia and the containers. */
+export function importOfelia(text: string, compose: unknown, options: ComposeOptions): Imported {
+  return importJobs(compose, options, readOfeliaIni(text));
+}
+
+function servicesOf(compose: unknown): Services {
   const found = isPlainMap(compose) && isPlainMap(compose.services) ? compose.services : {};
-  const services = new Map(
+  return new Map(
     Object.entries(found).filter((one): one is [string, Service] => isPlainMap(one[1])),
   );
+}
+
+function importJobs(
+  compose: unknown,
+  options: ComposeOptions,
+  { jobs, others }: { readonly jobs: readonly OfeliaJob[]; readonly others: readonly Entry[] },
+): Imported {
+  const services = servicesOf(compose);
   const daemons = daemonsOf(services);
-  const zone =
-    options.given === undefined
-      ? zoneOf(daemons.map((name) => services.get(name) ?? {}))
-      : { timeZone: options.given };
-  const jobs = jobsOf(services);
+  const own = daemons.map((name) => services.get(name) ?? {});
+  const zone = options.given === undefined ? zoneOf(own) : { timeZone: options.given };
   const context = {
     ...options,
     services,
     daemons,
     jobs,
     zone,
+    firstField: firstFieldOf(own, options.version),
     nameFor: createNames(),
     project: { file: compose, directory: options.directory?.replaceAll("$", () => "$$") },
     claimFor: createClaimNames(),
   };
-  const entries = [
-    ...withOffers(jobs.map((job) => entryOf(job, context))),
-    ...[...services].flatMap(([name, service]) =>
-      unreadSources(service, daemons.includes(name)).map((text) => warningEntry(name, text)),
-    ),
-    ...otherFields(compose, SECTIONS).map((key) => warningEntry(key, `not read; try ${RESOLVE}`)),
-  ];
+  const entries = [...withOffers(jobs.map((job) => entryOf(job, context))), ...others];
   return { entries, timeZone: admitTimeZone(zone.timeZone).ok ? zone.timeZone : "UTC" };
 }
 
 function entryOf(job: OfeliaJob, context: Context): Entry {
-  const { type, name, holder, labels } = job;
+  const { type, name, holder, labels, section } = job;
   const place = `${type}.${name}${hasNamesake(job, context) ? ` of ${holder}` : ""}`;
+  const asWritten = (text: string) => (section ? unescaped(text, new Set()) : text);
   const original = [...labels].map(
-    ([key, text]) => `${key}: ${/webhook/.test(key) ? "***" : text}`,
+    ([key, text]) => `${key}: ${/webhook/.test(key) ? "***" : asWritten(text)}`,
   );
   const result = checkSettings(job, context) ?? convert(job, context);
   if (!("message" in result)) return checked({ place, original, faults: [], ...result });
-  const pointer = `/services/${holder}/labels/ofelia.${type}.${name}`;
+  const pointer = section
+    ? `[${type} "${name}"] in line ${section.line}`
+    : `/services/${holder}/labels/ofelia.${type}.${name}`;
   const error: Diagnostic = { code: "import.ofelia", severity: "error", pointer, ...result };
   return { place, original, manifests: [], notes: [], faults: [error] };
 }
@@ -113,7 +145,8 @@ type Converted = Pick<Entry, "manifests" | "notes" | "warnings" | "needs" | "sta
 function convert(job: OfeliaJob, context: Context): Converted | Refusal {
   const { name, holder, labels } = job;
   const { zone, image, placement, services, daemons, nameFor } = context;
-  const schedule = readOfeliaSchedule(labels.get("schedule")?.trim() ?? "", zone.timeZone);
+  const text = labels.get("schedule")?.trim() ?? "";
+  const schedule = readOfeliaSchedule(text, zone.timeZone, context.firstField);
   if (schedule.error !== undefined) return schedule.error;
   const work = workOf(job, context);
   if ("message" in work) return work;
@@ -128,7 +161,8 @@ function convert(job: OfeliaJob, context: Context): Converted | Refusal {
     const help = "use a name that docker network ls lists";
     return { message: `${JSON.stringify(invalid)} is not the name of a network`, help };
   }
-  const disabled = whyDisabled(services.get(holder) ?? {}, daemons.includes(holder));
+  const service = services.get(holder);
+  const disabled = service && whyDisabled(service, daemons.includes(holder));
   const own = nameFor(hasNamesake(job, context) ? `${holder}-${name}` : name);
   const { timeZone = zone.timeZone, startsThere } = schedule;
   const manifests = schedule.timings.map(
@@ -144,6 +178,7 @@ function convert(job: OfeliaJob, context: Context): Converted | Refusal {
     }),
   );
   const warnings = disabled ? [`it is suspended: ${disabled}`] : doubtsOf(job, context);
+  warnings.push(...(schedule.warnings ?? []));
   if (zone.doubt !== undefined && schedule.timeZone === undefined) {
     warnings.push(`${zone.doubt}, so ${timeZone} is assumed: give the time zone with --tz`);
   }
@@ -153,6 +188,7 @@ function convert(job: OfeliaJob, context: Context): Converted | Refusal {
 
 /** Reasons why a job may not have run that the file does not settle. */
 function doubtsOf(job: OfeliaJob, context: Context): string[] {
+  if (job.section !== undefined) return [...job.section.warnings];
   const service = context.services.get(job.holder) ?? {};
   const isDaemon =
     context.daemons.includes(job.holder) ||

@@ -6,27 +6,29 @@ import {
 } from "@mesh/cron/crontab";
 import type { CronJobManifest, Diagnostic } from "@mesh/declaration";
 import { hideSecrets } from "./clear-secrets.ts";
-import { checked, type Entry, type HostMount, type ImportOptions, type RunAs } from "./entry.ts";
-import { nameOfCommand, needsHome, pathsOfCommand } from "./host-command.ts";
+import { processOf } from "./cron-process.ts";
+import { type Destination, warningsOf } from "./crontab-warnings.ts";
+import { checked, type Entry } from "./entry.ts";
+import { listPaths, nameOfCommand, pathsOfCommand } from "./host-command.ts";
 import { createNames } from "./names.ts";
-import { isWithin, withOffers } from "./offers.ts";
+import { withOffers } from "./offers.ts";
 import { doubtfulUser, hasUserColumn, isUserName } from "./user-column.ts";
 
-interface CrontabOptions extends ImportOptions {
+interface CrontabOptions extends Destination {
   /** Whether each line names a user, as in `/etc/crontab`. Detected if absent. */
   readonly userColumn?: boolean | undefined;
   /** Where the crontab was read from, as a hint for `userColumn`. */
   readonly path?: string | undefined;
   /** The time zone of the machine that the crontab comes from. */
   readonly timeZone: string;
-  /** The host folders that every line gets. */
-  readonly folders?: readonly HostMount[] | undefined;
-  readonly runAs?: RunAs | undefined;
+  /** Whose crontab it is, if the lines do not say. */
+  readonly user?: string | undefined;
 }
 
 /** The lines of a crontab as CronJobs, in their order, with what changes and what cannot come. */
 export function importCrontab(text: string, options: CrontabOptions): readonly Entry[] {
-  const { userColumn = hasUserColumn(text, options.path) } = options;
+  const isOwned = options.user !== undefined;
+  const { userColumn = !isOwned && hasUserColumn(text, options.path) } = options;
   const nameFor = createNames();
   const source = text.split("\n").map((line) => line.trim());
   let isDelayed = false;
@@ -64,16 +66,15 @@ function entryOf(line: TimingLine, at: Place): Entry {
   if (line.user !== undefined && !isUserName(line.user)) {
     return { place, original, manifests: [], notes: [], faults: [noUser(place)] };
   }
-  const { PATH, SHELL = "/bin/sh", ...others } = line.environment ?? {};
-  const environment = {
-    ...(PATH === undefined ? {} : { PATH }),
-    ...Object.fromEntries(Object.entries(others).filter(([name]) => !FOR_MAIL.has(name))),
-  };
+  const settings = line.environment ?? {};
+  const environment = Object.fromEntries(
+    Object.entries(settings).filter(([name]) => !NOT_PASSED.has(name)),
+  );
+  const user = line.user ?? at.user;
+  const cron = { command, input: line.input, user, environment: settings, hasImage: at.imageGiven };
   const jobTemplate = {
     image,
-    // Cron starts the shell itself. The default image has no entrypoint to remove.
-    ...(at.imageGiven ? { entrypoint: [] } : {}),
-    command: [SHELL, "-c", script(command, line.input, others.HOME)],
+    ...processOf(cron),
     ...(Object.keys(environment).length === 0 ? {} : { environment }),
     resources: { limits: { cpu: "none", memory: "none" } },
     ...(placement === undefined ? {} : { placement }),
@@ -96,60 +97,36 @@ function entryOf(line: TimingLine, at: Place): Entry {
     line.expressions.length === 0
       ? []
       : dialectStarts(schedule, { dialect: "vixie", ...search, timeZone, dst });
-  const warnings = warningsOf(line, at);
+  const warnings = [...userDoubts(line, at), ...warningsOf(cron, at)];
   const needs = { mounts: at.folders ?? [], networks: [], runAs: at.runAs };
   return checked({ place, original, manifests, notes, warnings, needs, faults: [], startsThere });
 }
 
-function warningsOf({ command = "", user, input }: CrontabLine, at: Place): readonly string[] {
-  const warnings: string[] = [];
-  const word = user === undefined && at.userColumn === undefined && doubtfulUser(command);
-  if (word) {
-    warnings.push(
-      `${word} is taken as the program: if it is a user, import with --system;\n` +
-        "--no-system confirms that it is not",
-    );
-  }
-  if (input !== undefined) {
-    warnings.push(
-      "% ends the command and the rest is its standard input, as under Vixie cron;\n" +
-        "if it belongs to the command, as under supercronic or BusyBox, write \\% and import again",
-    );
-  }
-  const uncovered = pathsOfCommand(hideSecrets(command).text).filter(
-    (path) => !at.folders?.some(({ target }) => isWithin(path, target)),
-  );
-  if (at.imageGiven && uncovered.length > 0) {
-    warnings.push(
-      `no --folder covers ${listed(uncovered)}: it sees the image's files there, not the host's,\n` +
-        "and what it writes there is lost; add --folder PATH[:ro] for each folder of the host",
-    );
-  }
-  return warnings;
+function userDoubts({ command = "", user }: CrontabLine, at: Place): readonly string[] {
+  const isDecided = user !== undefined || at.user !== undefined || at.userColumn !== undefined;
+  const word = isDecided ? undefined : doubtfulUser(command);
+  if (word === undefined) return [];
+  return [
+    `${word} is taken as the program: if it is a user, import with --system;\n` +
+      "--no-system confirms that it is not",
+  ];
 }
 
-/** Settings with which cron sends mail. */
-const FOR_MAIL: ReadonlySet<string> = new Set([
+/** Settings with which cron sends mail, and those that the entrypoint sets. */
+const NOT_PASSED: ReadonlySet<string> = new Set([
+  "SHELL",
+  "LOGNAME",
   "MAILTO",
   "MAILFROM",
   "CONTENT_TYPE",
   "CONTENT_TRANSFER_ENCODING",
 ]);
 
-/** The command as a script that has the folder and the standard input that cron would give it. */
-function script(command: string, input: string | undefined, home: string | undefined): string {
-  const placed = home === undefined ? command : `cd "$HOME" || exit\n${command}`;
-  if (input === undefined) return placed;
-  let end = "END";
-  while (input.split("\n").includes(end)) end += "_";
-  return `{\n${placed}\n} <<'${end}'\n${input}${end}\n`;
-}
-
 function notesOf(
   line: CrontabLine,
   { image, imageGiven, isDelayed, names }: Place & { readonly names: readonly string[] },
 ): readonly string[] {
-  const { command = "", user, environment = {}, notes, expressions } = line;
+  const { command = "", environment = {}, notes, expressions } = line;
   const remarks = notes
     .filter(({ code }) => code !== "crontab.standard-input")
     .map(({ message }) => message);
@@ -170,20 +147,15 @@ function notesOf(
         "and webhooks report failures: docs/fleet/monitoring.md",
     );
   }
-  if (user !== undefined) {
-    remarks.push(`cron ran it as ${user}; here it runs as the node's user for Jobs`);
-  }
+  if ("LOGNAME" in environment) remarks.push("the setting LOGNAME is ignored, as under cron");
   if (/\bflock\s(?:\S+\s)*?(?:-\w*n|--nonblock)/.test(command)) {
     remarks.push(
       "flock -n fails while an earlier run is active: concurrencyPolicy: Skip\n" +
         "skips such a run instead",
     );
   }
-  if (environment.HOME === undefined && needsHome(command)) {
-    remarks.push("cron started it in its user's home; here in a new folder: write full paths");
-  }
   const paths = pathsOfCommand(hideSecrets(command).text);
-  if (paths.length > 0 && !imageGiven) remarks.push(`it uses ${listed(paths)} of its machine`);
+  if (paths.length > 0 && !imageGiven) remarks.push(`it uses ${listPaths(paths)} of its machine`);
   remarks.push(
     imageGiven
       ? `it runs in ${image}, which must contain its dependencies`
@@ -191,13 +163,6 @@ function notesOf(
           "user if the agent is root. Other engines need an image",
   );
   return remarks;
-}
-
-const MOST_PATHS = 5;
-
-function listed(paths: readonly string[]): string {
-  const rest = paths.length - MOST_PATHS;
-  return paths.slice(0, MOST_PATHS).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
 }
 
 function noCommand(schedule: string): Diagnostic {

@@ -95,8 +95,10 @@ export function pathsOfCommand(command: string): readonly string[] {
   return [...new Set(paths)].filter((path) => !EVERYWHERE.test(path));
 }
 
-/** Whether a command counts on the folder it starts in, or on the home of its user. */
-export function needsHome(command: string): boolean {
-  if (/^\s*cd\s+["']?\//.test(command)) return false;
-  return /(?:^|[\s=;&|(<>"'`])(?:~(?:[/\s]|$)|\.{1,2}\/)|\$\{?HOME\b/.test(command);
+const MOST_PATHS = 5;
+
+/** The first few paths, and how many more there are. */
+export function listPaths(paths: readonly string[]): string {
+  const rest = paths.length - MOST_PATHS;
+  return paths.slice(0, MOST_PATHS).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
 }

@@ -5,6 +5,7 @@ import {
   dialectStarts,
 } from "@mesh/cron/crontab";
 import type { Entry } from "./entry.ts";
+import type { FirstField } from "./ofelia-setup.ts";
 
 /** A schedule of Ofelia as expressions, or why it has none. */
 interface OfeliaSchedule {
@@ -12,6 +13,7 @@ interface OfeliaSchedule {
   /** Set if the schedule names a time zone itself. */
   readonly timeZone?: string | undefined;
   readonly notes: readonly string[];
+  readonly warnings?: readonly string[];
   readonly error?: { readonly message: string; readonly help: string };
   readonly startsThere?: Entry["startsThere"];
 }
@@ -20,8 +22,29 @@ interface OfeliaSchedule {
  * Reads a schedule as Ofelia does: with the seconds first, with five fields, a word such as
  * `@daily`, or `@every` with a length of time. The rest is the schedule of Kubernetes.
  */
-export function readOfeliaSchedule(text: string, timeZone: string): OfeliaSchedule {
+export function readOfeliaSchedule(
+  text: string,
+  timeZone: string,
+  firstField: FirstField,
+): OfeliaSchedule {
   if (text.startsWith("@every")) return readEvery(text);
+  const [, fields = ""] = splitZone(text);
+  const hasFive = fields.split(/\s+/).length === 5;
+  if (!hasFive || firstField === "minute") return readFields(text, timeZone);
+  if (firstField === "unknown") {
+    const warning =
+      "the first of five fields is taken as the minute, but Ofelia 0.3 reads it as seconds, and\n" +
+      "the tag latest can be 0.3: give --ofelia-version, or write six fields";
+    return { ...readFields(text, timeZone), startsThere: undefined, warnings: [warning] };
+  }
+  const read = readFields(`${text} *`, timeZone);
+  const cause = `Ofelia 0.3 reads the first of five fields as seconds, so ${text} ran as ${text} *`;
+  const help = `if you meant minutes, write 0 ${fields}`;
+  if (read.error === undefined) return { ...read, warnings: [`${cause};\n${help}`] };
+  return refused(`${cause}: ${read.error.message}`, `${help}; otherwise ${read.error.help}`);
+}
+
+function readFields(text: string, timeZone: string): OfeliaSchedule {
   const [zone = "", fields = ""] = splitZone(text);
   const [, seconds, five] = /^(\S+)\s+((?:\S+\s+){4}\S+)$/.exec(fields) ?? [];
   if (seconds !== undefined && !/^\d+$/.test(seconds)) {
@@ -31,9 +54,6 @@ export function readOfeliaSchedule(text: string, timeZone: string): OfeliaSchedu
   if (Number(seconds) > 59) return refused(`second ${seconds} is out of range`, "use 0 to 59");
   const notes: string[] = [];
   if (Number(seconds ?? 0) > 0) notes.push(`it starts at second 0 here, not at ${seconds}`);
-  if (seconds === undefined && !fields.startsWith("@")) {
-    notes.push("Ofelia reads five fields like this since 0.4; before, the first one was seconds");
-  }
   const [line] = convertTimings(`${zone}${five ?? fields}`, { dialect: "kubernetes" });
   if (line === undefined || line.timings.length === 0) return refusedLine(line);
   const { schedule = "", expressions } = line;
@@ -60,7 +80,7 @@ function refused(message: string, help: string): OfeliaSchedule {
 
 function refusedLine(line: CrontabLine | undefined): OfeliaSchedule {
   const error = line?.notes.find(({ severity }) => severity === "error");
-  const { message = "there is no schedule", help = "add the label schedule" } = error ?? {};
+  const { message = "there is no schedule", help = "add a schedule" } = error ?? {};
   return refused(message, help);
 }
 

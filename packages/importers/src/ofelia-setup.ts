@@ -11,6 +11,8 @@ export interface OfeliaJob {
   readonly name: string;
   readonly holder: string;
   readonly labels: Map<string, string>;
+  /** Set for a job of an INI file, which has no holder. */
+  readonly section?: { readonly line: number; readonly warnings: readonly string[] };
 }
 
 const JOB_LABEL = /^ofelia\.(job-[a-z-]+)\.([^.]+)\.(.+)$/;
@@ -54,6 +56,26 @@ export function zoneOf(daemons: readonly Service[]): { timeZone: string; doubt?:
   if (variables.has("TZ")) return assumed("Ofelia's TZ has no value in this file");
   const field = ["env_file", "extends", "build"].find((key) => key in daemon);
   return field === undefined ? { timeZone } : assumed(`Ofelia's ${field} may set TZ`);
+}
+
+/** What the first of five fields is. It was the second before Ofelia 0.4. */
+export type FirstField = "second" | "minute" | "unknown";
+
+/** How Ofelia reads five fields, by the given version or else by the tags of its images. */
+export function firstFieldOf(daemons: readonly Service[], version: string | undefined): FirstField {
+  const ofVersion = (text = ""): FirstField => {
+    if (!/^v?\d+\.\d/.test(text)) return "unknown";
+    return /^v?0\.[0-3](?!\d)/.test(text) ? "second" : "minute";
+  };
+  if (version !== undefined) return ofVersion(version);
+  const [first = "unknown", other] = new Set(
+    daemons.map(({ image }) =>
+      /netresearch\/ofelia/.test(String(image))
+        ? "minute"
+        : ofVersion(/mcuadros\/ofelia:([^@]+)/.exec(String(image))?.[1]),
+    ),
+  );
+  return other === undefined ? first : "unknown";
 }
 
 /** Why Ofelia does not run the jobs in a service's labels, if it does not. */
@@ -101,7 +123,8 @@ function daemonWarnings(daemon: Service): string[] {
     mounted.find(({ target }) => /\.ini$|^\/etc\/ofelia/.test(target))?.target;
   const warnings: string[] = [];
   if (config !== undefined) {
-    warnings.push(`the jobs in ${config} (--config) are not read: write them as labels`);
+    const help = "import that file with mesh import ofelia FILE --compose FILE";
+    warnings.push(`the jobs in ${config} (--config) are not read:\n${help}`);
   }
   if (/--docker-filter| -f\b/.test(command)) {
     warnings.push("--docker-filter is not applied: remove the jobs that it excluded");

@@ -22,6 +22,7 @@ export interface WorkContext extends VolumeContext {
   readonly services: Services;
   /** The image of jobs that had none. */
   readonly image: string;
+  readonly imageGiven: boolean;
 }
 
 /** Returns a label, and marks it as carried over. */
@@ -40,7 +41,8 @@ export function workOf(job: OfeliaJob, context: WorkContext): Taken | Refusal {
   });
   const others = [...job.labels.keys()].filter((label) => !used.has(label)).join(", ");
   if ("message" in work || others === "") return work;
-  return { ...work, notes: [...work.notes, `these labels are not supported: ${others}`] };
+  const what = job.section === undefined ? "labels" : "settings";
+  return { ...work, notes: [...work.notes, `these ${what} are not supported: ${others}`] };
 }
 
 function convert(job: OfeliaJob, context: WorkContext, take: TakeLabel): Taken | Refusal {
@@ -49,7 +51,7 @@ function convert(job: OfeliaJob, context: WorkContext, take: TakeLabel): Taken |
     return { message: `${type} cannot be imported`, help: `use one of ${TYPES.join(", ")}` };
   }
   if (/exec|local/.test(type) && wordsOf(labels.get("command")) === undefined) {
-    return { message: "there is no command", help: "add the label command" };
+    return { message: "there is no command", help: "add a command" };
   }
   if (type === "job-local") {
     const note = "it ran in the container of Ofelia, with its files and variables; here in";
@@ -60,6 +62,7 @@ function convert(job: OfeliaJob, context: WorkContext, take: TakeLabel): Taken |
   const wanted = take("container") ?? holder;
   const [name, service] = findService(context.services, wanted) ?? [];
   if (name === undefined || service === undefined) {
+    if (job.section !== undefined) return withoutService(job, context, take);
     const message = `no service of this file has the container ${wanted}`;
     return { message, help: "add the service to the file, or use job-run with the label image" };
   }
@@ -69,6 +72,21 @@ function convert(job: OfeliaJob, context: WorkContext, take: TakeLabel): Taken |
   }
   const start = type === "job-exec" ? execIn(name) : startOf(service, job);
   return combine([takeService(name, service, context), start, processOf(take)]);
+}
+
+/** An INI file names only the container, so its image must come from elsewhere. */
+function withoutService(job: OfeliaJob, context: WorkContext, take: TakeLabel): Taken | Refusal {
+  const container = take("container");
+  if (!container) return { message: "there is no container", help: "add a container or an image" };
+  if (!context.imageGiven) {
+    const help = "give the Compose file of its service with --compose, or its image with --image";
+    return { message: `the image of the container ${container} is not known`, help };
+  }
+  const note =
+    `it ran in the container ${container}; here in a new one of ${context.image},\n` +
+    "without its variables, mounts and networks: --compose imports them";
+  const own = { template: { resources: resourcesOf({}) }, notes: [note] };
+  return combine([own, commandLine(job.type === "job-exec" ? [] : null, []), processOf(take)]);
 }
 
 function processOf(take: TakeLabel): Taken {

@@ -28,8 +28,8 @@ describe("a crontab", () => {
 
   it("warns of a possible user unless the caller has decided", () => {
     expect(reportOf(crontab("shop /srv/tidy"))).toContain("--system");
-    expect(crontab("shop /srv/tidy", { userColumn: false })[0]?.warnings).toEqual([]);
-    expect(crontab("php /srv/tidy")[0]?.warnings).toEqual([]);
+    expect(reportOf(crontab("shop /srv/tidy", { userColumn: false }))).not.toContain("--system");
+    expect(reportOf(crontab("php /srv/tidy"))).not.toContain("--system");
     expect(reportOf(crontab("/srv/tidy all", { userColumn: true }))).toContain("has no user");
   });
 

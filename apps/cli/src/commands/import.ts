@@ -18,6 +18,9 @@ interface ImportFlags extends ReportOptions {
   readonly system?: boolean;
   readonly folder?: readonly string[];
   readonly runAs?: string;
+  readonly user?: string;
+  readonly compose?: string;
+  readonly ofeliaVersion?: string;
 }
 
 /** `mesh import …`: schedules of other programs as manifests; nothing is sent to a server. */
@@ -28,6 +31,7 @@ export function addImportCommand(program: Command, s: Surroundings): void {
     .addHelpText("after", importExamples);
   addCrontab(group, s);
   addCompose(group, s);
+  addOfelia(group, s);
   addKubernetes(group, s);
 }
 
@@ -38,6 +42,7 @@ function addCrontab(group: Command, s: Surroundings): void {
     .option("--system", "each line names a user, as in /etc/crontab (default: detected)")
     .option("--no-system", "no line names a user, as in the output of crontab -l")
     .option("--tz <zone>", "time zone of the crontab's machine (default: local)")
+    .option("--user <name>", "whose crontab it is (default: the user who runs the Job)")
     .option("--folder <path[:ro]>", "a host folder that the lines use; may be repeated", several)
     .option("--run-as <uid:gid>", "the ids with which the lines open these folders")
     .addHelpText("after", crontabExamples)
@@ -45,14 +50,15 @@ function addCrontab(group: Command, s: Surroundings): void {
       const context = contextOf(command, s);
       const { reportImport } = await import("../import/report.ts");
       const { importCrontab } = await import("@mesh/importers");
-      const { parseHostAccess } = await import("../import/host-access.ts");
+      const { parseHostAccess, parseUser } = await import("../import/host-access.ts");
       const access = parseHostAccess(options);
       const timeZone = parseZone(options.tz ?? s.localZone, s);
-      const text = await readGivenText(file, s);
+      const text = await readSource(file, "crontab", s);
       const path = file === "-" ? undefined : resolve(s.workingDirectory, file);
       const entries = importCrontab(text, {
         ...importOptionsOf(options),
         ...access,
+        user: parseUser(options),
         timeZone,
         path,
         userColumn: options.system,
@@ -62,28 +68,37 @@ function addCrontab(group: Command, s: Surroundings): void {
 }
 
 function addCompose(group: Command, s: Surroundings): void {
-  withWork(group.command("compose"))
+  withOfelia(group.command("compose"))
     .description("Print a CronJob for each Ofelia job in a Compose file's labels")
     .argument("<file>", "a compose file; - reads standard input")
-    .option("--tz <zone>", "time zone of Ofelia (TZ of its service, else UTC)")
     .addHelpText("after", composeExamples)
     .action(async (file: string, options: ImportFlags, command: Command) => {
       const context = contextOf(command, s);
       const { reportImport } = await import("../import/report.ts");
       const { importCompose } = await import("@mesh/importers");
-      const { readYaml } = await import("../import/read-yaml.ts");
-      const text = await readGivenText(file, s);
-      const [compose, second] = readYaml(text, file).filter((document) => document !== null);
-      if (second !== undefined) {
-        const help = "merge them: docker compose config | mesh import compose -";
-        throw badInput("import.yaml", `${nameOfGiven(file)} has several documents`, help);
+      const { text, compose, directory } = await readCompose(file, s);
+      const imported = importCompose(compose, { ...ofeliaOptionsOf(options, s), directory });
+      await reportImport(context, options, { ...imported, file, text, before: "OFELIA START" });
+    });
+}
+
+function addOfelia(group: Command, s: Surroundings): void {
+  withOfelia(group.command("ofelia"))
+    .description("Print a CronJob for each job in Ofelia's INI file")
+    .argument("<file>", "an INI file; - reads standard input")
+    .option("--compose <file>", "the compose file of Ofelia and the containers that the jobs name")
+    .addHelpText("after", ofeliaExamples)
+    .action(async (file: string, options: ImportFlags, command: Command) => {
+      const context = contextOf(command, s);
+      const { reportImport } = await import("../import/report.ts");
+      const { importOfelia } = await import("@mesh/importers");
+      if (file === "-" && options.compose === "-") {
+        throw badInput("usage.file", "only one file can be standard input", "name the INI file");
       }
-      const given = options.tz === undefined ? undefined : parseZone(options.tz, s);
-      const directory = file === "-" ? undefined : dirname(resolve(s.workingDirectory, file));
-      const settings = { ...importOptionsOf(options), given, directory };
-      const { entries, timeZone } = importCompose(compose, settings);
-      const before = "OFELIA START";
-      await reportImport(context, options, { entries, file, text, timeZone, before });
+      const text = await readSource(file, "ofelia", s);
+      const { compose, directory } = options.compose ? await readCompose(options.compose, s) : {};
+      const imported = importOfelia(text, compose, { ...ofeliaOptionsOf(options, s), directory });
+      await reportImport(context, options, { ...imported, file, text, before: "OFELIA START" });
     });
 }
 
@@ -100,11 +115,34 @@ function addKubernetes(group: Command, s: Surroundings): void {
       const { reportImport } = await import("../import/report.ts");
       const { importKubernetes } = await import("@mesh/importers");
       const { readYaml } = await import("../import/read-yaml.ts");
-      const text = await readGivenText(file, s);
+      const text = await readSource(file, "kubernetes", s);
       const entries = importKubernetes(readYaml(text, file));
       const source = { file, text, timeZone: s.localZone, before: "KUBERNETES START" };
       await reportImport(context, options, { entries, ...source });
     });
+}
+
+/** The text of a file, unless it has a format that this importer does not read. */
+async function readSource(file: string, importer: string, s: Surroundings): Promise<string> {
+  const { formatOf } = await import("@mesh/importers");
+  const text = await readGivenText(file, s);
+  const format = formatOf(text);
+  if (format === undefined || format.importer === importer) return text;
+  const reader = format.importer === undefined ? "Mesh" : `mesh import ${importer}`;
+  const message = `${nameOfGiven(file)} is ${format.name}, which ${reader} cannot import`;
+  throw badInput("import.format", message, format.help);
+}
+
+async function readCompose(file: string, s: Surroundings) {
+  const { readYaml } = await import("../import/read-yaml.ts");
+  const text = await readSource(file, "compose", s);
+  const [compose, second] = readYaml(text, file).filter((document) => document !== null);
+  if (second !== undefined) {
+    const help = "merge them: docker compose config | mesh import compose -";
+    throw badInput("import.yaml", `${nameOfGiven(file)} has several documents`, help);
+  }
+  const directory = file === "-" ? undefined : dirname(resolve(s.workingDirectory, file));
+  return { text, compose, directory };
 }
 
 const importExamples = examples(
@@ -125,6 +163,11 @@ const composeExamples = examples(
   "docker compose config | mesh import compose -   # with all variables filled in",
 );
 
+const ofeliaExamples = examples(
+  "mesh import ofelia config.ini --compose compose.yaml > jobs.yaml",
+  "mesh import ofelia /etc/ofelia.conf --ofelia-version 0.3 --tz Europe/Berlin",
+);
+
 const kubernetesExamples = examples(
   "kubectl get cronjobs -n reports -o yaml | mesh import kubernetes - > jobs.yaml",
   "mesh import kubernetes cronjob.yaml --into jobs",
@@ -141,6 +184,22 @@ function withWork(command: Command): Command {
   return withOutput(command)
     .option("--image <image>", "image for commands that do not specify one")
     .option(...onOption);
+}
+
+function withOfelia(command: Command): Command {
+  return withWork(command)
+    .option("--tz <zone>", "time zone of Ofelia (TZ of its service, else UTC)")
+    .option("--ofelia-version <version>", "decides how five fields are read (default: its tag)");
+}
+
+function ofeliaOptionsOf(options: ImportFlags, s: Surroundings) {
+  const { tz, ofeliaVersion: version } = options;
+  if (version !== undefined && !/^v?\d+\.\d/.test(version)) {
+    const message = `--ofelia-version: ${JSON.stringify(version)} is not a version`;
+    throw badInput("usage.number", message, "give one such as 0.3.22 or 0.4");
+  }
+  const given = tz === undefined ? undefined : parseZone(tz, s);
+  return { ...importOptionsOf(options), given, version };
 }
 
 function importOptionsOf({ image, on }: ImportFlags): ImportOptions {

@@ -1,5 +1,12 @@
 import { posix } from "node:path";
-import { type Entry, type HostMount, isWithin, offersOf, type RunAs } from "@mesh/importers";
+import {
+  type Entry,
+  type HostMount,
+  isUserName,
+  isWithin,
+  offersOf,
+  type RunAs,
+} from "@mesh/importers";
 import { stringify } from "yaml";
 import { badInput } from "../errors/command-error.ts";
 
@@ -26,6 +33,21 @@ export function parseHostAccess(flags: {
     throw badInput("usage.user", "--run-as needs a --folder", help);
   }
   return { folders, runAs: { uid: Number(uid), gid: Number(gid) } };
+}
+
+/** The value of `--user`. */
+export function parseUser(flags: {
+  readonly user?: string;
+  readonly system?: boolean;
+}): string | undefined {
+  const { user, system } = flags;
+  if (user === undefined) return undefined;
+  if (system) {
+    throw badInput("usage.user", "with --system, each line names its user", "remove --user");
+  }
+  if (isUserName(user)) return user;
+  const message = `--user: ${JSON.stringify(user)} is not the name of an account`;
+  throw badInput("usage.user", message, "give the name, and the ids with --run-as");
 }
 
 /** The lines to add to a host's file for the imported Jobs, after what to do with them. */

@@ -85,8 +85,12 @@ function notesOf({ warnings = [], notes }: Entry): readonly string[] {
 
 /** Warnings also go to standard error: nobody sees comments that are piped to `mesh apply`. */
 function warningLines(entries: readonly Entry[]): readonly string[] {
-  const lines = entries.flatMap(({ place, warnings = [] }) =>
-    warnings.flatMap((text) => `warning: ${place}: ${text.replaceAll("\n", "\n  ")}`.split("\n")),
+  const places = new Map<string, string[]>();
+  for (const { place, warnings = [] } of entries) {
+    for (const text of warnings) places.set(text, [...(places.get(text) ?? []), place]);
+  }
+  const lines = [...places].flatMap(([text, all]) =>
+    `warning: ${all.join(", ")}: ${text.replaceAll("\n", "\n  ")}`.split("\n"),
   );
   return lines.length === 0 ? [] : [...lines, ""];
 }

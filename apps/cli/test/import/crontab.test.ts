@@ -50,15 +50,14 @@ describe("mesh import crontab", () => {
   });
 
   it("explains in a comment what changes, for people who read it later", async () => {
-    const { out } = await first("MAILTO=joe\n# Who was here?\n@daily last > ~/who");
+    const { out } = await first("MAILTO=joe\n# Who was here?\n@daily last");
     expect(out.split("\n").filter((line) => line.startsWith("#"))).toEqual([
       "# From line 3:",
       "# Who was here?",
-      "# @daily last > ~/who",
+      "# @daily last",
       "# - @daily is converted to 0 0 * * *",
       "# - cron mailed its output to joe; here mesh logs shows it,",
       "#   and webhooks report failures: docs/fleet/monitoring.md",
-      "# - cron started it in its user's home; here in a new folder: write full paths",
       "# - a raw-exec node runs it on the host as the agent's user, or as an unprivileged",
       "#   user if the agent is root. Other engines need an image",
     ]);
@@ -96,7 +95,7 @@ describe("mesh import crontab", () => {
     expect(manifest).toMatchObject({
       jobTemplate: {
         environment: { HOME: "/srv", LANG: "C" },
-        command: ["/bin/sh", "-c", "{\ncd \"$HOME\" || exit\ncat\n} <<'END_'\nEND\n5% off\nEND_\n"],
+        command: ["/bin/sh", "-c", "{\ncat\n} <<'END_'\nEND\n5% off\nEND_\n"],
       },
     });
   });

@@ -73,6 +73,11 @@ export function readLabels(host: string, labels: Labels): Owner | undefined {
   return { kind, module, container, hash, runId, schedule, occurrenceAt };
 }
 
+/** Whether the container is a service, which is restarted instead of run to completion. */
+export function isService(labels: Labels): boolean {
+  return labels[`${PREFIX}kind`] === "service";
+}
+
 /** Labels that every container of this host carries. */
 export function hostLabels(host: string): Labels {
   return { [`${PREFIX}v`]: VERSION, [`${PREFIX}host`]: host };

@@ -35,6 +35,7 @@ import {
   readState,
   writeJson,
 } from "./state-files.ts";
+import { supervisorOf } from "./supervisor.ts";
 
 /**
  * Starts plain processes of the host in place of containers, for trying the system without a
@@ -119,20 +120,6 @@ function createFolder(directory: string, spec: ContainerSpec): string {
   return spec.name;
 }
 
-/**
- * Leads its own process group. It writes its pid and start time to descriptor 3, survives the
- * signal that stops the command, writes the exit code to descriptor 4, and then kills what the
- * command left running, as the end of a container would.
- */
-const SHELL = `
-trap : TERM INT HUP
-read -r stat 2>/dev/null </proc/$$/stat || stat=
-printf '%s %s\\n' "$$" "$stat" >&3
-"$@" 3>&- 4>&-
-printf '%s\\n' "$?" >&4
-kill -KILL 0
-`;
-
 async function startProcess(
   location: ContainerFolder,
   id: string,
@@ -162,7 +149,7 @@ async function startProcess(
   const [output, pid, exit] = files as [number, number, number];
   const identity = process.getuid?.() === 0 ? { uid: spec.uid, gid: spec.gid } : {};
   try {
-    const child = spawn("/bin/sh", ["-c", SHELL, "mesh", ...command], {
+    const child = spawn("/bin/sh", ["-c", supervisorOf(spec), "mesh", ...command], {
       cwd: work,
       env: environment,
       detached: true,

@@ -133,7 +133,28 @@ describe("raw-exec", () => {
     }
   });
 
-  it("what the command left running ends with it, as in a container", async () => {
+  it("a command that succeeds ends when its background work does", async () => {
+    const id = await run(specOf("(until [ -e go ]; do sleep 0.1; done; echo finished) &"));
+    await expect.poll(() => engine.outputTail(id, 200), POLL).toContain("waiting for");
+    expect(await connect().inspect(id)).toMatchObject({ phase: "running" });
+    writeFileSync(join(folder, "raw", "one", "work", "go"), "");
+    expect(await engine.wait(id, forever)).toMatchObject({ exit: { exitCode: 0 } });
+    expect(await engine.outputTail(id, 200)).toContain("finished");
+  });
+
+  it("background work that is stopped is no success", async () => {
+    const id = await run(specOf("sleep 60 &"));
+    await expect.poll(() => engine.outputTail(id, 200), POLL).toContain("waiting for");
+    await engine.stop(id, 30);
+    expect(await engine.inspect(id)).toMatchObject({ exit: { exitCode: 143 } });
+  });
+
+  it("a service ends with its command, so that it is restarted", async () => {
+    const id = await run({ ...specOf("sleep 600 &"), labels: { "mesh.kind": "service" } });
+    expect(await engine.wait(id, forever)).toMatchObject({ exit: { exitCode: 0 } });
+  });
+
+  it("what a failed command left running ends with it, as in a container", async () => {
     const id = await run(specOf("sleep 60 & echo $!; exit 6"));
     expect(await engine.wait(id, forever)).toMatchObject({ exit: { exitCode: 6 } });
     const left = Number((await engine.outputTail(id, 100)).trim());

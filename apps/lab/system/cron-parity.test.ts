@@ -1,0 +1,126 @@
+import * as fs from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { startWorld, type World } from "../src/index.ts";
+import { startService } from "../src/service-process.ts";
+import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
+import { onEngine, services } from "./scenario.ts";
+
+const ID = 61_500;
+
+/** Each line leaves one file of this name in its user's home. */
+const LINES = {
+  archive: "tar cf all.tar -C / etc/passwd && tar tf all.tar >archive",
+  identity: 'echo "$LOGNAME $HOME $SHELL $(pwd) $(id -un) $(umask) $(command -v ls)" >~/identity',
+  input: "cat >input%first%50\\% off",
+  nohup: "nohup sh -c 'sleep 2; echo done >nohup' >/dev/null 2>&1 &",
+  session: "setsid -f sh -c 'sleep 2; echo done >session' >/dev/null 2>&1",
+  script: "./detach.sh",
+  guard: "if [ -x /bin/ls ] && command -v tar; then echo ran >guard; fi; [ -x /none ] || true",
+};
+const LAST_SETTINGS = 'SHELL=/bin/bash\nPATH=/bin\nLOGNAME=other\nGREETING = " hello "';
+const LAST_LINE = 'echo "$0 $SHELL $PATH $LOGNAME [$GREETING]" >settings';
+const FILES = [...Object.keys(LINES), "settings"];
+
+function crontab(schedule: string): string {
+  const lines = Object.values(LINES).map((line) => `${schedule} alice ${line}`);
+  return ['MAILTO=""', ...lines, LAST_SETTINGS, `${schedule} alice ${LAST_LINE}`, ""].join("\n");
+}
+
+onEngine("imported crontab lines", () => {
+  let world: World;
+  let root: string;
+
+  beforeAll(async () => {
+    world = await startWorld(services);
+    root = await temporaryFolder("cron");
+    fs.chmodSync(root, 0o755);
+    fs.mkdirSync(join(root, "home"));
+    const account = `alice:*:${ID}:${ID}::${root}/home:/bin/sh\n`;
+    fs.writeFileSync(join(root, "passwd"), fs.readFileSync("/etc/passwd", "utf8") + account);
+  });
+
+  afterAll(async () => {
+    await world?.stop();
+    await removeFolder(root);
+  });
+
+  function createHome(name: string): string {
+    const home = join(root, name);
+    fs.mkdirSync(home, { mode: 0o700 });
+    const script = "#!/bin/sh\n(sleep 2; echo done >script) >/dev/null 2>&1 &\n";
+    fs.writeFileSync(join(home, "detach.sh"), script, { mode: 0o755 });
+    fs.chownSync(home, ID, ID);
+    return home;
+  }
+
+  /** Starts a command in a mount namespace in which alice exists, and `home` is her home. */
+  function asMachine(home: string, ...mounts: readonly string[]): readonly string[] {
+    const all = [`--bind ${root}/passwd /etc/passwd`, `--bind ${home} ${root}/home`, ...mounts];
+    const script = [...all.map((mount) => `mount ${mount}`), 'exec "$@"'].join(" && ");
+    return ["unshare", "--mount", "--propagation", "private", "sh", "-c", script, "sh"];
+  }
+
+  function effects(home: string, names: readonly string[] = FILES): Record<string, string> {
+    const found = names.filter((name) => fs.existsSync(join(home, name)));
+    return Object.fromEntries(found.map((one) => [one, fs.readFileSync(join(home, one), "utf8")]));
+  }
+
+  /** Imports and applies the lines, and returns their names and the printed offers. */
+  async function importLines(text: string, flags: string) {
+    const file = join(root, "imported");
+    fs.writeFileSync(file, text);
+    const { stdout } = await world.mesh("import", "crontab", file, ...flags.split(" "), "-ojson");
+    const entries: { manifests: [{ name: string }]; offers: unknown }[] = JSON.parse(stdout);
+    await world.apply(entries.map(({ manifests }) => JSON.stringify(manifests[0])).join("\n---\n"));
+    return { names: entries.map(({ manifests }) => manifests[0].name), offers: entries[0]?.offers };
+  }
+
+  const trigger = (name = "") => world.mesh("trigger", name, "--wait");
+
+  it("have the effects that they have under Debian's cron, by the end of their runs", async () => {
+    const [cronHome, meshHome] = [createHome("cron-home"), createHome("mesh-home")];
+    fs.writeFileSync(join(root, "crontab"), crontab("* * * * *"), { mode: 0o644 });
+    // Auditing is no part of the comparison, and fails in some containers.
+    const pam = ["auth", "account", "session"].map((type) => `${type} required pam_permit.so\n`);
+    fs.writeFileSync(join(root, "pam"), pam.join(""));
+    // This cron sees none of the machine's own crontabs.
+    const [command = "", ...wrapper] = asMachine(
+      cronHome,
+      `--bind ${root}/crontab /etc/crontab`,
+      `--bind ${root}/pam /etc/pam.d/cron`,
+      ...["/etc/cron.d", "/var/spool/cron", "/run"].map((path) => `-t tmpfs none ${path}`),
+    );
+    const logFile = join(root, "cron.log");
+    const words = [...wrapper, "/usr/sbin/cron", "-f"];
+    const cron = await startService({ command, arguments: words, logFile });
+    onTestFinished(() => cron.stop());
+
+    const flags = `--system --folder ${root}/home --run-as ${ID}:${ID}`;
+    const { names, offers } = await importLines(crontab("0 0 29 2 *"), flags);
+    const agent = { engine: { kind: "raw-exec" }, dataDir: join(root, "agent"), offers };
+    await world.addNode("ams", agent, asMachine(meshHome));
+    const underMesh: Record<string, string> = {};
+    const runs = FILES.map(async (file, index) => {
+      expect(await trigger(names[index]), file).toMatchObject({ code: 0 });
+      Object.assign(underMesh, effects(meshHome, [file]));
+    });
+    await Promise.all(runs);
+    expect(Object.keys(underMesh).sort()).toEqual(FILES.toSorted());
+    await expect.poll(() => effects(cronHome), { timeout: 180_000 }).toEqual(underMesh);
+
+    // The namespace's account has no home, and the run's own folder would be deleted.
+    const homeless = await importLines("0 0 29 2 * date >kept\n", "--no-system");
+    expect((await trigger(homeless.names[0])).code).not.toBe(0);
+  });
+
+  it("finish their background work in a container", async () => {
+    const home = createHome("image-home");
+    const flags = `--user alice --image ${world.image} --folder ${home} --run-as ${ID}:${ID}`;
+    const line = `HOME=${home}\n0 0 29 2 * sh detach.sh; echo $LOGNAME >identity\n`;
+    const { names, offers } = await importLines(line, flags);
+    await world.addNode("ber", { offers });
+    expect(await trigger(names[0])).toMatchObject({ code: 0 });
+    expect(effects(home)).toEqual({ script: "done\n", identity: "alice\n" });
+  });
+});
