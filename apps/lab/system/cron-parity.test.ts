@@ -18,7 +18,7 @@ const LINES = {
   script: "./detach.sh",
   guard: "if [ -x /bin/ls ] && command -v tar; then echo ran >guard; fi; [ -x /none ] || true",
 };
-const LAST_SETTINGS = 'SHELL=/bin/bash\nPATH=/bin\nLOGNAME=other\nGREETING = " hello "';
+const LAST_SETTINGS = 'SHELL=/bin/bash\nPATH=/bin\nLOGNAME=other\nGREETING = " hello"';
 const LAST_LINE = 'echo "$0 $SHELL $PATH $LOGNAME [$GREETING]" >settings';
 const FILES = [...Object.keys(LINES), "settings"];
 

@@ -20,7 +20,8 @@ export function processOf(line: CronCommand): Pick<JobTemplate, "entrypoint" | "
   const { user, environment, hasImage } = line;
   const steps = [
     user === undefined ? OWN_USER : `LOGNAME='${user}'`,
-    'export LOGNAME USER="${USER:-$LOGNAME}" SHELL="$1"',
+    '[ "$USER" ] || USER=$LOGNAME',
+    'export LOGNAME USER SHELL="$1"',
     ...(hasImage || "PATH" in environment ? [] : ['PATH="/usr/bin:/bin:$PATH"']),
     "umask 022",
     ...homeSteps(line),
@@ -32,7 +33,7 @@ export function processOf(line: CronCommand): Pick<JobTemplate, "entrypoint" | "
   };
 }
 
-/** An account of a namespace has no name, and an empty one would turn `/srv/$LOGNAME` into `/srv`. */
+/** A namespace's account has no name, and an empty one would turn `/srv/$LOGNAME` into `/srv`. */
 const OWN_USER = "LOGNAME=$(command -p id -un 2>/dev/null) || LOGNAME=$(command -p id -u)";
 
 /** Every process that the line starts inherits descriptor 7, and `$(…)` reads it to its end. */

@@ -1,4 +1,4 @@
-// Recognizes whose file a text is, so that the wrong one is refused by name instead of line by line.
+// Recognizes the format of a file, so that the wrong one is refused by name, not line by line.
 
 /** A format of schedules, and how its files get into Mesh. */
 export interface FileFormat {
