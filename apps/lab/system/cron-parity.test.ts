@@ -111,7 +111,9 @@ onEngine("imported crontab lines", () => {
 
     // The namespace's account has no home, and the run's own folder would be deleted.
     const homeless = await importLines("0 0 29 2 * date >kept\n", "--no-system");
-    expect((await trigger(homeless.names[0])).code).not.toBe(0);
+    const { code, stdout } = await trigger(homeless.names[0]);
+    expect(code).not.toBe(0);
+    expect(stdout).toMatch(/cannot enter the home.*kept: Permission denied/s);
   });
 
   it("finish their background work in a container", async () => {

@@ -124,5 +124,5 @@ export function obstacleOf(mount: Pick<Mount, "source" | "target">): string | un
   }
   const isFolder = source.endsWith("/") || target.endsWith("/");
   if (isFolder || !FILES.some((file) => file.test(target) || file.test(source))) return undefined;
-  return "put this file into the image, or make it a secret;\nif it is a folder, end its path with /";
+  return "put this file into the image, or make it a secret;\nfor a folder, end its path with /";
 }

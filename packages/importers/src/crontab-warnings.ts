@@ -11,6 +11,8 @@ export interface Destination extends ImportOptions {
   /** The host folders that every line gets. */
   readonly folders?: readonly HostMount[] | undefined;
   readonly runAs?: RunAs | undefined;
+  /** Whether the crontab's lines name more than one user. */
+  readonly hasSeveralUsers?: boolean | undefined;
 }
 
 /** Twice the longest command that Debian's cron accepts. It bounds the cost of the patterns. */
@@ -37,7 +39,8 @@ const INPUT =
 /** Matches one of the programs where a command starts, also behind a wrapper such as `nice`. */
 function program(names: string): string {
   const start = String.raw`(?:^|[;&|({!\`]|-[a-z]*c\s+["']?|\b(?:if|then|else|do|while|until)\s)`;
-  const wrapper = String.raw`(?:(?:\S*/)?(?:nice|ionice|sudo|env|exec|timeout|flock)\s[^;&|]{0,200}?)?`;
+  const wrappers = "nice|ionice|sudo|env|exec|timeout|flock|nohup|chronic";
+  const wrapper = String.raw`(?:(?:\S*/)?(?:${wrappers})\s[^;&|]{0,200}?)?`;
   return String.raw`${start}\s*${wrapper}(?<![\w.-])(?:/[\w/]*/)?(?:${names})(?=[\s;&|)"']|$)`;
 }
 
@@ -68,8 +71,8 @@ const RULES: readonly Rule[] = [
       program(`systemctl${OPTIONS}--no-block`),
     ),
     warning:
-      "it hands its work to another service, which a container does not have; on a host, the run\n" +
-      "succeeds before the work is done; run the work itself",
+      "it hands its work to another service, which a container does not have; on a host, the\n" +
+      "run succeeds before the work is done; run the work itself",
   },
   {
     pattern: /\/run\/systemd\/system|\bsd_booted\b/,
@@ -117,14 +120,17 @@ function pathWarnings({ command }: CronCommand, to: Destination): readonly strin
   ];
 }
 
-function userWarnings(line: CronCommand, { runAs }: Destination): readonly string[] {
+function userWarnings(line: CronCommand, to: Destination): readonly string[] {
   const { command, user, environment, hasImage } = line;
   const warnings: string[] = [];
-  if (user !== undefined && runAs === undefined) {
+  if (user !== undefined && to.runAs === undefined) {
     warnings.push(
       `cron ran it as ${user}; here it runs as the node's user for Jobs, who may lack access:\n` +
-        `give the ids of ${user} with --run-as and a --folder, or run a raw-exec agent as that user`,
+        `give the ids of ${user} with --run-as and --folder, or run a raw-exec agent as ${user}`,
     );
+  }
+  if (to.runAs !== undefined && to.hasSeveralUsers) {
+    warnings.push("--run-as gives the lines of several users the same ids: import each user's own");
   }
   if (user === undefined && USES_NAME.test(command)) {
     warnings.push("LOGNAME is the user who runs the Job: name the crontab's user with --user");
@@ -137,7 +143,7 @@ function userWarnings(line: CronCommand, { runAs }: Destination): readonly strin
     );
   } else if (user === undefined) {
     warnings.push(
-      "relative paths and ~ lead to the home of the user who runs the Job, and fail without one;\n" +
+      "relative paths and ~ lead to the home of whoever runs the Job, and fail without one;\n" +
         "run a raw-exec agent as the crontab's user, or import with --user, --run-as and --folder",
     );
   }
@@ -146,12 +152,14 @@ function userWarnings(line: CronCommand, { runAs }: Destination): readonly strin
 
 const USES_NAME = anyOf(String.raw`\$\{?(?:LOGNAME|USER)\b`, program("whoami|id|logname"));
 const USES_HOME = /(?:^|[\s=;&|(<>"'`:])~(?:[/\s]|$)|\$\{?HOME\b/;
+const WORD_START = String.raw`(?:^|[\s=;&|("'\`])`;
 const USES_FOLDER = anyOf(
   String.raw`\$\{?PWD\b`,
   program("pwd"),
   // A redirection, a word with a slash or an extension, and the plain argument of a file tool.
   String.raw`[<>]\s*["']?[\w.]`,
-  String.raw`(?:^|[\s=;&|("'\`])(?:[\w.*-]+/|\.{1,2}(?![^\s;&|)])|\*|[\w*-]*\.[a-zA-Z$][^\s:@]*(?!\S))`,
+  String.raw`${WORD_START}(?:[\w.*-]+/|\.{1,2}(?![^\s;&|)])|\*)`,
+  String.raw`${WORD_START}[\w*-]*\.[a-zA-Z$][^\s:@]*(?!\S)`,
   `${program("cd|touch|mkdir|rm|cp|mv|ln|cat|tee|find|ls|rsync|zip|gzip")}(?:\\s+-\\S+)*\\s+\\w`,
   // These write to the working directory unless they are told otherwise.
   `${program("wget")}(?![^;&|]*\\s(?:-\\w*[OP]|--(?:output-doc|spider|directory)))`,

@@ -33,7 +33,9 @@ export function importCrontab(text: string, options: CrontabOptions): readonly E
   const source = text.split("\n").map((line) => line.trim());
   let isDelayed = false;
   const entries: Entry[] = [];
-  for (const line of convertTimings(text, { dialect: "vixie", userColumn })) {
+  const lines = convertTimings(text, { dialect: "vixie", userColumn });
+  const hasSeveralUsers = new Set(lines.flatMap(({ user }) => user ?? [])).size > 1;
+  for (const line of lines) {
     const faults = line.notes.filter(({ severity }) => severity === "error").map(betterHelp);
     const place = `line ${line.line}`;
     const original = withComments(source, line.line);
@@ -43,7 +45,8 @@ export function importCrontab(text: string, options: CrontabOptions): readonly E
       // A setting: its notes belong to the lines below it.
       isDelayed ||= line.notes.some(({ code }) => code === "crontab.random-delay");
     } else {
-      entries.push(entryOf(line, { ...options, place, original, isDelayed, nameFor }));
+      const at = { ...options, hasSeveralUsers, place, original, isDelayed, nameFor };
+      entries.push(entryOf(line, at));
     }
   }
   return withOffers(entries);
@@ -103,7 +106,7 @@ function entryOf(line: TimingLine, at: Place): Entry {
 }
 
 function userDoubts({ command = "", user }: CrontabLine, at: Place): readonly string[] {
-  const isDecided = user !== undefined || at.user !== undefined || at.userColumn !== undefined;
+  const isDecided = user !== undefined || at.userColumn !== undefined;
   const word = isDecided ? undefined : doubtfulUser(command);
   if (word === undefined) return [];
   return [

@@ -76,6 +76,8 @@ describe("the warnings about a crontab line", () => {
     ["/srv/a", {}, "any node may run it"],
     ["/a", { ...onHost, user: "joe" }, "cron ran it as joe"],
     ["joe /a", { ...onHost, userColumn: true }, "cron ran it as joe"],
+    ["joe /a\n@daily ann /a", { userColumn: true, runAs: { uid: 1, gid: 1 } }, "several users"],
+    ["root /a", { user: "joe", userColumn: undefined }, "--system"],
     ["/srv/a >b", inImage, "lead into the image"],
     ["/srv/a -o/tmp/b", inImage, "no --folder covers /tmp/b"],
     ["/srv/a /srv/../etc", inImage, "no --folder covers /etc"],

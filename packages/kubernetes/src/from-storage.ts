@@ -63,7 +63,7 @@ export function storageOf(
         message: `secrets are files in ${SECRETS} here${moved}: ${names}`,
         help: `${each}set them with mesh secret set before the Job starts`,
       });
-    } else if (volume?.hostPath !== undefined) {
+    } else if (volume?.hostPath?.startsWith("/")) {
       const path = normalizeMountPath(`${volume.hostPath}/${mount.text("subPath") ?? ""}`);
       reporter.hostPath(mount.path, { path, type: volume.type, target, readOnly: !!readOnly });
     } else {
