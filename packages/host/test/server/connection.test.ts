@@ -72,6 +72,7 @@ function linked(responses: Partial<AgentClient>, log: Log = silentLog) {
     stopping: () => [],
     deletions: { take: () => undefined, results: () => undefined },
     onLease: (lease) => leases.push(lease),
+    onOpenRuns: () => undefined,
     onPoll: () => true,
     onAcknowledged: () => undefined,
   });
