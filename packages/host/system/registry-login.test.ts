@@ -128,6 +128,7 @@ async function runEachKind(credentials: RegistryCredentials, guarded: string) {
     files: moduleFiles({ roots: ["/var/lib/mesh"], prefix: folder, chown: false }),
     accounts: ownAccount(owner),
     secrets: secretFiles(join(folder, "secrets")),
+    checkDisks: () => undefined,
     client: server.client,
     log: silentLog,
   });

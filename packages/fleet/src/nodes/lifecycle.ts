@@ -67,7 +67,11 @@ export async function acceptHeartbeat(fleet: Fleet, request: HeartbeatRequest): 
   for (const event of statusEvents(name, known.status, status)) fleet.feed.emit(event);
   const deletions = await exchangeDeletions(fleet, request, known.protocol);
   const openRuns = await reconcileOpenRuns(fleet, known, status);
-  return { ...leaseFor(fleet.settings, known.protocol), ...deletions, ...(openRuns && { openRuns }) };
+  return {
+    ...leaseFor(fleet.settings, known.protocol),
+    ...deletions,
+    ...(openRuns && { openRuns }),
+  };
 }
 
 /** The fields of a node that a heartbeat sets. */

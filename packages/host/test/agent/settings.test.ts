@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createJob } from "@mesh/jobs";
+import { createJob, type JobSpec } from "@mesh/jobs";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { settingsOf } from "../../src/agent/config.ts";
 import { startAgent } from "../../src/agent/start-agent.ts";
@@ -41,7 +41,8 @@ describe("the settings of a host", () => {
     const rows = readFileSync(page, "utf8").split("\n");
     const cells = (limit: string) => rows.find((row) => row.startsWith(`| ${limit}`))?.split(" | ");
     const { defaults } = settingsOf({ ...LEAST, engine: RAW, dataDir: folder });
-    const { state } = createJob({ name: "j", image: "i" }, { jobId: "j", namespace: "n", now: 0 });
+    const spec: JobSpec = { name: "j", image: "i" };
+    const { state } = createJob(spec, { jobId: "j", namespace: "n", now: 0 });
     const { cpu, memory } = state.job.spec.resources ?? {};
     const starting = (value: string) => expect.stringMatching(`^\`${value}\``);
     expect(["cpu", "memory", "processes and"].map((limit) => cells(limit)?.slice(1, 3))).toEqual([
