@@ -68,6 +68,8 @@ const TEMPLATE: Required<JobTemplate> = {
   secrets: [{ name: "token", key: "value", file: "api-token" }],
   placement: [{ key: "zone", operator: "not_equals", value: "ams" }],
   volumeClaims: [{ claim: "data", target: "/data", readOnly: true }],
+  hostFolders: [{ name: "photos", target: "/photos", readOnly: true }],
+  networks: ["database"],
   backoffLimit: 3,
   backoff: { kind: "Exponential", delaySeconds: 1, factor: 3, maxSeconds: 60, jitter: 0.5 },
   activeDeadlineSeconds: 600,

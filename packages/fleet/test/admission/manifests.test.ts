@@ -277,6 +277,8 @@ describe("what is accepted arrives whole (R5)", () => {
       secrets: [{ name: "token", key: "value" }],
       placement: [{ key: "zone", operator: "equals", value: "ams" }],
       volumeClaims: [{ claim: "data", target: "/data", readOnly: true }],
+      hostFolders: [{ name: "photos", target: "/photos", readOnly: true }],
+      networks: ["database"],
     } as const satisfies Required<Omit<JobSpec, "name">>;
     await mesh.createJob("default", { kind: "Job", name: "all", ...work });
     expect((await mesh.job("default", "all")).state.job.spec).toEqual({ name: "all", ...work });
