@@ -70,6 +70,7 @@ const routes: readonly [string, string, "operator" | "node" | "join token", obje
   ["PUT", "/v1/modules/m", "operator", module],
   ["GET", "/v1/modules", "operator"],
   ["GET", "/v1/modules/m", "operator"],
+  ["GET", "/v1/modules/m/steps", "operator"],
   ["PUT", "/v1/modules/m/nodes/a", "operator"],
   ["DELETE", "/v1/modules/m/nodes/a", "operator"],
   ["DELETE", "/v1/modules/m", "operator"],
