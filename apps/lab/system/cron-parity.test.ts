@@ -116,10 +116,10 @@ onEngine("imported crontab lines", () => {
     expect(stdout).toMatch(/cannot enter the home.*kept: Permission denied/s);
   });
 
-  it("finish their background work in a container", async () => {
+  it("finish their background work in a container, also a daemon's", async () => {
     const home = createHome("image-home");
     const flags = `--user alice --image ${world.image} --folder ${home} --run-as ${ID}:${ID}`;
-    const line = `HOME=${home}\n0 0 29 2 * sh detach.sh; echo $LOGNAME >identity\n`;
+    const line = `HOME=${home}\n0 0 29 2 * sh detach.sh 7>&-; echo $LOGNAME >identity\n`;
     const { names, offers } = await importLines(line, flags);
     await world.addNode("ber", { offers });
     expect(await trigger(names[0])).toMatchObject({ code: 0 });

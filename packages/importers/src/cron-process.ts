@@ -40,7 +40,10 @@ const OWN_USER = "LOGNAME=$(command -p id -un 2>/dev/null) || LOGNAME=$(command 
 const RUN_AND_WAIT = [
   "# Runs the line, and waits for what it starts in the background.",
   "exec 3>&1",
-  'exit "$("$@" 7>&1 >&3 3>&-; echo $?)"',
+  'set -- "$("$@" 7>&1 >&3 3>&-; echo $?)"',
+  // A daemon closes that descriptor. The first process of a container can ask whether any is left.
+  "while [ $$ = 1 ] && kill -0 -1 2>/dev/null; do command -p sleep 1 || break; done",
+  'exit "$1"',
 ];
 
 /** The run's own folder is deleted afterwards, so without a home, a write must fail instead. */

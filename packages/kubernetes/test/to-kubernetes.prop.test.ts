@@ -21,6 +21,15 @@ const ALL = {
   user: { uid: 1000, gid: 1000 },
 };
 
+/** An export refuses what a host offers. */
+function withoutOffers<M extends Manifest>(manifest: M): M {
+  const isOffer = (key: string) => key === "hostFolders" || key === "networks";
+  const strip = (work: object) =>
+    Object.fromEntries(Object.entries(work).filter(([key]) => !isOffer(key)));
+  if (manifest.kind !== "CronJob") return strip(manifest) as M;
+  return { ...manifest, jobTemplate: strip(manifest.jobTemplate) };
+}
+
 function claimsOf(manifest: Manifest): Record<string, string> {
   if (manifest.kind !== "Module") return {};
   const directories = manifest.resources.filter((one) => one.type === "directory");
@@ -45,7 +54,7 @@ function matchesThere(schedule: string, at: Date): boolean {
 describe("toKubernetes", () => {
   it("every object of a valid manifest satisfies the schemas of Kubernetes", () => {
     fc.assert(
-      fc.property(manifests(), (manifest) => {
+      fc.property(manifests().map(withoutOffers), (manifest) => {
         const { objects, diagnostics } = toKubernetes(manifest, {
           ...ALL,
           claims: claimsOf(manifest),
@@ -60,6 +69,16 @@ describe("toKubernetes", () => {
       }),
     );
   });
+
+  it.each([{ hostFolders: [{ name: "a", target: "/a" }] }, { networks: ["a"] }])(
+    "refuses %j instead of leaving it out",
+    (offer) => {
+      const { diagnostics } = toKubernetes({ kind: "Job", name: "j", image: "a:1", ...offer }, ALL);
+      expect(diagnostics.filter(({ severity }) => severity === "error")).toMatchObject([
+        { code: "kubernetes.no-equal", pointer: `/${Object.keys(offer)}` },
+      ]);
+    },
+  );
 
   it("is plain data, and the same as YAML", () => {
     fc.assert(
@@ -76,7 +95,7 @@ describe("toKubernetes", () => {
 
   it("an error means no objects, and accepting a refusal makes it a warning", () => {
     fc.assert(
-      fc.property(cronJobManifests(), (manifest) => {
+      fc.property(cronJobManifests().map(withoutOffers), (manifest) => {
         const strict = toKubernetes(manifest);
         const errors = strict.diagnostics.filter(({ severity }) => severity === "error");
         expect(strict.objects.length === 0).toBe(errors.length > 0);
