@@ -177,9 +177,9 @@ function* historyLimits(history: History, journal: Journal): Iterable<string> {
   const isApplied =
     [...ends.values()].some((at) => at > last.certainAt && at < settledAt) ||
     [...ends.values()].every((at) => at < settledAt);
-  const mayBeDeleted = /ttlSeconds|Replace/.test(
-    JSON.stringify([journal.releases, periods.map(({ spec }) => spec)]),
-  );
+  const mayBeDeleted =
+    wasCalled(journal, "delete", "deleteMany") ||
+    /ttlSeconds|Replace/.test(JSON.stringify([journal.releases, periods.map(({ spec }) => spec)]));
   const limits = [
     ["successfulJobsHistoryLimit", /succeeded/],
     ["failedJobsHistoryLimit", /failed|cancelled/],
