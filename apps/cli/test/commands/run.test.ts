@@ -159,7 +159,7 @@ describe("mesh run", () => {
     [["run", "busybox", "sh", "-c", "date"], "options for the Job's command come after --"],
     [["run", "busybox", "-f", "x"], "either an image or -f, not both"],
     [["run", "busybox", "-e", "NONE"], "write --env NONE=VALUE, or export NONE first"],
-    [["run", "busybox", "-v", "/tmp:/tmp"], "not a folder of this machine"],
+    [["run", "busybox", "-v", "/tmp:/tmp"], "a Job cannot name a path of a machine"],
     [["run", "busybox", "--on", "ams"], '"ams" is not LABEL=VALUE'],
     [["run", "busybox", "--deadline", "soon"], '"soon" is not a valid duration'],
     [["run", "Busybox"], "must be in lower case"],
