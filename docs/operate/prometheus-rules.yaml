@@ -7,7 +7,7 @@ groups:
         # increase() does not see what a series had counted before its first scrape.
         expr: |
           sum by (namespace) (
-            (mesh_runs_total{outcome="failed"} unless mesh_runs_total offset 10m)
+            (mesh_runs_total{outcome="failed"} unless last_over_time(mesh_runs_total[1d] offset 10m))
             or increase(mesh_runs_total{outcome="failed"}[10m])
           ) > 0
         annotations:

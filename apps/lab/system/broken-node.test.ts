@@ -1,6 +1,4 @@
-import { execFileSync } from "node:child_process";
-import { rmSync } from "node:fs";
-import { join } from "node:path";
+import { execFileSync, spawnSync } from "node:child_process";
 import { expect, it, onTestFinished } from "vitest";
 import { startDockerEngine } from "../src/docker-engine.ts";
 import { eventually, startWorld, type World } from "../src/index.ts";
@@ -18,11 +16,16 @@ onEngine("a node that cannot run work", () => {
     onTestFinished(engine.stop);
     const world = await startWorld(services);
     onTestFinished(world.stop);
-    await world.addNode("ams", { engine: { kind: "docker", socket: engine.socket } });
+    const ams = await world.addNode("ams", { engine: { kind: "docker", socket: engine.socket } });
+    // It asks for work only after it has listed its containers.
+    await eventually("its recovery", async () => /recovered/.exec(ams.agent.log()) ?? undefined);
     const thaw = engine.freeze();
     onTestFinished(thaw);
     const work = { name: "once", image: world.image, command: ["true"] };
     await world.client.createJob("default", { kind: "Job", ...work });
+    await eventually("its assignment", async () => {
+      return (await world.client.job("default", "once")).state.tasks[0]?.nodeId;
+    });
     await world.addNode("ber");
     const { job, tasks } = await eventually("the Job's end", async () => {
       const { state } = await world.client.job("default", "once");
@@ -37,7 +40,7 @@ onEngine("a node that cannot run work", () => {
     await untilReady(world, "ams", true);
   });
 
-  it("reports the Job that has filled its disk, and recovers", async () => {
+  it("reports the Job that has filled its disk, restarts there, and recovers", async () => {
     const disk = await temporaryFolder("disk");
     execFileSync("mount", ["-t", "tmpfs", "-o", "size=32m", "tmpfs", disk]);
     onTestFinished(async () => {
@@ -53,8 +56,11 @@ onEngine("a node that cannot run work", () => {
     expect(run.code).toBe(3);
     await untilReady(world, "ams", false);
     expect((await world.mesh("describe", "node", "ams")).stdout).toContain(`${disk} is full`);
-    rmSync(join(disk, "volumes/default/dumps/all"));
-    await untilReady(world, "ams", true);
     expect(agent.exited()).toBe(false);
+    await agent.stop();
+    spawnSync("dd", ["if=/dev/zero", `of=${disk}/volumes/default/dumps/rest`]);
+    await agent.start();
+    expect(await world.mesh("delete", "claim", "dumps")).toMatchObject({ code: 0 });
+    await untilReady(world, "ams", true);
   });
 });

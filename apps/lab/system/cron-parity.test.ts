@@ -116,13 +116,23 @@ onEngine("imported crontab lines", () => {
     expect(stdout).toMatch(/cannot enter the home.*kept: Permission denied/s);
   });
 
-  it("finish their background work in a container, also a daemon's", async () => {
+  it("finish their background work in a container, and can clean up when cancelled", async () => {
     const home = createHome("image-home");
     const flags = `--user alice --image ${world.image} --folder ${home} --run-as ${ID}:${ID}`;
     const line = `HOME=${home}\n0 0 29 2 * sh detach.sh 7>&-; echo $LOGNAME >identity\n`;
     const { names, offers } = await importLines(line, flags);
-    await world.addNode("ber", { offers });
+    await world.addNode("ber", { offers, stopGraceSeconds: 30 });
     expect(await trigger(names[0])).toMatchObject({ code: 0 });
     expect(effects(home)).toEqual({ script: "done\n", identity: "alice\n" });
+
+    const cleanUp = "trap 'echo cleaned >stopped; exit' TERM; touch began; sleep 600 & wait";
+    const [name = ""] = (await importLines(`HOME=${home}\n0 0 29 2 * ${cleanUp}\n`, flags)).names;
+    await world.mesh("trigger", name);
+    const exists = (file: string) => () => fs.existsSync(join(home, file));
+    await expect.poll(exists("began"), { timeout: 90_000 }).toBe(true);
+    const jobs = await world.client.jobs("default");
+    const run = jobs.find(({ state }) => state.job.spec.name.startsWith(name));
+    await world.mesh("cancel", run?.state.job.spec.name ?? "");
+    await expect.poll(exists("stopped"), { timeout: 90_000 }).toBe(true);
   });
 });

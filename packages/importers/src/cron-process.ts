@@ -36,14 +36,17 @@ export function processOf(line: CronCommand): Pick<JobTemplate, "entrypoint" | "
 /** A namespace's account has no name, and an empty one would turn `/srv/$LOGNAME` into `/srv`. */
 const OWN_USER = "LOGNAME=$(command -p id -un 2>/dev/null) || LOGNAME=$(command -p id -u)";
 
-/** Every process that the line starts inherits descriptor 7, and `$(…)` reads it to its end. */
+/**
+ * Every process that the line starts inherits descriptor 7, and `$(…)` reads it to its end. The
+ * first process of a container can wait for daemons too, and must pass on a request to stop.
+ */
 const RUN_AND_WAIT = [
   "# Runs the line, and waits for what it starts in the background.",
-  "exec 3>&1",
-  'set -- "$("$@" 7>&1 >&3 3>&-; echo $?)"',
-  // A daemon closes that descriptor. The first process of a container can ask whether any is left.
-  "while [ $$ = 1 ] && kill -0 -1 2>/dev/null; do command -p sleep 1 || break; done",
-  'exit "$1"',
+  'if [ $$ != 1 ]; then exec 3>&1; exit "$("$@" 7>&1 >&3 3>&-; echo $?)"; fi',
+  "trap 'mesh_code=143; kill -TERM -1' TERM",
+  '"$@" & wait $!; mesh_code=$?',
+  "while kill -0 -1 2>/dev/null; do command -p sleep 1 || [ $? -gt 128 ] || break; done",
+  'exit "$mesh_code"',
 ];
 
 /** The run's own folder is deleted afterwards, so without a home, a write must fail instead. */

@@ -6,6 +6,7 @@ import { createNames, plainName } from "./names.ts";
 
 /** The agent's default data directory, module roots and folder for secrets. */
 const AGENT_FOLDERS = ["/var/lib/mesh", "/etc/mesh", "/run/mesh-agent", "/var/run/mesh-agent"];
+const SOCKET_FOLDERS = ["/", "/run", "/var/run"];
 const MAX_NAME = 63;
 
 /** The entries with `hostFolders`, `networks` and `offers` for what they need of their host. */
@@ -34,7 +35,7 @@ export function isWithin(path: string, folder: string): boolean {
   return path === folder || path.startsWith(folder === "/" ? "/" : `${folder}/`);
 }
 
-/** Keeps the outermost of nested mounts, and the agent's own folders out of reach. */
+/** Keeps the outermost of nested mounts, and leaves out what an agent refuses to offer. */
 function withMountsApart(entry: Entry): Entry {
   if (entry.needs === undefined) return entry;
   const warnings = [...(entry.warnings ?? [])];
@@ -48,8 +49,13 @@ function withMountsApart(entry: Entry): Entry {
       warnings.push(...nestedWarning(mount, outer));
     } else if (own !== undefined && isWithin(path, own)) {
       warnings.push(`${path} is not mounted at ${target}: it belongs to the agent`);
-    } else if (own !== undefined && !mount.readOnly) {
-      warnings.push(`${path} is read-only here: it contains the agent's ${own}`);
+    } else if (SOCKET_FOLDERS.includes(path)) {
+      warnings.push(`${path} is not mounted at ${target}: it contains the engine's socket`);
+    } else if (own !== undefined) {
+      warnings.push(
+        `${path} is read-only here: it contains the agent's ${own},\n` +
+          "whose tokens and secrets any Job with the right uid could read",
+      );
       mounts.push({ ...mount, readOnly: true });
     } else {
       mounts.push(mount);

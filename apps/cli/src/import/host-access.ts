@@ -62,7 +62,7 @@ export function offerLines(entries: readonly Entry[]): readonly string[] {
   return [
     "",
     "The Jobs wait for a node with these offers. Add them to its /etc/mesh/agent.yaml,",
-    "and restart its agent.",
+    "and restart its agent. If several nodes offer the same names, select one with --on.",
     ...(lacksIds ? ["Jobs run unprivileged: add uid and gid to a folder that needs them."] : []),
     "",
     "offers:",

@@ -28,7 +28,9 @@ describe("mesh node", () => {
   it("removes a node once its lease has ended, and reports before what to do", async () => {
     const early = await server.mesh(["node", "remove", "n2"]);
     expect(early).toMatchObject({ exitCode: 1, out: "" });
-    expect(early.err).toMatch(/^error: node n2 is ready\nhelp: .*mesh drain n2/);
+    expect(early.err).toMatch(
+      /^error: the agent of node n2 is still connected\nhelp: .*mesh drain n2/,
+    );
     // A lease short enough to wait for could end before the refusal above.
     const brief = await startTestServer({ leaseSeconds: 2 });
     onTestFinished(brief.stop);

@@ -105,7 +105,7 @@ describe("a compose file", () => {
     [["/srv/a/b:/a/b:ro", "/srv/a:/a"], "/a/b is writable here", 1],
     [["/srv/a:/a", "/mnt/b:/a/b"], "/mnt/b is not mounted at /a/b", 1],
     [["/srv/a:/a", "cache:/a/cache"], "cache is not mounted at /a/cache", 1],
-    [["/:/host", "/etc:/host-etc"], "/ is read-only here", 2],
+    [["/:/host", "/etc:/host-etc"], "/ is not mounted at /host", 1],
     [["/var/lib/mesh/x:/x", "/srv/a-b:/y", "/srv/a/b:/z"], "belongs to the agent", 2],
   ])("an agent accepts the offers for %j", async (volumes, text, count) => {
     const { err, offers, exitCode } = await compose({ volumes, network_mode: "bridge" });

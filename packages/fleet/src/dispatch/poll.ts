@@ -29,7 +29,7 @@ export async function handlePoll(
 ): Promise<PollAnswer> {
   const node = await checkedNode(fleet, request);
   if (!request.isCurrent) {
-    await fleet.offers.assignNow(node);
+    await fleet.polls.assignNow(node);
     return fullResponse(fleet, node, request);
   }
   return waitForChanges(fleet, node, request, poller);
@@ -102,7 +102,7 @@ async function waitForChanges(
       signal: AbortSignal.any([gone, isOver.signal]),
     })
     .finally(() => isOver.abort());
-  const jobs = await fleet.offers.waitForJobs(node, isOver.signal);
+  const jobs = await fleet.polls.waitForJobs(node, isOver.signal);
   isOver.abort();
   const none = { isWhole: false, tasks: [] };
   try {
@@ -139,7 +139,7 @@ export async function handleLegacyPoll(
       throw refusal(401, "auth.token", "the node's token is no longer valid", "join again");
     }
     const node = await checkedNode(fleet, request);
-    await fleet.offers.assignNow(node);
+    await fleet.polls.assignNow(node);
     const { isWhole: _, ...response } = await fullResponse(fleet, node, request);
     const tasks = response.tasks.map(({ taskId, desiredStatus }) => `${taskId} ${desiredStatus}`);
     const content = [node.generation, ...tasks].join("\n");

@@ -1,7 +1,7 @@
 import { parseQuantity } from "@mesh/declaration";
 import type { JobSpec, Resources } from "@mesh/jobs";
 import type { Capacity, PlacementConstraint } from "@mesh/placement";
-import type { NodeView, TaskAssignment } from "@mesh/protocol";
+import type { TaskAssignment } from "@mesh/protocol";
 
 /** Keeps a Job off older agents. Manifests cannot use the key, because it has a colon. */
 export const CURRENT_AGENT: PlacementConstraint = {
@@ -28,27 +28,6 @@ export function unsupportedFields(spec: Pick<JobSpec, Features>, protocol: numbe
     ["networks", 3, networks.length > 0],
   ];
   return fields.filter(([, since, isUsed]) => isUsed && since > protocol).map(([name]) => name);
-}
-
-const folderOffer = (name: string, isWritable: boolean): string =>
-  `${isWritable ? "write access to " : ""}folder ${name}`;
-
-/** What a node must offer to run the Job, in the words that explain a wait. */
-export function needsOf({ hostFolders = [], networks = [] }: Pick<JobSpec, Features>): string[] {
-  const needs = [
-    ...hostFolders.map(({ name, readOnly }) => folderOffer(name, !readOnly)),
-    ...networks.map((name) => `network ${name}`),
-  ];
-  return [...new Set(needs)].sort();
-}
-
-/** The needs that a node with these offers meets. */
-export function needsMetBy(offers: NodeView["offers"]): readonly string[] {
-  const { folders = [], networks = [] } = offers ?? {};
-  const hostFolders = folders.flatMap(({ name, writable }) =>
-    [true, !writable].map((readOnly) => ({ name, target: "", readOnly })),
-  );
-  return needsOf({ hostFolders, networks });
 }
 
 /** The requests as numbers; 0 for an absent one. */

@@ -13,7 +13,7 @@ export interface Fleet {
   readonly feed: Feed;
   readonly waits: Waits;
   readonly leases: Leases;
-  readonly offers: Offers;
+  readonly polls: PendingPolls;
   readonly health: Health;
   readonly metrics: Metrics;
   /** Namespaces that are known to exist; none is ever deleted. */
@@ -45,7 +45,7 @@ export interface Leases {
 }
 
 /** Assigns waiting Jobs to polling nodes. */
-export interface Offers {
+export interface PendingPolls {
   /**
    * Resolves with the Jobs assigned to the node as soon as there are some, or with none on abort.
    */

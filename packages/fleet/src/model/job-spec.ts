@@ -3,7 +3,8 @@ import { createJob, type JobSpec } from "@mesh/jobs";
 import type { Capacity, PlacementConstraint } from "@mesh/placement";
 import type { JobTemplate } from "@mesh/scheduler";
 import { newStoredJob, type StoredJob, type WorkSpec } from "@mesh/scheduler/control-plane";
-import { CURRENT_AGENT, needsOf, requestOf, unsupportedFields } from "./agent-features.ts";
+import { CURRENT_AGENT, requestOf, unsupportedFields } from "./agent-features.ts";
+import { needsOf } from "./needs.ts";
 
 /** What a task needs from its node. Tasks with equal demands are one kind of work. */
 export interface Demand {

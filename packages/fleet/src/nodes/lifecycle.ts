@@ -116,7 +116,7 @@ function statusEvents(node: string, before: string | undefined, status: NodeStat
   ];
 }
 
-/** Removes a node that is not ready, with everything that belongs to it. */
+/** Removes a node whose lease has ended, with everything that belongs to it. */
 export async function removeNode(fleet: Fleet, name: string): Promise<void> {
   const { database, feed } = fleet;
   const [nodes, tokens] = [database.table("nodes"), database.table("tokens")];
@@ -128,7 +128,7 @@ export async function removeNode(fleet: Fleet, name: string): Promise<void> {
     const isThere = await run(`select name from ${nodes} where name = $1`, [name]);
     if (isThere.length > 0) {
       const help = `move its work to other nodes with mesh drain ${name}, then stop its agent`;
-      throw refusal(409, "node.ready", `node ${name} is ready`, help);
+      throw refusal(409, "node.ready", `the agent of node ${name} is still connected`, help);
     }
     const jobId = (await fleet.scheduler.assignments.busyWorkers([name], run)).get(name);
     if (jobId !== undefined) {

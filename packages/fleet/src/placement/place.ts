@@ -2,10 +2,11 @@ import { type NodeState, type PendingTask, placeTasks } from "@mesh/placement";
 import { keyText, type Row, readJob, type StoredJob } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
-import { agentLabel, needsMetBy } from "../model/agent-features.ts";
+import { agentLabel } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf } from "../model/job-ids.ts";
 import { type Demand, demandOf } from "../model/job-spec.ts";
+import { needsMetBy } from "../model/needs.ts";
 import { listNodes, offersOf, takesTasks, usedByNode } from "../nodes/registry.ts";
 
 /** How many tasks get a node in one transaction. */

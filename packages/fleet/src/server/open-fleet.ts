@@ -12,7 +12,7 @@ import { createNotifier, type Notifier } from "../notifications/notifier.ts";
 import { noteProblems } from "../notifications/problems.ts";
 import { createHealth, type Disk } from "../observability/health.ts";
 import { createMetrics } from "../observability/metrics.ts";
-import { createOffers } from "../placement/offers.ts";
+import { createPendingPolls } from "../placement/pending-polls.ts";
 import { unschedulableReporter } from "../placement/unschedulable.ts";
 import { ensureNamespace } from "../resources/namespaces.ts";
 import type { Receiver } from "../webhooks/receivers.ts";
@@ -79,15 +79,15 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
     get leases() {
       return leases;
     },
-    get offers() {
-      return offers;
+    get polls() {
+      return polls;
     },
     async pass() {
       const leaseCheckAt = await leases.check();
       await notifier.noteOverdue();
       const decided = leases.awaitsReportsUntil() ?? (await scheduler.schedules.ticker()());
       const nexts = [leaseCheckAt, decided, await scheduler.jobs.maintain()];
-      nexts.push(await offers.pass(), await reportUnschedulable());
+      nexts.push(await polls.pass(), await reportUnschedulable());
       await scanProblems(fleet, notifier);
       nexts.push(await notifier.pass());
       const next = nexts.filter((at) => at !== undefined);
@@ -108,7 +108,7 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
   const notifier = createNotifier(fleet, options.receivers ?? []);
   const leases = createLeases(fleet, elapsed, () => wake("leases"));
   const reportUnschedulable = unschedulableReporter(fleet);
-  const offers = createOffers(fleet, () => wake("placing"));
+  const polls = createPendingPolls(fleet, () => wake("placing"));
   const unsubscribe = scheduler.subscribe((topic) => {
     if (topic === "jobs") wake("placing");
     if (topic === "schedules") wake("schedules");
@@ -139,7 +139,7 @@ async function scanProblems(fleet: Fleet, notifier: Notifier): Promise<number> {
 
 /** The controllers, by name. */
 function startControllers(fleet: Fleet, notifier: Notifier): ReadonlyMap<string, Controller> {
-  const { scheduler, leases, offers, health } = fleet;
+  const { scheduler, leases, polls, health } = fleet;
   const loops = new Map<string, Controller>();
   const start = (name: string, pass: () => Promise<number | undefined>): Controller => {
     const loop = scheduler.startController(health.watch(name, pass));
@@ -147,7 +147,7 @@ function startControllers(fleet: Fleet, notifier: Notifier): ReadonlyMap<string,
     return loop;
   };
   const checkLeases = () => leases.check({ isPeriodic: true });
-  start("placing", offers.pass);
+  start("placing", polls.pass);
   for (let i = 0; i < scheduler.writers; i += 1) {
     const decide = scheduler.schedules.ticker();
     start(i === 0 ? "schedules" : `schedules-${i + 1}`, async () => {

@@ -175,7 +175,7 @@ describe("the link (A8)", () => {
     const { mesh, fleet } = bench;
     const [node] = await listNodes(fleet, 1);
     const gone = new AbortController();
-    const asked = fleet.offers.waitForJobs(node as NonNullable<typeof node>, gone.signal);
+    const asked = fleet.polls.waitForJobs(node as NonNullable<typeof node>, gone.signal);
     await mesh.createJob("default", { kind: "Job", name: "x", image: IMAGE });
     const passed = fleet.pass();
     gone.abort();

@@ -110,7 +110,7 @@ export function settingsOf(config: AgentConfig): HostSettings {
   const host = createHash("sha256").update(`${node}\n${dataDir}`).digest("hex").slice(0, 16);
   const folders = { dataDir, secretsFolder: secretsFolder(config, host, dataDir) };
   const { roots = base.roots } = bound;
-  const isolates = engine.kind !== "raw-exec";
+  const socketPath = engine.kind === "raw-exec" ? undefined : engine.socketPath;
   return {
     node,
     host,
@@ -120,7 +120,7 @@ export function settingsOf(config: AgentConfig): HostSettings {
       memoryBytes: totalmem(),
     },
     bound: { ...base, ...present(bound), maximum, rawExec: engine.kind === "raw-exec" },
-    offers: readOffers(config.offers ?? {}, { ...config, ...folders, roots, isolates }),
+    offers: readOffers(config.offers ?? {}, { ...config, ...folders, roots, socketPath }),
     allowsNoLimit: {
       cpu: bound.maximum?.cpu === undefined,
       memory: bound.maximum?.memory === undefined,

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { isLabel } from "@mesh/input";
 import { messageOf } from "../engine/errors.ts";
+import { resolveOutside, resolvePath } from "../runtime/paths.ts";
 import type { HostOffers, OfferedFolder } from "../runtime/settings.ts";
 import { StartError } from "../runtime/start-error.ts";
-import { resolveOutside, resolvePath } from "../tasks/offers.ts";
 
 // Checks the folders and networks that a host's policy offers to Jobs.
 
@@ -20,7 +20,8 @@ interface Surroundings {
   readonly secretsFolder: string;
   readonly roots: readonly string[];
   readonly hostPrefix?: string | undefined;
-  readonly isolates: boolean;
+  /** Absent for `raw-exec`. */
+  readonly socketPath: string | undefined;
 }
 
 /** Throws a `StartError` for an offer that cannot be kept, or that a Job could widen. */
@@ -36,8 +37,24 @@ export function readOffers(config: OffersConfig, host: Surroundings): HostOffers
     checkName(`offers.folders.${name}`, name);
     checkOwner(name, folder);
     checkPath(name, folder, { own, writablePaths });
+    // A read-only mount does not prevent a connection.
+    if (host.socketPath !== undefined && contains(folder.path, host.socketPath)) {
+      const help = "offer smaller folders: the socket gives access to the whole host";
+      invalid(`offers.folders.${name} contains the engine's socket ${host.socketPath}`, help);
+    }
   }
   return { folders, networks, writablePaths };
+}
+
+/** A folder of the agent that this offer lets Jobs read, as far as its permissions allow. */
+export function exposedFolder(offers: HostOffers, { path }: OfferedFolder): string | undefined {
+  const offered = [...offers.folders.values()].map((one) => one.path);
+  return offers.writablePaths.find((one) => !offered.includes(one) && contains(path, one));
+}
+
+function contains(folder: string, path: string): boolean {
+  const [outer, inner] = [resolvePath(folder).path, resolvePath(path).path];
+  return `${inner}/`.startsWith(join(outer, "/"));
 }
 
 function checkName(setting: string, name: string): void {
@@ -46,10 +63,11 @@ function checkName(setting: string, name: string): void {
   invalid(`${setting} is not a valid name`, help);
 }
 
-function checkNetwork(name: string, network: string, { isolates }: Surroundings): void {
+function checkNetwork(name: string, network: string, { socketPath }: Surroundings): void {
   const setting = `offers.networks.${name}`;
   checkName(setting, name);
-  if (!isolates) invalid(`${setting} is set, but raw-exec has no networks`, "remove it");
+  if (socketPath === undefined)
+    invalid(`${setting} is set, but raw-exec has no networks`, "remove it");
   if (!/^[a-zA-Z0-9][\w.-]*$/.test(network) || network === "host") {
     invalid(
       `${setting} is ${JSON.stringify(network)}, which is not a container network`,

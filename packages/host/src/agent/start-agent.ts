@@ -9,6 +9,8 @@ import { rawExecEngine } from "../engine/raw-exec/engine.ts";
 import { sqliteJournal } from "../journal/sqlite.ts";
 import { moduleFiles } from "../modules/files.ts";
 import { type Clock, systemClock } from "../runtime/clock.ts";
+import type { Log } from "../runtime/log.ts";
+import type { HostOffers } from "../runtime/settings.ts";
 import { StartError } from "../runtime/start-error.ts";
 import { nodeClient } from "../server/client.ts";
 import { limitedFetch } from "../server/limited-fetch.ts";
@@ -16,6 +18,7 @@ import { secretFiles } from "../tasks/secrets.ts";
 import { type AgentConfig, prefersRuntimeFolder, RUNTIME_FOLDER, settingsOf } from "./config.ts";
 import { diskCheck } from "./health.ts";
 import { startHost } from "./host.ts";
+import { exposedFolder } from "./offers.ts";
 
 export interface RunningAgent {
   readonly node: string;
@@ -59,12 +62,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
     const folder = settings.secretsFolder;
     log.warn({ folder, help }, `${RUNTIME_FOLDER} is not writable: secrets are kept on disk`);
   }
-  for (const [name, { path, writable }] of settings.offers.folders) {
-    if (!existsSync(path)) log.warn({ name, path }, "an offered folder does not exist");
-    if (!writable && !engine.isolates) {
-      log.warn({ name, path }, "raw-exec cannot make a folder read-only: its permissions decide");
-    }
-  }
+  warnOfOffers(settings.offers, engine, log);
   const host = startHost({
     settings,
     engine,
@@ -98,6 +96,19 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
     failed: host.failed,
     stop: host.stop,
   };
+}
+
+function warnOfOffers(offers: HostOffers, engine: Engine, log: Log): void {
+  for (const [name, folder] of offers.folders) {
+    const { path, writable } = folder;
+    if (!existsSync(path)) log.warn({ name, path }, "an offered folder does not exist");
+    if (!writable && !engine.isolates) {
+      log.warn({ name, path }, "raw-exec cannot make a folder read-only: its permissions decide");
+    }
+    const exposed = exposedFolder(offers, folder);
+    if (exposed === undefined) continue;
+    log.warn({ name, path, exposed }, "an offered folder can expose tokens and secrets to any Job");
+  }
 }
 
 async function openEngine(config: AgentConfig, clock: Clock): Promise<Engine> {

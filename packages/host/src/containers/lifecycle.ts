@@ -175,8 +175,11 @@ async function ensureRunning(
     // A missing response is not yet a failure: the engine may have started it anyway.
     if (!isEngineError(error) || error.code !== "unavailable") throw error;
     const after = await inspect();
-    if (after === undefined || after.phase === "created") throw error;
-    return after;
+    // One that is gone may have run, so its end is unknown and counts as a failure.
+    if (after?.phase !== "created") return after;
+    // The request could otherwise still start it, beside its retry.
+    await retry(clock, signal, () => engine.remove(id));
+    throw error;
   }
 }
 

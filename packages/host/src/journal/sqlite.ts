@@ -14,6 +14,7 @@ import type {
   PulledImage,
   TaskRecord,
 } from "./journal.ts";
+import { keepRoomOfLog, releaseRoomOfLog, reserveRoom, restoreRoom } from "./room.ts";
 
 /** Raised by each change of the tables below. */
 const FORMAT = 1;
@@ -103,14 +104,11 @@ export function sqliteJournal(file: string): Journal {
     hasDeletedClaim: (id) => deletedClaims().includes(id),
     addDeletedClaim: (id) =>
       entries.put("meta", "deletedClaims", [...deletedClaims(), id].slice(-KEPT_DELETIONS)),
-    reserveRoom: () => {
-      try {
-        if (file !== ":memory:" && freeBytes(database) < ROOM_BYTES / 2) reserveRoom(database);
-      } catch {
-        // The disk has just become full. What is left of the room may still be enough.
-      }
+    reserveRoom: () => restoreRoom(database, file),
+    close: () => {
+      keepRoomOfLog(file);
+      database.close();
     },
-    close: () => database.close(),
   };
 }
 
@@ -131,38 +129,20 @@ function transact<T>(database: DatabaseSyncInstance, work: () => T): T {
 function open(file: string): DatabaseSyncInstance {
   let database: DatabaseSyncInstance | undefined;
   try {
+    releaseRoomOfLog(file);
     database = new DatabaseSync(file);
     database.exec(`pragma busy_timeout = 250; pragma locking_mode = exclusive;
       pragma journal_mode = wal; pragma synchronous = full; pragma wal_autocheckpoint = 250`);
     migrate(database);
     const found = pragma(database, "quick_check(1)");
     if (found !== "ok") throw damaged(file, new Error(String(found)));
-    if (file !== ":memory:") reserveRoom(database);
+    reserveRoom(database, file);
     return database;
   } catch (error) {
     database?.close();
     throw asStartError(file, error);
   }
 }
-
-/** Room for the records of some hours, without much output. */
-const ROOM_BYTES = 4 * 1024 * 1024;
-
-/**
- * Grows the file and its log, and frees the new pages. SQLite shrinks neither, so a Job that fills
- * the disk cannot take this room, as it would take that of a file deleted in time of need.
- */
-function reserveRoom(database: DatabaseSyncInstance): void {
-  transact(database, () =>
-    database.exec(`insert or replace into entries
-      values ('meta', 'room', hex(zeroblob(${ROOM_BYTES / 2})))`),
-  );
-  database.exec(`pragma wal_checkpoint(restart);
-    delete from entries where kind = 'meta' and key = 'room'`);
-}
-
-const freeBytes = (database: DatabaseSyncInstance): number =>
-  Number(pragma(database, "freelist_count")) * Number(pragma(database, "page_size"));
 
 const pragma = (database: DatabaseSyncInstance, name: string): unknown =>
   Object.values(database.prepare(`pragma ${name}`).get() ?? {})[0];

@@ -1,9 +1,9 @@
-import { lstatSync, readlinkSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { statSync } from "node:fs";
 import type { TaskAssignment } from "@mesh/protocol";
 import type { Ownership } from "../containers/accounts.ts";
 import type { Mount } from "../engine/engine.ts";
 import { EngineError, messageOf } from "../engine/errors.ts";
+import { resolveOutside, resolvePath } from "../runtime/paths.ts";
 import type { HostOffers } from "../runtime/settings.ts";
 
 // Turns the names in a task into the folders and networks of the host's policy.
@@ -50,46 +50,12 @@ function sourceOf({ writablePaths }: HostOffers, name: string, path: string): st
     if (!statSync(source).isDirectory()) throw new Error("it is not a folder");
     return source;
   } catch (error) {
-    return refuse(`folder ${name} at ${path} cannot be mounted: ${messageOf(error)}`);
+    // The node has offered it, so the Job is not to blame, and another node may have it.
+    const message = `folder ${name} at ${path} cannot be mounted: ${messageOf(error)}`;
+    throw new EngineError("unavailable", message);
   }
 }
 
 function refuse(why: string): never {
   throw new EngineError("neverStarted", why);
-}
-
-/**
- * The path without links. Throws if it leads through one of the `writable` folders, where a
- * container could put a link in its way, also between this check and the mount.
- */
-export function resolveOutside(path: string, writable: readonly string[]): string {
-  const { path: real, searched } = resolvePath(path);
-  const unsafe = writable.find((folder) => searched.includes(folder));
-  if (unsafe === undefined) return real;
-  throw new Error(`it lies in ${unsafe}, where a container could replace it with a link`);
-}
-
-const MAX_LINKS = 40;
-
-/** Follows links as the kernel does, and lists each folder in which it looks up a name. */
-export function resolvePath(given: string): { path: string; searched: readonly string[] } {
-  const searched: string[] = [];
-  const names = given.split("/");
-  let path = "/";
-  for (let links = 0; names.length > 0; ) {
-    const name = names.shift() as string;
-    if (name === "" || name === ".") continue;
-    searched.push(path);
-    const next = name === ".." ? dirname(path) : join(path, name);
-    if (!lstatSync(next, { throwIfNoEntry: false })?.isSymbolicLink()) {
-      path = next;
-      continue;
-    }
-    links += 1;
-    if (links > MAX_LINKS) throw new Error(`${given} has a loop of links`);
-    const target = readlinkSync(next);
-    if (target.startsWith("/")) path = "/";
-    names.unshift(...target.split("/"));
-  }
-  return { path, searched };
 }

@@ -1,5 +1,5 @@
 import { constants, existsSync } from "node:fs";
-import { chmod, lstat, open, readdir, rmdir, unlink } from "node:fs/promises";
+import { chmod, lstat, open, readdir, readFile, rmdir, unlink } from "node:fs/promises";
 
 // A container controls the tree, and can swap a folder for a link at any moment. So each folder is
 // opened without following links, and its entries are reached through that descriptor. This also
@@ -21,8 +21,8 @@ export async function removeTree(path: string, signal: AbortSignal): Promise<voi
 interface Place {
   /** The path for messages. */
   readonly shown: string;
-  /** The file system of the folder above; absent at the top. */
-  readonly device?: number;
+  /** The mount of the folder above; absent at the top. */
+  readonly mount?: string;
   readonly signal: AbortSignal;
 }
 
@@ -34,7 +34,7 @@ async function removeEntry(path: Buffer, place: Place): Promise<void> {
     await rmdir(path);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (code === "ENOENT" || (code === "EBUSY" && place.device === undefined)) return;
+    if (code === "ENOENT" || (code === "EBUSY" && place.mount === undefined)) return;
     throw typeof code === "string" ? new Error(`cannot remove ${place.shown}: ${code}`) : error;
   }
 }
@@ -43,8 +43,11 @@ async function empty(path: Buffer, place: Place): Promise<void> {
   const isLinux = existsSync(DESCRIPTORS);
   const folder = await open(path, isLinux ? FOLDER | O_PATH : FOLDER);
   try {
-    const { dev: device, mode } = await folder.stat();
-    if (device !== (place.device ?? device)) {
+    const { dev, mode } = await folder.stat();
+    // A bind mount has the device of its source.
+    const info = isLinux ? await readFile(`/proc/self/fdinfo/${folder.fd}`, "utf8") : "";
+    const mount = `${dev} ${/^mnt_id:.*/m.exec(info)}`;
+    if (mount !== (place.mount ?? mount)) {
       throw new Error(`${place.shown} is another file system; unmount it`);
     }
     const base = isLinux ? Buffer.from(`${DESCRIPTORS}/${folder.fd}`) : path;
@@ -52,7 +55,7 @@ async function empty(path: Buffer, place: Place): Promise<void> {
     // One entry that cannot be removed must not keep the others on a full disk.
     let failure: unknown;
     for (const name of await readdir(base, { encoding: "buffer" })) {
-      const inner = { ...place, shown: `${place.shown}/${name}`, device };
+      const inner = { ...place, shown: `${place.shown}/${name}`, mount };
       await removeEntry(Buffer.concat([base, Buffer.from("/"), name]), inner).catch((error) => {
         failure ??= error;
       });

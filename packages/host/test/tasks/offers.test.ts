@@ -1,8 +1,9 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { type AgentConfig, settingsOf } from "../../src/agent/config.ts";
+import { exposedFolder } from "../../src/agent/offers.ts";
 import { assignment, reportsOf } from "../support/assignments.ts";
 import { createWorld } from "../support/world.ts";
 
@@ -64,7 +65,6 @@ describe("a task", () => {
     [{ hostFolders: [mount("constructor")] }, "does not offer folder constructor"],
     [{ hostFolders: [mount("photos", false)] }, "offers folder photos read-only"],
     [{ hostFolders: [{ ...mount("photos"), name: "photos/../other" }] }, "a host folder's name"],
-    [{ hostFolders: [mount("missing")] }, "cannot be mounted"],
     [{ hostFolders: [mount("backups"), { ...mount("photos"), target: "/backups/a" }] }, "apart"],
     [{ networks: ["host"] }, "does not offer network host"],
   ])("with %j does not start", async (work, message) => {
@@ -72,6 +72,14 @@ describe("a task", () => {
     expect(spec).toBeUndefined();
     expect(report).toMatchObject({ reason: "neverStarted" });
     expect(JSON.stringify(report)).toContain(message);
+  });
+
+  it("whose offered folder is missing fails because of the node", async () => {
+    const { report } = await run(policy(), { hostFolders: [mount("missing")] });
+    expect(report).toMatchObject({
+      reason: "engineError",
+      message: expect.stringMatching(/ENOENT/),
+    });
   });
 
   it("runs with the ids of its folders, unless they conflict", async () => {
@@ -120,11 +128,19 @@ describe("a policy is refused", () => {
   it.each(["agent", "agent/data", "prefix/etc"])("for a writable %s", (path) => {
     const offer = (writable: boolean) => offersOf({ folders: { a: { path: at(path), writable } } });
     expect(() => offer(true)).toThrow(/contains the agent's/);
-    expect(offer(false).folders.size).toBe(1);
+    expect(exposedFolder(offer(false), { path: at(path) })).toContain(at(path));
+    expect(exposedFolder(offer(false), { path: at("photos") })).toBeUndefined();
   });
 
   it.each([{ db: "host" }, { db: "container:db" }, { My_DB: "shop" }])("for %j", (networks) => {
     expect(() => offersOf({ networks })).toThrow(/offers.networks/);
+  });
+
+  it.each(["/", "other"])("for %s, which contains the engine's socket", (path) => {
+    symlinkSync("other", at("run"));
+    const engine = { kind: "docker", socketPath: at("run/docker.sock") } as const;
+    const folders = { a: { path: resolve(root, path) } };
+    expect(() => offersOf({ folders }, { engine })).toThrow(/contains the engine's socket/);
   });
 
   it("for a network of raw-exec", () => {

@@ -156,8 +156,7 @@ async function startProcess(
       stdio: ["ignore", output, output, pid, exit],
       ...identity,
     });
-    // The shell writes it too, but may be slow to do so on a busy machine.
-    if (child.pid !== undefined) writeSync(pid, processLine(child.pid));
+    if (child.pid !== undefined) recordPid(pid, child.pid);
     await new Promise<void>((resolve, reject) => {
       child.once("spawn", resolve);
       child.once("error", reject);
@@ -170,6 +169,15 @@ async function startProcess(
     throw new EngineError("neverStarted", `the process cannot start: ${messageOf(error)}`);
   } finally {
     for (const file of files) closeSync(file);
+  }
+}
+
+/** The shell writes it too, but may be slow to do so on a busy machine. */
+function recordPid(file: number, pid: number): void {
+  try {
+    writeSync(file, processLine(pid));
+  } catch {
+    // The process runs, so a full disk must not make this a failed start.
   }
 }
 

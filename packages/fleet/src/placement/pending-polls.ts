@@ -1,6 +1,6 @@
 import type { StoredJob } from "@mesh/scheduler/control-plane";
 import type { NodeRecord } from "../db/tables.ts";
-import type { Fleet, Offers } from "../model/fleet.ts";
+import type { Fleet, PendingPolls } from "../model/fleet.ts";
 import { createStartRate, placeJobs } from "./place.ts";
 
 interface PendingPoll {
@@ -8,7 +8,7 @@ interface PendingPoll {
   readonly deliver: (jobs: readonly StoredJob[]) => void;
 }
 
-export function createOffers(fleet: Fleet, wake: () => void): Offers {
+export function createPendingPolls(fleet: Fleet, wake: () => void): PendingPolls {
   const { scheduler, settings } = fleet;
   const rate = createStartRate(settings.ceilings.startsPerSecond ?? Infinity);
   const polling = new Map<string, PendingPoll>();
