@@ -5,8 +5,10 @@ import { describeIssue } from "@mesh/input";
 import * as v from "valibot";
 import { parseDocument } from "yaml";
 
+const REFERENCE = "docs/reference/configuration.md";
+
 const text = v.pipe(v.string(), v.nonEmpty());
-const path = v.pipe(v.string(), v.startsWith("/"));
+const path = v.pipe(v.string(), v.startsWith("/", "must be an absolute path"));
 const seconds = v.pipe(v.number(), v.minValue(0));
 const whole = v.pipe(v.number(), v.safeInteger(), v.minValue(1));
 const id = v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(2 ** 31 - 1));
@@ -122,10 +124,11 @@ export function readHostConfig(
   const parsed = v.safeParse(hostFileSchema, withEnvironment(written, environment));
   if (!parsed.success) {
     const errors = parsed.issues.map(describeSetting);
+    const isIncomplete = errors.some((error) => /^(node|server):/.test(error));
     throw new StartError(
       "config.invalid",
       `invalid agent configuration: ${errors.join("; ")}`,
-      "set at least MESH_NODE and MESH_SERVER; see docs/reference/configuration.md",
+      `${isIncomplete ? "set at least MESH_NODE and MESH_SERVER; " : ""}see ${REFERENCE}`,
     );
   }
   const { server, engine, capacity, dataDir, ...rest } = parsed.output;
@@ -198,7 +201,7 @@ function readYaml(file: string): Readonly<Record<string, unknown>> {
   throw new StartError(
     "config.invalid",
     `the host file ${file} is invalid: ${reason ?? "expected a map"}`,
-    "use YAML or JSON; see docs/reference/configuration.md",
+    `use YAML or JSON; see ${REFERENCE}`,
   );
 }
 

@@ -102,8 +102,24 @@ const RULES: readonly Rule[] = [
   },
 ];
 
-function pathWarnings({ command }: CronCommand, to: Destination): readonly string[] {
-  const uncovered = pathsOfCommand(command).filter(
+/** The line with the values of its settings in place of their variables. */
+function withSettings({ command, environment }: CronCommand): string {
+  return command
+    .slice(0, 10_000)
+    .replace(/\$\{(\w+)\}|\$(\w+)/g, (whole, braced?: string, plain?: string) => {
+      const name = braced ?? plain ?? "";
+      const isSet = name !== "PATH" && Object.hasOwn(environment, name);
+      return isSet ? (environment[name] as string).slice(0, 500) : whole;
+    });
+}
+
+/** The root folder as an argument, and a path that leaves the working directory. */
+const OUTSIDE = /(?<=[\s="'])(?:\/|\.\.(?:\/[^\s;&|"']*)?)(?=[\s;&|"']|$)/g;
+
+function pathWarnings(line: CronCommand, to: Destination): readonly string[] {
+  const command = withSettings(line);
+  const outside = to.imageGiven ? (` ${command}`.match(OUTSIDE) ?? []) : [];
+  const uncovered = [...new Set([...pathsOfCommand(command), ...outside])].filter(
     (path) => !to.folders?.some(({ target }) => isWithin(path, target)),
   );
   if (uncovered.length === 0) return [];

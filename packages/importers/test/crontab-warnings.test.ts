@@ -100,3 +100,17 @@ describe("the warnings about a crontab line", () => {
     },
   );
 });
+
+it.each([
+  ["tar czf /srv/a.tgz $SRC", "SRC=/etc", "/etc"],
+  [`echo data >\${DEST}/out`, "DEST=/tmp", "/tmp/out"],
+  ["tar czf /srv/a.tgz -C / etc", "", "/"],
+  ["cd /srv && tar czf a.tgz ../photos", "", "../photos"],
+  ["tar czf /srv/a.tgz /srv/../etc", "", "/etc"],
+])("in an image, %s after %j reaches outside its folders", (command, settings, path) => {
+  expect(warnings(command, inImage, settings)).toContain(`no --folder covers ${path}:`);
+});
+
+it("a setting that names a mounted folder is covered", () => {
+  expect(warnings("tar czf $DEST/a.tgz /srv/b", inImage, "DEST=/srv")).not.toContain("covers");
+});

@@ -52,7 +52,7 @@ export function addGetCommand(program: Command, s: Surroundings): void {
     .description(`List ${listed.join(", ")}`)
     .argument("<what>", listed.join(" | "))
     .argument("[name...]", "only the jobs, cronjobs, modules, nodes or claims with these names")
-    .option("--schedule <name>", "only runs of this CronJob")
+    .option("--schedule <name>", "only runs of this CronJob, or of module/container")
     .option("--module <name>", "only runs of this module's containers")
     .option("--failed", "only Jobs or runs that failed", false)
     .option(
@@ -202,7 +202,11 @@ async function listResource(
  * so one is filtered by only when it was asked for, or when a CronJob is meant.
  */
 async function listRuns(context: Context, options: GetOptions, limit: number): Promise<void> {
-  const { schedule, module, failed, missed } = options;
+  const { failed, missed } = options;
+  // The list names a scheduled container as module/container.
+  const [, owner, container] = /^([^/]+)\/(.+)$/.exec(options.schedule ?? "") ?? [];
+  const isContainer = container !== undefined && options.module === undefined;
+  const { schedule, module } = isContainer ? { schedule: undefined, module: owner } : options;
   const only = [failed && "failed", missed && "missed"].filter(Boolean).join(",");
   const filter = { ...(only !== "" && { only: only as "failed" }), ...sinceOf(context, options) };
   const inNamespace = context.namespaceGiven || schedule !== undefined;
@@ -210,6 +214,7 @@ async function listRuns(context: Context, options: GetOptions, limit: number): P
     ...(inNamespace && module === undefined ? { namespace: context.namespace } : {}),
     schedule,
     module,
+    ...(isContainer && { container }),
   };
   const runs = await context.client.runs({ ...of, ...filter, limit: limit + 1 });
   const again =

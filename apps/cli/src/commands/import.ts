@@ -63,9 +63,12 @@ function addCrontab(group: Command, s: Surroundings): void {
         path,
         userColumn: options.system,
       });
-      await reportImport(context, options, { entries, file, text, timeZone, before: "CRON START" });
+      const source = { file, text, timeZone, needsImage: options.image !== undefined };
+      await reportImport(context, options, { ...source, entries, before: "CRON START" });
     });
 }
+
+const OFELIA = { before: "OFELIA START", needsImage: true };
 
 function addCompose(group: Command, s: Surroundings): void {
   withOfelia(group.command("compose"))
@@ -78,7 +81,7 @@ function addCompose(group: Command, s: Surroundings): void {
       const { importCompose } = await import("@mesh/importers");
       const { text, compose, directory } = await readCompose(file, s);
       const imported = importCompose(compose, { ...ofeliaOptionsOf(options, s), directory });
-      await reportImport(context, options, { ...imported, file, text, before: "OFELIA START" });
+      await reportImport(context, options, { ...imported, file, text, ...OFELIA });
     });
 }
 
@@ -98,7 +101,7 @@ function addOfelia(group: Command, s: Surroundings): void {
       const text = await readSource(file, "ofelia", s);
       const { compose, directory } = options.compose ? await readCompose(options.compose, s) : {};
       const imported = importOfelia(text, compose, { ...ofeliaOptionsOf(options, s), directory });
-      await reportImport(context, options, { ...imported, file, text, before: "OFELIA START" });
+      await reportImport(context, options, { ...imported, file, text, ...OFELIA });
     });
 }
 

@@ -165,6 +165,8 @@ describe("a scheduled container", () => {
       `  2026-10-13T03:00:00Z on n1: skipped, because a run was active (${runId})`,
       `  ${failure}`,
     ]);
+    expect((await cli("get runs --schedule shop/sweep")).out).toMatch(/skipped.*failed/s);
+    expect((await cli("get runs --schedule shop/poll")).out).not.toContain("sweep");
     expect((await cli(`why ${runId}`)).out).toBe(`shop/sweep at ${failure}`);
     expect((await cli("why shop")).out).toMatch(/^shop\/poll .*\n {2}no occurrence has been/m);
   });

@@ -43,6 +43,11 @@ describe("a crontab with --folder", () => {
     expect(ran.err).not.toContain("warning");
   });
 
+  it("says that a raw-exec node would ignore the image, unless nodes are selected", async () => {
+    expect((await crontab("--folder /srv")).err).toContain("without their image");
+    expect((await crontab("--folder /srv --on host=a")).err).not.toContain("without their image");
+  });
+
   it("warns about a path that none covers", async () => {
     const { err } = await crontab("--folder /srv/photos --folder /var/back");
     expect(err).toContain("warning: line 1: no --folder covers /var/backups/photos/all.tgz:");

@@ -4,7 +4,7 @@ import type { Capacity, PlacementConstraint } from "@mesh/placement";
 import type { JobTemplate } from "@mesh/scheduler";
 import { newStoredJob, type StoredJob, type WorkSpec } from "@mesh/scheduler/control-plane";
 import { CURRENT_AGENT, requestOf, unsupportedFields } from "./agent-features.ts";
-import { needsOf } from "./needs.ts";
+import { needsOf, withImpliedNeeds } from "./needs.ts";
 
 /** What a task needs from its node. Tasks with equal demands are one kind of work. */
 export interface Demand {
@@ -134,7 +134,7 @@ export function demandOf(kind: string): Demand {
   const demand: Demand = {
     namespace,
     request: { cpuMillicores, memoryBytes },
-    needs: placement.flatMap(([key, , value]) => (key === NEED_KEY ? value : [])),
+    needs: withImpliedNeeds(placement.flatMap(([key, , need]) => (key === NEED_KEY ? need : []))),
     placement: placement
       .filter(([key]) => key !== NEED_KEY)
       .map(([key, is, value]) => ({

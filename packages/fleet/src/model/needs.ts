@@ -5,8 +5,10 @@ import type { NodeView } from "@mesh/protocol";
 
 type Asked = Pick<JobSpec, "hostFolders" | "networks">;
 
+const WRITE_ACCESS = "write access to ";
+
 const folderOffer = (name: string, isWritable: boolean): string =>
-  `${isWritable ? "write access to " : ""}folder ${name}`;
+  `${isWritable ? WRITE_ACCESS : ""}folder ${name}`;
 
 /** What a node must offer to run the Job, in the words that explain a wait. */
 export function needsOf({ hostFolders = [], networks = [] }: Asked): string[] {
@@ -15,6 +17,11 @@ export function needsOf({ hostFolders = [], networks = [] }: Asked): string[] {
     ...networks.map((name) => `network ${name}`),
   ];
   return [...new Set(needs)].sort();
+}
+
+/** Adds each writable folder as a plain one first, so that a wait names the simpler cause. */
+export function withImpliedNeeds(needs: readonly string[]): readonly string[] {
+  return [...new Set([...needs.map((need) => need.replace(WRITE_ACCESS, "")), ...needs])];
 }
 
 /** The needs that a node with these offers meets. */

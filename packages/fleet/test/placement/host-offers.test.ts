@@ -44,7 +44,11 @@ it.each([
 
 it.each([
   [{ hostFolders: [folder("music", true)] }, "2 nodes: 2 do not offer folder music"],
-  [{ hostFolders: [folder("photos")] }, "2 nodes: 2 do not offer write access to folder photos"],
+  [
+    { hostFolders: [folder("photos")] },
+    "2 nodes: 1 does not offer folder photos, 1 does not offer write access to folder photos",
+  ],
+  [{ hostFolders: [folder("music")] }, "2 nodes: 2 do not offer folder music"],
   [{ networks: ["cache"] }, "2 nodes: 2 do not offer network cache"],
 ])("a Job with %j waits: %s", async (spec, reason) => {
   const { b, create, why } = await fleetWithOffers();
