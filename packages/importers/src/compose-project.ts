@@ -2,8 +2,7 @@
 // volumes, and the engine's names for networks.
 import { isPlainMap } from "@mesh/input";
 import { normalizeMountPath } from "@mesh/kubernetes";
-import type { Service } from "./compose-service.ts";
-import { flagOf, otherFields, textOf, valueAt } from "./compose-values.ts";
+import { flagOf, otherFields, type Service, textOf, valueAt } from "./compose-values.ts";
 import type { Taken } from "./entry.ts";
 
 /** A compose file, and where it is. */

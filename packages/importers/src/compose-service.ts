@@ -1,12 +1,9 @@
 import { type JobTemplate, safeParseQuantity } from "@mesh/declaration";
 import { isPlainMap } from "@mesh/input";
 import { takeNetworks } from "./compose-project.ts";
-import { otherFields, pairsOf, textOf, valueAt } from "./compose-values.ts";
+import { otherFields, pairsOf, type Service, textOf, valueAt } from "./compose-values.ts";
 import { takeVolumes, type VolumeContext } from "./compose-volumes.ts";
 import type { Taken } from "./entry.ts";
-
-/** A service of a compose file, as it was read. */
-export type Service = Readonly<Record<string, unknown>>;
 
 /** Where a service can give each amount, by precedence, and what a Job requests by default. */
 const AMOUNTS = {

@@ -1,5 +1,8 @@
 import { isPlainMap } from "@mesh/input";
 
+/** A service of a compose file, as it was read. */
+export type Service = Readonly<Record<string, unknown>>;
+
 /** The strings of a map, or a list of `name=value`, as compose allows for labels and variables. */
 export function pairsOf(value: unknown): ReadonlyMap<string, string | undefined> {
   const pairs = isPlainMap(value)

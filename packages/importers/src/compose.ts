@@ -1,8 +1,7 @@
 import { admitTimeZone } from "@mesh/cron";
 import type { CronJobManifest, Diagnostic, JobTemplate } from "@mesh/declaration";
 import { isPlainMap } from "@mesh/input";
-import type { Service } from "./compose-service.ts";
-import { flagOf, otherFields, pairsOf, unescaped } from "./compose-values.ts";
+import { flagOf, otherFields, pairsOf, type Service, unescaped } from "./compose-values.ts";
 import { createClaimNames } from "./compose-volumes.ts";
 import { checked, type Entry, type ImportOptions, USER_NOTE, warningEntry } from "./entry.ts";
 import { createNames } from "./names.ts";

@@ -1,6 +1,5 @@
 // What a compose file says about Ofelia itself: its jobs, its time zone and its other sources.
-import type { Service } from "./compose-service.ts";
-import { pairsOf, valueAt, wordsOf } from "./compose-values.ts";
+import { pairsOf, type Service, valueAt, wordsOf } from "./compose-values.ts";
 import { isZoneMount, mountsOf } from "./compose-volumes.ts";
 
 export type Services = ReadonlyMap<string, Service>;

@@ -1,12 +1,6 @@
 import { takeEngineNetwork } from "./compose-project.ts";
-import {
-  combine,
-  resourcesOf,
-  type Service,
-  takeService,
-  takeVariables,
-} from "./compose-service.ts";
-import { flagOf, jsonOr, wordsOf } from "./compose-values.ts";
+import { combine, resourcesOf, takeService, takeVariables } from "./compose-service.ts";
+import { flagOf, jsonOr, type Service, wordsOf } from "./compose-values.ts";
 import { takeVolumes, type VolumeContext } from "./compose-volumes.ts";
 import type { Taken } from "./entry.ts";
 import type { OfeliaJob, Services } from "./ofelia-setup.ts";

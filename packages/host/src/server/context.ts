@@ -1,9 +1,15 @@
-import type { Lease, MeshClient, NodeStatus, PollAnswer, RegisterRequest } from "@mesh/protocol";
+import type {
+  HeartbeatRequest,
+  Lease,
+  MeshClient,
+  NodeStatus,
+  PollAnswer,
+  RegisterRequest,
+} from "@mesh/protocol";
 import type { Grant, Journal } from "../journal/journal.ts";
 import type { Clock } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
 import type { WakeSignal } from "../runtime/wake-signal.ts";
-import type { ClaimDeletions } from "../tasks/claim-deletions.ts";
 
 /** The calls that an agent repeats. */
 export type AgentClient = Pick<
@@ -29,7 +35,11 @@ export interface LinkContext {
   readonly generation: () => number;
   /** Tasks that the server has asked to stop, and whose end it does not know yet. */
   readonly stopping: () => readonly string[];
-  readonly deletions: ClaimDeletions;
+  /** The claims that the server wants deleted, and the results to send back. */
+  readonly deletions: {
+    take(deletions: NonNullable<Lease["deleteClaims"]>): void;
+    results(): HeartbeatRequest["deletedClaims"];
+  };
   readonly onLease: (grant: Grant) => void;
   /** Takes the runs whose end the server does not know. */
   readonly onOpenRuns: (runs: NonNullable<Lease["openRuns"]>) => void;
