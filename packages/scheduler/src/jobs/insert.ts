@@ -136,6 +136,7 @@ async function insertWithKeys(
   const repeated = new Map<JobRecord, Enqueued>();
   // Without dependencies nothing is awaited before the insert, as a synchronous transaction needs.
   const hasDependencies = requests.some(isBlocked);
+  if (hasDependencies && tx.holdOutcomes) await tx.holdOutcomes();
   if (hasDependencies || freesIdsFirst(runtime, requests, context)) {
     await findExisting(requests, finders.slice(0, 1), new Set(), repeated);
   }

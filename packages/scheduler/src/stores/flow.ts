@@ -121,6 +121,11 @@ export interface FlowTransaction {
    * Absent where only one transaction runs at a time.
    */
   lockKeys?(names: readonly string[]): Promise<void>;
+  /**
+   * Keeps retention from deleting the Jobs that end from now until the commit. Absent where only
+   * one transaction runs at a time.
+   */
+  holdOutcomes?(): Promise<void>;
   /** Like `Store.saveJobs`, for finished Jobs of no schedule. */
   save?(writes: readonly JobWrite[]): Promise<readonly JobKey[]>;
   /** Returns the Jobs that were stored: those whose id and unique key were both free. */

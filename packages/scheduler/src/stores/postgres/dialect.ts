@@ -1,5 +1,5 @@
 import type { Columns } from "../database.ts";
-import type { CensusSql, Listing, SqlDialect } from "../sql/dialect.ts";
+import type { CensusSql, Listing, OutcomeHold, SqlDialect } from "../sql/dialect.ts";
 import { JOB_INSERT, WORK } from "../sql/job-rows.ts";
 import { where } from "../sql/lists.ts";
 
@@ -20,6 +20,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     workerFlags: ["skips_reserved"],
     rowLock: (clause) => clause,
     isRowLocked: IS_ROW_LOCKED,
+    outcomeHold: outcomeHoldOf(jobs),
     indexedBy: () => "",
     among: (query) => `= any(array(${query}))`,
     jsonValues: (parameter) => `json_array_elements_text(${parameter}::text::json)`,
@@ -134,5 +135,24 @@ function census(jobs: string): CensusSql {
       tablesample system (least(100, 100.0 * $1 / (1 + pg_relation_size('${jobs}') / 8192)))
       repeatable (0)
       where status = 'pending'`,
+  };
+}
+
+/**
+ * A hold is a shared advisory lock whose second key is the oldest transaction id that its snapshot
+ * may not see. A Job that ends unseen by it is written under that id or a later one.
+ */
+export function outcomeHoldOf(jobs: string): OutcomeHold {
+  const table = `'${jobs}'::text::regclass::oid`;
+  const holds = `select objid::text::xid as hold
+    from pg_locks
+    where locktype = 'advisory' and classid = ${table} and objsubid = 2 and mode = 'ShareLock'
+      and database = (select oid from pg_database where datname = current_database())`;
+  return {
+    take: `select pg_advisory_xact_lock_shared(
+      ${table}::int, pg_snapshot_xmin(pg_current_snapshot())::text::bigint::bit(32)::int)`,
+    oldest: `select hold::text from (${holds}) held order by age(held.hold) desc limit 1`,
+    allows: (earlier = "null") => `coalesce(age(j.xmin) > (
+      select max(age(hold)) from (${holds} union all select ${earlier}::text::xid) held), true)`,
   };
 }

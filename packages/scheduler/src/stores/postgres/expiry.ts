@@ -3,6 +3,7 @@ import { INDEX_ORDER, keptValues } from "../sql/builder.ts";
 import type { ExpiryDriver } from "../sql/dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import { START } from "./cursors.ts";
+import { outcomeHoldOf } from "./dialect.ts";
 import { sqlStateOf } from "./errors.ts";
 
 /** Large Jobs end a page early, so that it stays far below the statement timeout. */
@@ -15,6 +16,7 @@ const UNREADABLE = /^(22...|54001)$/;
 /** Deletes a page of expired Jobs in one statement, in one process at a time. */
 export function postgresExpiry(database: Database, isClockReal: boolean): ExpiryDriver {
   const text = deleteExpiredStatement(database, isClockReal);
+  const { oldest } = outcomeHoldOf(database.table("jobs"));
   const lockName = `mesh-retention:${database.table("jobs")}`;
   // Each page of a backlog continues where the last one ended, because an old snapshot keeps the
   // deleted rows in the index. The next backlog is read from the start.
@@ -23,7 +25,10 @@ export function postgresExpiry(database: Database, isClockReal: boolean): Expiry
     const from = cursor;
     cursor = START;
     try {
-      const rows = await database.run(text, [now, from, limit, lockName, ...keptValues(kept)]);
+      // Read first: a holder that commits after the deletion's snapshot leaves no trace in it.
+      const [{ hold = null } = {}] = await database.run(oldest, []);
+      const values = [now, from, limit, lockName, ...keptValues(kept), hold];
+      const rows = await database.run(text, values);
       const hasMore = rows[0]?.has_more === true;
       if (hasMore) cursor = Number(rows[0]?.next_from ?? START);
       return {
@@ -40,10 +45,10 @@ export function postgresExpiry(database: Database, isClockReal: boolean): Expiry
 }
 
 /**
- * $1 is now, $2 the cursor, $3 the limit, $4 the name of the lock, $5 to $7 the `keptValues`. It
- * has the effect of `expiryOf` and `removal` in model/writes.ts. Related rows are found for each
- * deleted Job, in an order that only the intended index has, so that stale statistics cannot change
- * the plan.
+ * $1 is now, $2 the cursor, $3 the limit, $4 the name of the lock, $5 to $7 the `keptValues`, $8
+ * the oldest hold. It has the effect of `expiryOf` and `removal` in model/writes.ts. Related rows
+ * are found for each deleted Job, in an order that only the intended index has, so that stale
+ * statistics cannot change the plan.
  */
 function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): string {
   // This process may not have noticed yet that the clock was set back.
@@ -61,6 +66,7 @@ function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): strin
           + coalesce(octet_length(result), 0) as bytes
       from ${jobs} j
       where wake_at between $2 and ${now} and ${IS_FINISHED} and (select is_locked from turn)
+        and ${outcomeHoldOf(jobs).allows("$8")}
       order by wake_at
       limit $3
       for update skip locked),

@@ -28,6 +28,8 @@ export interface SqlDialect extends Dialect {
   rowLock(clause: string): string;
   /** Whether an open transaction has locked the row `c`. Absent where no row is ever locked. */
   readonly isRowLocked?: string;
+  /** Absent where an open transaction keeps all others from deleting. */
+  readonly outcomeHold?: OutcomeHold;
   /** Follows a table to name the index that a planner without statistics must use. */
   indexedBy(index: string): string;
   /** Follows a value to test whether `query` returns it. */
@@ -41,6 +43,19 @@ export interface SqlDialect extends Dialect {
   readonly insertion: Insertion;
   readonly listing: Listing;
   readonly census: CensusSql;
+}
+
+/**
+ * No deletion sees the dependencies that an open transaction has written. So that transaction holds
+ * back the retention of all Jobs that end while it is open.
+ */
+export interface OutcomeHold {
+  /** Takes a hold until commit. It waits for nothing. */
+  readonly take: string;
+  /** A query for the oldest hold, as the column `hold`. */
+  readonly oldest: string;
+  /** Whether no hold keeps the finished Job `j`, nor the one in `earlier`, which may have ended. */
+  allows(earlier?: string): string;
 }
 
 /** The parts of the statement that inserts a batch of Jobs `i`. */

@@ -124,6 +124,7 @@ interface EnqueueContext {
 /** The operations of a `FlowTransaction` that concern ids and keys. */
 function enqueueOperations(send: Run, context: EnqueueContext) {
   const { database, driver, sql, ofJobs, works, transaction, kept } = context;
+  const { outcomeHold } = database;
   const noteWritten = (jobs: readonly JobRecord[], rows: readonly Row[]): readonly JobKey[] => {
     const keys = rows as unknown as readonly JobKey[];
     if (keys.length > 0) for (const job of jobs) works.add(job.work);
@@ -167,6 +168,7 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
       const rows = await send(sql.successors, [keyRows(jobs)]);
       return rows.filter(({ laterId }) => laterId !== null) as never;
     },
+    ...(outcomeHold && { holdOutcomes: async () => void (await send(outcomeHold.take, [])) }),
     ...(database.isShared && {
       async lockKeys(names) {
         const rows = { columns: KEY_LOCK, items: names.map((name) => ({ name })) };

@@ -51,7 +51,7 @@ export function listMethods(database: SqlDatabase) {
   } satisfies Partial<Store>;
 }
 
-export function listStatements({ table, rows }: SqlDialect) {
+export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
   /** The ledger has a failure at once, but a success only when its Job is deleted. */
   const hasSucceeded = `coalesce(l.final_status, '') <> 'failed' and 'succeeded' = coalesce(
     (select j.status from ${table("jobs")} j where j.namespace = o.namespace and j.id = l.job_id),
@@ -69,7 +69,7 @@ export function listStatements({ table, rows }: SqlDialect) {
     listOldRuns: `select ${JOB_COLUMNS}
       from ${table("jobs")} j
       where schedule_uid = $1 and (case when status = 'succeeded' then 1 else 0 end) = $2
-        and ${IS_FINISHED} and not ${IS_CLAIMED}
+        and ${IS_FINISHED} and not ${IS_CLAIMED} and ${outcomeHold?.allows() ?? "true"}
       order by created_at desc, id desc
       limit $3 offset $4
       ${INDEX_ORDER}`,

@@ -43,7 +43,7 @@ export function retentionMethods(
   } satisfies Partial<Store>;
 }
 
-function retentionStatements({ table, skipLocked, indexedBy }: SqlDialect) {
+function retentionStatements({ table, skipLocked, indexedBy, outcomeHold }: SqlDialect) {
   const jobs = table("jobs");
   const schedules = table("schedules");
   const ledger = table("ledger");
@@ -61,7 +61,7 @@ function retentionStatements({ table, skipLocked, indexedBy }: SqlDialect) {
 
       expiries: `select ${JOB_COLUMNS}
         from ${jobs} j ${indexedBy("jobs_wake")}
-        where wake_at <= $1 and ${IS_FINISHED}
+        where wake_at <= $1 and ${IS_FINISHED} and ${outcomeHold?.allows() ?? "true"}
         order by wake_at
         limit $2 ${INDEX_ORDER}`,
     },

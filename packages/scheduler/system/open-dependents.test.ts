@@ -1,0 +1,62 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import { passTime } from "../src/jobs/maintenance.ts";
+import { runtimeOf } from "../src/service/runtime.ts";
+import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
+
+async function openTransaction(isolation: string) {
+  const { newPool, newScheduler } = postgresFixture();
+  const { scheduler, store } = newScheduler(newPool());
+  const transaction = await newPool().connect();
+  onTestFinished(() => transaction.release(true));
+  await scheduler.jobs();
+  await transaction.query(`begin isolation level ${isolation}`);
+  const expire = () => passTime(runtimeOf({ store, onEvent() {} }));
+  const ids = async () => (await scheduler.jobs()).items.map(({ id }) => id).sort();
+  return { scheduler, store, transaction, expire, ids };
+}
+
+const brief = { work: "mail", ttlSecondsAfterFinished: 0 } as const;
+
+describe.skipIf(!serverUrl)("a dependency that ends while its dependent is uncommitted", () => {
+  it.each(["read committed", "repeatable read"])("is kept for it under %s", async (isolation) => {
+    const { scheduler, store, transaction, expire, ids } = await openTransaction(isolation);
+    await scheduler.enqueue({ ...brief, id: "earlier" });
+    await scheduler.runDue();
+    await scheduler.enqueue({ ...brief, id: "first" });
+    await scheduler.enqueue({ work: "mail", id: "second", after: ["first"] }, { transaction });
+    expect((await scheduler.runDue()).count).toBe(1);
+    await expire();
+    // A wrapper of the store deletes through other statements.
+    const saveJobs: typeof store.saveJobs = (writes) => store.saveJobs(writes);
+    await passTime(runtimeOf({ store: { ...store, saveJobs }, onEvent() {} }));
+    expect(await ids()).toContain("first");
+
+    await transaction.query("commit");
+    await expire();
+    await scheduler.runDue();
+    expect(await ids()).toEqual(["second"]);
+    expect((await scheduler.job("second"))?.status).toBe("succeeded");
+  });
+
+  it("is kept beyond the history limit of its schedule", async () => {
+    const { scheduler, transaction } = await openTransaction("read committed");
+    const jobTemplate = { work: "mail" };
+    const schedule = "0 0 1 1 *";
+    await scheduler.apply({ name: "s", schedule, successfulJobsHistoryLimit: 0, jobTemplate });
+    const id = await scheduler.trigger("s");
+    await scheduler.enqueue({ work: "mail", id: "second", after: [id] }, { transaction });
+    await scheduler.runDue();
+    await transaction.query("commit");
+    await scheduler.runDue();
+    expect((await scheduler.job("second"))?.status).toBe("succeeded");
+  });
+
+  it("is not kept for a transaction that enqueued without dependencies", async () => {
+    const { scheduler, transaction, expire, ids } = await openTransaction("read committed");
+    await scheduler.enqueue({ ...brief, id: "first" });
+    await scheduler.enqueue({ work: "mail" }, { transaction });
+    await scheduler.runDue();
+    await expire();
+    expect(await ids()).toEqual([]);
+  });
+});
