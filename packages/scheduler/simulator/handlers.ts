@@ -1,5 +1,12 @@
 import { engineZones } from "@mesh/cron";
-import type { FailedJob, JobContext, Middleware, SchedulerOptions } from "../src/index.ts";
+import type {
+  EndedAttempt,
+  FailedAttempt,
+  FailedJob,
+  JobContext,
+  Middleware,
+  SchedulerOptions,
+} from "../src/index.ts";
 import type { Transaction } from "./databases.ts";
 import { type Attempt, type Journal, runIdOf } from "./journal.ts";
 import type { Process } from "./process.ts";
@@ -28,16 +35,26 @@ export function serviceOf({ work, queues, middleware, zones, keepDays }: Release
     hookCalls.push({ runId: runIdOf(namespace, id), key });
     if (isFirst) throw new Error("the hook is down");
   };
-  const entries = Object.entries(work).map(([name, { input, middleware, onFailed, ...limits }]) => [
-    name,
-    {
-      ...limits,
-      handler,
-      input: input && anyInput,
-      middleware: middleware && [wrapErrors],
-      onFailed: onFailed && report,
-    },
-  ]);
+  const noteSuccess = ({ namespace, id }: EndedAttempt): void => {
+    host.journal.successCalls.push(runIdOf(namespace, id));
+  };
+  const noteError = ({ namespace, id, willRetry }: FailedAttempt): void => {
+    host.journal.errorCalls.push({ runId: runIdOf(namespace, id), willRetry });
+  };
+  const entries = Object.entries(work).map(
+    ([name, { input, middleware, onSucceeded, onError, onFailed, ...limits }]) => [
+      name,
+      {
+        ...limits,
+        handler,
+        input: input && anyInput,
+        middleware: middleware && [wrapErrors],
+        onSucceeded: onSucceeded && noteSuccess,
+        onError: onError && noteError,
+        onFailed: onFailed && report,
+      },
+    ],
+  );
   return {
     work: Object.fromEntries(entries),
     middleware: middleware && [wrapErrors],
@@ -85,7 +102,7 @@ async function attempt(context: JobContext<Input>, host: Host): Promise<unknown>
     entry.outcome = behaviour.end === "snooze" ? "snoozed" : "returned";
     return result;
   } catch (error) {
-    entry.outcome = behaviour.end === "snoozeInStep" ? "snoozed" : "threw";
+    entry.outcome = behaviour.end === "snoozeInStep" || entry.isDelayed ? "snoozed" : "threw";
     throw error;
   } finally {
     entry.to = Math.min(entry.to, now());
@@ -99,12 +116,28 @@ async function behave(
   entry: Attempt,
 ): Promise<unknown> {
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => process.after(ms, resolve));
-  const charge = (): Promise<unknown> =>
-    context.step("charge", async () => {
-      entry.step = { from: now(), to: Infinity };
-      await sleep(STEP_MS);
-      entry.step.to = now();
-    });
+  const run = async (): Promise<void> => {
+    entry.step = { from: now(), to: Infinity };
+    await sleep(STEP_MS);
+    entry.step.to = now();
+  };
+  const charge = async (): Promise<unknown> => {
+    // Beside a delayed step, the rest of the handler would outlast its attempt.
+    if (behaviour.stepOption === "delaySeconds" && behaviour.step === "before") {
+      const delay = context.step("delay", () => undefined, { delaySeconds: SNOOZE_SECONDS });
+      await delay.catch((error: Error) => {
+        entry.isDelayed = /snoozed/.test(error.message);
+        throw error;
+      });
+    }
+    if (behaviour.stepOption === "key") {
+      const count = (): void => {
+        entry.keyedRuns = (entry.keyedRuns ?? 0) + 1;
+      };
+      await Promise.all(["k", "k"].map((key) => context.step("mail", count, { key })));
+    }
+    return context.step("charge", run);
+  };
   async function finish(): Promise<unknown> {
     if (behaviour.reports) context.progress({ done: 1 });
     if (behaviour.reports) context.log("working");

@@ -31,6 +31,10 @@ export interface Attempt extends Span {
   abortCode?: string;
   /** When the function of its step began and returned, if it ran. */
   step?: Span;
+  /** A step with a delay has snoozed it. */
+  isDelayed?: boolean;
+  /** How often it ran the function of its step with a key. */
+  keyedRuns?: number;
 }
 
 export interface Call extends Span {
@@ -60,6 +64,9 @@ export interface Fault extends Span {
 
 export interface Journal {
   readonly attempts: Attempt[];
+  /** The Jobs for which `onSucceeded` was called. */
+  readonly successCalls: string[];
+  readonly errorCalls: { readonly runId: string; readonly willRetry: boolean }[];
   /** The calls of `onFailed`, each with the `idempotencyKey` of its failure. */
   readonly hookCalls: { readonly runId: string; readonly key: string }[];
   readonly calls: Call[];
@@ -88,6 +95,8 @@ export interface Journal {
 
 export const newJournal = (): Journal => ({
   attempts: [],
+  successCalls: [],
+  errorCalls: [],
   hookCalls: [],
   calls: [],
   requests: new Map(),

@@ -134,6 +134,9 @@ function* retries(journal: Journal): Iterable<string> {
 
 /** A step that has finished does not run again. */
 function* steps(journal: Journal): Iterable<string> {
+  for (const { runId, keyedRuns = 0 } of journal.attempts) {
+    if (keyedRuns > 1) yield `${runId} ran the step of one key ${keyedRuns} times`;
+  }
   const withStep = journal.attempts.filter(({ step }) => step !== undefined);
   for (const [first, next] of pairs(withStep, ({ job }) => job)) {
     if (!isExcused(journal, first, next)) yield `a finished step of ${next.runId} ran again`;
@@ -153,14 +156,24 @@ function* snoozes(journal: Journal): Iterable<string> {
   }
 }
 
-/** `onFailed` is called for each failed Job until it returns, and for no other Job. */
+/**
+ * `onFailed` is called for each failed Job until it returns. Neither it nor `onError` without a
+ * retry is called for another Job.
+ */
 function* hooks(journal: Journal): Iterable<string> {
-  const { end, hookCalls, events, faults } = journal;
-  for (const { runId } of faults.length > 0 ? [] : hookCalls) {
+  const { end, errorCalls, hookCalls, events, faults } = journal;
+  for (const runId of journal.successCalls) {
+    const hasReturned = journal.attempts.some(
+      (one) => one.runId === runId && one.outcome === "returned",
+    );
+    if (!hasReturned) yield `onSucceeded was called for ${runId}, whose handler has not returned`;
+  }
+  const finalCalls = [...hookCalls, ...errorCalls.filter(({ willRetry }) => !willRetry)];
+  for (const { runId } of faults.length > 0 ? [] : finalCalls) {
     const hasFailed = events.some(
       (one) => one.type === "job.failed" && runIdOf(one.namespace ?? "", one.jobId ?? "") === runId,
     );
-    if (!hasFailed) yield `onFailed was called for ${runId}, which has not failed`;
+    if (!hasFailed) yield `a failure hook was called for ${runId}, which has not failed`;
   }
   if (wasCalled(journal, "cancelMany")) return;
   for (const { namespace, id, work, status } of end?.jobs ?? []) {

@@ -18,6 +18,8 @@ export interface Behaviour {
   readonly end?: "throw" | "exitCode" | "permanent" | "snooze" | "snoozeInStep" | "complete";
   /** The handler first runs a step, or runs it beside the rest of its work. */
   readonly step?: "before" | "beside";
+  /** That step has a key and is reached twice, or has a delay. */
+  readonly stepOption?: "key" | "delaySeconds";
   /** How long it keeps running after its signal was aborted. */
   readonly cleanUpMs?: number;
   readonly reports?: true;
@@ -47,7 +49,7 @@ type WithFlags<T, K extends keyof T> = Omit<T, K> & { readonly [Name in K]?: tru
 /** Its `input` is a schema that accepts any input, and its `middleware` wraps each error. */
 export type Definition = WithFlags<
   Omit<WorkDefinition, "handler">,
-  "input" | "middleware" | "onFailed"
+  "input" | "middleware" | "onSucceeded" | "onError" | "onFailed"
 >;
 
 /** The code that a machine runs. The options that are left out here are always set. */
@@ -60,6 +62,8 @@ export interface Release
   readonly work: Readonly<Partial<Record<"a" | "b", Definition>>>;
   /** It runs Jobs only in `runDue`, until the last step. */
   readonly isScript?: true;
+  /** It adds its handlers with `register`, once it has started. */
+  readonly registers?: true;
 }
 
 /** Stands for the option `transaction`, which only a run on PostgreSQL passes on. */
@@ -69,8 +73,8 @@ export interface TransactionPlan {
   readonly rollsBack?: true;
 }
 
-/** A deploy calls `start` and `stop`. */
-export type Method = Exclude<keyof Scheduler, "start" | "stop">;
+/** A deploy calls `start`, `register` and `stop`. */
+export type Method = Exclude<keyof Scheduler, "start" | "register" | "stop">;
 
 export type Action =
   /** `#2` stands for the id of the third Job, `#-1` for the newest, `#busy` for a running one. */

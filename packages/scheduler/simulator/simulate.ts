@@ -46,6 +46,8 @@ interface Service {
   readonly process: Process;
   readonly link: Link;
   readonly scheduler: Scheduler;
+  /** Adds the handlers of a release that registers them, once. */
+  readonly register: () => void;
   readonly transactions: Transaction[];
 }
 
@@ -171,8 +173,15 @@ function newService(world: World, { server, release, conditions }: Machine): Ser
   const id = journal.releases.push(release) - 1;
   const host = { process, id, journal, now: timeline.now, begin: database.begin && begin };
   const { leaseSeconds, graceSeconds, title, redact } = release;
-  const scheduler = process.library.createScheduler({
-    ...serviceOf(release, host),
+  const { work, queues, ...service } = serviceOf(release, host);
+  let isRegistered = !release.registers || release.isScript;
+  const register = (): void => {
+    if (!isRegistered) scheduler.register(work, { queues });
+    isRegistered = true;
+  };
+  const scheduler: Scheduler = process.library.createScheduler({
+    ...service,
+    ...(isRegistered && { work, queues }),
     store: link.store,
     leaseSeconds,
     graceSeconds,
@@ -180,11 +189,13 @@ function newService(world: World, { server, release, conditions }: Machine): Ser
     redact,
     authorize: () => true,
   });
-  return { host, process, link, scheduler, transactions };
+  return { host, process, link, scheduler, register, transactions };
 }
 
-const start = ({ scheduler }: Service, { concurrency, prefetch }: Release): Promise<void> =>
-  scheduler.start({ concurrency, prefetch });
+const start = (
+  { scheduler, register }: Service,
+  { concurrency, prefetch }: Release,
+): Promise<void> => scheduler.start({ concurrency, prefetch }).then(register);
 
 const callsOf = ({ host }: Service): readonly Call[] =>
   host.journal.calls.filter(({ process }) => process === host.id);

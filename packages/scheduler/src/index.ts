@@ -13,6 +13,7 @@ export type {
   TypedJobView,
 } from "./api/jobs.ts";
 export type { QueueCalls } from "./api/queues.ts";
+export type { RegisterCalls, Registered } from "./api/register.ts";
 export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts";
 export type { SyncCalls, Synced, SyncOptions } from "./api/sync.ts";
 export type { FinishedJob, JobId, WaitCalls, WaitOptions } from "./api/wait-for.ts";
@@ -29,13 +30,18 @@ export { isCallError, isStoreError, PermanentError, StoreError } from "./model/e
 export type { SchedulerEvent } from "./model/events.ts";
 export type {
   CompleteOptions,
+  EndedAttempt,
+  FailedAttempt,
   FailedJob,
   Handler,
   InputSchema,
   JobContext,
   JobHandlers,
   Middleware,
+  RegisterOptions,
   Snoozed,
+  StepOptions,
+  SucceededAttempt,
   WorkContext,
 } from "./model/handler.ts";
 export { defineWork, type JobDefaults, type WorkDefinition } from "./model/handler.ts";

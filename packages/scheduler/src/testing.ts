@@ -5,12 +5,14 @@ import { type FlowCalls, flowCalls, type QueuePauses } from "./api/flow.ts";
 import type { BatchCalls, DeleteCalls, JobCalls, ManageCalls, PromoteCalls } from "./api/jobs.ts";
 import { jobCalls, manageCalls } from "./api/jobs.ts";
 import { type QueueCalls, queueCalls } from "./api/queues.ts";
+import type { RegisterCalls } from "./api/register.ts";
 import { type ScheduleCalls, scheduleCalls } from "./api/schedules.ts";
 import { type SyncCalls, syncCalls } from "./api/sync.ts";
 import type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
 import { DEFAULT_WAIT_SECONDS, waitTimeout } from "./api/wait-for.ts";
 import { definitionsOf } from "./handlers/definitions.ts";
 import { type JobDetails, jobDetails } from "./inspect/views.ts";
+import { catchUpWithDefinitions } from "./jobs/late-defaults.ts";
 import { rangeError, unknownJob } from "./model/errors.ts";
 import type { SchedulerEvent } from "./model/events.ts";
 import type { JobHandlers } from "./model/handler.ts";
@@ -40,6 +42,7 @@ export interface TestScheduler<W extends JobHandlers>
     BatchCalls<W>,
     FlowCalls<W>,
     QueueCalls,
+    RegisterCalls<W>,
     WaitCalls {
   readonly now: Date;
   /** All emitted events, oldest first. */
@@ -95,27 +98,31 @@ export function createTestScheduler<W extends JobHandlers>(
   const { now: _, ...rest } = options;
   checkOptions({ ...rest, store });
   const definitions = definitionsOf(store, options.work, options.middleware, options.queues);
-  const base = runtimeOf({
-    ...options,
-    store,
-    onEvent(event) {
-      events.push(event);
-      return options.onEvent?.(event);
+  const runtime = runtimeOf(
+    {
+      ...options,
+      store,
+      onEvent(event) {
+        events.push(event);
+        return options.onEvent?.(event);
+      },
     },
-  });
-  const runtime: Runtime = { ...base, definitions };
+    definitions,
+  );
   const { handlers } = definitions;
   const worker = {
     id: "test",
     startedAt: now,
-    works: [...handlers.keys()],
     concurrency: 100,
     leaseMs: Infinity,
   };
-  const declared = Promise.all([
-    definitions.declare(runtime.emit),
-    presenceOf(store, worker).beat(),
-  ]);
+  const works = (): readonly string[] => [...handlers.keys()];
+  const declare = (): Promise<unknown> =>
+    Promise.all([
+      definitions.declare(runtime.emit),
+      presenceOf(store, { ...worker, works: works() }).beat(),
+    ]);
+  let declared = declare();
   const ready = (): Promise<Runtime> => declared.then(() => runtime);
   const runUntil = async (end: Instant, isDone?: () => Promise<boolean>): Promise<number> => {
     let count = 0;
@@ -127,14 +134,20 @@ export function createTestScheduler<W extends JobHandlers>(
     now = end;
     return count;
   };
-  return {
-    ...scheduleCalls(ready, [...handlers.keys()]),
+  const scheduler: TestScheduler<W> = {
+    ...scheduleCalls(ready, works),
     ...manageCalls(ready),
     ...syncCalls(ready),
     ...flowCalls<W>(ready),
     ...queueCalls(ready),
     ...jobCalls<W>(ready, () => undefined),
     events,
+    register(work, settings) {
+      definitions.register(work, settings);
+      const added = Object.keys(work);
+      declared = declared.then(() => catchUpWithDefinitions(runtime, added)).then(declare);
+      return scheduler as never;
+    },
     get now() {
       return new Date(now);
     },
@@ -163,4 +176,5 @@ export function createTestScheduler<W extends JobHandlers>(
       return { count: await runUntil(now), timedOut: false };
     },
   };
+  return scheduler;
 }

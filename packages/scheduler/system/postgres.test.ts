@@ -1,5 +1,6 @@
 import pg from "pg";
 import { postgresStore } from "../src/postgres.ts";
+import { adapterContract } from "../test/contracts/adapters.ts";
 import { assignmentContract } from "../test/contracts/assignments.ts";
 import { attentionContract } from "../test/contracts/attention.ts";
 import { enqueueManyContract, enqueueManyVolumeContract } from "../test/contracts/enqueue-many.ts";
@@ -47,6 +48,7 @@ manageVolumeContract("PostgreSQL", make);
 assignmentContract("PostgreSQL", make);
 phaseContract("PostgreSQL", make);
 handlerContract("PostgreSQL", make);
+adapterContract("PostgreSQL", make);
 handlerVolumeContract("PostgreSQL", make);
 attentionContract("PostgreSQL", make);
 scheduleContract("PostgreSQL", make);

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { type Instant, mapOf, numberFrom } from "@mesh/input";
+import { type Instant, mapOf } from "@mesh/input";
 import { currentTask, isLastAttempt } from "@mesh/jobs";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import type { JobContext, Snoozed } from "../model/handler.ts";
@@ -8,7 +8,7 @@ import { factsOf, readJob, type WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE, type JobRecord, type JobWrite } from "../model/records.ts";
 import { checkPart } from "../stores/optional.ts";
 import { check } from "../validation/input.ts";
-import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt.ts";
+import { type AttemptHandle, completeWithin, SNOOZE, snoozeSeconds } from "./attempt.ts";
 import { reporterOf } from "./progress.ts";
 import { stepsOf } from "./steps.ts";
 
@@ -54,7 +54,7 @@ function functionsOf(source: AttemptSource): Functions {
     return source.tools;
   };
   return {
-    step: (name, run) => tools().step(name, run),
+    step: (name, run, options) => tools().step(name, run, options),
     progress: (value) => tools().progress(value),
     log: (text) => tools().log(text),
     snooze: (options) => tools().snooze(options),
@@ -84,7 +84,7 @@ function inheritedFunctions(): object {
   return prototype;
 }
 
-const attemptNumber = (record: JobRecord): number =>
+export const attemptNumber = (record: JobRecord): number =>
   record.history === undefined ? 1 : currentTask(readJob(record)).restartCount + 1;
 
 /**
@@ -145,14 +145,19 @@ export interface Tools
 
 export const NOT_COMMITTED =
   "the handler called complete, but that call failed or its transaction was not committed";
-const snoozeShape = /* @__PURE__ */ mapOf({ seconds: /* @__PURE__ */ numberFrom(0, 366 * 86_400) });
+const snoozeShape = /* @__PURE__ */ mapOf({ seconds: snoozeSeconds });
 
 function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
   checkPart(handle.runtime.store, "jobData");
   const reporter = reporterOf(handle, attemptNumber);
   let snoozeUntil: Instant | undefined;
   let completing: Promise<JobWrite | undefined> | undefined;
-  const steps = stepsOf(handle, () => completing !== undefined);
+  const steps = stepsOf(handle, {
+    isCompleting: () => completing !== undefined,
+    snoozeUntil(at) {
+      snoozeUntil = Math.min(snoozeUntil ?? at, at);
+    },
+  });
   return {
     step: steps.step as Tools["step"],
     progress: reporter.progress,

@@ -1,7 +1,13 @@
 import { performance } from "node:perf_hooks";
 import { groupBy } from "../model/collections.ts";
 import { typeError } from "../model/errors.ts";
-import type { JobDefaults, JobHandlers, Middleware } from "../model/handler.ts";
+import type {
+  Handler,
+  InputSchema,
+  JobDefaults,
+  JobHandlers,
+  Middleware,
+} from "../model/handler.ts";
 import { decodeInput, encodeInput } from "../model/input.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Definitions } from "../runtime/context.ts";
@@ -9,6 +15,7 @@ import type { HandlerRecord } from "../stores/flow.ts";
 import { checkPart, partsOf } from "../stores/optional.ts";
 import { isUndeclared, queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
+import { checkRegistration } from "../validation/handlers.ts";
 import { checkInput } from "../validation/schema.ts";
 import {
   describeRecord,
@@ -26,6 +33,30 @@ const CACHE_MS = 1_000;
 /** The same for a handler that no worker has declared yet. */
 const UNKNOWN_CACHE_MS = 100;
 
+/** What a process declares, derived from its options `work` and `queues`. */
+interface Own {
+  readonly work: JobHandlers;
+  readonly queues: QueueLimits;
+  readonly records: readonly HandlerRecord[];
+  readonly hooks: ReadonlySet<string>;
+  readonly schemas: ReadonlyMap<string, InputSchema | undefined>;
+  readonly defaults: ReadonlyMap<string, JobDefaults | undefined>;
+}
+
+function ownOf(store: Store, work: JobHandlers, queues: QueueLimits): Own {
+  const definitions = withFailureHooks(work).map(
+    ([name, given]) =>
+      [name, typeof given === "function" ? { handler: given, input: undefined } : given] as const,
+  );
+  const records = ownRecords(definitions, queues);
+  if (records.some(({ limits }) => limits)) checkPart(store, "flow");
+  if (records.some(({ queue }) => queue)) checkPart(store, "sharedQueues");
+  const hooks = worksWithHook(records);
+  if (hooks.size > 0) checkPart(store, "storesFollowUps");
+  const schemas = new Map(definitions.map(([name, { input }]) => [name, input]));
+  return { work, queues, records, hooks, schemas, defaults: defaultsByWork(records) };
+}
+
 export function definitionsOf(
   store: Store,
   work: JobHandlers = {},
@@ -34,22 +65,18 @@ export function definitionsOf(
 ): Definitions {
   const { now } = store;
   const { flow } = partsOf(store);
-  const entries = withFailureHooks(work);
-  const definitions = entries.map(
-    ([name, given]) =>
-      [name, typeof given === "function" ? { handler: given, input: undefined } : given] as const,
-  );
-  const records = ownRecords(definitions, queues);
-  if (records.some(({ limits }) => limits)) checkPart(store, "flow");
-  if (records.some(({ queue }) => queue)) checkPart(store, "sharedQueues");
-  const ownHooks = worksWithHook(records);
-  if (ownHooks.size > 0) checkPart(store, "storesFollowUps");
-  let storedHooks: typeof ownHooks = new Set();
-  const schemas = new Map(definitions.map(([name, { input }]) => [name, input]));
-  const own = defaultsByWork(records);
-  let stored: typeof own = new Map();
-  let directory = queueDirectory(records);
-  let queueNames = handlersByQueueName(records);
+  let own = ownOf(store, { ...work }, queues);
+  const handlers = new Map<string, Handler>();
+  const compose = (added: JobHandlers): void => {
+    for (const [name, given] of withFailureHooks(added)) {
+      handlers.set(name, composeHandler(given, middleware));
+    }
+  };
+  compose(work);
+  let storedHooks: Own["hooks"] = new Set();
+  let stored: Own["defaults"] = new Map();
+  let directory = queueDirectory(own.records);
+  let queueNames = handlersByQueueName(own.records);
   let readAt = -Infinity;
   let reading: Promise<void> | undefined;
   const keep = (records: readonly HandlerRecord[]): undefined => {
@@ -60,7 +87,7 @@ export function definitionsOf(
   };
   const complete: Definitions["complete"] = (declared) => {
     const byName = new Map(declared.map((record) => [record.work, record]));
-    for (const record of records) {
+    for (const record of own.records) {
       const before = byName.get(record.work);
       if (before !== undefined && !isUndeclared(before)) continue;
       byName.set(record.work, { ...record, override: before?.override });
@@ -70,17 +97,28 @@ export function definitionsOf(
   const read = async (transaction?: unknown): Promise<void> =>
     keep(await flow.handlers(transaction));
   const isKnown = (name: string): boolean =>
-    own.has(name) || performance.now() - readAt < (stored.has(name) ? CACHE_MS : UNKNOWN_CACHE_MS);
+    handlers.has(name) ||
+    performance.now() - readAt < (stored.has(name) ? CACHE_MS : UNKNOWN_CACHE_MS);
   return {
-    handlers: new Map(entries.map(([name, given]) => [name, composeHandler(given, middleware)])),
+    handlers,
+    register(added, options) {
+      checkRegistration(own, added, options);
+      own = ownOf(store, { ...own.work, ...added }, { ...own.queues, ...options?.queues });
+      compose(added);
+      queueNames = new Map([...queueNames, ...handlersByQueueName(own.records)]);
+    },
+    definitionOf(name) {
+      const given = Object.hasOwn(own.work, name) ? own.work[name] : undefined;
+      return typeof given === "object" ? given : undefined;
+    },
     checkInput(job, index) {
       const refusal = (message: string): Error =>
         typeError("invalidArgument", index === undefined ? message : `jobs[${index}]: ${message}`);
-      const [member] = (!own.has(job.work) && queueNames.get(job.work)) || [];
+      const [member] = (!handlers.has(job.work) && queueNames.get(job.work)) || [];
       if (member !== undefined) {
         throw refusal(`work: ${job.work} is a queue: name one of its handlers, such as ${member}`);
       }
-      const schema = schemas.get(job.work);
+      const schema = own.schemas.get(job.work);
       if (schema === undefined) return undefined;
       // The handler will get what is stored, so that is what the schema must accept.
       const stored = decodeInput(encodeInput({ work: job.work, input: job.input }));
@@ -99,42 +137,43 @@ export function definitionsOf(
       return reading;
     },
     withDefaults(job) {
-      const defaults = (own.has(job.work) ? own : stored).get(job.work);
+      const defaults = (handlers.has(job.work) ? own.defaults : stored).get(job.work);
       if (defaults === undefined) return job;
       const missing = Object.entries(defaults).filter(
         ([field]) => Reflect.get(job, field) === undefined,
       );
       return Object.assign({}, job, Object.fromEntries(missing));
     },
-    defaultsOf: (name) => own.get(name),
+    defaultsOf: (name) => own.defaults.get(name),
     awaitsDefaults({ work, backoffLimit }) {
-      if (own.has(work) || stored.has(work) || store.flow === undefined) return undefined;
+      if (handlers.has(work) || stored.has(work) || store.flow === undefined) return undefined;
       return backoffLimit === undefined ? "all" : "exceptBackoffLimit";
     },
-    perProcess: new Map(
-      records.flatMap(({ work, limits = "{}" }) => {
-        const limit: number | undefined = JSON.parse(limits).concurrency?.perProcess;
-        return limit === undefined ? [] : [[work, limit]];
-      }),
-    ),
-    hasOnFailed: (name) => (own.has(name) ? ownHooks : storedHooks).has(name),
-    names: () => [...new Set([...own.keys(), ...stored.keys()])],
+    perProcess: () =>
+      new Map(
+        own.records.flatMap(({ work, limits = "{}" }) => {
+          const limit: number | undefined = JSON.parse(limits).concurrency?.perProcess;
+          return limit === undefined ? [] : [[work, limit]];
+        }),
+      ),
+    hasOnFailed: (name) => (handlers.has(name) ? own.hooks : storedHooks).has(name),
+    names: () => [...new Set([...handlers.keys(), ...stored.keys()])],
     complete,
     queueOf: (name) => directory.find(name).name,
-    servedQueues() {
-      const byQueue = groupBy([...own.keys()], (name) => directory.find(name).name);
-      return Array.from(byQueue, ([name, works]) =>
-        directory.find(name).isShared ? { name, works } : { name },
+    servedQueues(works) {
+      const byQueue = groupBy(works, (name) => directory.find(name).name);
+      return Array.from(byQueue, ([name, members]) =>
+        directory.find(name).isShared ? { name, works: members } : { name },
       );
     },
     unusedQueues: () =>
-      Object.entries(queues).flatMap(([name, limits = {}]) => {
-        if (records.some(({ work }) => work === name)) return [];
+      Object.entries(own.queues).flatMap(([name, limits = {}]) => {
+        if (own.records.some(({ work }) => work === name)) return [];
         const declared = directory.queues.find((one) => one.name === name);
         return declared && declared.declaredLimits === limitsText(limits) ? [] : name;
       }),
     async declare(emit, select = async (names) => names) {
-      if (records.length === 0) return;
+      if (own.records.length === 0) return;
       const found = await flow.handlers();
       directory = queueDirectory(complete(found));
       const before = new Map(found.map((record) => [record.work, record]));
@@ -143,7 +182,7 @@ export function definitionsOf(
         if (other === undefined || other.queue !== record.queue) return true;
         return describeRecord(other) !== describeRecord(record);
       };
-      const differing = mergeRecords(records, found).filter(differs);
+      const differing = mergeRecords(own.records, found).filter(differs);
       if (differing.length === 0) return;
       const selected = new Set(await select(differing.map(({ work }) => work)));
       const changed = differing.filter(({ work }) => selected.has(work));

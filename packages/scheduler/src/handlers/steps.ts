@@ -1,15 +1,17 @@
+import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Diagnostic, describeProblems, quote } from "@mesh/input";
+import { type Diagnostic, describeProblems, type Instant, mapOf, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
 import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
 import { isPermanentError, isStoreError, PermanentError, StoreError } from "../model/errors.ts";
+import type { StepOptions } from "../model/handler.ts";
 import { readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { isActive } from "../model/phase.ts";
 import { decodeOutcome, encodeOutcome } from "../model/values.ts";
 import { partsOf } from "../stores/optional.ts";
-import { keyName } from "../validation/input.ts";
-import { type AttemptHandle, leaseLost, SNOOZE } from "./attempt.ts";
+import { keyName, satisfying } from "../validation/input.ts";
+import { type AttemptHandle, leaseLost, SNOOZE, snoozeSeconds } from "./attempt.ts";
 
 const MAX_STEPS = 1_000;
 const MAX_STEP_BYTES = 64 * 1024;
@@ -17,7 +19,17 @@ const RETRY_MS = 500;
 /** A step that hangs must not keep a handler that has given up on it from being retried. */
 const MAX_WAIT_MS = 600_000;
 
-type Step = (name: string, run: () => unknown) => Promise<unknown>;
+/** The characters of a name and key that the stored name repeats, to be read by people. */
+const LABEL_LENGTH = 160;
+
+type Step = (name: string, run: () => unknown, options?: StepOptions) => Promise<unknown>;
+
+/** What steps need to know of their attempt, and can ask of it. */
+interface StepHost {
+  /** Whether the attempt has called `complete`. */
+  isCompleting(): boolean;
+  snoozeUntil(at: Instant): void;
+}
 
 /** The steps of one attempt. */
 export interface Steps {
@@ -31,21 +43,20 @@ export interface Steps {
   close(): Promise<unknown>;
 }
 
-/** `isCompleting` tells whether the attempt has called `complete`. */
-export function stepsOf(handle: AttemptHandle, isCompleting: () => boolean): Steps {
-  const runStep = stepRunner(handle, isCompleting);
+export function stepsOf(handle: AttemptHandle, host: StepHost): Steps {
+  const runStep = withOptions(stepRunner(handle, host), handle, host);
   let running = 0;
   let hasSnoozed = false;
   let lateError: unknown;
   let onIdle: (() => void) | undefined;
   return {
-    async step(name, run) {
+    async step(name, run, options) {
       if (onIdle !== undefined && running === 0) {
         throw new Error(`the step ${quote(name)} did not start: its attempt has ended`);
       }
       running += 1;
       try {
-        return await runStep(name, run);
+        return await runStep(name, run, options);
       } catch (error) {
         hasSnoozed ||= error === SNOOZE;
         if (onIdle !== undefined && isPermanentError(error)) lateError ??= error;
@@ -69,12 +80,54 @@ export function stepsOf(handle: AttemptHandle, isCompleting: () => boolean): Ste
   };
 }
 
-function stepRunner(handle: AttemptHandle, isCompleting: () => boolean): Step {
+/** Builds keys and delays from plain steps. A delay stores its due time as a step of its own. */
+function withOptions(runStep: Step, { runtime }: AttemptHandle, host: StepHost): Step {
+  const { now } = runtime.store;
+  const shared = new Map<string, Promise<unknown>>();
+  const runShared = (name: string, run: () => unknown): Promise<unknown> => {
+    const earlier = shared.get(name);
+    if (earlier !== undefined) return earlier;
+    const result = runStep(name, run);
+    shared.set(name, result);
+    result.catch(() => shared.delete(name));
+    return result;
+  };
+  const delayed = (name: string, run: () => unknown, delaySeconds: number) => async () => {
+    const due = (): Date => new Date(now() + Math.ceil(delaySeconds * 1000));
+    const dueAt = Date.parse((await runShared(storedName("due", name), due)) as string);
+    if (dueAt <= now()) return run();
+    host.snoozeUntil(dueAt);
+    return SNOOZE;
+  };
+  return (name, run, options = {}) => {
+    checkStep(name, run, options);
+    const { key, delaySeconds } = options;
+    const stored = key === undefined ? name : storedName("key", name, key);
+    const body = delaySeconds ? delayed(stored, run, delaySeconds) : run;
+    return key === undefined ? runStep(stored, body) : runShared(stored, body);
+  };
+}
+
+/** A readable name that only these parts have. It is stored, so its derivation must not change. */
+function storedName(kind: "key" | "due", ...parts: readonly string[]): string {
+  const label = parts
+    .join(" ")
+    .slice(0, LABEL_LENGTH)
+    .replace(/[\p{Cc}\p{Cs}]/gu, " ");
+  const hash = createHash("sha256").update(JSON.stringify(parts)).digest("base64url");
+  return `${label} (${kind} ${hash.slice(0, 16)})`;
+}
+
+function stepRunner(handle: AttemptHandle, { isCompleting }: StepHost): Step {
   const data = partsOf(handle.runtime.store).jobData;
   const used = new Set<string>();
   let loading: Promise<Map<string, string | undefined>> | undefined;
   return async (name, run) => {
-    checkStep(name, run, used);
+    if (used.has(name)) {
+      throw new PermanentError(
+        `the step ${quote(name)} is used twice: give each step its own name, or a key`,
+      );
+    }
     if (isCompleting()) throw new Error(`the step ${quote(name)} follows complete: move it before`);
     used.add(name);
     loading ??= duringOutage(handle, () => data.read(handle.attempt.record, "step")).then(
@@ -109,14 +162,21 @@ function stepRunner(handle: AttemptHandle, isCompleting: () => boolean): Step {
   };
 }
 
-function checkStep(name: unknown, run: unknown, used: ReadonlySet<unknown>): void {
+const optionsShape = /* @__PURE__ */ mapOf(
+  {},
+  {
+    key: /* @__PURE__ */ satisfying((value) => typeof value === "string", "a string"),
+    delaySeconds: snoozeSeconds,
+  },
+);
+
+function checkStep(name: unknown, run: unknown, options: unknown): void {
   const problems: Diagnostic[] = [];
   keyName(name, "/name", problems);
+  optionsShape(options, "/options", problems);
   if (problems.length > 0) throw new PermanentError(describeProblems("invalid step", problems));
   if (typeof run !== "function")
     throw new PermanentError(`the step ${quote(name)} needs a function, found ${quote(run)}`);
-  if (used.has(name))
-    throw new PermanentError(`the step ${quote(name)} is used twice: give each step its own name`);
 }
 
 /** A deadline or cancellation changes the Job's version, but the attempt keeps its lease. */

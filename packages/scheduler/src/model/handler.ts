@@ -41,7 +41,11 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
   /**
    * Runs `run` and stores its result as JSON. Later attempts get that result without running it.
    */
-  readonly step: <T>(name: string, run: () => T) => Promise<Stored<Exclude<Awaited<T>, Snoozed>>>;
+  readonly step: <T>(
+    name: string,
+    run: () => T,
+    options?: StepOptions,
+  ) => Promise<Stored<Exclude<Awaited<T>, Snoozed>>>;
   /** Publishes a JSON value of at most 4 KiB, which `job(id)` returns as `progress`. */
   readonly progress: (value: unknown) => void;
   /** Appends a line to the Job's log. */
@@ -53,6 +57,14 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
    * rejects if the attempt no longer has the Job: then roll back.
    */
   readonly complete: <T = undefined>(options: CompleteOptions<T>) => Promise<T>;
+}
+
+/** The options of `step`. */
+export interface StepOptions {
+  /** Tells steps of one name apart, and has any length. A repeated key gets the first result. */
+  readonly key?: string | undefined;
+  /** Snoozes the Job until this long after the step was first reached. */
+  readonly delaySeconds?: number | undefined;
 }
 
 /** The argument of `complete`. */
@@ -90,8 +102,38 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
   readonly defaults?: JobDefaults | undefined;
   /** Runs inside the scheduler's own middleware. */
   readonly middleware?: readonly Middleware[] | undefined;
+  /** Runs in the worker once the Job's success is stored. A crash can prevent it. */
+  onSucceeded?(attempt: SucceededAttempt<Given>): unknown;
+  /** Runs in the worker after each failed attempt, before its retry. A crash can prevent it. */
+  onError?(attempt: FailedAttempt<Given>): unknown;
   /** Runs at least once after a Job has failed for good, also at a deadline or after a crash. */
   onFailed?(job: FailedJob<Given>): unknown;
+}
+
+/** What `onSucceeded` and `onError` are told about an attempt. */
+export interface EndedAttempt<Input = unknown> {
+  readonly id: string;
+  readonly namespace: string;
+  readonly work: string;
+  /** As it was enqueued, without the schema. */
+  readonly input: Input;
+  readonly priority: number;
+  /** Counted from 1. */
+  readonly attempt: number;
+}
+
+/** The argument of `onSucceeded`. */
+export interface SucceededAttempt<Input = unknown> extends EndedAttempt<Input> {
+  /** As it is stored. Undefined if it could not be stored. */
+  readonly result: unknown;
+}
+
+/** The argument of `onError`. */
+export interface FailedAttempt<Input = unknown> extends EndedAttempt<Input> {
+  /** What the handler threw, or the reason of its signal after a deadline. */
+  readonly error: Error;
+  /** False if this attempt fails the Job. */
+  readonly willRetry: boolean;
 }
 
 /** The argument of `onFailed`. */
@@ -132,6 +174,12 @@ type InlineMock = new () => Snoozed;
 
 /** Handlers by name, as functions or definitions. */
 export type JobHandlers = Readonly<Record<string, AnyHandler | InlineMock>>;
+
+/** The options of `register`. */
+export interface RegisterOptions {
+  /** The limits of further queues that the handlers name in `queue`. */
+  readonly queues?: Readonly<Record<string, FlowLimits | undefined>> | undefined;
+}
 
 /** Runs one kind of Job. The Job succeeds when the promise resolves; its value is discarded. */
 export type Handler<Input = never> = (context: WorkContext<Input>) => unknown;

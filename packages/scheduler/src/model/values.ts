@@ -5,9 +5,13 @@ export type Stored<T> = 0 extends 1 & T
   ? T
   : T extends { toJSON(): infer Json }
     ? Json
-    : T extends object
-      ? { [K in keyof T]: Stored<T[K]> }
-      : T;
+    : T extends (infer Item)[]
+      ? Item[] extends T
+        ? Stored<Item>[]
+        : { [K in keyof T]: Stored<T[K]> }
+      : T extends object
+        ? { [K in keyof T]: Stored<T[K]> }
+        : T;
 
 /** A result as it is stored: its value, or why that could not be stored. */
 export interface Outcome {

@@ -1,6 +1,13 @@
 import type { ZoneSource } from "@mesh/cron";
 import type { SchedulerEvent } from "../model/events.ts";
-import type { Around, Handler, JobDefaults } from "../model/handler.ts";
+import type {
+  Around,
+  Handler,
+  JobDefaults,
+  JobHandlers,
+  RegisterOptions,
+  WorkDefinition,
+} from "../model/handler.ts";
 import type { RunFacts, WorkSpec } from "../model/job-state.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
 import type { Scrub } from "../model/values.ts";
@@ -69,7 +76,12 @@ export interface Recorder {
 
 /** The handlers of this process, and what workers have stored about the others. */
 export interface Definitions {
+  /** It grows with each `register`. */
   readonly handlers: ReadonlyMap<string, Handler>;
+  /** Adds handlers and queues, or throws and adds none. */
+  register(work: JobHandlers, options?: RegisterOptions): void;
+  /** The definition of a handler of this process. A plain function has none. */
+  definitionOf(work: string): WorkDefinition | undefined;
   /** Reads the stored handlers, unless these works are given and known well enough. */
   refresh(works?: readonly string[], transaction?: unknown): Promise<void> | undefined;
   /** The Job or template with its handler's defaults in the fields that it leaves out. */
@@ -79,7 +91,7 @@ export interface Definitions {
   /** That fact of a new Job. Undefined if a worker is known to have declared its handler. */
   awaitsDefaults(job: Pick<WorkSpec, "work" | "backoffLimit">): RunFacts["awaitsDefaults"];
   /** The `perProcess` limits that this process declares, by what they limit. */
-  readonly perProcess: ReadonlyMap<string, number>;
+  perProcess(): ReadonlyMap<string, number>;
   /** Refuses the name of a queue, and an input that its schema refuses. Undefined without one. */
   checkInput(
     job: { readonly work: string; readonly input?: unknown },
@@ -92,8 +104,8 @@ export interface Definitions {
   complete(stored: readonly HandlerRecord[]): readonly HandlerRecord[];
   /** The queue of a handler. This and the next two are as of the last `declare`. */
   queueOf(work: string): string;
-  /** The queues of this process's handlers. Another worker's declaration can have moved them. */
-  servedQueues(): readonly ServedQueue[];
+  /** The queues of these handlers. Another worker's declaration can have moved them. */
+  servedQueues(works: readonly string[]): readonly ServedQueue[];
   /** The entries of `queues` without a handler here, unless another process declares the same. */
   unusedQueues(): readonly string[];
   /**

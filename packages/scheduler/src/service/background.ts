@@ -5,7 +5,6 @@ import { systemClock, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { scheduleDecider } from "../schedules/tick.ts";
-import { reconciler } from "../worker/presence.ts";
 import type { WorkerOptions } from "../worker/state.ts";
 import { startWorker, type Worker } from "../worker/worker.ts";
 import type { SchedulerOptions } from "./options.ts";
@@ -21,8 +20,13 @@ export function withinGrace(done: Promise<unknown>, graceSeconds = GRACE_SECONDS
   return waitAtMost(done, graceSeconds * 1000 + LATE_MS);
 }
 
+export interface EnlistedWorker extends Worker {
+  /** Follows a change of the declarations, or of this process's handlers. */
+  reconcileSoon(): void;
+}
+
 export interface Background {
-  readonly worker: Worker;
+  readonly worker: EnlistedWorker;
   stop(drainMs: number): Promise<void>;
 }
 
@@ -41,6 +45,7 @@ export function workerOptions(
     id: newId(),
     startedAt: store.now(),
     handlers,
+    works: [...handlers.keys()],
     concurrency,
     leaseMs: Math.round(leaseSeconds * 1000),
     graceMs: graceSeconds * 1000,
@@ -50,13 +55,9 @@ export function workerOptions(
 }
 
 /** Starts an enlisted worker, with the loop that keeps its limits and defaults in force. */
-export function startEnlisted(
-  runtime: Runtime,
-  options: WorkerOptions,
-): Worker & { reconcileSoon(): void } {
+export function startEnlisted(runtime: Runtime, options: WorkerOptions): EnlistedWorker {
   const worker = startWorker(runtime, options);
-  const reconcile = reconciler(runtime, options);
-  const loop = startLoop(runtime, () => reconcile().finally(worker.followQueues));
+  const loop = startLoop(runtime, worker.reconcile);
   return {
     ...worker,
     reconcileSoon: loop.wake,

@@ -15,7 +15,7 @@ import type { SchedulerOptions } from "./options.ts";
 /** What the handler needs from its scheduler. */
 interface Service {
   readonly open: () => Promise<Runtime>;
-  readonly works: readonly string[];
+  readonly works: () => readonly string[];
   readonly cancel: ApiParts["calls"]["cancel"];
   readonly onCancelled: () => void;
 }
@@ -40,7 +40,7 @@ export function serviceHandler(
     const calls = { ...manageCalls(ready, onCancelled), ...flowCalls(ready), ...queueCalls(ready) };
     return {
       ready,
-      calls: { ...scheduleCalls(ready, works.length > 0 ? works : undefined), cancel },
+      calls: { ...scheduleCalls(ready, () => (works().length > 0 ? works() : undefined)), cancel },
       naming: PLAIN,
       about: { title, parts: [], hasQueue: true },
       more: [...LIST_ROUTES, ...queueRoutes(calls, onCancelled)],

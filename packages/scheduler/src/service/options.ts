@@ -1,33 +1,14 @@
-import { checkFlowLimits, type FlowLimits } from "@mesh/concurrency";
+import type { FlowLimits } from "@mesh/concurrency";
 import type { ZoneSource } from "@mesh/cron";
-import type { Check, Diagnostic } from "@mesh/input";
-import {
-  flag,
-  isPlainMap,
-  listOf,
-  mapOf,
-  numberFrom,
-  problem,
-  quote,
-  wholeNumber,
-} from "@mesh/input";
-import { createJob, type JobSpecError } from "@mesh/jobs";
+import { flag, listOf, mapOf, numberFrom, quote, wholeNumber } from "@mesh/input";
 import type { Handlers } from "../api/jobs.ts";
 import type { Authorize } from "../http/routes.ts";
 import { typeError } from "../model/errors.ts";
 import type { SchedulerEvent } from "../model/events.ts";
-import { ownerOfHook } from "../model/failure-hook.ts";
-import type { JobHandlers, Middleware, WorkDefinition } from "../model/handler.ts";
+import type { JobHandlers, Middleware } from "../model/handler.ts";
 import type { Store } from "../stores/store.ts";
-import {
-  anyValue,
-  check,
-  checkNames,
-  nameUpTo,
-  satisfying,
-  TEMPLATE,
-  workName,
-} from "../validation/input.ts";
+import { callable, handlers, hasCall } from "../validation/handlers.ts";
+import { check, checkNames, nameUpTo, satisfying } from "../validation/input.ts";
 import { queueLimits, queueMembers } from "../validation/queues.ts";
 
 /** The options of `createScheduler`. */
@@ -68,24 +49,6 @@ export interface SchedulerOptions<W extends JobHandlers = Handlers> {
   /** The source of time zone data; the JavaScript runtime's by default. */
   readonly zones?: ZoneSource | undefined;
 }
-
-const callable = satisfying((value) => typeof value === "function", "a function");
-
-const hasCall = (name: string) => (value: unknown) =>
-  typeof (value as Record<string, unknown> | null)?.[name] === "function";
-
-const handlers: Check = (value, pointer, problems) => {
-  mapOf({}, {}, { open: true })(value, pointer, problems);
-  for (const [name, handler] of Object.entries(value ?? {})) {
-    workName(name, pointer, problems);
-    (isPlainMap(handler) ? definition : callable)(handler, `${pointer}/${name}`, problems);
-    const owner = ownerOfHook(name);
-    if (owner !== name && Object(value)[owner]?.onFailed !== undefined) {
-      const taken = `is the name under which onFailed of ${owner} runs`;
-      problems.push(problem("name.invalid", `${pointer}/${name}`, taken, { help: "rename it" }));
-    }
-  }
-};
 
 const days = numberFrom(0, 100_000);
 const seconds = numberFrom(0.1, 1_000_000);
@@ -141,38 +104,6 @@ const startShape = mapOf({}, { concurrency: wholeNumber(1, 100_000), prefetch: f
 export function checkStart(options: unknown): void {
   check(options, startShape, "invalid start options");
 }
-
-function definition(value: unknown, pointer: string, problems: Diagnostic[]): void {
-  const { input: _, group: __, ...defaultFields } = TEMPLATE;
-  const { defaults, concurrency, rateLimit, ordered } = value as WorkDefinition;
-  const limitFields = { concurrency: anyValue, rateLimit: anyValue, ordered: anyValue };
-  const before = problems.length;
-  mapOf(
-    { handler: callable },
-    {
-      ...limitFields,
-      queue: workName,
-      input: schema,
-      middleware: listOf(callable),
-      onFailed: callable,
-      defaults: mapOf({}, defaultFields),
-    },
-  )(value, pointer, problems);
-  problems.push(...checkFlowLimits({ concurrency, rateLimit, ordered }, pointer));
-  if (problems.length > before) return;
-  try {
-    createJob({ ...defaults, name: "defaults" }, { jobId: "check", namespace: "check", now: 0 });
-  } catch (error) {
-    for (const found of (error as JobSpecError).diagnostics) {
-      problems.push({ ...found, pointer: `${pointer}/defaults${found.pointer}` });
-    }
-  }
-}
-
-const schema = satisfying(
-  (value) => hasCall("validate")(Object(value)["~standard"]),
-  "a Standard Schema, as from zod or valibot",
-);
 
 /** How a scheduler stops. */
 export interface StopOptions {

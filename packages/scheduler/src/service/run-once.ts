@@ -9,6 +9,7 @@ import { readJob } from "../model/job-state.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
 import { partsOf } from "../stores/optional.ts";
+import { callOnError, callOnSucceeded } from "../worker/attempt-hooks.ts";
 import { checkStart } from "../worker/reserved-jobs.ts";
 import { expiryOfClaim } from "../worker/start.ts";
 
@@ -31,7 +32,7 @@ export async function passOnce(
   if ((await resolveDependencies(runtime)) === "more") return store.now();
   const claimed = await store.claimJobs({
     works,
-    sharedQueues: runtime.definitions?.servedQueues().filter((queue) => queue.works),
+    sharedQueues: runtime.definitions?.servedQueues(works).filter((queue) => queue.works),
     worker: "test",
     limit: 100,
     startsAtOnce: true,
@@ -50,7 +51,9 @@ export async function passOnce(
     const ending = await new Promise<AttemptEnding>((end) =>
       runHandler(handler, { runtime, attempt: { record }, spec, signal, tools: undefined }, end),
     );
-    await sendEvents(runtime, [endOf({ record }, ending, store.now())]);
+    await callOnError(runtime, { record, abortReason: undefined, isInterrupted: false }, ending);
+    const [sent] = await sendEvents(runtime, [endOf({ record }, ending, store.now())]);
+    await callOnSucceeded(runtime, { record, stored: sent?.record });
   }
   if (claimed.length > 0) return store.now();
   return earliest([decisions, times, await store.nextDueAt(works, "waiting")]);

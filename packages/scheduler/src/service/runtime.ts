@@ -3,7 +3,7 @@ import { ownerOfHook } from "../model/failure-hook.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { withTelemetry } from "../monitor/telemetry.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { Definitions, Runtime } from "../runtime/context.ts";
 import { timedId } from "../runtime/ids.ts";
 import { eventListener } from "../runtime/listener.ts";
 import type { Store } from "../stores/store.ts";
@@ -13,33 +13,29 @@ import type { SchedulerOptions } from "./options.ts";
 const DAY = 86_400;
 
 /** What all parts share, with the defaults of the options. */
-export function runtimeOf({
-  store,
-  onEvent,
-  keepDays = {},
-  zones,
-  work = {},
-}: Pick<
-  SchedulerOptions<JobHandlers>,
-  "store" | "onEvent" | "keepDays" | "zones" | "work"
->): Runtime {
+export function runtimeOf(
+  options: Pick<SchedulerOptions<JobHandlers>, "store" | "onEvent" | "keepDays" | "zones" | "work">,
+  definitions?: Definitions,
+): Runtime {
+  const { store, onEvent, keepDays = {}, zones, work = {} } = options;
   const { jobs = 7, succeeded = jobs, failed = jobs, ledger = 90, evidence = 30 } = keepDays;
-  const hasHandlers = Object.keys(work).length > 0;
+  const handlers = definitions?.handlers ?? new Set(Object.keys(work));
   const setsRetention = (keepDays.jobs ?? keepDays.succeeded ?? keepDays.failed) !== undefined;
   const watchers = new Set<(event: SchedulerEvent) => void>();
   const listener = onEvent && eventListener(onEvent);
   return {
     store,
     zones,
+    definitions,
     retention: {
       jobSeconds: Math.round(jobs * DAY),
       succeededSeconds: Math.round(succeeded * DAY),
       failedSeconds: Math.round(failed * DAY),
       // One service must not delete what another one on the same store is set to keep.
       mayShorten: (name) =>
-        Object.hasOwn(work, name) ||
-        Object.hasOwn(work, ownerOfHook(name)) ||
-        (!hasHandlers && setsRetention),
+        handlers.has(name) ||
+        handlers.has(ownerOfHook(name)) ||
+        (handlers.size === 0 && setsRetention),
     },
     keep: {
       ledgerMs: Math.round(ledger * DAY) * 1000,

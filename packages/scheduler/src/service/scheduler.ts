@@ -9,6 +9,7 @@ import type {
 } from "../api/jobs.ts";
 import { jobCalls, manageCalls } from "../api/jobs.ts";
 import { type QueueCalls, queueCalls } from "../api/queues.ts";
+import type { RegisterCalls } from "../api/register.ts";
 import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
 import { type SyncCalls, syncCalls } from "../api/sync.ts";
 import { jobWaiter, type WaitCalls } from "../api/wait-for.ts";
@@ -44,6 +45,7 @@ export interface Scheduler<W extends JobHandlers = Handlers>
     BatchCalls<W>,
     FlowCalls<W>,
     QueueCalls,
+    RegisterCalls<W>,
     WaitCalls {
   /** Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. */
   start(options?: {
@@ -87,10 +89,10 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
   /** Serializes `start` and `stop`. */
   const inTurn = turns();
 
-  const runtime = withRecorder({ ...runtimeOf(options), definitions });
+  const runtime = withRecorder(runtimeOf(options, definitions));
   const { open, openNow, close } = storeOpener(runtime);
   const waiter = jobWaiter(open);
-  const works = [...handlers.keys()];
+  const works = (): readonly string[] => [...handlers.keys()];
   const onCancelled = (): void => running?.worker.renewSoon();
   const schedules = scheduleCalls(open, works);
   const jobs = jobCalls<W>(open, () => running?.worker, openNow);
@@ -111,9 +113,14 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
     enqueueMany: boundToTransaction(options.store, jobs.enqueueMany),
   };
   const handler = serviceHandler({ open, works, cancel: calls.cancel, onCancelled }, options);
-  return {
+  const scheduler: Scheduler<W> = {
     ...calls,
     handler,
+    register(work, settings) {
+      definitions.register(work, settings);
+      running?.worker.reconcileSoon();
+      return scheduler as never;
+    },
     async start(settings = {}) {
       checkStart(settings);
       const { concurrency = 10, prefetch } = settings;
@@ -182,4 +189,5 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
       );
     },
   };
+  return scheduler;
 }

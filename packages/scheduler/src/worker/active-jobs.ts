@@ -13,6 +13,7 @@ import { stateOf } from "../model/schedule.ts";
 import { errorOf } from "../model/values.ts";
 import { firstSuccess, keepSecondsOf } from "../model/writes.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
+import { callOnError, callOnSucceeded } from "./attempt-hooks.ts";
 import { recordAttempt } from "./pace.ts";
 import { queueOf } from "./queues.ts";
 import {
@@ -75,16 +76,24 @@ export function startAttempt(
   return attempt;
 }
 
-/** Ends the attempt. If successors are on their way, its slot waits for them. */
+/** Ends the attempt. Its slot and lease wait for `onError`, so that no retry overtakes that. */
 function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
   attempt.ending = ending;
   clearTimers(attempt);
   attempt.endedAt = worker.clock.elapsed();
   const runMs = attempt.endedAt - attempt.startedAt;
-  const { name, successors } = queueOf(worker.queues, attempt.record);
+  const { name } = queueOf(worker.queues, attempt.record);
   recordAttempt(worker.pace, { queue: name, spec: attempt.record.spec }, runMs);
   worker.runtime.recorder?.ended(attempt.record, runMs);
-  const { jobs, awaiting } = successors;
+  const hook = attempt.isReleased ? undefined : callOnError(worker.runtime, attempt, ending);
+  const next = (): void => vacateInTurn(worker, attempt, ending);
+  if (hook === undefined) next();
+  else void waitAtMost(hook, worker.leaseMs, worker.clock).then(next);
+}
+
+/** If successors are on their way, the slot waits for them. */
+function vacateInTurn(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
+  const { jobs, awaiting } = queueOf(worker.queues, attempt.record).successors;
   if (awaiting !== undefined && jobs.length === 0)
     awaiting.push(() => vacate(worker, attempt, ending));
   else vacate(worker, attempt, ending);
@@ -168,10 +177,18 @@ async function storeEnding(
 function forget(worker: WorkerState, attempt: Running): void {
   // `abortAll` is still storing the ending of a released attempt.
   if (!attempt.isReleased || attempt.stored !== undefined) endSpan(worker, attempt);
+  followSuccess(worker, attempt);
   worker.running.delete(attempt);
   if (worker.running.size === 0) for (const listener of worker.idleListeners.splice(0)) listener();
   // Starts pause while too many results wait.
   worker.onStored();
+}
+
+function followSuccess({ runtime, successHooks }: WorkerState, attempt: Running): void {
+  const call = attempt.isReleased ? undefined : callOnSucceeded(runtime, attempt);
+  if (call === undefined) return;
+  successHooks.add(call);
+  void call.then(() => successHooks.delete(call));
 }
 
 function endSpan({ runtime, clock }: WorkerState, attempt: Running): void {
@@ -310,11 +327,17 @@ export function allStored({ running, idleListeners }: WorkerState): Promise<void
   return new Promise((resolve) => (running.size === 0 ? resolve() : idleListeners.push(resolve)));
 }
 
+/** The same, and their `onSucceeded` has returned. */
+export async function allSettled(worker: WorkerState): Promise<void> {
+  await allStored(worker);
+  await Promise.all(worker.successHooks);
+}
+
 /** Aborts all handlers, and releases the Jobs of those that outlast the grace period. */
 export async function abortAll(worker: WorkerState): Promise<void> {
   const { running, graceMs, runtime } = worker;
   for (const attempt of running) abort(worker, attempt, "stopping");
-  await waitAtMost(allStored(worker), graceMs, worker.clock);
+  await waitAtMost(allSettled(worker), graceMs, worker.clock);
   const late = [...running];
   for (const attempt of late) {
     attempt.isReleased = true;

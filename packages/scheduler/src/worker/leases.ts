@@ -145,11 +145,12 @@ export function abortExpired(worker: WorkerState): void {
  * lacks. Returns when the next lease of its own handlers ends.
  */
 export function reclaimer(worker: WorkerState): () => Promise<Instant | undefined> {
-  const { runtime, works, leaseMs } = worker;
+  const { runtime, leaseMs } = worker;
   const { store } = runtime;
   let hasFailed = false;
   let hasWaited = false;
   return async () => {
+    const { works } = worker;
     const followsFailure = hasFailed;
     const startedAt = worker.clock.elapsed();
     hasFailed = true;

@@ -6,7 +6,7 @@ import { catchUpWithDefinitions } from "../jobs/late-defaults.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
-import type { WorkerOptions, WorkerState } from "./state.ts";
+import type { WorkerState } from "./state.ts";
 
 // A worker's entry in `workers()`, and the limits and defaults that are in force because of it.
 
@@ -40,18 +40,14 @@ export function presenceOf(store: Store, worker: Listed): Presence {
  * earlier worker that finds them also finds their owner. Returns the function that undoes the
  * listing, for a worker that is not started after all.
  */
-export async function enlist(runtime: Runtime, options: WorkerOptions): Promise<Presence["leave"]> {
+export async function enlist(runtime: Runtime, self: Listed): Promise<Presence["leave"]> {
   const { store, definitions, emit } = runtime;
-  const self = listedOf(options);
   if (self.works.length === 0) return async () => undefined;
   const { leave } = presenceOf(store, self);
   // The first heartbeat repeats a listing that fails.
   await saveListing(store, self, self.startedAt, self.leaseMs).catch(() => undefined);
   try {
-    await catchUpWithDefinitions(runtime, self.works);
-    await definitions?.declare(emit, async (works) => {
-      return (await readOwnership(runtime, { ...self, works }, { isStarting: true })).owned;
-    });
+    await declareHandlers(runtime, self);
   } catch (error) {
     await leave();
     throw error;
@@ -65,14 +61,21 @@ export async function enlist(runtime: Runtime, options: WorkerOptions): Promise<
   return leave;
 }
 
+/** Stores what must be in force before a worker claims the first Job of one of its handlers. */
+export async function declareHandlers(runtime: Runtime, self: Listed): Promise<void> {
+  await catchUpWithDefinitions(runtime, self.works);
+  await runtime.definitions?.declare(runtime.emit, (names) =>
+    readOwnership(runtime, self, { names, isStarting: true }).then(({ owned }) => owned),
+  );
+}
+
 /**
  * A pass that stores a worker's limits and defaults again once no later worker has their handler.
  * While the stored ones are its own, it costs one read. It returns the next heartbeat, or else when
  * the listing of a later worker expires.
  */
-export function reconciler(runtime: Runtime, options: WorkerOptions): () => Promise<Instant> {
+export function reconciler(runtime: Runtime, self: Listed): () => Promise<Instant> {
   const { store, definitions, emit } = runtime;
-  const self = listedOf(options);
   let ranAt = performance.now();
   let ownedBefore = new Set<string>();
   return async () => {
@@ -83,12 +86,8 @@ export function reconciler(runtime: Runtime, options: WorkerOptions): () => Prom
     const confirmed = ownedBefore;
     ownedBefore = new Set();
     let nextAt = store.now() + self.leaseMs / 3;
-    await definitions?.declare(emit, async (works) => {
-      const { owned, until } = await readOwnership(
-        runtime,
-        { ...self, works },
-        { isStarting: false },
-      );
+    await definitions?.declare(emit, async (names) => {
+      const { owned, until } = await readOwnership(runtime, self, { names, isStarting: false });
       ownedBefore = new Set(owned.filter((work) => !confirmed.has(work)));
       nextAt = ownedBefore.size > 0 ? store.now() : Math.min(nextAt, until);
       return owned.filter((work) => confirmed.has(work));
@@ -99,22 +98,20 @@ export function reconciler(runtime: Runtime, options: WorkerOptions): () => Prom
   };
 }
 
-const listedOf = (options: WorkerOptions): Listed => ({
-  ...options,
-  works: [...options.handlers.keys()],
-});
-
 /** A worker contends for its handlers, and for the queues that they are in. */
 async function readOwnership(
   { store, definitions }: Runtime,
   self: Listed,
-  { isStarting }: { readonly isStarting: boolean },
+  { names, isStarting }: { readonly names: readonly string[]; readonly isStarting: boolean },
 ): Promise<ReturnType<typeof decideOwnership>> {
   const workers = (await partsOf(store).flow.workers()).map((worker) => ({
     ...worker,
     works: worker.works.flatMap((work) => [work, definitions?.queueOf(work) ?? work]),
   }));
-  return decideOwnership({ self, workers, isStarting, now: store.now() });
+  // A handler that was registered meanwhile waits for its own `declareHandlers`.
+  const served = new Set(self.works);
+  const works = names.filter((name) => served.has(name) || !definitions?.handlers.has(name));
+  return decideOwnership({ self: { ...self, works }, workers, isStarting, now: store.now() });
 }
 
 async function saveListing(

@@ -40,11 +40,11 @@ export function noteClaim(worker: WorkerState, late: number, now: number): void 
 
 /** A pass that reports once when handlers hold every slot for long while Jobs are waiting. */
 export function stallWatcher(worker: WorkerState): () => Promise<number> {
-  const { runtime, works, leaseMs } = worker;
+  const { runtime, leaseMs } = worker;
   const { store, emit } = runtime;
   let reportedFor: number | undefined;
   return async () => {
-    const { progressAt, busy, running, concurrency } = worker;
+    const { progressAt, busy, running, concurrency, works } = worker;
     const at = store.now();
     const stalledMs = worker.clock.elapsed() - progressAt;
     const isFull = Math.min(busy, running.size) >= concurrency;

@@ -14,6 +14,8 @@ export interface WorkerOptions {
   /** On the store's clock. */
   readonly startedAt: Instant;
   readonly handlers: ReadonlyMap<string, Handler>;
+  /** The handlers that it serves. One that is registered later joins them once it is declared. */
+  readonly works: readonly string[];
   readonly concurrency: number;
   /** After how long without a heartbeat this process counts as dead. */
   readonly leaseMs: number;
@@ -79,7 +81,9 @@ export interface Running {
 /** What the parts of a worker share. Its times are on the monotonic clock. */
 export interface WorkerState extends WorkerOptions {
   readonly runtime: Runtime;
-  readonly works: readonly string[];
+  works: readonly string[];
+  /** The calls of `onSucceeded` that have not settled. */
+  readonly successHooks: Set<Promise<void>>;
   readonly running: Set<Running>;
   readonly queues: Queues;
   /** Sends events that no exchange can carry, in one batch with others of the same time. */

@@ -7,7 +7,7 @@ import { startLoop } from "../runtime/loop.ts";
 import { turns } from "../runtime/turns.ts";
 import type { ServedQueue } from "../stores/exchange.ts";
 import type { Scope } from "../stores/flow.ts";
-import { abortAll, allStored } from "./active-jobs.ts";
+import { abortAll, allSettled, allStored } from "./active-jobs.ts";
 import { createExchanger } from "./exchange.ts";
 import {
   abortExpired,
@@ -18,7 +18,7 @@ import {
 } from "./leases.ts";
 import { newPace } from "./pace.ts";
 import { createPrefetch } from "./prefetch.ts";
-import { presenceOf } from "./presence.ts";
+import { declareHandlers, presenceOf, reconciler } from "./presence.ts";
 import { findQueue, hasLockedJobs, newQueues, notify, rewind } from "./queues.ts";
 import { startFlushing } from "./recorder.ts";
 import { stallWatcher } from "./stalls.ts";
@@ -33,8 +33,8 @@ export interface Worker {
   }): void;
   /** Follows a notification about the Jobs of these handlers, or of any. */
   wake(works?: readonly string[]): void;
-  /** Follows a declaration, which may have moved handlers to other queues. */
-  followQueues(): void;
+  /** A pass that follows other workers' declarations, and serves newly registered handlers. */
+  reconcile(): Promise<Instant>;
   /** Renews the leases now, which also finds cancelled Jobs. */
   renewSoon(): void;
   /** Resolves when `workers()` lists this one, or the first attempt to store that has failed. */
@@ -52,15 +52,14 @@ export interface Worker {
 
 export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const { clock } = options;
-  const works = [...options.handlers.keys()];
-  const servedQueues = (): readonly ServedQueue[] =>
-    runtime.definitions?.servedQueues() ?? works.map((name) => ({ name }));
+  const servedQueues = (works: readonly string[]): readonly ServedQueue[] =>
+    runtime.definitions?.servedQueues(works) ?? works.map((name) => ({ name }));
   const worker: WorkerState = {
     ...options,
     runtime,
-    works,
     running: new Set(),
-    queues: newQueues(servedQueues(), clock),
+    successHooks: new Set(),
+    queues: newQueues(servedQueues(options.works), clock),
     send: batched((events) => sendEvents(runtime, events)),
     write: (pending) => exchanger.add(pending),
     wakeQueue(name, rewinds) {
@@ -120,6 +119,17 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     // The store may be so slow that no renewal fails before the lease ends.
     every(clock, options.leaseMs / CHECKS_PER_LEASE, () => abortExpired(worker)),
   ];
+  const reconcile = reconciler(runtime, worker);
+  const followQueues = (): void => exchanger.serve(servedQueues(worker.works));
+  const serveRegistered = async (): Promise<void> => {
+    const works = [...worker.handlers.keys()];
+    const added = works.slice(worker.works.length);
+    await declareHandlers(runtime, { ...worker, works });
+    worker.works = works;
+    warnOfUnreachableLimits(worker, added);
+    beats.wake();
+    followQueues();
+  };
   const shutDown = async (): Promise<void> => {
     await abortAll(worker).finally(() => {
       for (const cancel of timers) cancel();
@@ -145,7 +155,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       while (!worker.isStopped) {
         await allStored(worker);
         const before = worker.countStarted;
-        for (const work of works) worker.wakeQueue(work, true);
+        for (const work of worker.works) worker.wakeQueue(work, true);
         await Promise.race([exchanger.quiet(), aborted]);
         if (worker.countStarted > before || worker.busy > 0) continue;
         if (!hasLockedJobs(worker.queues) && !prefetch.holdsJobs()) return;
@@ -158,7 +168,10 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       notify(worker.queues, names);
       exchanger.wake();
     },
-    followQueues: () => exchanger.serve(servedQueues()),
+    async reconcile() {
+      if (worker.handlers.size > worker.works.length) await serveRegistered();
+      return reconcile().finally(followQueues);
+    },
     renewSoon: renewals.wake,
     async stop(drainMs) {
       worker.isStopped = true;
@@ -167,7 +180,8 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
         exchanger.stop().then(prefetch.stop).then(exchanger.stop),
         ...watchers.map((watcher) => watcher.stop()),
       ]);
-      if (drainMs > 0) await waitAtMost(Promise.race([allStored(worker), aborted]), drainMs, clock);
+      if (drainMs > 0)
+        await waitAtMost(Promise.race([allSettled(worker), aborted]), drainMs, clock);
       markAborted();
       stopped ??= shutDown();
       await Promise.all([stopped, idle]);
@@ -177,9 +191,12 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   };
 }
 
-function warnOfUnreachableLimits({ runtime, concurrency }: WorkerState): void {
-  for (const [work, limit] of runtime.definitions?.perProcess ?? []) {
-    if (limit <= concurrency) continue;
+/** With `added`, only for the queues of those handlers. */
+function warnOfUnreachableLimits(worker: WorkerState, added?: readonly string[]): void {
+  const { runtime, concurrency } = worker;
+  const queues = added?.map((work) => runtime.definitions?.queueOf(work));
+  for (const [work, limit] of runtime.definitions?.perProcess() ?? []) {
+    if (limit <= concurrency || queues?.includes(work) === false) continue;
     const message =
       `${work} has concurrency.perProcess ${limit}, but this worker's concurrency is ` +
       `${concurrency} for all handlers: pass { concurrency: ${limit} } or more to start or runDue`;

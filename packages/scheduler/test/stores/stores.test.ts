@@ -1,3 +1,4 @@
+import { adapterContract } from "../contracts/adapters.ts";
 import { assignmentContract } from "../contracts/assignments.ts";
 import { attentionContract } from "../contracts/attention.ts";
 import { enqueueManyContract } from "../contracts/enqueue-many.ts";
@@ -16,6 +17,7 @@ for (const [name, make] of Object.entries({ memory, sqlite })) {
   enqueueManyContract(name, make);
   scheduleContract(name, make);
   handlerContract(name, make);
+  adapterContract(name, make);
   manageContract(name, make);
   assignmentContract(name, make);
   phaseContract(name, make);

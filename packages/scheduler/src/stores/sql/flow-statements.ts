@@ -157,7 +157,8 @@ export function flowStatements(dialect: SqlDialect) {
         ${workerFlags.map((flag) => `, ${flag}`).join("")})
       values ($1, $2, $3, $4, $5, $6, $7, $8${", true".repeat(workerFlags.length)})
       on conflict (id) do update
-      set concurrency = excluded.concurrency,
+      set works = excluded.works,
+        concurrency = excluded.concurrency,
         seen_at = excluded.seen_at,
         expires_at = excluded.expires_at`,
 

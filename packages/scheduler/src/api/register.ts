@@ -1,0 +1,21 @@
+import type { JobHandlers, RegisterOptions } from "../model/handler.ts";
+import type { FlowCalls } from "./flow.ts";
+import type { BatchCalls, JobCalls } from "./jobs.ts";
+import type { WaitCalls } from "./wait-for.ts";
+
+/** The call that adds handlers to a scheduler. */
+export interface RegisterCalls<W extends JobHandlers> {
+  /**
+   * Adds handlers, as the option `work` does, also while the scheduler is started. Returns the same
+   * scheduler, typed to enqueue for them.
+   */
+  register<More extends JobHandlers>(work: More, options?: RegisterOptions): Registered<W & More>;
+}
+
+/** The calls of a scheduler whose types depend on its handlers. */
+export interface Registered<W extends JobHandlers>
+  extends JobCalls<W>,
+    BatchCalls<W>,
+    FlowCalls<W>,
+    WaitCalls,
+    RegisterCalls<W> {}

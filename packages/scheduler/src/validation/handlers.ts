@@ -1,0 +1,99 @@
+import { isDeepStrictEqual } from "node:util";
+import { checkFlowLimits } from "@mesh/concurrency";
+import type { Check, Diagnostic } from "@mesh/input";
+import { isPlainMap, listOf, mapOf, problem } from "@mesh/input";
+import { createJob, type JobSpecError } from "@mesh/jobs";
+import { ownerOfHook } from "../model/failure-hook.ts";
+import type { JobHandlers, RegisterOptions, WorkDefinition } from "../model/handler.ts";
+import { anyValue, check, satisfying, TEMPLATE, workName } from "./input.ts";
+import { queueLimits, queueMembers } from "./queues.ts";
+
+export const callable = satisfying((value) => typeof value === "function", "a function");
+
+export const hasCall = (name: string) => (value: unknown) =>
+  typeof (value as Record<string, unknown> | null)?.[name] === "function";
+
+/** Checks the option `work`. */
+export const handlers: Check = (value, pointer, problems) => {
+  mapOf({}, {}, { open: true })(value, pointer, problems);
+  for (const [name, handler] of Object.entries(value ?? {})) {
+    workName(name, pointer, problems);
+    (isPlainMap(handler) ? definition : callable)(handler, `${pointer}/${name}`, problems);
+  }
+  hookNames(value, pointer, problems);
+};
+
+interface Declared extends RegisterOptions {
+  readonly work: JobHandlers;
+}
+
+/** Checks the arguments of `register`, alone and together with what the scheduler has. */
+export function checkRegistration(
+  before: Declared,
+  work: JobHandlers,
+  options: RegisterOptions | undefined,
+): void {
+  const refusal = "register received invalid arguments";
+  check(options ?? {}, mapOf({}, { queues: queueLimits }), refusal);
+  check({ work }, mapOf({ work: handlers }), refusal);
+  const queues = options?.queues ?? {};
+  const isConsistent: Check = (all, pointer, problems) => {
+    const refuse = (at: string, message: string, help: string): void => {
+      problems.push(problem("name.invalid", at, message, { help }));
+    };
+    for (const name of Object.keys(work).filter((one) => Object.hasOwn(before.work, one))) {
+      refuse(`/work/${name}`, "is already registered", "register each handler once");
+    }
+    for (const [name, limits] of Object.entries(before.queues ?? {})) {
+      if (!Object.hasOwn(queues, name) || isDeepStrictEqual(limits, queues[name])) continue;
+      refuse(`/queues/${name}`, "already has other limits", "change them with setLimits");
+    }
+    hookNames((all as Declared).work, "/work", problems);
+    queueMembers(all, pointer, problems);
+  };
+  const all = { work: { ...before.work, ...work }, queues: { ...before.queues, ...queues } };
+  check(all, isConsistent, refusal);
+}
+
+function hookNames(work: unknown, pointer: string, problems: Diagnostic[]): void {
+  for (const name of Object.keys(work ?? {})) {
+    const owner = ownerOfHook(name);
+    if (owner === name || Object(work)[owner]?.onFailed === undefined) continue;
+    const taken = `is the name under which onFailed of ${owner} runs`;
+    problems.push(problem("name.invalid", `${pointer}/${name}`, taken, { help: "rename it" }));
+  }
+}
+
+function definition(value: unknown, pointer: string, problems: Diagnostic[]): void {
+  const { input: _, group: __, ...defaultFields } = TEMPLATE;
+  const { defaults, concurrency, rateLimit, ordered } = value as WorkDefinition;
+  const limitFields = { concurrency: anyValue, rateLimit: anyValue, ordered: anyValue };
+  const before = problems.length;
+  mapOf(
+    { handler: callable },
+    {
+      ...limitFields,
+      queue: workName,
+      input: schema,
+      middleware: listOf(callable),
+      onSucceeded: callable,
+      onError: callable,
+      onFailed: callable,
+      defaults: mapOf({}, defaultFields),
+    },
+  )(value, pointer, problems);
+  problems.push(...checkFlowLimits({ concurrency, rateLimit, ordered }, pointer));
+  if (problems.length > before) return;
+  try {
+    createJob({ ...defaults, name: "defaults" }, { jobId: "check", namespace: "check", now: 0 });
+  } catch (error) {
+    for (const found of (error as JobSpecError).diagnostics) {
+      problems.push({ ...found, pointer: `${pointer}/defaults${found.pointer}` });
+    }
+  }
+}
+
+const schema = satisfying(
+  (value) => hasCall("validate")(Object(value)["~standard"]),
+  "a Standard Schema, as from zod or valibot",
+);

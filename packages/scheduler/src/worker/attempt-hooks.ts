@@ -1,0 +1,77 @@
+import { attemptNumber } from "../handlers/context.ts";
+import { type AttemptEnding, endOf } from "../jobs/transitions.ts";
+import { jobEvent } from "../model/events.ts";
+import type { EndedAttempt } from "../model/handler.ts";
+import { decodeInput } from "../model/input.ts";
+import { readJob } from "../model/job-state.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
+import type { JobRecord } from "../model/records.ts";
+import { headlineOf } from "../model/thrown.ts";
+import { decodeOutcome } from "../model/values.ts";
+import { advanceJob } from "../model/writes.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { attemptResultOf } from "./report.ts";
+import type { Running } from "./state.ts";
+
+// The hooks of a definition that follow an attempt in its worker. Each function returns undefined
+// if it calls nothing, and otherwise a promise that never rejects.
+
+/** Calls `onError` if storing this ending will fail the attempt. */
+export function callOnError(
+  runtime: Runtime,
+  attempt: Pick<Running, "record" | "abortReason" | "isInterrupted">,
+  ending: AttemptEnding,
+): Promise<void> | undefined {
+  const { record, abortReason, isInterrupted } = attempt;
+  if (ending.status === "stopped" && abortReason === undefined) return undefined;
+  const definition = runtime.definitions?.definitionOf(record.work);
+  if (definition?.onError === undefined) return undefined;
+  // A handler that has called `complete` has succeeded if its transaction was committed.
+  const isCommitted = async (): Promise<boolean> =>
+    ending.completion !== undefined &&
+    (await runtime.store.loadJobs([record]))[0]?.status === "succeeded";
+  return guarded(runtime, record, "onError", async () => {
+    const { state, event } = endOf(attempt, ending, runtime.store.now());
+    const stored = advanceJob(record, state, event, runtime.retention).write?.next ?? record;
+    const result = attemptResultOf({ ending, stored, abortReason, isInterrupted });
+    if (result.outcome !== "failed" || (await isCommitted())) return;
+    const cause = abortReason ?? ending.error;
+    const error = cause instanceof Error ? cause : new Error(result.error?.message, { cause });
+    const willRetry = stored.status !== "failed";
+    await definition.onError?.({ ...describe(record), error, willRetry });
+  });
+}
+
+/** Calls `onSucceeded` if the attempt was stored as a success. */
+export function callOnSucceeded(
+  runtime: Runtime,
+  { record, stored }: Pick<Running, "record" | "stored">,
+): Promise<void> | undefined {
+  if (stored?.status !== "succeeded") return undefined;
+  const definition = runtime.definitions?.definitionOf(record.work);
+  if (definition?.onSucceeded === undefined) return undefined;
+  return guarded(runtime, record, "onSucceeded", async () => {
+    const result = stored.result === undefined ? undefined : decodeOutcome(stored.result).value;
+    await definition.onSucceeded?.({ ...describe(record), result });
+  });
+}
+
+function describe(record: JobRecord): EndedAttempt {
+  const { id, namespace, work } = record;
+  const { spec } = readJob(record).job;
+  const { input } = decodeInput(spec);
+  const { priority = 0 } = spec;
+  return { id, namespace, work, input, priority, attempt: attemptNumber(record) };
+}
+
+function guarded(
+  { emit, store }: Runtime,
+  record: JobRecord,
+  hook: string,
+  call: () => Promise<void>,
+): Promise<void> {
+  return inNeutralContext(call).catch((error: unknown) => {
+    const message = `${hook} of ${record.work} failed for ${record.id}: ${headlineOf(error).message}`;
+    emit(jobEvent("job.problem", record, { at: store.now(), message }));
+  });
+}
