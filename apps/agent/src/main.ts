@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { type AgentConfig, findEngine, isStartError, startAgent } from "@mesh/host";
+import { type AgentConfig, findEngine, isStartError, lastEngine, startAgent } from "@mesh/host";
 import { noEngine, readHostConfig } from "./host-file.ts";
 
 const USAGE = `usage: mesh-agent [--config FILE]
@@ -16,7 +16,7 @@ async function main(): Promise<void> {
   const config = readHostConfig(values.config, process.env);
   const agent = await startAgent({
     ...config,
-    engine: config.engine ?? (await anyEngine(values.config)),
+    engine: config.engine ?? (await anyEngine(values.config, config.dataDir)),
   });
   const asked = new Promise((resolve) => {
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, resolve);
@@ -33,8 +33,11 @@ async function main(): Promise<void> {
   process.exit();
 }
 
-async function anyEngine(file: string | undefined): Promise<AgentConfig["engine"]> {
-  const found = await findEngine();
+async function anyEngine(
+  file: string | undefined,
+  dataDir: string,
+): Promise<AgentConfig["engine"]> {
+  const found = (await findEngine()) ?? lastEngine(dataDir);
   if (found !== undefined) return found;
   throw noEngine(file);
 }

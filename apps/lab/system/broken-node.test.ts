@@ -11,7 +11,7 @@ const untilReady = ({ client }: World, node: string, ready: boolean) =>
   );
 
 onEngine("a node that cannot run work", () => {
-  it("gives its Job to another while its engine is frozen, and recovers", async () => {
+  it("gives its Job to another while its engine is frozen, restarts, and recovers", async () => {
     const engine = await startDockerEngine();
     onTestFinished(engine.stop);
     const world = await startWorld(services);
@@ -36,6 +36,14 @@ onEngine("a node that cannot run work", () => {
     const status = await world.mesh("status", "--check");
     expect(status).toMatchObject({ code: 1 });
     expect(status.stdout).toMatch(/ams has been unable to run work.*\n.*docker does not respond/);
+
+    await ams.agent.stop();
+    await ams.agent.start();
+    await eventually("the new agent's report", async () => {
+      const { stdout } = await world.mesh("describe", "node", "ams");
+      return stdout.includes("docker is not available") || undefined;
+    });
+    expect(ams.agent.exited()).toBe(false);
     thaw();
     await untilReady(world, "ams", true);
   });

@@ -22,6 +22,7 @@ export type DiskCheck = (wasFull: boolean) => string | undefined;
 
 interface HealthContext {
   readonly engine: Engine;
+  readonly engineProblem?: string | undefined;
   readonly journal: Journal;
   readonly checkDisks: DiskCheck;
   readonly clock: Clock;
@@ -65,6 +66,7 @@ export function createHealth(context: HealthContext): Health {
     });
     await probing;
   };
+  record("engine", context.engineProblem);
   checkDisk();
   return {
     problem,

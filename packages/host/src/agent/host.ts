@@ -34,6 +34,8 @@ import { recover } from "./recover.ts";
 export interface HostParts {
   readonly settings: HostSettings;
   readonly engine: Engine;
+  /** Why the engine did not respond at the start, if it did not. */
+  readonly engineProblem?: string | undefined;
   readonly journal: Journal;
   readonly clock: Clock;
   readonly files: ModuleFiles;

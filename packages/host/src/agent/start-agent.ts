@@ -2,7 +2,6 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pino } from "pino";
 import { mappedAccounts, ownAccount } from "../containers/accounts.ts";
-import { queryStorageFolder, queryVersion } from "../engine/docker/detect.ts";
 import { dockerEngine } from "../engine/docker/engine.ts";
 import type { Engine } from "../engine/engine.ts";
 import { rawExecEngine } from "../engine/raw-exec/engine.ts";
@@ -11,13 +10,13 @@ import { moduleFiles } from "../modules/files.ts";
 import { type Clock, systemClock } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
 import type { HostOffers } from "../runtime/settings.ts";
-import { StartError } from "../runtime/start-error.ts";
 import { nodeClient } from "../server/client.ts";
 import { limitedFetch } from "../server/limited-fetch.ts";
 import { secretFiles } from "../tasks/secrets.ts";
 import { type AgentConfig, prefersRuntimeFolder, RUNTIME_FOLDER, settingsOf } from "./config.ts";
 import { diskCheck } from "./health.ts";
 import { startHost } from "./host.ts";
+import { type KnownEngine, reachEngine, rememberEngine } from "./known-engine.ts";
 import { exposedFolder } from "./offers.ts";
 
 export interface RunningAgent {
@@ -35,8 +34,8 @@ export interface RunningAgent {
 }
 
 /**
- * Starts a host's agent. It resolves as soon as engine and journal are there: an unreachable server
- * is retried. Rejects with a `StartError`.
+ * Starts a host's agent. It resolves as soon as the journal is open: an unreachable server is
+ * retried, and so is an engine that it has reached before. Rejects with a `StartError`.
  */
 export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   const { hostPrefix } = given;
@@ -48,10 +47,10 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   const settings = settingsOf(config);
   const clock = config.clock ?? systemClock();
   const log = pino({ name: "agent", level: config.log ?? "info", base: { node: config.node } });
-  const engine = await openEngine(config, clock);
-  const storage =
-    config.engine.kind === "raw-exec" ? [] : await queryStorageFolder(config.engine.socketPath);
+  const { engine, known, problem: engineProblem } = await openEngine(config, clock);
+  const storage = known?.storageFolders ?? [];
   const journal = sqliteJournal(join(config.dataDir, "journal.sqlite"));
+  if (known !== undefined) rememberEngine(known, config.dataDir);
   const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   const isRoot = owner.uid === 0;
   if (!engine.isolates) {
@@ -66,6 +65,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   const host = startHost({
     settings,
     engine,
+    engineProblem,
     journal,
     clock,
     log,
@@ -111,19 +111,18 @@ function warnOfOffers(offers: HostOffers, engine: Engine, log: Log): void {
   }
 }
 
-async function openEngine(config: AgentConfig, clock: Clock): Promise<Engine> {
-  const { engine, dataDir, registryCredentials } = config;
+interface OpenedEngine {
+  readonly engine: Engine;
+  /** Absent for `raw-exec`. */
+  readonly known?: KnownEngine;
+  readonly problem?: string;
+}
+
+async function openEngine(config: AgentConfig, clock: Clock): Promise<OpenedEngine> {
+  const { engine, dataDir, registryCredentials: credentials } = config;
   if (engine.kind === "raw-exec") {
-    return rawExecEngine({ directory: join(dataDir, "raw-exec"), clock });
+    return { engine: rawExecEngine({ directory: join(dataDir, "raw-exec"), clock }) };
   }
-  const { kind, socketPath } = engine;
-  const { version } = await queryVersion(socketPath).catch((error: unknown) => {
-    throw new StartError(
-      "engine.unreachable",
-      `cannot connect to a container engine on ${socketPath}`,
-      "start Docker or Podman there, or name another socket",
-      error,
-    );
-  });
-  return dockerEngine({ kind, socketPath, version, clock, credentials: registryCredentials });
+  const reached = await reachEngine(engine, dataDir);
+  return { ...reached, engine: dockerEngine({ ...reached.known, clock, credentials }) };
 }

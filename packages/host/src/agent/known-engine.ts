@@ -1,0 +1,67 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import * as v from "valibot";
+import { queryStorageFolder, queryVersion } from "../engine/docker/detect.ts";
+import { messageOf } from "../engine/errors.ts";
+import { StartError } from "../runtime/start-error.ts";
+
+// An agent remembers its container engine, so that it can start while that engine is down and tell
+// the server so. An engine that it has never reached is more likely a wrong setting.
+
+const FILE = "engine.json";
+
+const knownSchema = v.object({
+  kind: v.picklist(["docker", "podman"]),
+  socketPath: v.string(),
+  version: v.string(),
+  storageFolders: v.array(v.string()),
+});
+
+/** A container engine, as it was when it last responded. */
+export type KnownEngine = v.InferOutput<typeof knownSchema>;
+
+type EngineAddress = Pick<KnownEngine, "kind" | "socketPath">;
+
+/** The engine that the agent with this data directory last reached, if any. */
+export function lastEngine(dataDir: string): KnownEngine | undefined {
+  try {
+    return v.parse(knownSchema, JSON.parse(readFileSync(join(dataDir, FILE), "utf8")));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Asks the engine about itself. If it is down, returns what is remembered, with the `problem`. */
+export async function reachEngine(
+  { kind, socketPath }: EngineAddress,
+  dataDir: string,
+): Promise<{ readonly known: KnownEngine; readonly problem?: string }> {
+  try {
+    const { version } = await queryVersion(socketPath);
+    const storageFolders = [...(await queryStorageFolder(socketPath))];
+    return { known: { kind, socketPath, version, storageFolders } };
+  } catch (error) {
+    const last = lastEngine(dataDir);
+    if (last?.socketPath === socketPath) {
+      const problem = `${kind} is not available: ${messageOf(error).slice(0, 500)}`;
+      return { known: { ...last, kind }, problem };
+    }
+    throw new StartError(
+      "engine.unreachable",
+      `cannot connect to a container engine on ${socketPath}`,
+      "start Docker or Podman there, or name another socket",
+      error,
+    );
+  }
+}
+
+/** Stores the engine for later starts, if it has changed. */
+export function rememberEngine(known: KnownEngine, dataDir: string): void {
+  const text = JSON.stringify(known);
+  if (text === JSON.stringify(lastEngine(dataDir))) return;
+  try {
+    writeFileSync(join(dataDir, FILE), text);
+  } catch {
+    // A full disk must not keep the agent from starting.
+  }
+}
