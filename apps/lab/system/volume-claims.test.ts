@@ -1,10 +1,10 @@
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { startWorld } from "../src/index.ts";
 import { onEngine, services } from "./scenario.ts";
 
 onEngine("a volume claim", () => {
-  it("is located and deleted, and the next Job finds it empty", async () => {
+  it("is located and deleted, and only then does a Job find it empty", async () => {
     const world = await startWorld(services);
     onTestFinished(() => world.stop());
     await world.addNode("ams");
@@ -21,6 +21,14 @@ onEngine("a volume claim", () => {
     expect((await world.mesh("delete", "claim", "cache")).stdout).toContain(path);
     expect(await run("touch /cache/new")).toMatchObject({ code: 0 });
     expect(readdirSync(path)).toEqual(["new"]);
+
+    rmSync(path, { recursive: true });
+    const lost = await run("true");
+    expect(lost.code).not.toBe(0);
+    expect(lost.stderr).toContain(`the data of claim cache is missing from ${path}`);
+    expect(existsSync(path)).toBe(false);
+    await world.mesh("delete", "claim", "cache");
+    expect(await run("true")).toMatchObject({ code: 0 });
 
     await world.mesh("delete", "claim", "cache");
     await vi.waitUntil(() => !existsSync(path), { timeout: 60_000 });

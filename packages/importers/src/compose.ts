@@ -3,7 +3,14 @@ import type { CronJobManifest, Diagnostic, JobTemplate } from "@mesh/declaration
 import { isPlainMap } from "@mesh/input";
 import { flagOf, otherFields, pairsOf, type Service, unescaped } from "./compose-values.ts";
 import { createClaimNames } from "./compose-volumes.ts";
-import { checked, type Entry, type ImportOptions, USER_NOTE, warningEntry } from "./entry.ts";
+import {
+  checked,
+  type Entry,
+  type ImportOptions,
+  ON_CONTAINER_NODES,
+  USER_NOTE,
+  warningEntry,
+} from "./entry.ts";
 import { createNames } from "./names.ts";
 import { readOfeliaIni } from "./ofelia-ini.ts";
 import { readOfeliaSchedule } from "./ofelia-schedule.ts";
@@ -143,14 +150,14 @@ type Converted = Pick<Entry, "manifests" | "notes" | "warnings" | "needs" | "sta
 
 function convert(job: OfeliaJob, context: Context): Converted | Refusal {
   const { name, holder, labels } = job;
-  const { zone, image, placement, services, daemons, nameFor } = context;
+  const { zone, image, placement = ON_CONTAINER_NODES, services, daemons, nameFor } = context;
   const text = labels.get("schedule")?.trim() ?? "";
   const schedule = readOfeliaSchedule(text, zone.timeZone, context.firstField);
   if (schedule.error !== undefined) return schedule.error;
   const work = workOf(job, context);
   if ("message" in work) return work;
   const variables = new Set<string>();
-  const template = { image, ...work.template, ...(placement && { placement }) };
+  const template = { image, ...work.template, placement };
   const jobTemplate = unescaped(template, variables) as JobTemplate;
   const { mounts = [], networks = [] } = work;
   const needs = unescaped({ mounts, networks }, variables) as Required<Entry>["needs"];

@@ -8,7 +8,7 @@ import type { CronJobManifest, Diagnostic } from "@mesh/declaration";
 import { hideSecrets } from "./clear-secrets.ts";
 import { processOf } from "./cron-process.ts";
 import { type Destination, warningsOf } from "./crontab-warnings.ts";
-import { checked, type Entry } from "./entry.ts";
+import { checked, type Entry, ON_CONTAINER_NODES } from "./entry.ts";
 import { listPaths, nameOfCommand, pathsOfCommand } from "./host-command.ts";
 import { createNames } from "./names.ts";
 import { withOffers } from "./offers.ts";
@@ -61,7 +61,8 @@ interface Place extends CrontabOptions {
 }
 
 function entryOf(line: TimingLine, at: Place): Entry {
-  const { place, original, nameFor, placement, image } = at;
+  const { place, original, nameFor, image } = at;
+  const placement = at.placement ?? (at.imageGiven ? ON_CONTAINER_NODES : undefined);
   const { schedule = "", command, timeZone = at.timeZone, dst } = line;
   if (command === undefined) {
     return { place, original, manifests: [], notes: [], faults: [noCommand(schedule)] };

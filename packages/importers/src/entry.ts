@@ -80,6 +80,11 @@ export interface ImportOptions {
   readonly placement: JobTemplate["placement"];
 }
 
+/** The `placement` of work that needs its image, unless nodes are selected: `raw-exec` has none. */
+export const ON_CONTAINER_NODES: NonNullable<JobTemplate["placement"]> = [
+  { key: "mesh/engine", operator: "not_equals", value: "raw-exec" },
+];
+
 /** Every container differs in this from one that Docker or Kubernetes starts. */
 export const USER_NOTE =
   "it runs as the node's unprivileged user for Jobs, not as root or the user of its image:\n" +

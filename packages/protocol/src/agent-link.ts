@@ -25,6 +25,9 @@ export const engineSchema = v.strictObject({
   version: text,
 });
 
+/** The label under which placement finds the `kind` of each node's engine. */
+export const ENGINE_LABEL = "mesh/engine";
+
 /** What the host's policy lets Jobs ask for. Only the names leave the host. */
 const offersSchema = v.strictObject({
   folders: list(v.strictObject({ name, writable: v.boolean() }), 1000),
@@ -268,6 +271,8 @@ export const taskAssignmentSchema = v.strictObject({
     volumeClaims: v.optional(
       v.array(v.strictObject({ claim: name, target: text, readOnly: v.optional(v.boolean()) })),
     ),
+    /** The volume claims that a task has run with, whose folders must exist. Version 3. */
+    existingClaims: v.optional(v.array(name)),
     /** Version 3, like `networks`. */
     hostFolders: v.optional(
       v.array(v.strictObject({ name, target: text, readOnly: v.optional(v.boolean()) })),

@@ -18,6 +18,7 @@ export type {
 } from "./agent-link.ts";
 export {
   AGENT_PROTOCOL,
+  ENGINE_LABEL,
   engineSchema,
   heartbeatRequestSchema,
   joinAnswerSchema,

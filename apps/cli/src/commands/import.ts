@@ -63,12 +63,10 @@ function addCrontab(group: Command, s: Surroundings): void {
         path,
         userColumn: options.system,
       });
-      const source = { file, text, timeZone, needsImage: options.image !== undefined };
+      const source = { file, text, timeZone };
       await reportImport(context, options, { ...source, entries, before: "CRON START" });
     });
 }
-
-const OFELIA = { before: "OFELIA START", needsImage: true };
 
 function addCompose(group: Command, s: Surroundings): void {
   withOfelia(group.command("compose"))
@@ -81,7 +79,7 @@ function addCompose(group: Command, s: Surroundings): void {
       const { importCompose } = await import("@mesh/importers");
       const { text, compose, directory } = await readCompose(file, s);
       const imported = importCompose(compose, { ...ofeliaOptionsOf(options, s), directory });
-      await reportImport(context, options, { ...imported, file, text, ...OFELIA });
+      await reportImport(context, options, { ...imported, file, text, before: "OFELIA START" });
     });
 }
 
@@ -101,7 +99,7 @@ function addOfelia(group: Command, s: Surroundings): void {
       const text = await readSource(file, "ofelia", s);
       const { compose, directory } = options.compose ? await readCompose(options.compose, s) : {};
       const imported = importOfelia(text, compose, { ...ofeliaOptionsOf(options, s), directory });
-      await reportImport(context, options, { ...imported, file, text, ...OFELIA });
+      await reportImport(context, options, { ...imported, file, text, before: "OFELIA START" });
     });
 }
 

@@ -25,10 +25,6 @@ import { show } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 import { offerLines } from "./host-access.ts";
 
-const IMAGE_WARNING =
-  "A raw-exec node would run these Jobs on its host, without their image.\n" +
-  "If the fleet has one, select container nodes with --on.\n";
-
 /** The output options of an import. */
 export interface ReportOptions {
   readonly into?: string;
@@ -40,8 +36,6 @@ export interface Source {
   readonly file: string;
   readonly text: string;
   readonly before: string;
-  /** Whether the work makes sense only inside its image. */
-  readonly needsImage?: boolean;
   /** The time zone of the clock that the table shows. */
   readonly timeZone: string;
 }
@@ -76,7 +70,6 @@ export async function reportImport(
   const printed = manifests.length === 0 ? [] : [documents.join("---\n").trimEnd()];
   show(context, data, () => (options.into === undefined ? printed : written));
   if (!json) for (const line of warningLines(entries)) s.terminal.err(printable(line));
-  if (!json && source.needsImage && manifests.some(runsAnywhere)) s.terminal.err(IMAGE_WARNING);
   if (!json) for (const line of comparison(context, next.flat(), source)) s.terminal.err(line);
   if (!json) for (const line of secretLines(entries)) s.terminal.err(printable(line));
   if (!json) for (const line of offerLines(entries)) s.terminal.err(printable(line));
@@ -91,8 +84,6 @@ function notesOf({ warnings = [], notes }: Entry): readonly string[] {
 }
 
 /** Warnings also go to standard error: nobody sees comments that are piped to `mesh apply`. */
-const runsAnywhere = ({ manifest }: { readonly manifest: Entry["manifests"][number] }): boolean =>
-  manifest.kind === "CronJob" && !manifest.jobTemplate.placement?.length;
 
 function warningLines(entries: readonly Entry[]): readonly string[] {
   const places = new Map<string, string[]>();

@@ -43,9 +43,9 @@ describe("a crontab with --folder", () => {
     expect(ran.err).not.toContain("warning");
   });
 
-  it("says that a raw-exec node would ignore the image, unless nodes are selected", async () => {
-    expect((await crontab("--folder /srv")).err).toContain("without their image");
-    expect((await crontab("--folder /srv --on host=a")).err).not.toContain("without their image");
+  it("keeps work with an image off raw-exec nodes, unless nodes are selected", async () => {
+    expect((await crontab("--folder /srv")).out).toContain("mesh/engine");
+    expect((await crontab("--folder /srv --on host=a")).out).not.toContain("mesh/engine");
   });
 
   it("warns about a path that none covers", async () => {

@@ -15,7 +15,6 @@ interface Span {
 }
 
 const LAST_RUNS = 2_000;
-const MAX_NODES = 10_000;
 const MAX_MARKS = 20_000;
 /** Equal outcomes within one of this many steps of a span share a mark. */
 const STEPS = 280;
@@ -41,7 +40,7 @@ export async function containerStrips(
 
 async function declaredSchedules(fleet: Fleet): Promise<readonly Omit<ContainerStrip, "marks">[]> {
   const { database } = fleet;
-  const nodes = new Map((await listNodes(fleet, MAX_NODES)).map((node) => [node.name, node]));
+  const nodes = new Map((await listNodes(fleet)).map((node) => [node.name, node]));
   const rows = await database.run(`select node, module from ${database.table("assignments")}`, []);
   return rows.flatMap((row) => {
     const { node, module } = row as Omit<Place, "container">;

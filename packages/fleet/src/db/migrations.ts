@@ -43,6 +43,8 @@ export const MIGRATIONS: readonly Migration[] = [
     `alter table ${of("claims")} add column deletion_error text`,
     index("claims_deleting", "claims", "(node) where deletion_id is not null"),
   ],
+  // A claim that a task has run with must not be created again.
+  ({ of }) => [`alter table ${of("claims")} add column has_data boolean not null default false`],
 ];
 
 /** Brings the fleet's tables up to date. */

@@ -43,14 +43,16 @@ export async function assignmentsOf(
     // A claim can be deleted after placement has read where it is.
     const claims = hasStarted ? [] : demandOf(record.work).claims;
     const isWanted = state.tasks.at(-1)?.desiredStatus === "running";
-    if (isWanted && !(await useClaims(fleet, { namespace: record.namespace, node }, claims))) {
+    const place = { namespace: record.namespace, node };
+    const existing = isWanted ? await useClaims(fleet, place, claims) : [];
+    if (existing === undefined) {
       await fleet.scheduler.assignments.release([record]);
       continue;
     }
     const secrets = "missing" in found ? [] : found.values;
     const assignment = assignmentOf(record, state, { spec, secrets });
     const second = protocol >= 2 ? withVersion2(assignment, record, spec) : assignment;
-    assignments.push(protocol >= 3 ? withVersion3(second, spec) : second);
+    assignments.push(protocol >= 3 ? withVersion3(second, spec, existing) : second);
   }
   return assignments;
 }
@@ -121,7 +123,12 @@ function withVersion2(
   };
 }
 
-function withVersion3(assignment: TaskAssignment, spec: JobSpec): TaskAssignment {
+function withVersion3(
+  assignment: TaskAssignment,
+  spec: JobSpec,
+  claimsWithData: readonly string[],
+): TaskAssignment {
   const [hostFolders, networks] = [spec.hostFolders?.slice(), spec.networks?.slice()];
-  return { ...assignment, work: { ...assignment.work, hostFolders, networks } };
+  const existingClaims = claimsWithData.length === 0 ? undefined : [...claimsWithData];
+  return { ...assignment, work: { ...assignment.work, hostFolders, networks, existingClaims } };
 }

@@ -20,8 +20,10 @@ import { storeOutput } from "../jobs/logs.ts";
 import { jobsOfTasks } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, parseTaskId } from "../model/job-ids.ts";
+import { demandOf } from "../model/job-spec.ts";
 import { jobEvent } from "../model/job-views.ts";
 import { nodeEvent, requireNode } from "../nodes/registry.ts";
+import { noteClaimData } from "../resources/claims.ts";
 
 type TaskReport = Extract<Report, { kind: "task" }>;
 type ContainerReport = Exclude<Report, TaskReport>;
@@ -57,6 +59,12 @@ async function acceptTaskReports(
   let left = reports;
   for (let tries = 0; tries < TRIES && left.length > 0; tries += 1) {
     const wanted = await transitionsOf(fleet, node, left);
+    for (const { report, transition } of wanted) {
+      const { status, exitCode } = { exitCode: undefined, ...report.report };
+      if (status !== "running" && exitCode === undefined) continue;
+      const { namespace, work } = transition.record;
+      await noteClaimData(fleet, { namespace, node }, demandOf(work).claims);
+    }
     const sent = await fleet.scheduler.jobs.transition(wanted.map(({ transition }) => transition));
     left = wanted.flatMap(({ report, transition }, i) => {
       const done = sent[i];

@@ -1,7 +1,7 @@
 import { parseQuantity } from "@mesh/declaration";
 import type { JobSpec, Resources } from "@mesh/jobs";
 import type { Capacity, PlacementConstraint } from "@mesh/placement";
-import type { TaskAssignment } from "@mesh/protocol";
+import { ENGINE_LABEL, type TaskAssignment } from "@mesh/protocol";
 
 /** Keeps a Job off older agents. Manifests cannot use the key, because it has a colon. */
 export const CURRENT_AGENT: PlacementConstraint = {
@@ -10,9 +10,12 @@ export const CURRENT_AGENT: PlacementConstraint = {
   value: "current",
 };
 
-/** The label that placement adds to a node whose agent speaks this protocol version. */
-export function agentLabel(protocol: number): Readonly<Record<string, string>> {
-  return { [CURRENT_AGENT.key]: protocol >= 2 ? CURRENT_AGENT.value : "outdated" };
+/** The labels that placement adds to a node: for its agent's protocol version, and its engine. */
+export function builtInLabels(protocol: number, engine: string): Readonly<Record<string, string>> {
+  return {
+    [CURRENT_AGENT.key]: protocol >= 2 ? CURRENT_AGENT.value : "outdated",
+    [ENGINE_LABEL]: engine,
+  };
 }
 
 type Features = "entrypoint" | "imagePullPolicy" | "resources" | "hostFolders" | "networks";

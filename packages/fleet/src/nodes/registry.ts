@@ -9,6 +9,9 @@ import { NODE, type NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { demandOf } from "../model/job-spec.ts";
 
+/** The most nodes that are read at once. */
+const MAX_NODES = 10_000;
+
 const nodeOf = (row: Row): NodeRecord => fromRow<NodeRecord>(NODE, row);
 
 /** Whether its lease holds and it can run work. */
@@ -34,7 +37,7 @@ export async function requireNode(fleet: Fleet, name: string): Promise<NodeRecor
 
 export async function listNodes(
   { database }: Fleet,
-  limit: number,
+  limit = MAX_NODES,
   after = "",
 ): Promise<readonly NodeRecord[]> {
   const nodes = database.table("nodes");

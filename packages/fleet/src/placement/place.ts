@@ -1,21 +1,19 @@
-import { type NodeState, type PendingTask, placeTasks } from "@mesh/placement";
-import { keyText, type Row, readJob, type StoredJob } from "@mesh/scheduler/control-plane";
+import { type NodeState, placeTasks } from "@mesh/placement";
+import { keyText, type Row, type StoredJob } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
-import { agentLabel } from "../model/agent-features.ts";
+import { builtInLabels } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf } from "../model/job-ids.ts";
 import { type Demand, demandOf } from "../model/job-spec.ts";
 import { needsMetBy } from "../model/needs.ts";
 import { listNodes, offersOf, takesTasks, usedByNode } from "../nodes/registry.ts";
+import { chooseNodes, taskOf } from "./choose-nodes.ts";
 
 /** How many tasks get a node in one transaction. */
 const PAGE = 500;
 /** When to retry Jobs that another server has just locked. */
 const LOCKED_MS = 20;
-/** How long a retry waits for a node on which it has not failed, if that one is between polls. */
-const OTHER_NODE_MS = 2_000;
-const MAX_NODES = 10_000;
 /** Where a claim is while it is being deleted, so that its tasks wait. No node has this name. */
 const NOWHERE = "-";
 
@@ -43,72 +41,22 @@ export async function placeJobs(
   if (works.length === 0) return { jobs: [], nextAt };
   const limit = Math.min(PAGE, rate.available(now));
   if (limit === 0) return { jobs: [], nextAt: rate.nextAt(now) };
-  const choice: Choice = { nodes, room, now, hasHeld: false };
-  const assign = () =>
-    scheduler.assignments.assign({ works, limit }, (found) => chooseNodes(found, choice));
+  let hasHeld = false;
+  const assign = (allNodes?: readonly NodeState[]) =>
+    scheduler.assignments.assign({ works, limit }, (found) => {
+      const choice = chooseNodes(found, { nodes, allNodes, room, now });
+      hasHeld = choice.hasHeld;
+      return choice.chosen;
+    });
   let jobs = await assign();
   // The other nodes are read only for a retry that would return to a node on which it has failed.
-  if (jobs.length === 0 && choice.hasHeld) {
-    const all = (await listNodes(fleet, MAX_NODES)).filter(takesTasks);
-    choice.allNodes = await nodeStates(fleet, all, demands);
-    jobs = await assign();
+  if (jobs.length === 0 && hasHeld) {
+    const all = (await listNodes(fleet)).filter(takesTasks);
+    jobs = await assign(await nodeStates(fleet, all, demands));
   }
   rate.take(jobs.length, now);
   remember(fleet, jobs);
   return { jobs, nextAt: jobs.length === 0 ? now + LOCKED_MS : nextAt };
-}
-
-interface Choice {
-  /** The nodes that are polling this server. */
-  readonly nodes: readonly NodeState[];
-  /** All nodes that take tasks, once they have been read. */
-  allNodes?: readonly NodeState[];
-  readonly room: (namespace: string) => number;
-  readonly now: number;
-  hasHeld: boolean;
-}
-
-/** Chooses a node for each Job that one can take, but holds back a retry that has a better one. */
-function chooseNodes(found: readonly StoredJob[], choice: Choice) {
-  const { nodes, allNodes, room, now } = choice;
-  const left = new Map<string, number>();
-  const allowed = found.filter(({ namespace }) => {
-    const count = (left.get(namespace) ?? room(namespace)) - 1;
-    left.set(namespace, count);
-    return count >= 0;
-  });
-  const tasks = allowed.map((job, i) => ({
-    ...taskOf({ work: String(i), ...demandOf(job.work) }),
-    ...retryOf(job),
-  }));
-  const hasBetterNode = (task: PendingTask, nodeId: string): boolean => {
-    const [best] = placeTasks([task], allNodes ?? []).assignments;
-    const rank = (node: string): number => task.avoid?.lastIndexOf(node) ?? -1;
-    return allNodes === undefined || (best !== undefined && rank(best.nodeId) < rank(nodeId));
-  };
-  return placeTasks(tasks, nodes).assignments.flatMap(({ taskId, nodeId }) => {
-    const [job, task] = [
-      allowed[Number(taskId)] as StoredJob,
-      tasks[Number(taskId)] as (typeof tasks)[number],
-    ];
-    const mayWait = task.avoid?.includes(nodeId) && now < task.dueAt + OTHER_NODE_MS;
-    if (!(mayWait && hasBetterNode(task, nodeId))) return { job, worker: nodeId };
-    choice.hasHeld = true;
-    return [];
-  });
-}
-
-/** The nodes of the Job's earlier attempts, in order, and since when this one is due. */
-function retryOf(job: StoredJob): { avoid?: readonly string[]; dueAt: number } {
-  if (job.version === 1) return { dueAt: 0 };
-  try {
-    const { tasks } = readJob(job);
-    const { createdAt = 0, notBefore = createdAt } = tasks.at(-1) ?? {};
-    return { avoid: tasks.flatMap(({ nodeId }) => nodeId ?? []), dueAt: notBefore };
-  } catch {
-    // It is reported when its assignment is built.
-    return { dueAt: 0 };
-  }
 }
 
 const REMEMBERED = 10_000;
@@ -121,21 +69,6 @@ function remember({ placed }: Fleet, jobs: readonly StoredJob[]): void {
     placed.delete(key);
   }
 }
-
-export const taskOf = ({
-  work,
-  request,
-  placement,
-  claims,
-  needs,
-  namespace,
-}: Demand & { work: string }) => ({
-  taskId: work,
-  request,
-  placement,
-  needs,
-  claims: claims.map((claim) => `${namespace}/${claim}`),
-});
 
 /**
  * Returns the nodes as placement sees them. Unused volume claims are bound to a node before their
@@ -152,11 +85,12 @@ export async function nodeStates(
   );
   const states = nodes.map((node): NodeState => {
     const { name, labels, cpuMillicores, memoryBytes } = node;
+    const { kind: engine } = readStored(node.engine, { kind: "" });
     return {
       nodeId: name,
       isReady: takesTasks(node),
       offers: needsMetBy(offersOf(node)),
-      labels: { ...readStored(labels, {}), ...agentLabel(node.protocol) },
+      labels: { ...readStored(labels, {}), ...builtInLabels(node.protocol, engine) },
       capacity: { cpuMillicores, memoryBytes },
       used: used.get(name) ?? { cpuMillicores: 0, memoryBytes: 0 },
     };

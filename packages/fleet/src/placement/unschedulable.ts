@@ -5,7 +5,8 @@ import { demandOf } from "../model/job-spec.ts";
 import { jobEvent } from "../model/job-views.ts";
 import { isWorking, listNodes } from "../nodes/registry.ts";
 import { deletingClaims } from "../resources/claims.ts";
-import { nodeStates, roomOfNamespaces, taskOf } from "./place.ts";
+import { taskOf } from "./choose-nodes.ts";
+import { nodeStates, roomOfNamespaces } from "./place.ts";
 
 export interface Wait {
   /** Why no node can take it now. */
@@ -20,7 +21,7 @@ export async function whyWaiting(
   works: readonly string[],
 ): Promise<ReadonlyMap<string, Wait>> {
   if (works.length === 0) return new Map();
-  const nodes = await listNodes(fleet, 10_000);
+  const nodes = await listNodes(fleet);
   const demands = works.map((work) => ({ work, ...demandOf(work) }));
   const states = await nodeStates(fleet, nodes, demands);
   const cordoned = nodes

@@ -16,8 +16,6 @@ import { FAILURE_WINDOW_MS, type Problem, since } from "./problem.ts";
 import { moduleValues, redact } from "./redact.ts";
 import { waitingProblems } from "./waiting.ts";
 
-const MAX_NODES = 10_000;
-
 /** Everything that needs attention, exactly as `mesh status` and the dashboard receive it. */
 export async function listProblems(
   fleet: Fleet,
@@ -46,7 +44,7 @@ export async function attentionOf(fleet: Fleet): Promise<readonly Attention[]> {
 
 /** The conditions that hold now, each with its notification. */
 export async function findProblems(fleet: Fleet): Promise<readonly Problem[]> {
-  const nodes = await listNodes(fleet, MAX_NODES);
+  const nodes = await listNodes(fleet);
   return [
     ...(await waitingProblems(fleet)),
     ...nodes.flatMap((node) => (node.isReady ? unhealthyNode(node) : [silentNode(node)])),

@@ -104,20 +104,41 @@ async function requireDeletable(
   throw refusal(409, "claim.agent-outdated", message, "upgrade that agent, and delete it again");
 }
 
-/** Records that a task gets these claims. Returns false if one is deleted, or on another node. */
+/** The namespace of some claims, and the node that a task uses them on. */
+interface ClaimPlace {
+  readonly namespace: string;
+  readonly node: string;
+}
+
+/**
+ * Records that a task gets these claims, and returns those that an earlier task has run with.
+ * Undefined if one is deleted, or on another node.
+ */
 export async function useClaims(
   { database, scheduler }: Fleet,
-  { namespace, node }: { readonly namespace: string; readonly node: string },
+  { namespace, node }: ClaimPlace,
   names: readonly string[],
-): Promise<boolean> {
+): Promise<readonly string[] | undefined> {
   const text = `update ${database.table("claims")} set used_at = $4
-    where namespace = $1 and claim = $2 and node = $3 and deletion_id is null returning node`;
+    where namespace = $1 and claim = $2 and node = $3 and deletion_id is null returning has_data`;
+  const existing: string[] = [];
   for (const name of names) {
-    if ((await database.run(text, [namespace, name, node, scheduler.now()])).length === 0) {
-      return false;
-    }
+    const [row] = await database.run(text, [namespace, name, node, scheduler.now()]);
+    if (row === undefined) return undefined;
+    if (row.has_data) existing.push(name);
   }
-  return true;
+  return existing;
+}
+
+/** Records that a task has run with these claims, so that their folders must exist from now on. */
+export async function noteClaimData(
+  { database }: Fleet,
+  { namespace, node }: ClaimPlace,
+  names: readonly string[],
+): Promise<void> {
+  const text = `update ${database.table("claims")} set has_data = true
+    where namespace = $1 and claim = $2 and node = $3 and not has_data`;
+  for (const name of names) await database.run(text, [namespace, name, node]);
 }
 
 /** Stores the results in a heartbeat, and returns the deletions that its node still has to do. */

@@ -43,6 +43,23 @@ describe("volume claims", () => {
     expect(await mesh.nodeClaims("b")).toMatchObject([{ namespace: "team", name: "data" }]);
   });
 
+  it("must exist on their node once a task has run with them, until they are deleted", async () => {
+    const { mesh, a, remove, confirm } = await withClaim();
+    const existing = async (name: string, claim: string, report: object) => {
+      await mesh.createJob("default", jobWithClaim(name, claim));
+      const { taskId, work } = await onlyTask(a);
+      await a.report(taskId, report as never);
+      return work.existingClaims;
+    };
+    const ran = { status: "stopped", exitCode: 0 };
+    expect(await existing("again", "data", ran)).toEqual(["data"]);
+    await remove();
+    await confirm();
+    const neverStarted = { status: "failed", reason: "neverStarted" };
+    expect(await existing("refused", "data", neverStarted)).toBeUndefined();
+    expect(await existing("empty", "data", ran)).toBeUndefined();
+  });
+
   it("give 404 for an unknown name, with the one that was meant", async () => {
     const { mesh } = await withClaim();
     await mesh.createNamespace("team");

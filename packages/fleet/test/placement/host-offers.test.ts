@@ -87,3 +87,14 @@ it.each([
   const { create } = await fleetWithOffers();
   expect(JSON.stringify((await refusalOf(create(spec))).error)).toContain(text);
 });
+
+it("a Job can keep off the nodes of one engine", async () => {
+  const { mesh, a, b, create, why } = await fleetWithOffers();
+  await mesh.register({ ...nodeRequest("a"), engine: { kind: "raw-exec", version: "1" } });
+  await mesh.register({ ...nodeRequest("b"), engine: { kind: "raw-exec", version: "1" } });
+  await create({ placement: [{ key: "mesh/engine", operator: "not_equals", value: "raw-exec" }] });
+  expect(await a.tasks()).toEqual([]);
+  expect(await why()).toContain("mesh/engine=raw-exec");
+  await mesh.register({ ...nodeRequest("b"), engine: { kind: "podman", version: "5" } });
+  expect(await b.tasks()).toHaveLength(1);
+});

@@ -1,4 +1,4 @@
-import { chmodSync, chownSync, mkdirSync, statSync } from "node:fs";
+import { chmodSync, chownSync, existsSync, mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type HostBound, safeParseImageReference, safeParseManifest } from "@mesh/declaration";
 import { runEnvironment } from "@mesh/jobs";
@@ -137,6 +137,12 @@ function claimMounts(
 ): readonly Mount[] {
   return (work.volumeClaims ?? []).map(({ claim, target, readOnly = false }) => {
     const source = join(volumesFolder, namespace, claim);
+    if (work.existingClaims?.includes(claim) && !existsSync(source)) {
+      refuse(
+        `the data of claim ${claim} is missing from ${source}; ` +
+          `restore that folder, or start empty: mesh delete claim ${claim} -n ${namespace}`,
+      );
+    }
     mkdirSync(source, { recursive: true, mode: 0o711 });
     // Check the owner even if the folder existed: an agent may have been killed after creating it.
     const isRoot = process.getuid?.() === 0;

@@ -193,6 +193,11 @@ describe("a task", () => {
       {},
       { volumeClaims: [{ claim: "data", target: "/proc/1" }] },
     ],
+    [
+      "a claim whose folder has vanished",
+      {},
+      { volumeClaims: [{ claim: "lost", target: "/data" }], existingClaims: ["lost"] },
+    ],
     ["a secret that is not a valid file name", {}, { secrets: [{ name: "../x", value: "1" }] }],
     ["a namespace that leads elsewhere", { namespace: "../x" }, {}],
     ["more memory than the host allows", {}, { memoryBytes: 2 ** 52 }],
