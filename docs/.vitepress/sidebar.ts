@@ -16,20 +16,20 @@ export interface SidebarGroup {
 }
 
 const sections: readonly Section[] = [
-  { text: "Get started", folders: ["."] },
+  { text: "Get started", folders: ["."], order: "install upgrade" },
   {
     text: "Library",
-    folders: ["library", "examples/embed"],
-    order: `quickstart jobs handlers flow-control managing-jobs schedules transactions
+    folders: ["library", "examples/embed", "examples/tasks"],
+    order: `quickstart tutorial jobs job-states handlers flow-control queues schedules transactions
       workers postgres sqlite managing-jobs sql dashboard using-the-dashboard nestjs
-      observability retention testing bundlers-and-tests production migrating`,
+      observability retention testing bundlers-and-tests production troubleshooting migrating`,
   },
   {
     text: "Fleet",
     folders: ["fleet", "operate"],
     order: `quickstart install operations import containers volume-claims host-offers secrets
       access security monitoring
-      webhooks time-zones outages backup upgrade troubleshooting`,
+      webhooks time-zones outages backup troubleshooting`,
   },
   { text: "Pure packages", folders: ["pure"], order: "cron jobs concurrency declaration" },
   {

@@ -115,7 +115,7 @@ export function migrationSql(options: { readonly schema?: string | undefined } =
 }
 
 /**
- * The SQL that ends a rolling upgrade from release e67ec33, once its last process has stopped. It
+ * The SQL that ends a rolling upgrade from preview 2, once its last process has stopped. It
  * removes the triggers and indexes that only that release needs, which makes workers faster.
  */
 export function finishUpgradeSql(options: { readonly schema?: string | undefined } = {}): string {

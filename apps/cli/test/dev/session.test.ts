@@ -100,7 +100,7 @@ describe("mesh dev", { timeout: 60_000 }, () => {
   it.each(["server", "server-old-2026-12-01T120000"])("upgrades old data in %s", async (name) => {
     unpackServer("938587e", join(root, name, ".mesh", name));
     const one = dev(name);
-    await one.line(/Upgraded the data of release 938587e/);
+    await one.line(/Upgraded the data of an earlier release/);
     const client = createClient({ baseUrl: await urlOf(one), fetch });
     expect((await client.job("default", "reused")).state.job.status).toBe("succeeded");
   });

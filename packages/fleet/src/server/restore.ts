@@ -118,7 +118,7 @@ async function check(copy: string, backup: string): Promise<void> {
     const steps = "select name from sqlite_master where name = 'mesh_fleet_steps'";
     if ((await run(steps, [])).length > 0) return undefined;
     if ((await run(migrations, [])).length === 0) return "";
-    return ": if it is from release 938587e, put it in an empty data folder as server.db";
+    return ": if it is a server.db of preview 1 (docs/upgrade.md), put it in an empty data folder as server.db";
   };
   const damage = await store
     .open()

@@ -50,7 +50,7 @@ async function upgrade(oldFile: string, file: string, now: number): Promise<read
       const warnings = await stage({ oldFile, staged, backup, now });
       renameDurably(stagedFileOf(oldFile), oldFile);
       renameDurably(staged, file);
-      return [`Upgraded the data of release 938587e. The backup is ${backup}`, ...warnings];
+      return [`Upgraded the data of an earlier release. The backup is ${backup}`, ...warnings];
     }
   }
 }
@@ -94,7 +94,7 @@ function describeUnused(oldFile: string, file: string): readonly string[] {
     return [];
   }
   const help = "To upgrade it instead, stop the server and move mesh.db* out of the folder.";
-  return [`${oldFile} of release 938587e is not used, because ${file} exists. ${help}`];
+  return [`${oldFile} of an earlier release is not used, because ${file} exists. ${help}`];
 }
 
 const SQLITE = { busy: 5, readOnly: 8, ioError: 10, full: 13, cannotOpen: 14 };

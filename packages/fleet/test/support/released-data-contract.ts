@@ -8,7 +8,7 @@ const SUCCESS = { status: "stopped", exitCode: 0 } as const;
 const sortBy = <T>(items: readonly T[], key: (item: T) => string) =>
   [...items].sort((a, b) => key(a).localeCompare(key(b)));
 
-/** Without what is computed anew, and the differences that docs/fleet/upgrade.md lists. */
+/** Without what is computed anew, and the differences that docs/upgrade.md lists. */
 function comparable(views: Recording["views"]) {
   const jobIds = new Set(views.jobs.map(({ state }) => state.job.id));
   return {

@@ -161,9 +161,9 @@ it("the manual's rollback returns a SQLite file to e67ec33, and it upgrades agai
   expect(await listJobs(current)).toEqual(jobs);
   await expect(listJobs(previous)).rejects.toMatchObject({ code: "newer" });
 
-  const page = readFileSync(new URL("../../../../docs/library/sqlite.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../docs/upgrade.md", import.meta.url), "utf8");
   const connection = new Driver(location);
-  const section = page.slice(page.indexOf("## Upgrade from e67ec33"));
+  const section = page.slice(page.indexOf("### SQLite, from preview 2"));
   connection.exec(/^begin immediate;.*?^commit;/ms.exec(section)?.[0] as string);
   connection.close();
   expect(await listJobs(previous)).toEqual(jobs);

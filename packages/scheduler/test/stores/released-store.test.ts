@@ -63,8 +63,8 @@ it("the manual's rollback restores the SQLite schema of 9348852", async () => {
   await store.close();
   expect(schemaOf(file)).not.toEqual(released);
 
-  const page = readFileSync(new URL("../../../../docs/library/sqlite.md", import.meta.url), "utf8");
-  const section = page.slice(page.indexOf("## Upgrade from 9348852"));
+  const page = readFileSync(new URL("../../../../docs/upgrade.md", import.meta.url), "utf8");
+  const section = page.slice(page.indexOf("### SQLite, from preview 3"));
   const database = new DatabaseSync(file);
   database.exec(/^begin immediate;.*?^commit;/ms.exec(section)?.[0] as string);
   database.close();
