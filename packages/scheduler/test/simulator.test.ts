@@ -35,9 +35,11 @@ describe("the simulator", () => {
     const actions = fc
       .sample(scenarios, { seed: 1, numRuns: 1_000 })
       .flatMap(({ steps }) => steps.map((one) => one.action));
-    const generated = actions.flatMap((one) =>
-      one.kind === "call" ? one.method : one.kind === "deploy" ? ["start", "stop"] : [],
-    );
+    const generated = actions.flatMap((one): readonly string[] => {
+      if (one.kind === "call") return [one.method];
+      if (one.kind !== "deploy") return [];
+      return one.release?.registers ? ["start", "register", "stop"] : ["start", "stop"];
+    });
     const methods = Object.keys(createScheduler({ store: memoryStore(Date.now) }));
     expect(generated).toEqual(expect.arrayContaining(methods));
   });

@@ -118,7 +118,8 @@ async function check(copy: string, backup: string): Promise<void> {
     const steps = "select name from sqlite_master where name = 'mesh_fleet_steps'";
     if ((await run(steps, [])).length > 0) return undefined;
     if ((await run(migrations, [])).length === 0) return "";
-    return ": if it is a server.db of preview 1 (docs/upgrade.md), put it in an empty data folder as server.db";
+    const source = "a server.db of preview 1 (docs/upgrade.md)";
+    return `: if it is ${source}, put it in an empty data folder as server.db`;
   };
   const damage = await store
     .open()

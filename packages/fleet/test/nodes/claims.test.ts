@@ -47,9 +47,9 @@ describe("volume claims", () => {
     const { mesh, a, remove, confirm } = await withClaim();
     const existing = async (name: string, claim: string, report: object) => {
       await mesh.createJob("default", jobWithClaim(name, claim));
-      const { taskId, work } = await onlyTask(a);
-      await a.report(taskId, report as never);
-      return work.existingClaims;
+      const [task] = await a.tasks();
+      await a.report(await onlyTask(a), report as never);
+      return task?.work.existingClaims;
     };
     const ran = { status: "stopped", exitCode: 0 };
     expect(await existing("again", "data", ran)).toEqual(["data"]);
