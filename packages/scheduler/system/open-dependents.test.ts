@@ -38,6 +38,27 @@ describe.skipIf(!serverUrl)("a dependency that ends while its dependent is uncom
     expect((await scheduler.job("second"))?.status).toBe("succeeded");
   });
 
+  it("counts as succeeded if it expires right after the enqueue has read it", async () => {
+    const { scheduler, transaction, expire, ids } = await openTransaction("read committed");
+    await scheduler.enqueue({ ...brief, id: "first" });
+    await scheduler.runDue();
+    // Without the hold, so that another test's open transaction cannot keep that Job.
+    const send = transaction.query.bind(transaction) as (...args: unknown[]) => Promise<unknown>;
+    Object.assign(transaction, {
+      async query(query: string | { text: string }, ...rest: unknown[]) {
+        const text = typeof query === "string" ? query : query.text;
+        if (text.includes("pg_advisory_xact_lock_shared")) return send("select 1");
+        if (text.includes("after_id, state")) await expire();
+        return send(query, ...rest);
+      },
+    });
+    await scheduler.enqueue({ work: "mail", id: "second", after: ["first"] }, { transaction });
+    expect(await ids()).toEqual([]);
+    await transaction.query("commit");
+    await scheduler.runDue();
+    expect((await scheduler.job("second"))?.status).toBe("succeeded");
+  });
+
   it("is kept beyond the history limit of its schedule", async () => {
     const { scheduler, transaction } = await openTransaction("read committed");
     const jobTemplate = { work: "mail" };

@@ -113,10 +113,10 @@ export interface ScheduleCalls {
 
 const appliedOf = ({ before: _, after: __, ...applied }: Edited): Applied => applied;
 
-/** `ready` opens the store at the first call; `works` returns the handlers of this process. */
+/** `ready` opens the store at the first call; `works` names the handlers of this process. */
 export function scheduleCalls(
   ready: (transaction?: unknown) => Promise<Runtime>,
-  works?: () => readonly string[] | undefined,
+  works?: readonly string[] | (() => readonly string[] | undefined),
 ): ScheduleCalls {
   const withDefaults = async (): Promise<Runtime> => {
     const runtime = await ready();
@@ -141,7 +141,7 @@ export function scheduleCalls(
       const key = scheduleKey("why", schedule, options);
       const runtime = await ready();
       const at = optionalInstantOf(options?.at, "at", runtime.store.now());
-      return explainWhy(runtime, key, { at, works: works?.() });
+      return explainWhy(runtime, key, { at, works: typeof works === "function" ? works() : works });
     },
     async trigger(schedule, options) {
       const key = scheduleKey("trigger", schedule, options);

@@ -8,7 +8,7 @@ import { byKeyText, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type Loop, startLoop } from "../runtime/loop.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
-import type { Edge, EdgeState } from "../stores/job-data.ts";
+import type { EdgeState, NewEdge } from "../stores/job-data.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { unblock } from "./blocked-runs.ts";
@@ -19,23 +19,28 @@ import { type PendingEvent, sendEvents } from "./transitions.ts";
 
 const PAGE = 500;
 
-/**
- * The requests with a dependency that neither exists nor is earlier in the list, each with the id
- * of the first such one. Refusing them also rules out cycles. Of the requests' own ids only those
- * of `existing` count, because any other is about to name a new Job.
- */
-export async function findUnknownDependencies(
+/** The Jobs that the requests depend on, other than those with one of their own ids. */
+export async function loadDependencies(
   tx: FlowTransaction,
   requests: readonly JobRecord[],
-  existing: readonly JobKey[],
-): Promise<ReadonlyMap<JobRecord, string>> {
-  const unknown = new Map<JobRecord, string>();
+): Promise<readonly JobRecord[]> {
   const own = new Set(requests.map(keyText));
   const others = byKeyText(
     requests.flatMap(dependencyKeys).filter((key) => !own.has(keyText(key))),
   );
-  const found = others.size === 0 ? [] : await tx.load([...others.values()]);
-  const known = new Set([...existing, ...found].map(keyText));
+  return others.size === 0 ? [] : tx.load([...others.values()]);
+}
+
+/**
+ * The requests with a dependency that is neither `existing` nor earlier in the list, each with the
+ * id of the first such one. Refusing them also rules out cycles.
+ */
+export function findUnknownDependencies(
+  requests: readonly JobRecord[],
+  existing: readonly JobKey[],
+): ReadonlyMap<JobRecord, string> {
+  const unknown = new Map<JobRecord, string>();
+  const known = new Set(existing.map(keyText));
   for (const request of requests) {
     const missing = dependencyKeys(request).find((key) => !known.has(keyText(key)));
     if (missing !== undefined) unknown.set(request, missing.id);
@@ -61,7 +66,10 @@ export function unknownDependency(
 export function edgesOf(
   requests: readonly JobRecord[],
   results: readonly { readonly record: JobRecord; readonly isNew: boolean }[],
-): readonly Edge[] {
+  dependencies: readonly JobRecord[],
+): readonly NewEdge[] {
+  const loaded = [...dependencies, ...results.map(({ record }) => record)];
+  const succeeded = new Set(loaded.filter(({ status }) => status === "succeeded").map(keyText));
   const resolved = new Map<string, string>();
   return results.flatMap(({ record, isNew }, i) => {
     const ids = isNew
@@ -72,6 +80,7 @@ export function edgesOf(
       namespace: record.namespace,
       id: record.id,
       afterId,
+      hasSucceeded: succeeded.has(keyText({ namespace: record.namespace, id: afterId })),
     }));
   });
 }

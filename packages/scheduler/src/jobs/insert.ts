@@ -10,7 +10,12 @@ import { expiryOf, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import { partsOf } from "../stores/optional.ts";
-import { edgesOf, findUnknownDependencies, unknownDependency } from "./dependencies.ts";
+import {
+  edgesOf,
+  findUnknownDependencies,
+  loadDependencies,
+  unknownDependency,
+} from "./dependencies.ts";
 
 // Stores new Jobs. A request whose id or key is taken gets the Job that has it.
 
@@ -140,8 +145,9 @@ async function insertWithKeys(
   if (hasDependencies || freesIdsFirst(runtime, requests, context)) {
     await findExisting(requests, finders.slice(0, 1), new Set(), repeated);
   }
+  const dependencies = hasDependencies ? await loadDependencies(tx, requests) : [];
   if (hasDependencies) {
-    const unknown = await findUnknownDependencies(tx, requests, [...repeated.keys()]);
+    const unknown = findUnknownDependencies(requests, [...repeated.keys(), ...dependencies]);
     // The dependencies of a repeated request may have expired since its Job was created.
     await findExisting([...unknown.keys()], finders.slice(1), new Set(), repeated);
     for (const [request, id] of unknown) {
@@ -151,7 +157,7 @@ async function insertWithKeys(
   // A merge cannot be synchronous, so a debounced request is refused there even if it needs none.
   if (requests.some((job) => factsOf(job).debounce)) await Promise.resolve();
   const results = await insertInRounds(tx, requests, finders, repeated);
-  const edges = edgesOf(requests, results);
+  const edges = edgesOf(requests, results, dependencies);
   if (edges.length > 0) await tx.addEdges(edges);
   return results;
 }

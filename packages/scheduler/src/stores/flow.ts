@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, JobWrite, KeptJobs } from "../model/records.ts";
-import type { Edge } from "./job-data.ts";
+import type { NewEdge } from "./job-data.ts";
 
 // The part of a store that flow control needs. `@mesh/concurrency` decides.
 
@@ -130,7 +130,7 @@ export interface FlowTransaction {
   save?(writes: readonly JobWrite[]): Promise<readonly JobKey[]>;
   /** Returns the Jobs that were stored: those whose id and unique key were both free. */
   insert(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
-  addEdges(edges: readonly Edge[]): Promise<void>;
+  addEdges(edges: readonly NewEdge[]): Promise<void>;
   load(keys: readonly JobKey[]): Promise<readonly JobRecord[]>;
   /** The unfinished Jobs that hold these keys. With `locks`, no worker claims them until commit. */
   findByKey(

@@ -18,6 +18,11 @@ export interface Edge extends JobKey {
   readonly afterId: string;
 }
 
+/** An edge to store. Its dependency may have been deleted since it was read as succeeded. */
+export interface NewEdge extends Edge {
+  readonly hasSucceeded?: boolean;
+}
+
 export interface EdgeState extends Edge {
   readonly status: Dependency["status"];
 }

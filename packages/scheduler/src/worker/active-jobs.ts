@@ -53,6 +53,7 @@ export function startAttempt(
     successor: undefined,
     hasLease: isRecorded,
     isReleased: false,
+    awaitsHook: false,
   };
   worker.running.add(attempt);
   worker.busy += 1;
@@ -86,9 +87,27 @@ function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
   recordAttempt(worker.pace, { queue: name, spec: attempt.record.spec }, runMs);
   worker.runtime.recorder?.ended(attempt.record, runMs);
   const hook = attempt.isReleased ? undefined : callOnError(worker.runtime, attempt, ending);
-  const next = (): void => vacateInTurn(worker, attempt, ending);
-  if (hook === undefined) next();
-  else void waitAtMost(hook, worker.leaseMs, worker.clock).then(next);
+  if (hook === undefined) vacateInTurn(worker, attempt, ending);
+  else void awaitHook(worker, attempt, hook).then(() => vacateInTurn(worker, attempt, ending));
+}
+
+/** How long before its deadline an ending is sent, so that the deadline does not replace it. */
+const DEADLINE_MARGIN_MS = 500;
+
+/** Waits for at most a lease, and not into a deadline that has yet to pass. */
+function awaitHook(worker: WorkerState, attempt: Running, hook: Promise<void>): Promise<void> {
+  const now = worker.runtime.store.now();
+  const state = readJob(attempt.record);
+  const { endsAt } = attemptLimits(state.job, currentTask(state).startedAt ?? now);
+  const leftMs = endsAt > now ? Math.max(0, endsAt - now - DEADLINE_MARGIN_MS) : Infinity;
+  attempt.awaitsHook = true;
+  return new Promise<void>((resolve) => {
+    attempt.cancelGrace = worker.clock.after(Math.min(worker.leaseMs, leftMs), resolve);
+    void hook.then(resolve);
+  }).then(() => {
+    attempt.awaitsHook = false;
+    clearTimers(attempt);
+  });
 }
 
 /** If successors are on their way, the slot waits for them. */
@@ -352,6 +371,7 @@ export async function abortAll(worker: WorkerState): Promise<void> {
   const [sent] = await Promise.all([storing, releaseClaims(worker, open)]);
   for (const [i, attempt] of ended.entries()) {
     noteStored(attempt, sent[i]);
+    void callOnSucceeded(runtime, attempt);
     endSpan(worker, attempt);
   }
 }

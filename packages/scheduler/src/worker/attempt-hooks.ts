@@ -71,7 +71,8 @@ function guarded(
   call: () => Promise<void>,
 ): Promise<void> {
   return inNeutralContext(call).catch((error: unknown) => {
-    const message = `${hook} of ${record.work} failed for ${record.id}: ${headlineOf(error).message}`;
+    const cause = headlineOf(error).message;
+    const message = `${hook} of ${record.work} failed for ${record.id}: ${cause}`;
     emit(jobEvent("job.problem", record, { at: store.now(), message }));
   });
 }

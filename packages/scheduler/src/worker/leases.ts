@@ -68,7 +68,9 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
     attempt.hasLease = true;
   }
   for (const attempt of attempts) attempt.isRecorded = true;
-  const changed = attempts.filter((attempt) => !renewed.has(attempt) && !attempt.ending);
+  const changed = attempts.filter(
+    (attempt) => !renewed.has(attempt) && (!attempt.ending || attempt.awaitsHook),
+  );
   if (changed.length === 0) return;
   const found = await store.loadJobs(changed.map(({ record }) => record));
   const byKey = byKeyText(found);

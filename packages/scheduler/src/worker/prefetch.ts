@@ -92,7 +92,9 @@ export function createPrefetch(worker: WorkerState): Prefetch {
       releaseSuccessors(worker, queue);
       pace.streak = 0;
     }
-    const unrecorded = [...worker.running].find((one) => !one.isRecorded && !one.ending);
+    const unrecorded = [...worker.running].find(
+      (one) => !one.isRecorded && (!one.ending || one.awaitsHook),
+    );
     if (unrecorded && now - unrecorded.startedAt >= RECORD_MS) worker.renewSoon();
     cancelWatch =
       size + holding.length > 0 || unrecorded ? clock.after(RECORD_MS, watch) : undefined;

@@ -76,6 +76,8 @@ export interface Running {
   hasLease: boolean;
   /** The stopping process has released the Job: the handler's result no longer counts. */
   isReleased: boolean;
+  /** It has ended, but keeps its slot and lease until `onError` returns. */
+  awaitsHook: boolean;
 }
 
 /** What the parts of a worker share. Its times are on the monotonic clock. */

@@ -121,7 +121,11 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   ];
   const reconcile = reconciler(runtime, worker);
   const followQueues = (): void => exchanger.serve(servedQueues(worker.works));
+  const registrations = turns();
+  const hasUnserved = (): boolean =>
+    worker.handlers.size > worker.works.length && !worker.isStopped;
   const serveRegistered = async (): Promise<void> => {
+    if (!hasUnserved()) return;
     const works = [...worker.handlers.keys()];
     const added = works.slice(worker.works.length);
     await declareHandlers(runtime, { ...worker, works });
@@ -154,6 +158,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       await Promise.all([inTurn(reclaimer(worker)), listed]);
       while (!worker.isStopped) {
         await allStored(worker);
+        if (hasUnserved()) await registrations(serveRegistered);
         const before = worker.countStarted;
         for (const work of worker.works) worker.wakeQueue(work, true);
         await Promise.race([exchanger.quiet(), aborted]);
@@ -169,7 +174,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       exchanger.wake();
     },
     async reconcile() {
-      if (worker.handlers.size > worker.works.length) await serveRegistered();
+      if (hasUnserved()) await registrations(serveRegistered);
       return reconcile().finally(followQueues);
     },
     renewSoon: renewals.wake,

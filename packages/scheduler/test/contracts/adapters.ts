@@ -65,6 +65,15 @@ export function adapterContract(name: string, make: () => Promise<StoreUnderTest
       expect(finished.map(({ result }) => result)).toEqual(names);
     });
 
+    it("lets runDue run the Jobs of a handler that another one registers", async () => {
+      const { store } = await setUp({});
+      const scheduler = createScheduler({ store });
+      onTestFinished(() => scheduler.stop());
+      scheduler.register({ first: () => void scheduler.register({ second() {} }) });
+      await scheduler.enqueueMany([{ work: "second" }, { work: "first" }]);
+      expect((await scheduler.runDue()).count).toBe(2);
+    });
+
     it("types the new handlers, and adds nothing of a call that it refuses", async () => {
       const { store } = await setUp({});
       const a = defineWork({ handler() {}, onFailed() {} });
@@ -157,6 +166,17 @@ export function adapterContract(name: string, make: () => Promise<StoreUnderTest
       const { scheduler } = await started({ a }, { store, leaseSeconds: 3 });
       const { id } = await scheduler.enqueue({ work: "a", backoffLimit: 1 });
       expect(await scheduler.waitFor(id)).toMatchObject({ status: "succeeded", attempts: 2 });
+    });
+
+    it("a slow onError does not let the deadline replace the attempt's error", async () => {
+      const a = defineWork({
+        handler: () => Promise.reject(new PermanentError("no such user")),
+        onError: () => sleep(4_000),
+      });
+      const { scheduler } = await setUp({ a });
+      const job = { work: "a", backoffLimit: 1, attemptDeadlineSeconds: 2 };
+      const { attempts, message } = await scheduler.waitFor((await scheduler.enqueue(job)).id);
+      expect([attempts, message]).toEqual([1, expect.stringContaining("no such user")]);
     });
 
     it("onError is awaited by stop, and its error becomes an event", async () => {

@@ -54,7 +54,7 @@ export function memoryFlow(
   const workers = new Map<string, WorkerRecord>();
   const tx: FlowTransaction = {
     async addEdges(added) {
-      for (const edge of added) edges.set(edgeKey(edge), { ...edge });
+      for (const { hasSucceeded: _, ...edge } of added) edges.set(edgeKey(edge), { ...edge });
     },
     save,
     ...claimOperations(tables, now),

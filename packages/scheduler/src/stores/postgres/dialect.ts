@@ -138,6 +138,9 @@ function census(jobs: string): CensusSql {
   };
 }
 
+/** A frozen row keeps its transaction id, whose age wraps around. No recent one is below this. */
+const WRAPPED_AGE = -10_000_000;
+
 /**
  * A hold is a shared advisory lock whose second key is the oldest transaction id that its snapshot
  * may not see. A Job that ends unseen by it is written under that id or a later one.
@@ -152,7 +155,7 @@ export function outcomeHoldOf(jobs: string): OutcomeHold {
     take: `select pg_advisory_xact_lock_shared(
       ${table}::int, pg_snapshot_xmin(pg_current_snapshot())::text::bigint::bit(32)::int)`,
     oldest: `select hold::text from (${holds}) held order by age(held.hold) desc limit 1`,
-    allows: (earlier = "null") => `coalesce(age(j.xmin) > (
+    allows: (earlier = "null") => `coalesce(age(j.xmin) not between ${WRAPPED_AGE} and (
       select max(age(hold)) from (${holds} union all select ${earlier}::text::xid) held), true)`,
   };
 }

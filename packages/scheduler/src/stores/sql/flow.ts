@@ -25,7 +25,7 @@ import { claimOperations } from "./claim-operations.ts";
 import { claimStatements, GROUP } from "./claim-statements.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { flowStatements, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements.ts";
-import { EDGE } from "./job-data-statements.ts";
+import { NEW_EDGE } from "./job-data-statements.ts";
 import { jobOf, keyRows, WORK } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { insertRows, loadJobs, writeJobs } from "./jobs.ts";
@@ -149,7 +149,8 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
       return queueBehindStopping(jobs, noteWritten(jobs, added));
     },
     replace: async (jobs) => noteWritten(jobs, await send(sql.replace, [insertRows(jobs)])),
-    addEdges: async (items) => void (await send(ofJobs.data.addEdges, [{ columns: EDGE, items }])),
+    addEdges: async (items) =>
+      void (await send(ofJobs.data.addEdges, [{ columns: NEW_EDGE, items }])),
     load: (keys) => loadJobs(send, ofJobs, keys),
     async save(writes) {
       const reopened = writes.flatMap(({ next }) => next ?? []);

@@ -3,6 +3,7 @@ import type { SqlDialect } from "./dialect.ts";
 import { JOB_KEY } from "./job-rows.ts";
 
 export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
+export const NEW_EDGE: Columns = [...EDGE, ["hasSucceeded", "has_succeeded", "boolean"]];
 export const JOB_STATUS: Columns = [...JOB_KEY, ["status", "status", "text"]];
 
 const EXAMINED_EDGES = 2_000;
@@ -42,9 +43,10 @@ export function jobDataStatements(dialect: SqlDialect) {
     /** A success is recorded at once, because that Job may expire before this commits. */
     addEdges: `insert into ${edges} (namespace, id, after_id, state)
       select i."namespace", i."id", i."afterId",
-        case (select status from ${jobs} j where j.namespace = i."namespace" and j.id = i."afterId")
-          when 'succeeded' then 'succeeded' else 'new' end
-      from ${rows(EDGE)} i where true
+        case when i."hasSucceeded" or 'succeeded' = (
+          select status from ${jobs} j where j.namespace = i."namespace" and j.id = i."afterId")
+          then 'succeeded' else 'new' end
+      from ${rows(NEW_EDGE)} i where true
       on conflict (namespace, id, after_id) do update set state = excluded.state`,
 
     dependencies: `select e.namespace, e.id, e.after_id as "afterId",
