@@ -32,7 +32,16 @@ const SOURCES: readonly Alias[] = [
  * `npm run test:slow`; plain `vitest` runs all.
  */
 const SLOW: Readonly<Record<string, readonly string[]>> = {
-  scripts: ["releases", "boundaries", "not-built", "readme", "source-types", "test-cache"],
+  scripts: [
+    "releases",
+    "boundaries",
+    "examples",
+    "not-built",
+    "readme",
+    "source-types",
+    "test-cache",
+    "tutorial",
+  ],
   cron: ["zone-data", "crontab.prop", "dialects.prop", "laws.prop", "large-input"],
   jobs: ["explorer", "archive.prop", "large-input"],
   concurrency: ["explorer", "timing.prop", "large-input"],
