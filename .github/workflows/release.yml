@@ -1,4 +1,5 @@
-# Publishes to npm with provenance when a version tag is pushed: docs/internals/releasing.md.
+# Publishes to npm when a version tag is pushed: docs/internals/releasing.md.
+# npm trusts this workflow by its file name and environment, so it holds no token.
 name: Release
 
 on:
@@ -12,17 +13,7 @@ permissions:
 
 jobs:
   test:
-    runs-on: ubuntu-latest
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
-        with:
-          node-version-file: .node-version
-      - name: Check that the tag matches the version
-        run: test "$GITHUB_REF_NAME" = "v$(jq -r .version package.json)"
-      - run: npm test
-      - run: npm run test:slow
-      - run: npm run publish-check
+    uses: ./.github/workflows/test.yml
 
   publish:
     needs: test
@@ -33,15 +24,11 @@ jobs:
       id-token: write
     steps:
       - uses: actions/checkout@v4
+      # Trusted publishing needs npm 11.5.1 or later, which comes with this Node.js.
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
-      - name: Install and build, without the token
-        run: node scripts/bootstrap.mjs
+          node-version: ^24.5.0
+      - name: Check that the tag matches the version
+        run: test "$GITHUB_REF_NAME" = "v$(jq -r .version package.json)"
       - name: Publish to npm's default registry
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
-        run: |
-          registry=$(npm config get registry)
-          echo "${registry#https:}:_authToken=\${NPM_TOKEN}" >> ~/.npmrc
-          npm run release -- --registry "$registry" --provenance
+        run: npm run release -- --registry "$(npm config get registry)" --provenance

@@ -1,9 +1,18 @@
 // `npm run release:rehearse -- [--keep]`: releases to a temporary registry on loopback, then
 // installs and uses the result. With --keep, it leaves the registry running instead.
 import assert from "node:assert/strict";
-import { chmodSync, cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { main, run } from "./command.ts";
@@ -21,6 +30,9 @@ import { type Registry, startRegistry } from "./rehearsal/registry.ts";
 import { stopServices } from "./rehearsal/services.ts";
 import { packAll } from "./tarballs.ts";
 import { publicWorkspaces, readManifest, root } from "./workspaces.ts";
+
+const SMALL = /\/(cron|jobs|concurrency|declaration|nestjs)@/;
+const MAX_SMALL_BYTES = 150_000;
 
 const scratch = mkdtempSync(join(tmpdir(), "mesh-rehearsal-"));
 // An agent that root starts runs Jobs as another user, who must reach their folders.
@@ -76,18 +88,36 @@ async function rehearse(registry: Registry): Promise<void> {
       checkManual(project);
     });
   }
+  const tarballs = await packAll(scratch);
+  await step("the small packages stay small", async () => {
+    const sizes = tarballs
+      .filter(({ id }) => SMALL.test(id))
+      .map(({ id, path }) => ({ id, bytes: statSync(path).size }));
+    assert.equal(sizes.length, 5);
+    assert.deepEqual(
+      sizes.filter(({ bytes }) => bytes > MAX_SMALL_BYTES),
+      [],
+    );
+  });
   await step("the CLI's tarball alone: mesh dev", async () => {
     const project = createProject("tarball", registry);
-    const cli = (await packAll(scratch)).filter(({ id }) => id.startsWith("@mesh/cli@"));
+    const cli = tarballs.filter(({ id }) => id.startsWith("@mesh/cli@"));
     await run("npm", ["install", "--prefer-offline", ...cli.map(({ path }) => path)], project);
     await checkDev(project);
   });
-  await step("git (last commit): libraries, mesh dev, server and agent", async () => {
-    const project = createProject("git", registry);
+  const npm12 = await findNpm12();
+  await step("npm 12: libraries and mesh dev", async () => {
+    const project = withVariables(createProject("npm-12", registry), npm12);
+    await run("npm", ["install", ...packages], project);
+    await checkLibraries(project, [[process.execPath]]);
+    await checkDev(project);
+  });
+  await step("git (last commit) with npm 12: libraries, mesh dev, server and agent", async () => {
+    const project = withVariables(createProject("git", registry), npm12);
     const cached = withVariables(project, { TURBO_CACHE_DIR: join(root, ".turbo/cache") });
     await run(
       "npm",
-      ["install", "--prefer-offline", `git+${pathToFileURL(root)}`, ...nest],
+      ["install", "--prefer-offline", "--allow-git=root", `git+${pathToFileURL(root)}`, ...nest],
       cached,
     );
     await checkLibraries(project, [[process.execPath]], "mesh/");
@@ -95,6 +125,28 @@ async function rehearse(registry: Registry): Promise<void> {
     await checkDev(project);
     await checkServerAndAgent(project);
   });
+  await step("another scope (last commit): libraries and mesh dev", async () => {
+    const clone = { cwd: join(scratch, "clone"), env };
+    const scope = "@renamed-scope";
+    await run("git", ["clone", "--quiet", root, clone.cwd]);
+    const cached = withVariables(clone, { TURBO_CACHE_DIR: join(root, ".turbo/cache") });
+    await run("npm", ["run", "release:scope", "--", scope], cached);
+    await run("npm", ["run", "pack"], clone);
+    const folder = join(clone.cwd, "tarballs");
+    const packed = readdirSync(folder).map((name) => join(folder, name));
+    const project = createProject("scope", registry);
+    await run("npm", ["install", "--prefer-offline", ...packed, ...packages.slice(-1)], project);
+    await checkLibraries(project, [[process.execPath]], `${scope}/`);
+    await checkDev(project);
+  });
+}
+
+/** The variables that put npm 12 first on the path, with a Node.js that it supports. */
+async function findNpm12(): Promise<Readonly<Record<string, string>>> {
+  const cwd = join(tools, "npm-12");
+  await run("npm", ["ci", "--ignore-scripts", "--prefer-offline"], { cwd, env });
+  const node = dirname(process.env.MESH_TEST_NODE_24 ?? process.execPath);
+  return { PATH: [join(cwd, "node_modules/.bin"), node, env.PATH].join(delimiter) };
 }
 
 function keepRunning({ url }: Registry): Promise<never> {

@@ -1,4 +1,4 @@
-// Packs each public workspace from a temporary copy, to which the manual and notices are added.
+// Packs each public workspace from a temporary copy, to which its pages and notices are added.
 import {
   cpSync,
   existsSync,
@@ -7,12 +7,12 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
-  statSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join, relative, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { run } from "./command.ts";
+import { relink, shippedDocuments, webRootOf } from "./manual.ts";
 import { publicWorkspaces, repositoryUrl, root, type Workspace } from "./workspaces.ts";
 
 export interface Tarball {
@@ -64,21 +64,23 @@ function stage(workspace: Workspace, staging: string): string {
   ]) {
     cpSync(join(root, workspace.folder, name), join(target, name), { recursive: true });
   }
-  cpSync(join(root, "docs"), join(target, "docs"), { recursive: true, filter: isShippedDocument });
+  stageManual(workspace, target);
   writeFileSync(join(target, "package.json"), publishedManifest(workspace, repositoryUrl()));
   const notices = bundledPackages(workspace).map(licenseOf).join("\n\n");
   if (notices !== "") writeFileSync(join(target, NOTICES), notices);
   return target;
 }
 
-/** The manual's pages, and the manifests and deployment files that they tell users to copy. */
-function isShippedDocument(file: string): boolean {
-  const path = relative(join(root, "docs"), file);
-  if (/^(\.|node_modules$|dist$)/.test(basename(path))) return false;
-  // The API reference is generated from the type declarations, which the packages include.
-  if (["internals", "public", "reference/api"].includes(path)) return false;
-  const shipped = /\.(md|yaml|html|png)$|openapi\.json$|^operate\/|^examples\/.+\/src\//;
-  return statSync(file).isDirectory() || shipped.test(path);
+function stageManual({ folder, manifest }: Workspace, target: string): void {
+  const shipped = shippedDocuments(folder);
+  for (const path of shipped) cpSync(join(root, path), join(target, path), { recursive: true });
+  const webRoot = webRootOf(repositoryUrl(), manifest.version);
+  const pages = readdirSync(target, { recursive: true, encoding: "utf8" });
+  for (const page of pages.filter((path) => path.endsWith(".md"))) {
+    const source = page.startsWith("docs/") ? page : `${folder}/${page}`;
+    const text = readFileSync(join(target, page), "utf8");
+    writeFileSync(join(target, page), relink(text, { source, target: page, shipped, webRoot }));
+  }
 }
 
 /** The folders of third-party packages whose code is in the build, according to its source maps. */

@@ -1,7 +1,12 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { relink, webRootOf } from "../release/manual.ts";
 import { parseRegistry, releaseProblems } from "../release/preflight.ts";
+import { parseScope, renameScope } from "../release/rename-scope.ts";
 import { publishedManifest } from "../release/tarballs.ts";
 import { allWorkspaces, publicWorkspaces, readManifest } from "../release/workspaces.ts";
+import { plant } from "./planted-tree.ts";
 
 const workspace = (name, fields = {}) => ({
   folder: `packages/${name}`,
@@ -59,5 +64,49 @@ describe("the root package, which a git install delivers", () => {
       );
       expect(root.dependencies).toMatchObject(Object.fromEntries(wanted));
     }
+  });
+});
+
+describe("a packed page", () => {
+  const shipped = ["docs/pure/cron.md", "docs/operate/"];
+  const page = { source: "docs/pure/index.md", target: "docs/pure/index.md", shipped };
+  const readme = { source: "packages/cron/README.md", target: "README.md", shipped };
+  const webRoot = webRootOf("git+https://github.com/acme/jobs.git", "1.2.3");
+  const WEB = "https://github.com/acme/jobs/blob/v1.2.3";
+
+  it.each([
+    [page, "[`a[0]`](cron.md#x)", "[`a[0]`](cron.md#x)", "[`a[0]`](cron.md#x)"],
+    [page, "[a](../operate/)", "[a](../operate)", "[a](../operate)"],
+    [page, "[a](jobs.md#x)", "a", `[a](${WEB}/docs/pure/jobs.md#x)`],
+    [page, "![a](../a.png)", "", `![a](${WEB}/docs/a.png?raw=true)`],
+    [
+      readme,
+      "[a](../../docs/pure/cron.md)",
+      "[a](docs/pure/cron.md)",
+      `[a](${WEB}/docs/pure/cron.md)`,
+    ],
+  ])("keeps, drops or redirects a link: %#", (where, link, alone, hosted) => {
+    expect(relink(link, { ...where, webRoot: undefined })).toBe(alone);
+    expect(relink(link, { ...where, webRoot })).toBe(hosted);
+  });
+
+  it.each(["`list[0](x)`", "```js\nlist[0](x)\n```", "[a](#x)", "[a](https://example.org)"])(
+    "leaves %j as it is",
+    (text) => expect(relink(text, { ...page, webRoot })).toBe(text),
+  );
+});
+
+describe("a change of scope", () => {
+  it("replaces the scope in names, patterns and tarball paths, and nothing that resembles it", () => {
+    const text = (name) => `@${name}/cron /^@${name}\\// @${name}:registry tarballs/${name}-cli é`;
+    const others = "@older/cron a@old.example old-agent";
+    const root = plant({ "a.md": text("old"), "b.md": others, "c.db": "\0@old/cron" });
+    const files = ["a.md", "b.md", "c.db", "deleted.md"];
+    expect(renameScope(root, files, { from: "@old", to: parseScope("new") })).toBe(1);
+    expect(readFileSync(join(root, "a.md"), "utf8")).toBe(text("new"));
+  });
+
+  it.each([undefined, "", "@", "@Acme", "@a/b", "a b"])("refuses %j", (text) => {
+    expect(() => parseScope(text)).toThrow("release:scope -- @acme");
   });
 });

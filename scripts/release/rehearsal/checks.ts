@@ -1,8 +1,8 @@
 // What a user does in a project after installing Mesh.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { type CommandOptions, run } from "../command.ts";
 import { publicWorkspaces, readManifest, root } from "../workspaces.ts";
 import { fetchText, freeAddress, type Service, startService } from "./services.ts";
@@ -65,14 +65,19 @@ export async function checkNest(project: Project, prefix = "@mesh/"): Promise<vo
   }
 }
 
-/** Every page of the user manual that a README names is in its package. */
+/** Every relative link in the pages of an installed package leads to one of its files. */
 export function checkManual(project: Project): void {
   for (const { manifest } of publicWorkspaces()) {
-    const folder = join(project.cwd, "node_modules", manifest.name);
-    const readme = readFileSync(join(folder, "README.md"), "utf8");
-    const named = readme.match(/\bdocs\/(?!internals)[\w/-]+\.(md|yaml)/g) ?? [];
-    const missing = ["docs/install.md", ...named].filter((path) => !existsSync(join(folder, path)));
-    assert.deepEqual(missing, [], `${manifest.name} lacks ${missing.join(", ")}`);
+    const folder = realpathSync(join(project.cwd, "node_modules", manifest.name));
+    const pages = readdirSync(join(folder, "docs"), { recursive: true, encoding: "utf8" })
+      .filter((path) => path.endsWith(".md"))
+      .map((path) => join("docs", path));
+    const broken = ["README.md", ...pages].flatMap((page) => {
+      const text = readFileSync(join(folder, page), "utf8");
+      const links = text.match(/(?<=\]\()(?![a-z]+:)[\w./@-]+(?=[#)])/g) ?? [];
+      return links.filter((link) => !existsSync(join(folder, dirname(page), link)));
+    });
+    assert.deepEqual(broken, [], `${manifest.name} lacks ${broken.join(", ")}`);
   }
 }
 

@@ -1,6 +1,6 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -68,13 +68,14 @@ async function bundle(checkout: string, outdir: string, programs: readonly Progr
   };
 }
 
-/** Resolves `@mesh/*` to the sources in `checkout`. The dashboard is never loaded. */
+/** Resolves workspaces, under any scope, to the sources in `checkout`. The dashboard is never loaded. */
 const workspacesOf = (checkout: string): Plugin => ({
   name: "workspaces",
   setup: ({ onResolve }) =>
-    onResolve({ filter: /^@mesh\// }, ({ path }) => {
+    onResolve({ filter: /^@/ }, ({ path }) => {
       const [, name, entry = "index"] = path.split("/");
       if (name === "page") return { external: true };
-      return { path: join(checkout, `packages/${name}/src/${entry}.ts`) };
+      const source = join(checkout, `packages/${name}/src/${entry}.ts`);
+      return existsSync(source) ? { path: source } : undefined;
     }),
 });

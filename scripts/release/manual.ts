@@ -1,0 +1,113 @@
+// Which files of the manual a package ships, and where their links lead once they are packed.
+import { posix } from "node:path";
+
+const PURE = ["install.md", "pure/index.md", "concepts/glossary.md"];
+const SERVICE = ["install.md", "upgrade.md", "concepts/", "reference/limits.md"];
+const FLEET = [
+  ...SERVICE,
+  "fleet/",
+  "operate/",
+  "reference/configuration.md",
+  "reference/environment.md",
+  "reference/errors/cli.md",
+  "reference/errors/server.md",
+];
+
+/** Files and folders under docs/, by workspace. */
+const SHIPPED: Readonly<Record<string, readonly string[]>> = {
+  "packages/cron": [...PURE, "pure/cron.md", "concepts/cron.md", "reference/errors/cron.md"],
+  "packages/jobs": [
+    ...PURE,
+    "pure/jobs.md",
+    "concepts/job-lifecycle.md",
+    "reference/errors/jobs.md",
+  ],
+  "packages/concurrency": [
+    ...PURE,
+    "pure/concurrency.md",
+    "concepts/concurrency.md",
+    "reference/errors/concurrency.md",
+  ],
+  "packages/declaration": [
+    "install.md",
+    "pure/declaration.md",
+    "reference/manifest.md",
+    "reference/errors/declaration.md",
+  ],
+  "packages/nestjs": ["install.md", "library/nestjs.md"],
+  "packages/scheduler": [
+    ...SERVICE,
+    "library/",
+    "examples/embed/README.md",
+    "examples/embed/src/",
+    "examples/tasks/",
+    "pure/jobs.md",
+    "reference/compatibility.md",
+    "reference/errors/scheduler.md",
+    "reference/http-api.md",
+  ],
+  "apps/agent": FLEET,
+  "apps/server": [...FLEET, "reference/http-api.md", "reference/openapi.json"],
+  "apps/cli": [
+    ...FLEET,
+    "examples/cronjob.yaml",
+    "examples/cronjob-nightly.yaml",
+    "examples/job.yaml",
+    "examples/job-retry.yaml",
+    "examples/module.yaml",
+    "reference/cli.md",
+    "reference/errors/declaration.md",
+    "reference/http-api.md",
+    "reference/kubernetes.md",
+    "reference/manifest.md",
+  ],
+};
+
+/** The files and folders that a workspace ships from the manual, relative to the repository. */
+export function shippedDocuments(folder: string): readonly string[] {
+  const paths = SHIPPED[folder];
+  if (paths !== undefined) return paths.map((path) => `docs/${path}`);
+  throw new Error(`${folder} ships no manual\nhelp: list its pages in scripts/release/manual.ts`);
+}
+
+/** Where a page comes from, and what is around it when it is packed. */
+export interface Packing {
+  /** The page's path in the repository. */
+  readonly source: string;
+  /** Its path in the package. */
+  readonly target: string;
+  readonly shipped: readonly string[];
+  /** The address of the release's files on a git host, ending in a slash. */
+  readonly webRoot: string | undefined;
+}
+
+/** A code block, a code span, or a link or image whose text may hold code spans. */
+const TOKEN = /^ *```.*?^ *```|`[^`\n]*`|(!?)\[((?:[^[\]`]|`[^`\n]*`)*)\]\(([^\s)]+)\)/gms;
+
+/**
+ * The page with links that work in its package. A link to a file that is not shipped leads to the
+ * git host, or becomes plain text if there is none.
+ */
+export function relink(markdown: string, { source, target, shipped, webRoot }: Packing): string {
+  return markdown.replace(TOKEN, (token, isImage: string, text: string, link?: string) => {
+    if (link === undefined || /^(#|[a-z]+:)/.test(link)) return token;
+    const [file = ""] = link.split("#");
+    const anchor = link.slice(file.length);
+    const path = posix.join(posix.dirname(source), file);
+    const isShipped = shipped.some((one) =>
+      one.endsWith("/") ? `${path}/`.startsWith(one) : path === one,
+    );
+    // The registry's website shows a README without the files beside it.
+    if (isShipped && (target !== "README.md" || webRoot === undefined)) {
+      return `${isImage}[${text}](${posix.relative(posix.dirname(target), path) || "."}${anchor})`;
+    }
+    if (webRoot === undefined) return isImage ? "" : text;
+    return `${isImage}[${text}](${webRoot}${path}${isImage ? "?raw=true" : anchor})`;
+  });
+}
+
+/** Where GitHub shows the files of a release. Undefined for a repository elsewhere. */
+export function webRootOf(repository: string | undefined, version: string): string | undefined {
+  const [, name] = /github\.com[:/](.+?)(?:\.git)?\/?$/.exec(repository ?? "") ?? [];
+  return name === undefined ? undefined : `https://github.com/${name}/blob/v${version}/`;
+}
