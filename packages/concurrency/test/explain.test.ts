@@ -79,7 +79,7 @@ describe("one occurrence in a sentence", () => {
     const { schedule: resumed } = resumeSchedule(paused, { now: at("13:40") });
     const after = decideSchedule(resumed, [], { now: at("14:00") });
     expect(explainOccurrence([idle, after], at("13:00"))).toMatch(
-      /nothing, because an edit at 2026-10-13T13:40Z \(.*\) skipped it$/,
+      /nothing, because its times apply since an edit at 2026-10-13T13:40Z \(.*\)$/,
     );
   });
 

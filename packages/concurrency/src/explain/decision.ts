@@ -230,7 +230,7 @@ function explainAbsence(
     return `${begin}nothing, because the schedule was created at ${when(createdAt)}`;
   }
   if (effectiveFrom !== undefined && minute <= effectiveFrom) {
-    return `${begin}nothing, because an edit at ${when(effectiveFrom)} skipped it`;
+    return `${begin}nothing, because its times apply since an edit at ${when(effectiveFrom)}`;
   }
   return spec.suspended ? `${begin}nothing yet, because the schedule is suspended` : undefined;
 }

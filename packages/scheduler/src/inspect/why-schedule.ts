@@ -1,4 +1,4 @@
-import type { Decision, Outcome, OutcomeReason, RunTimes } from "@mesh/concurrency";
+import type { Decision, OutcomeReason, RunTimes } from "@mesh/concurrency";
 import {
   explainDecision,
   explainOccurrence,
@@ -22,6 +22,7 @@ import { decideFacts } from "../schedules/decide.ts";
 import { pauseText, unknownSchedule } from "../schedules/edit.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import { summaryOf } from "./views.ts";
+import { explainJobWait } from "./why-job.ts";
 
 /** How a requested run was created. */
 const ORIGIN_VERBS: Readonly<Record<string, string>> = {
@@ -55,7 +56,7 @@ export async function whyFacts(
   const decisions = run === undefined ? [] : await decisionsAt(runtime, run);
   const isForgotten =
     run === undefined && minute < store.now() - keep.ledgerMs && minute > stateOf(record).createdAt;
-  const isDue = run === undefined && decision.outcomes.some((one) => isFinal(one, minute));
+  const isDue = run === undefined && awaitsDecision(decision, minute);
   const sentence = isDue
     ? `${utc(minute)}: it is due, and ${suspension ?? "about to be decided"}`
     : run !== undefined && decisions.length === 0
@@ -63,16 +64,20 @@ export async function whyFacts(
       : explainOccurrence([...decisions, decision], minute, { zones });
   const isCreated = run?.row.outcome === "create";
   const wait = isCreated ? await explainWaitOf(runtime, run) : undefined;
+  const requested = others.map(async (one) => {
+    const [kind = ""] = one.row.origin.split(":");
+    const end = `${await explainRun(runtime, one, works)}${beginningOf(one)}`;
+    return `${one.row.jobId} ${ORIGIN_VERBS[kind] ?? "reran it"}: ${end}`;
+  });
+  const runs = await Promise.all([
+    ...(isCreated ? [explainRun(runtime, run, works)] : []),
+    ...requested,
+  ]);
   return [
     isForgotten || sentence === undefined
       ? `${utc(minute)}: its outcome is no longer kept`
       : [sentence, wait].filter(Boolean).join("; "),
-    ...(isCreated ? [explainRun(run, works)] : []),
-    ...others.map((one) => {
-      const [kind = ""] = one.row.origin.split(":");
-      const end = `${explainRun(one, works)}${beginningOf(one)}`;
-      return `${one.row.jobId} ${ORIGIN_VERBS[kind] ?? "reran it"}: ${end}`;
-    }),
+    ...runs,
   ];
 }
 
@@ -94,12 +99,13 @@ async function rowsAt({ store, zones }: Runtime, record: ScheduleRecord, at: Ins
   return { minute, run, others: rows.filter((one) => !decided.includes(one) && isRelated(one)) };
 }
 
-/** Whether a decision settles what becomes of this minute. */
-function isFinal(one: Outcome, minute: Instant): boolean {
-  if (one.outcome === "hold") return false;
-  return one.outcome === "create"
-    ? one.at === minute
-    : one.firstAt <= minute && minute <= one.lastAt;
+/** Whether an unstored decision settles this minute, or holds it for a run that it creates. */
+function awaitsDecision({ outcomes }: Decision, minute: Instant): boolean {
+  const createsRun = outcomes.some(({ outcome }) => outcome === "create");
+  return outcomes.some((one) => {
+    if (one.outcome === "create") return one.at === minute;
+    return (one.outcome !== "hold" || createsRun) && one.firstAt <= minute && minute <= one.lastAt;
+  });
 }
 
 /** What the ledger says by itself: of an edit, or when the evidence is no longer kept. */
@@ -172,7 +178,11 @@ function beginningOf(run: ListedRun): string {
 }
 
 /** What became of a run; `works` are the handlers of this process, if it has any. */
-function explainRun({ row, job }: ListedRun, works?: readonly string[]): string {
+async function explainRun(
+  { store }: Runtime,
+  { row, job }: ListedRun,
+  works?: readonly string[],
+): Promise<string> {
   if (job === undefined) {
     const { finalStatus = "is no longer kept" } = row;
     return finalStatus === "cancelled" ? "it was cancelled" : `it ${finalStatus}`;
@@ -202,10 +212,14 @@ function explainRun({ row, job }: ListedRun, works?: readonly string[]): string 
       return `it has been running since ${utc(job.claimedAt ?? state.updatedAt)}`;
     case "pending": {
       if (isBlocked(job)) return "it waits for the other runs of its schedule to finish";
-      const isKnown = works === undefined || works.includes(job.work);
-      const why = isKnown ? "" : `: this process has no handler for ${job.work}`;
       const attempt = currentTask(read).restartCount + 1;
-      return attempt > 1 ? `it waits for attempt ${attempt}${detail}` : `it waits${why}`;
+      if (attempt > 1) return `it waits for attempt ${attempt}${detail}`;
+      if (works === undefined || works.includes(job.work)) return "it waits";
+      // Another process may have the handler.
+      const wait = await explainJobWait(store, job);
+      if (wait === undefined) return "it waits";
+      if (wait.reason !== "noWorker") return `it${wait.message.slice(job.id.length)}`;
+      return `it waits: this process has no handler for ${job.work}`;
     }
   }
 }

@@ -99,7 +99,13 @@ export function jobEvents(
   const facts = { attempt, ...(exitCode ? { exitCode } : {}), ...(reason ? { reason } : {}) };
   const base = { at, namespace, jobId: id, work: spec.work, ...facts };
   const firstLine = reason?.split("\n")[0] ?? (exitCode && `exit code ${exitCode}`);
-  const cause = firstLine === undefined ? "" : `: ${firstLine}`;
+  // A handler that its deadline aborts often throws an error that does not say so.
+  const hidesDeadline =
+    ended?.failureReason === "deadlineExceeded" &&
+    job.reason !== "deadlineExceeded" &&
+    !String(firstLine).includes("deadline");
+  const deadline = hidesDeadline ? `: ${explainJobReason("deadlineExceeded")}` : "";
+  const cause = firstLine === undefined ? "" : `${deadline}: ${firstLine}`;
   const attempts = countAttempts(state);
   if (isRetry) {
     const next = `attempt ${attempt + 1} follows`;

@@ -157,7 +157,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     async idle() {
       await Promise.all([inTurn(reclaimer(worker)), listed]);
       while (!worker.isStopped) {
-        await allStored(worker);
+        await Promise.race([allStored(worker), aborted.then(() => stopped)]);
         if (hasUnserved()) await registrations(serveRegistered);
         const before = worker.countStarted;
         for (const work of worker.works) worker.wakeQueue(work, true);

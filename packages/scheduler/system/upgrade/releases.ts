@@ -68,7 +68,7 @@ async function bundle(checkout: string, outdir: string, programs: readonly Progr
   };
 }
 
-/** Resolves workspaces, under any scope, to the sources in `checkout`. The dashboard is never loaded. */
+/** Resolves workspaces of any scope to sources in `checkout`. The dashboard is not loaded. */
 const workspacesOf = (checkout: string): Plugin => ({
   name: "workspaces",
   setup: ({ onResolve }) =>

@@ -168,6 +168,19 @@ export function adapterContract(name: string, make: () => Promise<StoreUnderTest
       expect(await scheduler.waitFor(id)).toMatchObject({ status: "succeeded", attempts: 2 });
     });
 
+    it("the event of a retry names the deadline that aborted the attempt", async () => {
+      const { scheduler, eventOf } = await setUp(
+        {
+          a: ({ signal }) => once(signal, "abort").then(() => Promise.reject(new Error("aborted"))),
+        },
+        5,
+      );
+      await scheduler.enqueue({ work: "a", backoffLimit: 1, attemptDeadlineSeconds: 1 });
+      expect((await eventOf("job.retried")).message).toMatch(
+        /follows: the deadline has passed: Error: aborted$/,
+      );
+    });
+
     it("a slow onError does not let the deadline replace the attempt's error", async () => {
       const a = defineWork({
         handler: () => Promise.reject(new PermanentError("no such user")),
@@ -177,6 +190,22 @@ export function adapterContract(name: string, make: () => Promise<StoreUnderTest
       const job = { work: "a", backoffLimit: 1, attemptDeadlineSeconds: 2 };
       const { attempts, message } = await scheduler.waitFor((await scheduler.enqueue(job)).id);
       expect([attempts, message]).toEqual([1, expect.stringContaining("no such user")]);
+    });
+
+    it("an onError that never returns does not outlast stop in runDue", async () => {
+      const called = gate();
+      const a = defineWork({
+        handler: () => Promise.reject(new Error("down")),
+        onError: () => new Promise(() => called.open()),
+      });
+      const { store } = await setUp({});
+      const scheduler = createScheduler({ store, work: { a }, graceSeconds: 0, onEvent() {} });
+      await scheduler.enqueue({ work: "a" });
+      const running = scheduler.runDue();
+      await called.opened;
+      await sleep(200);
+      await scheduler.stop();
+      expect((await running).count).toBe(1);
     });
 
     it("onError is awaited by stop, and its error becomes an event", async () => {

@@ -6,6 +6,7 @@ import { decideDue, scheduleDecider } from "../../src/schedules/tick.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { started } from "../support/started.ts";
 
 function timed(start: string) {
   const clock = { now: Date.parse(start) };
@@ -51,6 +52,27 @@ it("`why` names the handler that this process lacks", async () => {
   await test.runUntil("2026-10-13T03:00Z");
   expect(await test.why("nightly", { at: "2026-10-13T02:00Z" })).toMatch(
     /; it waits: this process has no handler for report$/,
+  );
+});
+
+it("`why` in a script gives the reason of the worker that has the handler", async () => {
+  const { clock, store } = timed("2026-10-13T01:59:50Z");
+  const script = createScheduler({ store, work: {} });
+  await script.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate: { work: "report" } });
+  await script.pauseWork("report");
+  clock.now += 10_000;
+  await (await started({ report() {} }, { store })).eventOf("run.created");
+  expect(await script.why("nightly", { at: "2026-10-13T02:00Z" })).toMatch(/; it waits .*paused/);
+});
+
+it("`why` does not blame the policy for a schedule that no process has evaluated", async () => {
+  const { clock, store } = timed("2026-10-13T00:00Z");
+  const script = createScheduler({ store });
+  const spec = { schedule: "0 2 * * *", jobTemplate: { work: "report" } };
+  await script.apply({ ...spec, name: "nightly", concurrencyPolicy: "Queue" });
+  clock.now = Date.parse("2026-10-16T00:00Z");
+  expect(await script.why("nightly", { at: "2026-10-14T02:00Z" })).toBe(
+    "2026-10-14T02:00Z: it is due, and about to be decided",
   );
 });
 

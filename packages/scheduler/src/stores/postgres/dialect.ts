@@ -138,7 +138,10 @@ function census(jobs: string): CensusSql {
   };
 }
 
-/** A frozen row keeps its transaction id, whose age wraps around. No recent one is below this. */
+/**
+ * A frozen row keeps its transaction id, whose age can wrap around to a negative number. A row of a
+ * newer transaction has a negative age too, but far fewer transactions begin during one statement.
+ */
 const WRAPPED_AGE = -10_000_000;
 
 /**
