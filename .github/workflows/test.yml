@@ -20,6 +20,7 @@ jobs:
       - run: npm test
       - run: npm run test:slow
       - run: npm run publish-check
+      - run: npm run pack
       - run: npm run docs:check
 
   postgres:
@@ -37,6 +38,11 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install --yes pgbouncer postgresql
       - name: Test the scheduler on the oldest and the newest PostgreSQL
         run: npm run test:matrix
+      - name: Run the scheduler's other system tests
+        working-directory: packages/scheduler
+        run: node ../../apps/lab/dist/with-postgres.js npx vitest run --config vitest.system.config.ts
+        env:
+          MESH_SUITE: rest
       - name: Test the fleet on PostgreSQL
         working-directory: packages/fleet
         run: node ../../apps/lab/dist/with-postgres.js npx vitest run --config vitest.system.config.ts

@@ -8,7 +8,6 @@ import {
   mkdtempSync,
   readdirSync,
   rmSync,
-  statSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -30,9 +29,6 @@ import { type Registry, startRegistry } from "./rehearsal/registry.ts";
 import { stopServices } from "./rehearsal/services.ts";
 import { packAll } from "./tarballs.ts";
 import { publicWorkspaces, readManifest, root } from "./workspaces.ts";
-
-const SMALL = /\/(cron|jobs|concurrency|declaration|nestjs)@/;
-const MAX_SMALL_BYTES = 150_000;
 
 const scratch = mkdtempSync(join(tmpdir(), "mesh-rehearsal-"));
 // An agent that root starts runs Jobs as another user, who must reach their folders.
@@ -89,16 +85,6 @@ async function rehearse(registry: Registry): Promise<void> {
     });
   }
   const tarballs = await packAll(scratch);
-  await step("the small packages stay small", async () => {
-    const sizes = tarballs
-      .filter(({ id }) => SMALL.test(id))
-      .map(({ id, path }) => ({ id, bytes: statSync(path).size }));
-    assert.equal(sizes.length, 5);
-    assert.deepEqual(
-      sizes.filter(({ bytes }) => bytes > MAX_SMALL_BYTES),
-      [],
-    );
-  });
   await step("the CLI's tarball alone: mesh dev", async () => {
     const project = createProject("tarball", registry);
     const cli = tarballs.filter(({ id }) => id.startsWith("@mesh/cli@"));

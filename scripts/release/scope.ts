@@ -1,5 +1,5 @@
 // `npm run release:scope -- @acme`: moves all packages to another npm scope.
-import { rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { main, run, runAttached } from "./command.ts";
 import { parseScope, renameScope } from "./rename-scope.ts";
@@ -13,10 +13,9 @@ await main(async () => {
   if ((await run("git", ["status", "--porcelain"])) !== "") {
     throw new Error("the working tree has changes\nhelp: commit them, so that git can undo this");
   }
-  const lock = await run("git", ["grep", "-c", `node_modules/${to}/`, "package-lock.json"]).catch(
-    () => "",
-  );
-  if (lock !== "") throw new Error(`a dependency has the scope ${to}\nhelp: choose another`);
+  if (readFileSync(join(root, "package-lock.json"), "utf8").includes(`node_modules/${to}/`)) {
+    throw new Error(`a dependency has the scope ${to}\nhelp: choose another`);
+  }
   const files = (await run("git", ["ls-files", "-z"])).split("\0").filter(Boolean);
   const count = renameScope(root, files, { from, to });
   rmSync(join(root, "node_modules", from), { recursive: true, force: true });

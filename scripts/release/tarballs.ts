@@ -16,13 +16,15 @@ import { relink, shippedDocuments, webRootOf } from "./manual.ts";
 import { publicWorkspaces, repositoryUrl, root, type Workspace } from "./workspaces.ts";
 
 export interface Tarball {
-  /** The name and version, as in `@mesh/cron@0.1.0`. */
+  /** The name and version, as in `@mesh/cron@1.2.3`. */
   readonly id: string;
   readonly path: string;
 }
 
 const NOTICES = "THIRD-PARTY-LICENSES";
 const STANDARD_FILES = ["README.md", "LICENSE", "CHANGELOG.md"];
+const SMALL = /\/(cron|jobs|concurrency|declaration|nestjs)@/;
+const MAX_SMALL_BYTES = 150_000;
 
 /** Packs the workspaces as last built, and returns the tarballs in publishing order. */
 export async function packAll(destination: string): Promise<readonly Tarball[]> {
@@ -32,11 +34,21 @@ export async function packAll(destination: string): Promise<readonly Tarball[]> 
     const folders = publicWorkspaces().map((workspace) => stage(workspace, staging));
     const args = ["pack", "--json", "--pack-destination", destination, ...folders];
     const output = await run("npm", args, { cwd: staging });
-    const packed = Object.values<{ id: string; filename: string }>(JSON.parse(output));
+    const packed = Object.values<{ id: string; filename: string; size: number }>(
+      JSON.parse(output),
+    );
+    for (const { id, size } of packed) checkSize(id, size);
     return packed.map(({ id, filename }) => ({ id, path: join(destination, filename) }));
   } finally {
     rmSync(staging, { recursive: true, force: true });
   }
+}
+
+/** Throws if a package that must stay small has outgrown its limit. */
+export function checkSize(id: string, bytes: number): void {
+  if (!SMALL.test(id) || bytes <= MAX_SMALL_BYTES) return;
+  const help = "ship fewer pages in scripts/release/manual.ts, or less code";
+  throw new Error(`${id} packs to ${bytes} bytes; at most ${MAX_SMALL_BYTES}\nhelp: ${help}`);
 }
 
 /** The package.json that users get: no scripts, and no mention of private workspaces. */

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { relink, webRootOf } from "../release/manual.ts";
 import { parseRegistry, releaseProblems } from "../release/preflight.ts";
 import { parseScope, renameScope } from "../release/rename-scope.ts";
-import { publishedManifest } from "../release/tarballs.ts";
+import { checkSize, publishedManifest } from "../release/tarballs.ts";
 import { allWorkspaces, publicWorkspaces, readManifest } from "../release/workspaces.ts";
 import { plant } from "./planted-tree.ts";
 
@@ -109,4 +109,10 @@ describe("a change of scope", () => {
   it.each([undefined, "", "@", "@Acme", "@a/b", "a b"])("refuses %j", (text) => {
     expect(() => parseScope(text)).toThrow("release:scope -- @acme");
   });
+});
+
+it("refuses a pure package above 150 kB, under any scope", () => {
+  expect(() => checkSize("@acme/cron@1.0.0", 150_001)).toThrow(/packs to 150001 bytes/);
+  expect(() => checkSize("@acme/cron@1.0.0", 150_000)).not.toThrow();
+  expect(() => checkSize("@acme/cli@1.0.0", 150_001)).not.toThrow();
 });
