@@ -152,7 +152,7 @@ function checkIdIsFree(id: string): void {
     throw reserved(id);
 }
 
-/** Throws if a schedule exists whose runs have such ids. Only sub-minute timing adds seconds. */
+/** Throws if a schedule exists whose runs have such ids. Seconds count only if it uses them. */
 export async function checkNoOwner(
   store: Store,
   { namespace, id }: JobKey,
