@@ -57,7 +57,7 @@ it("`why` names the handler that this process lacks", async () => {
 
 it("`why` in a script gives the reason of the worker that has the handler", async () => {
   const { clock, store } = timed("2026-10-13T01:59:50Z");
-  const script = createScheduler({ store, work: {} });
+  const script = createScheduler({ store });
   await script.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate: { work: "report" } });
   await script.pauseWork("report");
   clock.now += 10_000;
