@@ -93,6 +93,16 @@ export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown):
     throw typeError("invalidArgument", `${call} takes one argument: put dryRun in the filter`);
   }
   check(filter, mapOf({}, FILTER_FIELDS[call]), `${call} received an invalid filter`);
+  if (call === "deleteMany") refuseUndefinedField(filter as JobsFilter);
+}
+
+/** A variable that is undefined by mistake would widen a deletion, which cannot be undone. */
+function refuseUndefinedField(filter: JobsFilter): void {
+  for (const [field, value] of Object.entries(filter)) {
+    if (value !== undefined || field === "dryRun") continue;
+    const fix = "pass a value, or omit the field to delete Jobs regardless of it";
+    throw typeError("invalidArgument", `deleteMany's ${field} is undefined: ${fix}`);
+  }
 }
 
 /** A field of the stored attempts, by which the store skips the Jobs that have never started. */

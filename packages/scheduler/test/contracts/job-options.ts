@@ -220,6 +220,12 @@ function deleting(make: MakeStore): void {
     await scheduler.enqueue({ work: "ok", id: "ok" });
     await pass(0);
     expect(steps).toBe(2);
+    for (const field of ["namespace", "work", "group", "unique", "status", "until", "search"]) {
+      await expect(scheduler.deleteMany({ [field]: undefined })).rejects.toMatchObject({
+        code: "invalidArgument",
+        message: expect.stringContaining(`${field} is undefined`),
+      });
+    }
     expect(await scheduler.deleteMany({ dryRun: true })).toEqual({ count: 2 });
     expect(await scheduler.deleteMany({ status: "failed" })).toEqual({ count: 1 });
     await expect(scheduler.deleteMany({ status: "pending" })).rejects.toThrow("status");
