@@ -97,6 +97,8 @@ it("a statement and its timeouts take one round trip", async () => {
   client.release();
   expect(await databaseOf(pool).run("select $1::bigint as n", [7])).toEqual([{ n: 7 }]);
   expect(query).toHaveBeenCalledTimes(1);
+  // With a timeout, pg would keep the rows until a full garbage collection.
+  expect(query.mock.calls[0]?.[0]).not.toHaveProperty("query_timeout");
 });
 
 it("an exhausted pool is named, and no request stays in its queue", async () => {

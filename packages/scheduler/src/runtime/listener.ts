@@ -14,28 +14,28 @@ export interface EventListener {
 
 export function eventListener(onEvent: (event: SchedulerEvent) => unknown): EventListener {
   const pending = new Set<Promise<unknown>>();
-  let current = { isDetached: false };
+  let isDetached = false;
   const allSettled = async (): Promise<void> => {
     while (pending.size > 0) await Promise.all(pending);
   };
   return {
     call(event) {
-      const [outer, own] = [current, { isDetached: false }];
-      current = own;
+      const isOuterDetached = isDetached;
+      isDetached = false;
       try {
         const result = inNeutralContext(() => onEvent(event));
         if (typeof result !== "object") return;
         const forget = (): boolean => pending.delete(settled);
         const settled = Promise.resolve(result).then(forget, forget);
-        if (!own.isDetached) pending.add(settled);
+        if (!isDetached) pending.add(settled);
       } catch {
         // As for a rejection.
       } finally {
-        current = outer;
+        isDetached = isOuterDetached;
       }
     },
     detachCurrent() {
-      current.isDetached = true;
+      isDetached = true;
     },
     async drain(timeoutMs) {
       if (pending.size === 0) return;

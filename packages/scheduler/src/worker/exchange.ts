@@ -1,6 +1,7 @@
 import { groupBy } from "../model/collections.ts";
 import { isStoreError } from "../model/errors.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
+import { TransientSet } from "../model/transient-set.ts";
 import type { Cancel } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { exchangeOfMethods, ownExchange } from "../stores/claims.ts";
@@ -37,7 +38,7 @@ export interface Exchanger {
 export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchanger {
   const { runtime, clock, queues } = worker;
   const pending: PendingWrite[] = [];
-  const inFlight = new Map<Plan, Promise<void>>();
+  const inFlight = new TransientSet<{ readonly plan: Plan; readonly done: Promise<void> }>();
   const waiters: { resolve(): void; reject(error: unknown): void }[] = [];
   let retryAt = -Infinity;
   let isScheduled = false;
@@ -54,10 +55,11 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
     const done = exchange(worker, prefetch, plan)
       .then(() => noteSuccess(runtime, inFlight), onFailure)
       .finally(() => {
-        inFlight.delete(plan);
+        inFlight.delete(sent);
         worker.onFreeSlot();
       });
-    inFlight.set(plan, done);
+    const sent = { plan, done };
+    inFlight.add(sent);
   };
   const sendAll = (): void => {
     isScheduled = false;
@@ -71,7 +73,7 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
       const plan = nextPlan(worker, {
         prefetch,
         pending,
-        inFlight: [...inFlight.keys()],
+        inFlight: Array.from(inFlight, ({ plan }) => plan),
         mayClaim,
         now,
       });
@@ -121,7 +123,7 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
       timer?.cancel();
       while (inFlight.size + pending.length > 0) {
         sendAll();
-        await Promise.all(inFlight.values());
+        await Promise.all(Array.from(inFlight, ({ done }) => done));
       }
       runtime.failing.delete(inFlight);
     },

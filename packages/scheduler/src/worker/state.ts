@@ -3,6 +3,7 @@ import type { AttemptEnding, PendingEvent, Sent } from "../jobs/transitions.ts";
 import type { Handler } from "../model/handler.ts";
 import type { WorkSpec } from "../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
+import type { TransientSet } from "../model/transient-set.ts";
 import type { Cancel, Clock } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Pace } from "./pace.ts";
@@ -86,7 +87,7 @@ export interface WorkerState extends WorkerOptions {
   works: readonly string[];
   /** The calls of `onSucceeded` that have not settled. */
   readonly successHooks: Set<Promise<void>>;
-  readonly running: Set<Running>;
+  readonly running: TransientSet<Running>;
   readonly queues: Queues;
   /** Sends events that no exchange can carry, in one batch with others of the same time. */
   readonly send: (event: PendingEvent) => Promise<Sent | undefined>;

@@ -30,6 +30,13 @@ interface Wire {
   sync(): void;
 }
 
+/** What this file reads of a client of `pg`. */
+interface Driver {
+  readonly connection?: Partial<Wire>;
+  readonly connectionParameters?: { readonly query_timeout?: number | false };
+  readonly pipeline?: boolean;
+}
+
 interface Field {
   readonly name: string;
   readonly dataTypeID: number;
@@ -41,7 +48,7 @@ interface Field {
  * Clients that take no custom queries, as in pg's pipeline mode, need a round trip for each part.
  */
 export function sendPipeline(client: PostgresClient, pipeline: Pipeline): Promise<Result> {
-  const driver = client as { connection?: Partial<Wire>; pipeline?: boolean };
+  const driver = client as Driver;
   const takesCustomQueries = driver.connection?.parse !== undefined && !driver.pipeline;
   const hasOnlyScalars = pipeline.statements.every(([, values]) => values.every(isScalar));
   if (!takesCustomQueries || !hasOnlyScalars) return sendInTurn(client, pipeline);
@@ -49,10 +56,18 @@ export function sendPipeline(client: PostgresClient, pipeline: Pipeline): Promis
     const query = customQuery(preparedOn(client), pipeline, (error, result) =>
       result === undefined ? reject(error) : resolve(result),
     );
+    if (mayTimeOut(driver)) Object.assign(query, { query_timeout: UNLIMITED_MS });
     // A wrapper around the client may return a promise, where pg returns the query.
     Promise.resolve(client.query(query)).catch(reject);
   });
 }
+
+/**
+ * A timeout is overridden only where there may be one. For a query that has any, pg creates a
+ * function that V8 puts in the old generation, which keeps the rows until a full collection.
+ */
+const mayTimeOut = ({ connectionParameters }: Driver): boolean =>
+  connectionParameters === undefined || Boolean(connectionParameters.query_timeout);
 
 async function sendInTurn(client: PostgresClient, pipeline: Pipeline): Promise<Result> {
   const { before, statements, after, isPrepared } = pipeline;
@@ -89,7 +104,6 @@ function customQuery(
   let command: string | undefined;
   return {
     text: pipeline.statements.at(-1)?.[0],
-    query_timeout: UNLIMITED_MS,
     callback,
     submit: (wire: Wire): void => write(wire, pipeline, prepared),
     handleRowDescription(message: { fields: readonly Field[] }): void {
