@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { passTime } from "../src/jobs/maintenance.ts";
 import { runtimeOf } from "../src/service/runtime.ts";
+import { outcomeHoldOf } from "../src/stores/postgres/dialect.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 
 async function openTransaction(isolation: string) {
@@ -79,5 +80,24 @@ describe.skipIf(!serverUrl)("a dependency that ends while its dependent is uncom
     await scheduler.runDue();
     await expire();
     expect(await ids()).toEqual([]);
+  });
+});
+
+describe.skipIf(!serverUrl)("a hold that is 100 transactions old", () => {
+  it.each([
+    ["an older row", 101, true],
+    ["a newer row", 99, false],
+    ["a row that is newer than the statement", -1_000, false],
+    ["a frozen row whose age has wrapped around", 3_000_000_000, true],
+  ])("and %s", async (_, age, isDeletable) => {
+    const client = await postgresFixture().newPool().connect();
+    onTestFinished(() => client.release(true));
+    await client.query("begin; create temporary table jobs ()");
+    const xidAt = (ago: number) => `((pg_current_xact_id()::text::bigint - ${ago}) & 4294967295)`;
+    const { rows } = await client.query(
+      `select ${outcomeHoldOf("jobs").allows(xidAt(100))} as allows
+      from (select ${xidAt(age)}::text::xid as xmin) j`,
+    );
+    expect(rows).toEqual([{ allows: isDeletable }]);
   });
 });

@@ -10,7 +10,7 @@ import {
   PermanentError,
 } from "../../src/index.ts";
 import { gate, started } from "../support/started.ts";
-import { eventually } from "../support/time.ts";
+import { eventually, waitUntil } from "../support/time.ts";
 import type { StoreUnderTest } from "./jobs.ts";
 
 /** What an adapter for another queue's interface needs: late handlers, and hooks. */
@@ -166,6 +166,45 @@ export function adapterContract(name: string, make: () => Promise<StoreUnderTest
       const { scheduler } = await started({ a }, { store, leaseSeconds: 3 });
       const { id } = await scheduler.enqueue({ work: "a", backoffLimit: 1 });
       expect(await scheduler.waitFor(id)).toMatchObject({ status: "succeeded", attempts: 2 });
+    });
+
+    it("the lease is renewed while onError runs", async () => {
+      const [called, released] = [gate(), gate()];
+      const a = defineWork({
+        handler: () => Promise.reject(new Error("down")),
+        onError() {
+          called.open();
+          return released.opened;
+        },
+      });
+      const { store } = await setUp({});
+      const { scheduler } = await started({ a }, { store, leaseSeconds: 6 });
+      await scheduler.enqueue({ work: "a", id: "j" });
+      await called.opened;
+      const load = async () => (await store.loadJobs([{ namespace: "default", id: "j" }]))[0];
+      const first = await load();
+      await waitUntil(async () => (await load())?.dueAt !== first?.dueAt, "a change of the lease");
+      const renewed = await load();
+      released.open();
+      expect(renewed?.status).toBe("running");
+      expect(renewed?.dueAt).toBeGreaterThan(first?.dueAt ?? Infinity);
+    });
+
+    it("onSucceeded follows a success that is stored after the grace period, once", async () => {
+      const [called, calls] = [gate(), [] as string[]];
+      const a = defineWork({
+        handler: () => called.open(),
+        onSucceeded: ({ id }) => calls.push(id),
+      });
+      const { store } = await setUp({});
+      const saveJobs: typeof store.saveJobs = (...all) =>
+        sleep(500).then(() => store.saveJobs(...all));
+      const { scheduler } = await started({ a }, { store: { ...store, saveJobs } });
+      await scheduler.enqueue({ work: "a", id: "j" });
+      await called.opened;
+      await scheduler.stop();
+      expect((await scheduler.job("j"))?.status).toBe("succeeded");
+      expect(calls).toEqual(["j"]);
     });
 
     it("the event of a retry names the deadline that aborted the attempt", async () => {
