@@ -1,7 +1,7 @@
 import { groupBy } from "../model/collections.ts";
 import { isStoreError } from "../model/errors.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
-import { TransientSet } from "../model/transient-set.ts";
+import { transientSet } from "../model/transient-set.ts";
 import type { Cancel } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { exchangeOfMethods, ownExchange } from "../stores/claims.ts";
@@ -38,7 +38,7 @@ export interface Exchanger {
 export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchanger {
   const { runtime, clock, queues } = worker;
   const pending: PendingWrite[] = [];
-  const inFlight = new TransientSet<{ readonly plan: Plan; readonly done: Promise<void> }>();
+  const inFlight = transientSet<{ readonly plan: Plan; readonly done: Promise<void> }>();
   const waiters: { resolve(): void; reject(error: unknown): void }[] = [];
   let retryAt = -Infinity;
   let isScheduled = false;

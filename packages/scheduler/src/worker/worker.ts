@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { sendEvents } from "../jobs/transitions.ts";
-import { TransientSet } from "../model/transient-set.ts";
+import { transientSet } from "../model/transient-set.ts";
 import { batched } from "../runtime/batcher.ts";
 import { every, sleep, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -58,7 +58,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const worker: WorkerState = {
     ...options,
     runtime,
-    running: new TransientSet(),
+    running: transientSet(),
     successHooks: new Set(),
     queues: newQueues(servedQueues(options.works), clock),
     send: batched((events) => sendEvents(runtime, events)),

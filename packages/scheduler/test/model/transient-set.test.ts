@@ -2,13 +2,13 @@ import { GCProfiler, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { TransientSet } from "../../src/model/transient-set.ts";
+import { transientSet } from "../../src/model/transient-set.ts";
 
 it("has the members of a Set, in the same order", () => {
   const steps = fc.array(fc.tuple(fc.constantFrom("add", "delete"), fc.nat(9)), { minLength: 30 });
   fc.assert(
     fc.property(steps, (changes) => {
-      const [actual, expected] = [new TransientSet<number>(), new Set<number>()];
+      const [actual, expected] = [transientSet<number>(), new Set<number>()];
       for (const [method, member] of changes) {
         actual[method](member);
         expected[method](member);
@@ -36,7 +36,7 @@ function promotedBytes(run: () => void) {
 it("lets deleted members be freed while they are young", () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc");
-  const set = new TransientSet<number[]>();
+  const set = transientSet<number[]>();
   const recent = Array.from({ length: 50 }, () => [0]);
   for (const member of recent) set.add(member);
   collect();
