@@ -78,10 +78,7 @@ export function nextPlan(worker: WorkerState, situation: Situation): Plan | unde
     (pending.length >= MANY_RESULTS || (alone === 0 && sinceLastMs >= LONE_RESULTS_MS));
   if (claim.asks.length === 0 && !maySendAlone) return undefined;
   // A large batch is stored beside the reservation of the next, instead of delaying it.
-  const isSplit =
-    maxInFlight > 1 &&
-    claim.ahead >= MANY_RESULTS &&
-    !claim.asks.some(({ queue }) => queue.report?.isLimited);
+  const isSplit = maxInFlight > 1 && claim.ahead >= MANY_RESULTS && !claim.asks.some(awaitsResults);
   return { ...claim, writes: isSplit ? [] : pending.splice(0, MAX_WRITES), plannedAt: now };
 }
 
@@ -151,8 +148,16 @@ function planClaim(
       : [];
   for (const queue of prefetched)
     asks.push({ queue, mayLease: true, mayReserve: true, successors: 0 });
-  return { asks, slots, ahead: prefetched.length > 0 ? missing : 0 };
+  // A reserved Job blocks its group until its result is stored. Smaller claims leave other groups
+  // for the claim that runs meanwhile.
+  const blocksGroups = prefetched.every(({ report }) => report?.isLimited);
+  const ahead = blocksGroups ? Math.min(missing, MANY_RESULTS) : missing;
+  return { asks, slots, ahead: prefetched.length > 0 ? ahead : 0 };
 }
+
+/** Whether the claim may need the room under a limit that the pending results will free. */
+const awaitsResults = ({ queue: { report }, mayReserve }: Ask): boolean =>
+  report?.isLimited === true && !(mayReserve && report.state === "backlog");
 
 const reserves = ({ mayReserve, successors }: Ask): boolean => mayReserve || successors > 0;
 

@@ -267,6 +267,22 @@ describe("under an old snapshot, the pages per Job do not grow with dead rows", 
     expectFlat(pages);
   });
 
+  it.each([
+    ["a limit per group", { concurrency: { perGroup: 1 } }],
+    ["ordered groups", { ordered: true }],
+  ])("%s, with prefetch", async (_, limits) => {
+    const queue = await setUp(limits, SLOW_REWIND_MS);
+    queue.request.mayReserve = true;
+    await queue.enqueue(2_200, (i) => ({ work: "a", group: `group-${i % 10}` }));
+    await queue.holdSnapshot();
+    const pages: number[] = [];
+    for (const { from, to } of stepsOf(200)) {
+      await queue.run(to - from, 10);
+      pages.push(await queue.pagesPerJob());
+    }
+    expectFlat(pages);
+  });
+
   it.each(KINDS.slice(0, 3))("%s, when a rewind takes seconds", async (_, limits, fields) => {
     const queue = await setUp(limits, 5_000);
     await queue.enqueue(10_200, (i) => ({ work: "a", ...fields(i) }));

@@ -34,28 +34,30 @@ export async function driverOf(
   await declare(store, queues);
   const cursors = new Map<string, unknown>();
   /** Tests can change these fields of the requests. */
-  const request = { keepsReservations: false };
+  const request = { keepsReservations: false, mayReserve: false };
   let running: readonly JobRecord[] = [];
 
-  /** Stores successes, by default of the previous call's Jobs, and leases up to `slots` more. */
+  /** Stores successes, by default of the previous call's Jobs, and claims up to `slots` more. */
   async function exchange(slots: number, ended = running): Promise<ExchangeResult> {
     const success = { at: store.now(), keepSeconds: 86_400, result: undefined };
+    const { keepsReservations, mayReserve } = request;
     const result = await (store.queues as QueueStore).exchange({
-      ...request,
+      keepsReservations,
       worker: "driver",
       leaseMs: 30_000,
       writes: ended.map((record) => firstSuccess(record, success)),
       queues: Object.keys(queues).map((name) => ({
         name,
         running: 0,
-        mayReserve: false,
+        mayReserve,
         cursor: cursors.get(name),
       })),
       slots,
-      ahead: 0,
+      ahead: mayReserve ? slots : 0,
     });
     for (const { name, cursor } of result.queues) cursors.set(name, editCursor(cursor));
-    running = result.jobs.map(({ record }) => record);
+    const start = { worker: "driver", claimedAt: store.now() };
+    running = result.jobs.map(({ record }) => (record.worker ? record : { ...record, ...start }));
     return result;
   }
 

@@ -808,6 +808,23 @@ const searchFlood = (scans: QueueScans): string => {
 /** More rows of one group than this are merged over several turns. */
 const MAX_MERGED = 10_000;
 
+/** On average, a bookmark that could stay is moved past its dead rows once in this many turns. */
+const TURNS_PER_BOOKMARK = 4;
+
+/**
+ * Part of `pick_groups`: the bookmark of the group `t`, if it need not be replaced. That is when
+ * reservations have filled the group again, and no Job or lease lies before its positions.
+ */
+const reusableBookmark = (schema: string): string => `case
+          when q.may_reserve and t.slots <= cardinality(own.seqs)
+            and hashint8(own.seqs[1]) % ${TURNS_PER_BOOKMARK} <> 0
+          then (select ctid from ${schema}.turns
+            where ctid = t.turns[cardinality(t.turns)] and ready_at is null
+              and (first_rank, first_due_at, first_seq)
+                = (t.first_rank, t.first_due_at, t.first_seq)
+              and first_leased <= all(own.seqs || coalesce(t.first_leased, ${FOREVER})))
+          end`;
+
 /** Deals `quota` to the groups whose turn it is. The Jobs without a group take a turn together. */
 const pickGroups = (scans: QueueScans): string => {
   const { schema, isShared, functionName } = scans;
@@ -831,7 +848,7 @@ const pickGroups = (scans: QueueScans): string => {
           order by seq + 0 limit per_group`,
   );
   const pick = (jobs: string): string => `select coalesce(array_agg(ctid), '{}'),
-        coalesce(array_agg(n), '{}'), array_agg(seq)
+        coalesce(array_agg(n), '{}'), coalesce(array_agg(seq), '{}')
       into found_jobs, served, found_seqs
       from (select job.ctid, job.seq, t.ordinality as n
         from unnest(page) with ordinality t, lateral (${jobs}) job
@@ -842,19 +859,21 @@ const pickGroups = (scans: QueueScans): string => {
         else coalesce(served[quota], 0) end`;
   /** Replaces the rows of each visited group by a bookmark at `head`, its next waiting Job. */
   const endTurns = (head: string): string => `with visited as (
-        select t.*, cardinality(array_positions(served, t.ordinality)) as taken,
-          array_position(served, t.ordinality) as first_taken
-        from unnest(page) with ordinality t
+        select t.*, own.seqs, cardinality(own.seqs) as taken, ${reusableBookmark(schema)} as kept
+        from unnest(page) with ordinality t,
+          -- The array served is sorted, so a binary search finds the Jobs of the group.
+          lateral (select found_seqs[width_bucket(t.ordinality - 1, served) + 1
+            :width_bucket(t.ordinality, served)] as seqs offset 0) own
         where t.group_key <> '' and (t.ordinality <= last_visited or t.room <= 0)),
       removed as (
-        delete from ${schema}.turns where ctid = any(array(select unnest(turns) from visited))),
+        delete from ${schema}.turns
+        where ctid = any(array(select unnest(array_remove(turns, kept)) from visited))),
       bookmarks as (
         insert into ${schema}.turns (
           work, group_key, is_bookmark, first_rank, first_due_at, first_seq, first_leased, ready_at)
         select q.name, t.group_key, true, head.first_rank, head.first_due_at, head.first_seq,
-          case when per_group is null then 0 else least(t.first_leased, ${FOREVER}, (
-            select min(seq) from unnest(found_seqs[t.first_taken:t.first_taken + t.taken - 1]) seq
-          )) end,
+          case when per_group is null then 0
+            else least(t.first_leased, ${FOREVER}, (select min(seq) from unnest(t.seqs) seq)) end,
           case
             when t.blocked_until is not null then nullif(t.blocked_until, ${FOREVER})
             when t.slots <= t.taken then null
@@ -865,6 +884,7 @@ const pickGroups = (scans: QueueScans): string => {
             when head.free_at <= r.now then r.now + 250
             else head.free_at end
         from visited t, lateral (${head}) head
+        where t.kept is null
         returning ready_at)
       select coalesce(bool_or(ready_at = 0), false),
         q.has_locked or coalesce(bool_or(ready_at = r.now + 250), false) and not q.has_debounce

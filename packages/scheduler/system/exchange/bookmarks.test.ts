@@ -1,0 +1,77 @@
+import { expect, it } from "vitest";
+import type { FlowLimits } from "../../src/index.ts";
+import { postgresStore } from "../../src/postgres.ts";
+import { driverOf, type NewJob, START } from "../../test/support/exchange.ts";
+import { postgresFixture } from "../postgres-fixture.ts";
+
+/** Enough that each claim keeps some bookmarks and replaces others. */
+const GROUPS = 60;
+
+/** The queue `a`, whose Jobs are reserved. */
+async function setUp(limits: FlowLimits) {
+  const { admin, newPool, schema } = postgresFixture();
+  const store = postgresStore(newPool(), { schema, now: () => START });
+  const driver = await driverOf(store, { a: limits });
+  driver.request.mayReserve = true;
+  return {
+    /** Adds one Job to every group for each input. */
+    async add(inputs: readonly string[], fields: Partial<NewJob> = {}) {
+      for (const input of inputs)
+        await driver.enqueue(GROUPS, (i) => ({ work: "a", group: `g${i}`, input, ...fields }));
+    },
+    /** The inputs of the next claim, which ends the Jobs of the last unless they keep running. */
+    async claim({ keepRunning = false, room = 10 * GROUPS } = {}) {
+      const { jobs } = await driver.exchange(room, keepRunning ? [] : undefined);
+      return jobs.map(({ record }) => JSON.parse(record.spec).input).sort();
+    },
+    async bookmarks() {
+      const { rows } = await admin.query(`select seq from ${schema}.turns where is_bookmark`);
+      return rows.map(({ seq }) => seq);
+    },
+  };
+}
+
+const ofAllGroups = (...inputs: string[]) => inputs.flatMap((input) => Array(GROUPS).fill(input));
+
+it.each([
+  ["perGroup: 1", { concurrency: { perGroup: 1 } }],
+  ["ordered", { ordered: true }],
+])("with %s most bookmarks outlast a turn, and none outlasts its Jobs", async (_, limits) => {
+  const { add, claim, bookmarks } = await setUp(limits);
+  await add(["first", "second"]);
+  expect(await claim()).toEqual(ofAllGroups("first"));
+  const before = await bookmarks();
+  expect(await claim()).toEqual(ofAllGroups("second"));
+  const after = await bookmarks();
+  expect(after).toHaveLength(GROUPS);
+  expect(after.filter((seq) => before.includes(seq)).length).toBeGreaterThan(GROUPS / 2);
+  expect(await claim()).toEqual([]);
+  expect(await bookmarks()).toEqual([]);
+});
+
+it("a bookmark moves back to new Jobs with a higher priority", async () => {
+  const { add, claim } = await setUp({ concurrency: { perGroup: 1 } });
+  await add(["first", "last"]);
+  await claim();
+  await add(["urgent", "also urgent"], { priority: 5 });
+  for (const input of ["urgent", "also urgent", "last"])
+    expect(await claim()).toEqual(ofAllGroups(input));
+});
+
+it("a reservation counts although its Job is older than the previous one", async () => {
+  const { add, claim } = await setUp({ concurrency: { perGroup: 1 } });
+  await add(["old"]);
+  await add(["urgent"], { priority: 5 });
+  expect(await claim()).toEqual(ofAllGroups("urgent"));
+  expect(await claim()).toEqual(ofAllGroups("old"));
+  await add(["new"]);
+  expect(await claim({ keepRunning: true })).toEqual([]);
+});
+
+it("a group that was full gets further turns until it is full again", async () => {
+  const { add, claim } = await setUp({ concurrency: { perGroup: 2 } });
+  await add(["1", "2", "3", "4", "5"]);
+  expect(await claim()).toEqual(ofAllGroups("1", "2"));
+  expect(await claim({ room: GROUPS })).toEqual(ofAllGroups("3"));
+  expect(await claim({ keepRunning: true })).toEqual(ofAllGroups("4"));
+});
