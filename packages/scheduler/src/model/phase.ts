@@ -2,7 +2,7 @@
 // for remote workers, or absent. Other code asks this file which of these it is.
 
 import type { Instant } from "@mesh/input";
-import { factsOf, storedState } from "./job-state.ts";
+import { factsOf, storedState, type WorkState } from "./job-state.ts";
 import type { JobRecord } from "./records.ts";
 
 /**
@@ -60,8 +60,11 @@ export const asBlocked = (job: JobRecord): JobRecord => ({
 });
 
 /** Why a queued Job got its due time. */
-export function delayOf(job: JobRecord): "snoozed" | "backoff" | "debounced" | "delayed" {
-  const { snoozedAt, restartCount = 0 } = storedState(job).tasks?.at(-1) ?? {};
+export function delayOf(
+  job: JobRecord,
+  state: Partial<WorkState> = storedState(job),
+): "snoozed" | "backoff" | "debounced" | "delayed" {
+  const { snoozedAt, restartCount = 0 } = state.tasks?.at(-1) ?? {};
   if (snoozedAt !== undefined) return "snoozed";
   if (restartCount > 0) return "backoff";
   return factsOf(job).debounce ? "debounced" : "delayed";

@@ -4,7 +4,7 @@ import { isoText } from "../inspect/job-page.ts";
 import { MAX_GROUPS } from "../inspect/list-page.ts";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
-import { dueAtOf, isRetrying } from "../model/phase.ts";
+import { delayOf, dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { MonitorStore, RetryCount } from "../stores/monitor.ts";
@@ -50,7 +50,7 @@ async function countRetries(
 ): Promise<readonly (RetryCount & { readonly window: number })[]> {
   if (works.length === 0) return [];
   const window = Math.ceil(MAX_EXAMINED / works.length);
-  const rows = (await monitor.countRetries?.(works, window)) ?? [];
+  const rows = (await monitor.countRetries?.(works, window, MAX_READ + 1)) ?? [];
   const counts = rows.map((row) => ({ ...row, window }));
   const large = counts.filter(({ examined }) => examined >= window).map(({ work }) => work);
   // A further round must at least double the window, so there are few rounds.
@@ -65,9 +65,9 @@ function groupsOf(
 ): readonly Omit<RetryGroup, "work" | "countIsExact">[] {
   const now = store.now();
   const retries = records
-    .filter(isRetrying)
-    .map((record) => {
+    .flatMap((record) => {
       const state = storedState(record);
+      if (delayOf(record, state) !== "backoff") return [];
       return {
         error: lastErrorOf(state, record.spec, redactor?.textOf(record)),
         failedAt: state.tasks?.findLast(({ finishedAt }) => finishedAt)?.finishedAt ?? now,

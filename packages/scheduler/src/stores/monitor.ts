@@ -11,10 +11,15 @@ export interface MonitorStore {
   sampleQueued(): Promise<readonly QueuedCount[]>;
   /**
    * Counts each handler's retrying Jobs. No index has them, so a store may examine only the
-   * `window` queued Jobs that are due next, and as many that became due last.
+   * `window` queued Jobs that are due next, and as many that became due last. It may stop
+   * counting at `enough`.
    */
-  countRetries?(works: readonly string[], window: number): Promise<readonly RetryCount[]>;
-  /** Up to `limit` of the Jobs that `countRetries` counts, those that are due first. */
+  countRetries?(
+    works: readonly string[],
+    window: number,
+    enough: number,
+  ): Promise<readonly RetryCount[]>;
+  /** Up to `limit` of the retrying Jobs in that window: overdue ones, then those due next. */
   listRetries?(work: string, window: number, limit: number): Promise<readonly JobRecord[]>;
   /** Those of all handlers unless `work` is given. */
   rollups(span: RollupSpan, work?: string): Promise<readonly Rollup[]>;

@@ -253,6 +253,9 @@ export function outageVolumeContract(name: string, make: MakeStore): void {
         { work: "sms", count: 1490, countIsExact: false },
         { work: "mail", count: 10, countIsExact: false },
       ]);
+      expect((await get("queue/retries", { work: "sms" })).groups).toMatchObject([
+        { count: 1500, countIsExact: false },
+      ]);
       expect((await post("queue/promote", GROUP)).count).toBe(10);
     });
   });

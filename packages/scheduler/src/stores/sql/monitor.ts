@@ -40,9 +40,10 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
       return count(sql.countQueued, [{ columns: WORK, items }, now(), limit]);
     },
     sampleQueued: () => count(sql.sampleQueued, [SAMPLE_BLOCKS, now()]),
-    countRetries(works, window) {
+    countRetries(works, window, enough) {
       const items = works.map((work) => ({ work }));
-      return select<RetryCount>(run, sql.countRetries, [{ columns: WORK, items }, now(), window]);
+      const values = [{ columns: WORK, items }, now(), window, enough];
+      return select<RetryCount>(run, sql.countRetries, values);
     },
     listRetries: async (work, window, limit) =>
       (await run(sql.listRetries, [work, now(), window, limit])).map(jobOf),
@@ -90,35 +91,43 @@ function rollupStatements({ table, rows }: SqlDialect) {
   };
 }
 
-/** Both read $3 entries of `jobs_queue` on either side of the time $2, in each lane. */
+/**
+ * Both examine up to $3 entries of `jobs_queue` on either side of the time $2, in each lane.
+ * Searching a history is slow, so each range ends once it has found $4 retrying Jobs.
+ */
 function retryStatements({ table, forEachRow, indexedBy, address, census }: SqlDialect) {
   const jobs = table("jobs");
-  const range = (work: string, lane: string, comparison: string, order: string): string => `
-    select * from (
-      select c.${address} as address, c.due_at,
-        case when ${census.isSnoozed} then 0 when ${census.isRetry} then 1 else 0 end as is_retry
-      from ${jobs} c ${indexedBy("jobs_queue")}
-      where work = ${work} and lane = '${lane}' and due_at ${comparison} $2 and worker is null
-      order by due_at ${order}
-      limit $3) examined`;
-  const near = (work: string): string => {
-    const ranges = ["fifo", "sorted", "delayed"].flatMap((lane) => [
-      range(work, lane, ">", "asc"),
-      range(work, lane, "<=", "desc"),
+  const ranges = (work: string, columns: string, outerClauses = ""): string => {
+    const range = (lane: string, comparison: string, order: string): string => `
+      select * from (select * from (
+        select ${columns} from ${jobs} ${indexedBy("jobs_queue")}
+        where work = ${work} and lane = '${lane}' and due_at ${comparison} $2 and worker is null
+        order by due_at ${order}
+        limit $3) c ${outerClauses}) examined`;
+    const all = ["fifo", "sorted", "delayed"].flatMap((lane) => [
+      range(lane, ">", "asc"),
+      range(lane, "<=", "desc"),
     ]);
-    return `(${ranges.join(" union all ")}) near`;
+    return `(${all.join(" union all ")}) near`;
   };
+  const retries = (work: string): string =>
+    ranges(
+      work,
+      `${address} as address, due_at, history`,
+      `where case when ${census.isSnoozed} then false else ${census.isRetry} end limit $4`,
+    );
   return {
     countRetries: `select counted.* from ${forEachRow(
       WORK,
-      `select i."work" as work, coalesce(sum(is_retry), 0) as count, count(*) as examined
-        from ${near('i."work"')}`,
+      `select i."work" as work,
+        (select count(*) from ${retries('i."work"')}) as count,
+        (select count(*) from ${ranges('i."work"', "due_at")}) as examined`,
     )} counted
       ${INDEX_ORDER}`,
 
-    /** $1 is the handler, and $4 the limit. */
+    /** $1 is the handler. */
     listRetries: `select ${JOB_COLUMNS}
-      from (select address from ${near("$1")} where is_retry = 1 order by due_at limit $4) found
+      from (select address from ${retries("$1")} order by due_at limit $4) found
       cross join ${jobs} j
       where j.${address} = found.address
       ${INDEX_ORDER}`,
