@@ -1,5 +1,5 @@
 // How soon another process begins what one process enqueues, at 200 Jobs a second:
-// `node bench/latency.mjs URL`. Two processes on one PostgreSQL or SQLite file, for ten seconds.
+// `node bench/latency.mjs URL`. Two processes on one PostgreSQL or SQLite file, for 11 seconds.
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
@@ -10,7 +10,8 @@ import { sqliteStore } from "../dist/sqlite.js";
 
 const [url, role = "caller"] = process.argv.slice(2);
 const EVERY_MS = 5;
-const COUNT = 2_000;
+const WARM_UP = 200;
+const COUNT = WARM_UP + 2_000;
 
 const pool = url.includes("://") ? new pg.Pool({ connectionString: url }) : undefined;
 const waits = [];
@@ -34,9 +35,10 @@ async function call() {
     void scheduler.enqueue({ work: "note", input: Date.now() });
   }
   const [found] = await measured;
+  const startup = Math.max(...found.splice(0, WARM_UP));
   found.sort((a, b) => a - b);
   const at = (share) => found[Math.floor(found.length * share)];
-  console.log(JSON.stringify({ jobs: COUNT, p50: at(0.5), p99: at(0.99), most: found.at(-1) }));
+  console.log(JSON.stringify({ startup, p50: at(0.5), p99: at(0.99), most: found.at(-1) }));
   worker.send("stop");
   await once(worker, "exit");
 }

@@ -87,7 +87,7 @@ export function assign(bench: Bench, subject: Subject, task: Task): Assignment {
   };
 }
 
-/** Runs a program in a fresh process and returns the JSON on its last line of output. */
+/** Runs a program in a fresh process and returns the JSON object that ends its output. */
 export async function runProgram(bench: Bench, args: readonly string[]): Promise<Sample> {
   const child = spawn(bench.node, args, {
     stdio: ["ignore", "pipe", "inherit"],
@@ -96,7 +96,7 @@ export async function runProgram(bench: Bench, args: readonly string[]): Promise
   });
   const [output, [code, signal]] = await Promise.all([text(child.stdout), once(child, "close")]);
   if (code !== 0) throw new Error(`the measured process failed: ${signal ?? `exit code ${code}`}`);
-  return JSON.parse(output.trim().split("\n").at(-1) ?? "");
+  return JSON.parse(output.slice(output.lastIndexOf("\n{") + 1));
 }
 
 export function figure(sample: Sample, field: string): number {

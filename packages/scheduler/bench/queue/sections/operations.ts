@@ -13,6 +13,8 @@ interface Workload {
   readonly name: string;
   /** Set where one long run already aggregates many observations. */
   readonly runs?: number;
+  /** By default all. */
+  readonly stores?: readonly StoreKind[];
   /** The title of each published field of the sample. */
   readonly rows: Readonly<Record<string, string>>;
   measure(bench: Bench, store: StoreKind, location: string): Promise<Sample>;
@@ -25,6 +27,7 @@ const WORKLOADS: readonly Workload[] = [
     rows: {
       p50: "enqueue to start in another process at 200 Jobs per second: p50, ms",
       p99: "the same: p99, ms",
+      startup: "the same: slowest in the first second after both processes start, ms",
     },
     measure: (bench, _store, location) => runScript(bench, "latency.mjs", location),
   },
@@ -40,6 +43,15 @@ const WORKLOADS: readonly Workload[] = [
     rows: { percentOfACore: "100 000 schedules, none due: CPU use, % of one core" },
     measure: (bench, store, location) =>
       runScript(bench, "schedules.mjs", "idle", store, location, "100000"),
+  },
+  {
+    name: "schedule-views",
+    stores: ["sqlite"],
+    rows: { slowestMs: "10 000 schedules with 1 000 000 runs: slowest dashboard request, ms" },
+    async measure(bench, _store, location) {
+      const { ms = {} } = await runScript(bench, "page.mjs", location);
+      return { slowestMs: Math.max(...Object.values<number>(ms)) };
+    },
   },
   {
     name: "catch-up",
@@ -63,22 +75,27 @@ export const operations: Section = {
   workloads: WORKLOADS.map(({ name }) => name),
   async run(bench) {
     const figures: string[][] = [];
-    for (const { name, runs = bench.runs, rows, measure } of WORKLOADS) {
+    for (const { name, runs = bench.runs, stores = STORES, rows, measure } of WORKLOADS) {
       if (!bench.workloads.includes(name)) continue;
-      const cases = STORES.map((store) => ({
+      const cases = stores.map((store) => ({
         name: `${name} ${store}`,
         measure: () => withStorage(bench, store, (location) => measure(bench, store, location)),
       }));
       const results = await interleave(cases, runs);
       for (const [field, title] of Object.entries(rows)) {
-        const cells = STORES.map((store) => summary(results(`${name} ${store}`), field));
+        const cells = STORES.map((store) => {
+          // The programs of an older checkout may lack a field.
+          const samples = results(`${name} ${store}`).filter((sample) => field in sample);
+          return summary(samples, field);
+        });
         figures.push([title, ...cells]);
       }
     }
     return [
       table(["benchmark", "SQLite", "PostgreSQL"], figures),
       "",
-      "Latency comes from one run of 2 000 Jobs, and idle CPU use from one run of 30 s.",
+      "The percentiles are of one run's 2 000 Jobs after its first second, in which connections open and statements are compiled.",
+      "Idle CPU use comes from one run of 30 s.",
       "Stored bytes include the Job, the ledger, indexes and space that is not yet reclaimed.",
     ];
   },
