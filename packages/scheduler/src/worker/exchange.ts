@@ -183,7 +183,10 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
       );
       others.add(queue.name);
     }
-    prefetch.add(reserved.filter((job) => !others.has(nameOf(job))));
+    const prefetched = reserved.filter((job) => !others.has(nameOf(job)));
+    prefetch.add(prefetched);
+    for (const { queue, mayReserve } of asks)
+      queue.wasClaimFilled = mayReserve && prefetched.length === plan.ahead;
     if (reserved.length > 0) prefetch.watch();
     const leased = result.jobs.flatMap(({ record }) => (record.worker === undefined ? [] : record));
     const late = leased.length === 0 ? 0 : await startLeased(worker, leased, freePromised);

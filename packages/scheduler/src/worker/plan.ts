@@ -24,6 +24,11 @@ const BACKLOG_CLAIMS = 3;
 export const LONE_RESULTS_MS = 10;
 /** From this number on they always do. */
 const MANY_RESULTS = 400;
+/**
+ * A reserved Job blocks its group until its result is stored, so a claim leaves groups for the
+ * next one. This is the smallest claim that is sent without results.
+ */
+const MAX_AHEAD_IN_GROUPS = MANY_RESULTS;
 /** One exchange serves at most this many backlogs beyond its free slots; the others are next. */
 const MAX_BACKLOGS = 8;
 /**
@@ -148,16 +153,14 @@ function planClaim(
       : [];
   for (const queue of prefetched)
     asks.push({ queue, mayLease: true, mayReserve: true, successors: 0 });
-  // A reserved Job blocks its group until its result is stored. Smaller claims leave other groups
-  // for the claim that runs meanwhile.
   const blocksGroups = prefetched.every(({ report }) => report?.isLimited);
-  const ahead = blocksGroups ? Math.min(missing, MANY_RESULTS) : missing;
+  const ahead = blocksGroups ? Math.min(missing, MAX_AHEAD_IN_GROUPS) : missing;
   return { asks, slots, ahead: prefetched.length > 0 ? ahead : 0 };
 }
 
 /** Whether the claim may need the room under a limit that the pending results will free. */
-const awaitsResults = ({ queue: { report }, mayReserve }: Ask): boolean =>
-  report?.isLimited === true && !(mayReserve && report.state === "backlog");
+const awaitsResults = ({ queue: { report, wasClaimFilled }, mayReserve }: Ask): boolean =>
+  report?.isLimited === true && !(mayReserve && wasClaimFilled && report.state === "backlog");
 
 const reserves = ({ mayReserve, successors }: Ask): boolean => mayReserve || successors > 0;
 

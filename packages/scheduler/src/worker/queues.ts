@@ -26,6 +26,8 @@ export interface Queue extends ServedQueue {
   rewinds: number;
   /** Claims in a row that filled their share. */
   fullClaims: number;
+  /** Its last claim reserved all that it asked for. A backlog may consist of blocked groups. */
+  wasClaimFilled: boolean;
   /** Claims in a row that took nothing although a Job was due. */
   lockedClaims: number;
 }
@@ -121,6 +123,7 @@ function newQueue({ name, works }: ServedQueue): Queue {
     cursor: undefined,
     rewinds: 0,
     fullClaims: 0,
+    wasClaimFilled: false,
     lockedClaims: 0,
   };
 }

@@ -1,7 +1,8 @@
 import { expect, it } from "vitest";
 import type { FlowLimits } from "../../src/index.ts";
 import { postgresStore } from "../../src/postgres.ts";
-import { driverOf, type NewJob, START } from "../../test/support/exchange.ts";
+import { releaseOf } from "../../src/worker/reserved-jobs.ts";
+import { declare, driverOf, type NewJob, START } from "../../test/support/exchange.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 /** Enough that each claim keeps some bookmarks and replaces others. */
@@ -14,6 +15,7 @@ async function setUp(limits: FlowLimits) {
   const driver = await driverOf(store, { a: limits });
   driver.request.mayReserve = true;
   return {
+    store,
     /** Adds one Job to every group for each input. */
     async add(inputs: readonly string[], fields: Partial<NewJob> = {}) {
       for (const input of inputs)
@@ -74,4 +76,23 @@ it("a group that was full gets further turns until it is full again", async () =
   expect(await claim()).toEqual(ofAllGroups("1", "2"));
   expect(await claim({ room: GROUPS })).toEqual(ofAllGroups("3"));
   expect(await claim({ keepRunning: true })).toEqual(ofAllGroups("4"));
+});
+
+it("a raised limit wakes the groups, and counts their reservations", async () => {
+  const { store, add, claim } = await setUp({ concurrency: { perGroup: 1 } });
+  await add(["1", "2", "3", "4"]);
+  await claim();
+  await claim();
+  await declare(store, { a: { concurrency: { perGroup: 2 } } });
+  expect(await claim({ keepRunning: true })).toEqual(ofAllGroups("3"));
+});
+
+it("a released Job is the next of its group again", async () => {
+  const { store, add, claim } = await setUp({ ordered: true });
+  await add(["1", "2", "3"]);
+  await claim();
+  await claim();
+  const reserved = (await store.listJobs({ limit: 3 * GROUPS })).filter((job) => job.reservedUntil);
+  await store.saveJobs(reserved.map((record) => releaseOf({ record })));
+  expect(await claim({ keepRunning: true })).toEqual(ofAllGroups("2"));
 });

@@ -160,7 +160,7 @@ it.each([
   expect(inGroups).toEqual([...inGroups].sort((a, b) => (a.n % 30) - (b.n % 30) || a.n - b.n));
 });
 
-it("empty Jobs of many groups are reserved in parts, beside the exchanges that store results", async () => {
+it("empty Jobs of many groups are reserved in parts, by claims that carry no results", async () => {
   const { enqueue, finished, newStore, open } = setUp();
   const claims: { ahead: number; results: number }[] = [];
   let hasBacklog = false;
@@ -169,7 +169,8 @@ it("empty Jobs of many groups are reserved in parts, beside the exchanges that s
     if (hasBacklog && ahead >= 400) claims.push({ ahead, results: writes.length });
     // A slow link makes the worker want all that it may prefetch, however slow the machine is.
     const [result] = await Promise.all([exchange(request), sleep(100)]);
-    for (const { state } of result.queues) hasBacklog = state === "backlog";
+    for (const { state } of result.queues)
+      hasBacklog = state === "backlog" && result.jobs.length === ahead;
     return result;
   });
   await enqueue(6_000, (n) => ({ group: `g${n % 2_000}` }));

@@ -857,7 +857,7 @@ const pickGroups = (scans: QueueScans): string => {
       -- Open groups after the last one that was served keep their place.
       last_visited := case when cardinality(found_jobs) < quota then cardinality(page)
         else coalesce(served[quota], 0) end`;
-  /** Replaces the rows of each visited group by a bookmark at `head`, its next waiting Job. */
+  /** Leaves each visited group one bookmark. A new one is at `head`, its next waiting Job. */
   const endTurns = (head: string): string => `with visited as (
         select t.*, own.seqs, cardinality(own.seqs) as taken, ${reusableBookmark(schema)} as kept
         from unnest(page) with ordinality t,

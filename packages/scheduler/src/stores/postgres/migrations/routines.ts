@@ -17,8 +17,9 @@ import type { PostgresMigration } from "./script.ts";
 // so no writer locks a group, and writers of earlier releases take part without knowing it.
 //
 // A claim replaces all rows of a group by one bookmark: ready again, ready at a later time, or
-// without a time until a trigger wakes the group. Each row also has a position at or before the
-// Jobs that it stands for, so a claim starts reading there and not at the group's dead rows.
+// without a time until a trigger wakes the group. It may keep a bookmark that is still valid.
+// Each row also has a position at or before the Jobs that it stands for, so a claim starts
+// reading there and not at the group's dead rows.
 // A bookmark has the same for the group's leases, in `first_leased`. The column `work` of a turn
 // is the name of the queue.
 
