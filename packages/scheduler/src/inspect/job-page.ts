@@ -155,7 +155,7 @@ async function whyItBegan(
       `It ${how ?? "backfills an occurrence that had no run"}: ${occurrenceAt ?? createdAt}.`,
     ];
   }
-  const options = { at: scheduledAt, works: [record.work] };
+  const options = { at: scheduledAt };
   const [why] = await whyFacts(runtime, { namespace, name: schedule }, options).catch(() => []);
   return why === undefined ? [] : [`${why}.`];
 }

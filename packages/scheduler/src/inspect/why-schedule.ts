@@ -177,6 +177,9 @@ function beginningOf(run: ListedRun): string {
   return `, begun at ${utc(startedAt)}`;
 }
 
+/** Reasons that need no explanation. A process that calls only `runDue` is no listed worker. */
+const PLAIN_WAITS: readonly string[] = ["ready", "backoff", "noWorker"];
+
 /** What became of a run; `works` are the handlers of this process, if it has any. */
 async function explainRun(
   { store }: Runtime,
@@ -213,13 +216,14 @@ async function explainRun(
     case "pending": {
       if (isBlocked(job)) return "it waits for the other runs of its schedule to finish";
       const attempt = currentTask(read).restartCount + 1;
+      const wait = works && store.flow && (await explainJobWait(store, job));
+      if (wait !== undefined && !PLAIN_WAITS.includes(wait.reason)) {
+        const retry = attempt > 1 ? `, before attempt ${attempt}${detail}` : "";
+        return `it${wait.message.slice(job.id.length)}${retry}`;
+      }
       if (attempt > 1) return `it waits for attempt ${attempt}${detail}`;
-      if (works === undefined || works.includes(job.work)) return "it waits";
-      // Another process may have the handler.
-      const wait = await explainJobWait(store, job);
-      if (wait === undefined) return "it waits";
-      if (wait.reason !== "noWorker") return `it${wait.message.slice(job.id.length)}`;
-      return `it waits: this process has no handler for ${job.work}`;
+      const lacksHandler = works?.includes(job.work) === false && wait?.reason !== "ready";
+      return lacksHandler ? `it waits: this process has no handler for ${job.work}` : "it waits";
     }
   }
 }

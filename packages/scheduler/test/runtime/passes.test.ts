@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
-import { createScheduler, type SchedulerEvent } from "../../src/index.ts";
+import { createScheduler, type JobHandlers, type SchedulerEvent } from "../../src/index.ts";
 import { passTime, unknownWork } from "../../src/jobs/maintenance.ts";
 import { applySchedule, resumeAll, suspendAll } from "../../src/schedules/edit.ts";
 import { decideDue, scheduleDecider } from "../../src/schedules/tick.ts";
@@ -63,6 +63,44 @@ it("`why` in a script gives the reason of the worker that has the handler", asyn
   clock.now += 10_000;
   await (await started({ report() {} }, { store })).eventOf("run.created");
   expect(await script.why("nightly", { at: "2026-10-13T02:00Z" })).toMatch(/; it waits .*paused/);
+});
+
+it.each([
+  ["first attempt", false, /; it waits because report is paused$/],
+  ["retry", true, /; it waits because report is paused, before attempt 2: .*down/],
+])(
+  "`why` names a pause before a %s in the process that has the handler",
+  async (_, fails, text) => {
+    const { clock, store } = timed("2026-10-13T01:59:50Z");
+    const report = () => Promise.reject(new Error("down"));
+    const scheduler = createScheduler({ store, work: { report }, onEvent() {} });
+    const backoff = { kind: "Constant", delaySeconds: 5 } as const;
+    const jobTemplate = { work: "report", backoffLimit: 1, backoff } as const;
+    await scheduler.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate });
+    clock.now += 10_000;
+    if (fails) await scheduler.runDue();
+    await scheduler.pauseWork("report");
+    clock.now += 10_000;
+    await scheduler.runDue();
+    expect(await scheduler.why("nightly", { at: "2026-10-13T02:00Z" })).toMatch(text);
+  },
+);
+
+it.each([
+  [{}, /; it waits: this process has no handler for report$/],
+  [{ report() {} }, /; it waits$/],
+])("`why` explains a waiting run on a store without flow control", async (work, text) => {
+  const { clock, store, runtime } = timed("2026-10-13T01:59:50Z");
+  const { flow: _, ...withoutFlow } = store;
+  const scheduler = createScheduler({ store: withoutFlow, work: work as JobHandlers });
+  await scheduler.apply({
+    name: "nightly",
+    schedule: "0 2 * * *",
+    jobTemplate: { work: "report" },
+  });
+  clock.now += 10_000;
+  await decideDue(runtime);
+  expect(await scheduler.why("nightly", { at: "2026-10-13T02:00Z" })).toMatch(text);
 });
 
 it("`why` does not blame the policy for a schedule that no process has evaluated", async () => {
