@@ -199,7 +199,7 @@ export interface RetryGroup extends Pick<FailureGroup, "error" | "example" | "co
   readonly work: string;
   /** False if the handler has more queued or retrying Jobs than were read. */
   readonly countIsExact: boolean;
-  /** The earliest due time, which is in the past if a Job only waits for its turn. */
+  /** The earliest due time of those read. It is in the past if a Job only waits for its turn. */
   readonly nextAt: At;
   /** How many are not due yet. */
   readonly inBackoff: number;

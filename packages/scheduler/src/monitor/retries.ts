@@ -74,7 +74,7 @@ function groupsOf(
         dueAt: dueAtOf(record) ?? now,
       };
     })
-    .sort((a, b) => b.failedAt - a.failedAt);
+    .sort((a, b) => b.failedAt - a.failedAt || a.dueAt - b.dueAt);
   return Array.from(
     groupBy(retries, ({ error }) => error.pattern),
     ([error, own]) => {

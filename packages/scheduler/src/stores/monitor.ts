@@ -19,7 +19,7 @@ export interface MonitorStore {
     window: number,
     enough: number,
   ): Promise<readonly RetryCount[]>;
-  /** Up to `limit` of the retrying Jobs in that window: overdue ones, then those due next. */
+  /** The retrying Jobs in that window, or an even sample if there are more than `limit`. */
   listRetries?(work: string, window: number, limit: number): Promise<readonly JobRecord[]>;
   /** Those of all handlers unless `work` is given. */
   rollups(span: RollupSpan, work?: string): Promise<readonly Rollup[]>;
@@ -30,6 +30,12 @@ export interface MonitorStore {
     kept: readonly RollupSpan[],
   ): Promise<void>;
 }
+
+/**
+ * Sorted by `n * step % period`, any prefix of consecutive numbers is spread evenly over all of
+ * them, because the two are in the golden ratio.
+ */
+export const SHUFFLE = { step: 46_368, period: 75_025 } as const;
 
 export interface QueuedCount extends Scope {
   /** What the Jobs' own rows tell. `ordered` is a run behind an earlier run of its schedule. */

@@ -242,6 +242,17 @@ function sharedQueues(make: MakeStore): void {
 /** Retrying Jobs beside more queued Jobs than are examined. */
 export function outageVolumeContract(name: string, make: MakeStore): void {
   describe(`retrying Jobs among many on ${name}`, () => {
+    it("are sampled evenly, so that a large outage hides no later error", async () => {
+      const { scheduler, enqueue, get } = await serviceOn(make, { work: WORK });
+      await enqueue(1600, () => retrying("sms", "down"));
+      await enqueue(400, () => retrying("sms", "throttled", 120));
+      await scheduler.runDue({ concurrency: 200 });
+      expect((await get("queue/retries")).groups).toMatchObject([
+        { error: "Error: down", count: expect.closeTo(1200, -1.5), countIsExact: false },
+        { error: "Error: throttled", count: expect.closeTo(300, -1.5), countIsExact: false },
+      ]);
+    });
+
     it("are found behind a backlog, before delayed Jobs, and beside a larger outage", async () => {
       const { scheduler, enqueue, get, post, clock } = await serviceOn(make, { work: WORK });
       await enqueue(10, (i) => retrying("mail", `mail to u${i}@example.com was refused`));
@@ -252,9 +263,6 @@ export function outageVolumeContract(name: string, make: MakeStore): void {
       expect((await get("queue/retries")).groups).toMatchObject([
         { work: "sms", count: 1490, countIsExact: false },
         { work: "mail", count: 10, countIsExact: false },
-      ]);
-      expect((await get("queue/retries", { work: "sms" })).groups).toMatchObject([
-        { count: 1500, countIsExact: false },
       ]);
       expect((await post("queue/promote", GROUP)).count).toBe(10);
     });

@@ -5,7 +5,13 @@ import { isRetrying, queuedStateOf } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
 import type { FlowStore } from "../flow.ts";
 import type { Edge } from "../job-data.ts";
-import { type MonitorStore, type QueuedCount, type Rollup, rollupKey } from "../monitor.ts";
+import {
+  type MonitorStore,
+  type QueuedCount,
+  type Rollup,
+  rollupKey,
+  SHUFFLE,
+} from "../monitor.ts";
 import type { Tables } from "./tables.ts";
 
 export function memoryMonitor(
@@ -54,8 +60,10 @@ export function memoryMonitor(
     listRetries: async (work, _, limit) =>
       queued()
         .filter((job) => job.work === work && isRetrying(job))
-        .sort((a, b) => (a.dueAt ?? 0) - (b.dueAt ?? 0))
-        .slice(0, limit),
+        .map((job, n) => ({ job, place: (n * SHUFFLE.step) % SHUFFLE.period }))
+        .sort((a, b) => a.place - b.place)
+        .slice(0, limit)
+        .map(({ job }) => job),
     rollups: async ({ stepMs, since }, work) =>
       [...rollups.values()].filter(
         (row) => row.stepMs === stepMs && row.at >= since && row.work === (work ?? row.work),

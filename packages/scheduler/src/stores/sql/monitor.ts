@@ -5,6 +5,7 @@ import {
   type RetryCount,
   type Rollup,
   rollupKey,
+  SHUFFLE,
 } from "../monitor.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import { sameKeyAheadOf } from "./claim-statements.ts";
@@ -93,9 +94,9 @@ function rollupStatements({ table, rows }: SqlDialect) {
 
 /**
  * Both examine up to $3 entries of `jobs_queue` on either side of the time $2, in each lane.
- * Searching a history is slow, so each range ends once it has found $4 retrying Jobs.
+ * Searching a history is slow, so they stop once they have found $4 retrying Jobs.
  */
-function retryStatements({ table, forEachRow, indexedBy, address, census }: SqlDialect) {
+function retryStatements({ table, forEachRow, indexedBy, address, seq, census }: SqlDialect) {
   const jobs = table("jobs");
   const ranges = (work: string, columns: string, outerClauses = ""): string => {
     const range = (lane: string, comparison: string, order: string): string => `
@@ -110,24 +111,25 @@ function retryStatements({ table, forEachRow, indexedBy, address, census }: SqlD
     ]);
     return `(${all.join(" union all ")}) near`;
   };
-  const retries = (work: string): string =>
-    ranges(
-      work,
-      `${address} as address, due_at, history`,
-      `where case when ${census.isSnoozed} then false else ${census.isRetry} end limit $4`,
-    );
+  const isRetrying = `case when ${census.isSnoozed} then false else ${census.isRetry} end`;
+  const retries = ranges('i."work"', "history", `where ${isRetrying} limit $4`);
   return {
     countRetries: `select counted.* from ${forEachRow(
       WORK,
       `select i."work" as work,
-        (select count(*) from ${retries('i."work"')}) as count,
+        (select count(*) from ${retries}) as count,
         (select count(*) from ${ranges('i."work"', "due_at")}) as examined`,
     )} counted
       ${INDEX_ORDER}`,
 
-    /** $1 is the handler. */
+    /** $1 is the handler. The inner limit only keeps planners from dropping the order. */
     listRetries: `select ${JOB_COLUMNS}
-      from (select address from ${retries("$1")} order by due_at limit $4) found
+      from (select address
+        from (select address from ${ranges("$1", `${address} as address, ${seq} as n`)}
+          order by n * ${SHUFFLE.step} % ${SHUFFLE.period} limit 6 * $3) shuffled
+        cross join ${jobs} c
+        where c.${address} = shuffled.address and ${isRetrying}
+        limit $4) found
       cross join ${jobs} j
       where j.${address} = found.address
       ${INDEX_ORDER}`,
