@@ -17,14 +17,20 @@ const KINDS = `(with recursive k as (
       ${first("status > k.status")}))
   select * from k) kind`;
 
-/** SQLite counts index entries quickly, while its row triggers would slow down every write. */
+/** Triggers maintain `mesh_job_counts`. Few of its unfinished Jobs run, so an index counts those. */
+const COUNTS = `(with stored as materialized (
+    select *, (select count(*) from ${BY_STATUS}
+      where c.unfinished > 0 and status = 'running' and work = c.work and namespace = c.namespace
+    ) as running
+    from mesh_job_counts c)
+  select namespace, work, 'pending' as status, unfinished - running as count from stored
+  union all select namespace, work, 'running', running from stored
+  union all select namespace, work, 'succeeded', succeeded from stored
+  union all select namespace, work, 'failed', failed from stored
+  union all select namespace, work, 'cancelled', cancelled from stored)`;
+
 const LISTING: Listing = {
-  // The limit keeps SQLite from inlining the subquery, which would count everything twice.
-  counts: `(select status, work, namespace,
-      (select count(*) from ${BY_STATUS}
-        where status = kind.status and work = kind.work and namespace = kind.namespace) as count
-    from ${KINDS}
-    limit -1)`,
+  counts: COUNTS,
 
   statusPredicate: () => "true",
 

@@ -14,6 +14,7 @@ import { rollups } from "./migrations/009-rollups.ts";
 import { deadlines } from "./migrations/010-deadlines.ts";
 import { turns } from "./migrations/011-turns.ts";
 import { sharedQueues } from "./migrations/012-shared-queues.ts";
+import { COUNT_TRIGGERS, countTriggers, START_COUNTING } from "./migrations/013-count-triggers.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 
 /** Append only: a released migration never changes. */
@@ -30,6 +31,7 @@ const MIGRATIONS: readonly Migration[] = [
   deadlines,
   turns,
   sharedQueues,
+  countTriggers,
 ];
 
 const STEPS_TABLE = "mesh_steps";
@@ -49,6 +51,7 @@ export function migrateSqlite(database: SqliteDatabase, file: string, finish: ()
   database.exec("begin immediate");
   try {
     makeTables(database, file);
+    restoreCounts(database);
     finish();
     database.exec("commit");
   } catch (error) {
@@ -118,6 +121,14 @@ function restoreIndexes(database: SqliteDatabase, file: string): void {
       throw new StoreError("damaged", reason, "delete the duplicate rows, and start again", error);
     }
   }
+}
+
+/** Counts the Jobs again if a trigger was dropped, as by a tool that rebuilds a table to alter it. */
+function restoreCounts(database: SqliteDatabase): void {
+  const triggers = query(database, "select name from sqlite_master where type = 'trigger'");
+  const existing = new Set(triggers.map(({ name }) => name));
+  if (Object.keys(COUNT_TRIGGERS).every((name) => existing.has(name))) return;
+  for (const statement of START_COUNTING) database.exec(statement);
 }
 
 function targetOf(file: string): MigrationTarget {

@@ -1,0 +1,78 @@
+import type { Migration } from "../../sql/migrate.ts";
+
+/** Pending and running Jobs share a count, so that a claim changes none. */
+const isUnfinished = (of: string): string => `(${of}.status in ('pending', 'running'))`;
+
+const OLD_KEY = "namespace = old.namespace and work = old.work";
+const HAS_SAME_KEY = "(new.namespace = old.namespace and new.work = old.work)";
+
+const ADD_NEW = `insert into mesh_job_counts
+    values (new.namespace, new.work, ${isUnfinished("new")},
+      new.status = 'succeeded', new.status = 'failed', new.status = 'cancelled')
+    on conflict (namespace, work) do update
+    set unfinished = unfinished + excluded.unfinished,
+      succeeded = succeeded + excluded.succeeded,
+      failed = failed + excluded.failed,
+      cancelled = cancelled + excluded.cancelled;`;
+
+const SUBTRACT_OLD = `update mesh_job_counts
+    set unfinished = unfinished - ${isUnfinished("old")},
+      succeeded = succeeded - (old.status = 'succeeded'),
+      failed = failed - (old.status = 'failed'),
+      cancelled = cancelled - (old.status = 'cancelled')
+    where ${OLD_KEY};
+  delete from mesh_job_counts
+    where ${OLD_KEY} and max(unfinished, succeeded, failed, cancelled) <= 0;`;
+
+const CHANGE_STATUS = `update mesh_job_counts
+    set unfinished = unfinished + ${isUnfinished("new")} - ${isUnfinished("old")},
+      succeeded = succeeded + (new.status = 'succeeded') - (old.status = 'succeeded'),
+      failed = failed + (new.status = 'failed') - (old.status = 'failed'),
+      cancelled = cancelled + (new.status = 'cancelled') - (old.status = 'cancelled')
+    where ${OLD_KEY};`;
+
+/** The definitions by name. */
+export const COUNT_TRIGGERS: Readonly<Record<string, string>> = {
+  mesh_count_insert: `after insert on mesh_jobs begin ${ADD_NEW} end`,
+  mesh_count_delete: `after delete on mesh_jobs begin ${SUBTRACT_OLD} end`,
+  mesh_count_status: `after update of status on mesh_jobs
+    when new.status <> old.status and ${HAS_SAME_KEY}
+      and not (${isUnfinished("new")} and ${isUnfinished("old")})
+    begin ${CHANGE_STATUS} end`,
+  // Only an operator changes these columns, for example to rename a handler.
+  mesh_count_move: `after update of namespace, work on mesh_jobs
+    when not ${HAS_SAME_KEY}
+    begin ${SUBTRACT_OLD} ${ADD_NEW} end`,
+};
+
+/** Counts the stored Jobs and creates the triggers. These statements can be repeated. */
+export const START_COUNTING: readonly string[] = [
+  "delete from mesh_job_counts",
+  `insert into mesh_job_counts
+    select namespace, work,
+      sum(count * ${isUnfinished("j")}),
+      sum(count * (status = 'succeeded')),
+      sum(count * (status = 'failed')),
+      sum(count * (status = 'cancelled'))
+    from (select status, work, namespace, count(*) as count from mesh_jobs group by 1, 2, 3) j
+    group by namespace, work`,
+  ...Object.entries(COUNT_TRIGGERS).flatMap(([name, definition]) => [
+    `drop trigger if exists ${name}`,
+    `create trigger ${name} ${definition}`,
+  ]),
+];
+
+/** Keeps the number of Jobs of each handler and namespace, so that counting reads no Job. */
+export const countTriggers: Migration = {
+  statements: [
+    `create table mesh_job_counts (
+      namespace text not null,
+      work text not null,
+      unfinished int not null,
+      succeeded int not null,
+      failed int not null,
+      cancelled int not null,
+      primary key (namespace, work)) without rowid`,
+    ...START_COUNTING,
+  ],
+};
