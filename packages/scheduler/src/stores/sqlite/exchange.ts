@@ -165,25 +165,10 @@ export function sqliteExchange(database: SqlDatabase, lastLimits: Map<string, un
     database.transact(async (send) => {
       const { writes } = request;
       const updated = writes.length === 0 ? [] : await send(update, [writeRows(writes)]);
-      const fixed = withFixedPlans(send);
-      const ofHandler = operations(fixed, single);
+      const ofHandler = operations(send, single);
       const transactionOf = ({ works }: ServedQueue): QueueTransaction =>
-        works === undefined ? ofHandler : operations(fixed, shared, JSON.stringify(works));
+        works === undefined ? ofHandler : operations(send, shared, JSON.stringify(works));
       const claimed = await claimQueues(transactionOf, request, now);
       return { stored: storedFlags(writes, updated), ...claimed };
     });
-}
-
-const fixedTexts = new Map<string, string>();
-
-/**
- * SQLite compiles a statement again for each new value of a parameter that could change its plan,
- * such as a limit. That costs ten times the claim itself. A plus sign hides the value.
- */
-function withFixedPlans(send: Run): Run {
-  return (text, values) => {
-    const fixed = fixedTexts.get(text) ?? text.replace(/\$\d+|\bi\."\w+"/g, "+$&");
-    fixedTexts.set(text, fixed);
-    return send(fixed, values);
-  };
 }

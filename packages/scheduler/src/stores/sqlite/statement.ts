@@ -17,6 +17,12 @@ export type Send = (values: readonly unknown[]) => readonly Row[];
 /** Stands for the rows in a statement, whose values become parameters. */
 export const ONE_ROW = "(select 1)";
 
+/**
+ * SQLite compiles a statement again for each new value of a parameter that could change its plan,
+ * such as a limit. That can cost ten times the statement itself. A plus sign hides the value.
+ */
+const PARAMETER = "+?";
+
 /** A batch write returns fields of its own input, so this clause can be dropped. */
 const RETURNING = /\breturning [\w., ]+$/;
 const UPDATE_FROM = /^(update .*) from \(select 1\) i\s+where /s;
@@ -45,7 +51,7 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
     database,
     own.replace(/\bi\."(\w+)"|\$(\d+)/g, (_, field: string | undefined, position: string) => {
       sources.push(field ?? Number(position) - 1);
-      return "?";
+      return PARAMETER;
     }),
   );
   const isQuery = /^(select|with|pragma)\b|\breturning\b/.test(own);
