@@ -6,6 +6,7 @@ import type { JobDriver } from "./stores/sql/dialect.ts";
 import { jobStatements } from "./stores/sql/job-statements.ts";
 import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";
+import { sqliteInsertNew } from "./stores/sqlite/batch-writes.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
 import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
 import { sqliteExchange, sqliteGroupWaker } from "./stores/sqlite/exchange.ts";
@@ -59,6 +60,7 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
   const store = sqlStore(database, {
     deleteExpired: sqliteExpiry(database),
     exchange: sqliteExchange(database, lastLimits),
+    insertNew: sqliteInsertNew(database),
     lastLimits,
     wakeGroups: sqliteGroupWaker(database),
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),

@@ -2,6 +2,7 @@ import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Database, Row, Statement } from "../database.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
 import type { JobDriver } from "../sql/dialect.ts";
+import { isFirstSuccess, isFresh } from "../sql/job-rows.ts";
 
 // The two writes that every Job makes. Their parameters are one list per column, separated by
 // newlines, which costs both sides a fraction of JSON. No valid name contains a newline, and JSON
@@ -44,10 +45,7 @@ export function batchWrites(database: Database): Pick<JobDriver, "insertNew" | "
 
 /** Whether `completeStatement` can store this state of a Job. */
 export const isUsualSuccess = (job: JobRecord, worker: string | undefined): boolean =>
-  job.status === "succeeded" &&
-  job.history === undefined &&
-  job.worker === worker &&
-  hasPlainKey(job);
+  isFirstSuccess(job) && job.worker === worker && hasPlainKey(job);
 
 const COMPLETED = [
   "namespace",
@@ -102,17 +100,6 @@ const completeText = ({ table }: Database): string => `with completed as (
       returning i.n - 1 as position)
     select coalesce(json_agg(position), '[]') as positions from completed
     ${INDEX_ORDER}`;
-
-/** Whether the Job is as `enqueue` creates it. */
-export const isFresh = ({
-  version,
-  status,
-  worker,
-  history,
-  scheduleUid,
-  flow,
-}: JobRecord): boolean =>
-  version === 1 && status === "pending" && (worker ?? history ?? scheduleUid ?? flow) === undefined;
 
 const isPlain = (name: string): boolean => name !== "-" && name !== "" && !name.includes("\n");
 const hasPlainKey = ({ namespace, id }: JobKey): boolean => isPlain(namespace) && isPlain(id);

@@ -4,9 +4,9 @@ import type { JobRecord } from "../../model/records.ts";
 import type { Row } from "../database.ts";
 import { worksOf } from "../notifications.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
+import { isFresh } from "../sql/job-rows.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { insertRows } from "../sql/jobs.ts";
-import { isFresh } from "./batch-writes.ts";
 import { selectText, within } from "./transaction.ts";
 import { clearTimer, setTimer } from "./waiting.ts";
 

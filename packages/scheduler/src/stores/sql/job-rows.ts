@@ -13,6 +13,10 @@ export const JOB_COLUMNS = `
   j.created_at, j.due_at, j.wake_at, j.worker, j.claimed_at, j.ended_at,
   j.lease_expires_at, j.remote_state, j.reserved_until, j.result`;
 
+/** The same without the columns that tell how a Job has run, except its status. */
+export const BRIEF_JOB_COLUMNS = `
+  j.namespace, j.id, j.version, j.work, j.status, j.spec, j.run, j.schedule_uid, j.created_at`;
+
 /** The condition for a Job on a local or a remote worker. */
 export const IS_CLAIMED = "(j.lease_expires_at is not null or j.remote_state is not null)";
 
@@ -80,6 +84,21 @@ export function takenJob(
   } as JobRecord;
   return { record, wasAbandoned: Boolean(row.was_abandoned) };
 }
+
+/** Whether the Job is as `enqueue` creates it. */
+export const isFresh = ({
+  version,
+  status,
+  worker,
+  history,
+  scheduleUid,
+  flow,
+}: JobRecord): boolean =>
+  version === 1 && status === "pending" && (worker ?? history ?? scheduleUid ?? flow) === undefined;
+
+/** Whether the Job has succeeded, and its columns tell everything about its only attempt. */
+export const isFirstSuccess = ({ status, history }: JobRecord): boolean =>
+  status === "succeeded" && history === undefined;
 
 export const WORK: Columns = [["work", "work", "text"]];
 

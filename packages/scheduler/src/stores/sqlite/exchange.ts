@@ -14,8 +14,7 @@ import {
 } from "../sql/claim-statements.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { WORK } from "../sql/job-rows.ts";
-import { jobStatements } from "../sql/job-statements.ts";
-import { writeRows } from "../sql/jobs.ts";
+import { resultWriter } from "./batch-writes.ts";
 
 const TURN: Columns = [
   ["groupKey", "group_key", "text"],
@@ -129,7 +128,7 @@ export function turnStatements(database: SqlDatabase, kind: keyof ReturnType<typ
 /** Stores the results and claims in one transaction. The database is in this process. */
 export function sqliteExchange(database: SqlDatabase, lastLimits: Map<string, unknown>): Exchange {
   const { now } = database;
-  const { update } = jobStatements(database);
+  const writeResults = resultWriter(database);
   const ofClaims = claimStatements(database);
   const single = { ...ofClaims.single, ...turnStatements(database, "single") };
   const shared = { ...ofClaims.shared, ...turnStatements(database, "shared") };
@@ -164,7 +163,7 @@ export function sqliteExchange(database: SqlDatabase, lastLimits: Map<string, un
   return (request) =>
     database.transact(async (send) => {
       const { writes } = request;
-      const updated = writes.length === 0 ? [] : await send(update, [writeRows(writes)]);
+      const updated = await writeResults(send, writes);
       const ofHandler = operations(send, single);
       const transactionOf = ({ works }: ServedQueue): QueueTransaction =>
         works === undefined ? ofHandler : operations(send, shared, JSON.stringify(works));

@@ -32,7 +32,8 @@ const UPDATE_FROM = /^(update .*) from \(select 1\) i\s+where /s;
  */
 const JOB_WRITE = /^(update|insert)(?= (into )?mesh_jobs\b)/;
 /** An insert that cannot skip a row and returns nothing. */
-const PLAIN_INSERT = /^(insert into .*)\s+select (.*) from \(select 1\) i where true$/s;
+const PLAIN_INSERT =
+  /^(insert (?:or fail )?into .*)\s+select (.*) from \(select 1\) i where true$/s;
 /** The rows of such an insert per call, because a call costs more than its rows. */
 const ROWS_PER_INSERT = 16;
 

@@ -1,0 +1,51 @@
+import type { JobWrite } from "../../model/records.ts";
+import type { Row, Run } from "../database.ts";
+import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
+import { isFirstSuccess, isFresh, JOB_INSERT, JOB_UPDATE } from "../sql/job-rows.ts";
+import { jobStatements } from "../sql/job-statements.ts";
+import { writeRows } from "../sql/jobs.ts";
+import { ONE_ROW } from "./statement.ts";
+
+// The two writes that every Job makes. SQLite pays for each parameter, and for each index that has
+// a column of an update, so these name only the columns that they need.
+
+/** It skips no row, so `prepare` stores many rows with each call. */
+const INSERT_NEW = `insert into mesh_jobs (
+    namespace, id, work, spec, run, created_at, due_at, wake_at, version, status)
+  select i."namespace", i."id", i."work", i."spec", i."run", i."createdAt", i."dueAt", i."wakeAt",
+    1, 'pending' from ${ONE_ROW} i where true`;
+
+const COMPLETE = `update mesh_jobs
+  set version = i."version",
+    status = 'succeeded',
+    worker = i."worker",
+    claimed_at = i."claimedAt",
+    ended_at = i."endedAt",
+    wake_at = i."wakeAt",
+    result = i."result",
+    due_at = null,
+    lease_expires_at = null,
+    reserved_until = null
+  where namespace = i."namespace" and id = i."id"
+    and created_at + 0 = i."createdAt" and version = i."version" - 1
+    and coalesce(worker = i."worker", true)`;
+
+export const sqliteInsertNew =
+  ({ run }: SqlDatabase): NonNullable<JobDriver["insertNew"]> =>
+  (jobs) =>
+    jobs.every(isFresh) ? run(INSERT_NEW, [{ columns: JOB_INSERT, items: jobs }]) : undefined;
+
+/** Stores the results of a local worker. Returns the keys of those without a version conflict. */
+export function resultWriter(
+  database: SqlDatabase,
+): (send: Run, writes: readonly JobWrite[]) => Promise<readonly Row[]> {
+  const { update } = jobStatements(database);
+  return async (send, writes) => {
+    const items = writes.flatMap(({ next }) => (next && isFirstSuccess(next) ? next : []));
+    const others = writes.filter(({ next }) => !(next && isFirstSuccess(next)));
+    return [
+      ...(items.length === 0 ? [] : await send(COMPLETE, [{ columns: JOB_UPDATE, items }])),
+      ...(others.length === 0 ? [] : await send(update, [writeRows(others)])),
+    ];
+  };
+}
