@@ -152,7 +152,7 @@ const JOBS: Operations = {
   },
   "GET /api/queue/failures": {
     does: "Groups the newest failed Jobs by error",
-    query: { ...jobFilter, search: text },
+    query: { ...jobFilter, search: text, maxJobs: { type: "integer", minimum: 1, maximum: 1500 } },
     response: ref("FailureGroups"),
   },
   "GET /api/jobs/{id}": {

@@ -197,7 +197,7 @@ export interface RetryGroups {
 /** The retrying Jobs of one handler with one error. */
 export interface RetryGroup extends Pick<FailureGroup, "error" | "example" | "count" | "lastAt"> {
   readonly work: string;
-  /** False if the handler has more queued or retrying Jobs than were read. */
+  /** False if the handler may have more retrying Jobs than were read. */
   readonly countIsExact: boolean;
   /** The earliest due time of those read. It is in the past if a Job only waits for its turn. */
   readonly nextAt: At;

@@ -12,14 +12,18 @@ interface Props {
   readonly filter?: JobFilter | undefined;
   /** How many groups are shown until the user asks for all. */
   readonly limit?: number | undefined;
+  /** How many failures are read; the server's maximum by default. */
+  readonly maxJobs?: number | undefined;
   readonly canRetry?: boolean | undefined;
   /** Suspends updates, which could move what is below. */
   readonly isFrozen?: boolean | undefined;
 }
 
 /** Failed Jobs by error, the largest group first. The caller supplies the heading. */
-export function FailureGroups({ filter = {}, limit = 5, canRetry = true, isFrozen }: Props) {
-  const path = withQuery("queue/failures", { ...filter, status: undefined, error: undefined });
+export function FailureGroups(props: Props) {
+  const { filter = {}, limit = 5, maxJobs, canRetry = true, isFrozen } = props;
+  const query = { ...filter, status: undefined, error: undefined, maxJobs };
+  const path = withQuery("queue/failures", query);
   const loaded = useData<Failures>(path, { isLive: filter.search === undefined });
   const { value, ...steady } = useSteady(loaded.value, isFrozen);
   if (value === undefined) {

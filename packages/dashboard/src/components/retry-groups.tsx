@@ -13,10 +13,13 @@ const SHOWN = 4;
 /** The Jobs that wait for a retry, by handler and error; nothing while there are none. */
 export function RetryGroups(props: {
   readonly work?: string | undefined;
+  /** How many Jobs are read; the server's maximum by default. */
+  readonly maxJobs?: number | undefined;
   /** Suspends updates, which could move what is below. */
   readonly isFrozen?: boolean | undefined;
 }) {
-  const loaded = useData<Retries>(withQuery("queue/retries", { work: props.work }));
+  const { work, maxJobs } = props;
+  const loaded = useData<Retries>(withQuery("queue/retries", { work, maxJobs }));
   const { value, ...steady } = useSteady(loaded.value, props.isFrozen);
   if (value === undefined) return <ErrorMessage error={loaded.error} />;
   if (value.groups.length === 0) return null;

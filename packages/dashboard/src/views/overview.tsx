@@ -16,6 +16,8 @@ import { LimitsCard } from "../overview/limits.tsx";
 import { PauseButton, PauseList } from "../overview/pauses.tsx";
 
 const SHOWN_ERRORS = 8;
+/** The overview has two lists of errors, so each reads fewer Jobs than in the Job list. */
+const MAX_JOBS = 500;
 
 /** The state of the whole queue, or of the handler in the parameter `work`. */
 export function OverviewView(props: {
@@ -42,7 +44,7 @@ export function OverviewView(props: {
           {counts?.failed ? (
             <>
               <h2>Failures by error</h2>
-              <FailureGroups filter={{ work }} limit={SHOWN_ERRORS} />
+              <FailureGroups filter={{ work }} limit={SHOWN_ERRORS} maxJobs={MAX_JOBS} />
             </>
           ) : null}
           <ActivityCharts params={props.params} onParams={props.onParams} />
@@ -58,7 +60,7 @@ function AllHandlers({ overview }: { readonly overview: Overview }) {
     <>
       <BacklogCard backlog={overview.backlog} />
       <Totals counts={overview.counts} oldestAge={ageOf(oldest, overview.asOf)} />
-      <RetryGroups />
+      <RetryGroups maxJobs={MAX_JOBS} />
       <HandlerTable overview={overview} />
     </>
   );
@@ -106,7 +108,7 @@ function OneHandler(props: {
       <PauseList handler={handler} />
       <BacklogCard backlog={backlog} work={work} />
       <Totals counts={counts} oldestAge={ageOf(oldestDueAt, asOf)} work={work} />
-      <RetryGroups work={work} />
+      <RetryGroups work={work} maxJobs={MAX_JOBS} />
       <div class="handler-load">
         <LimitsCard handler={handler} />
         <GroupTable handler={handler} />

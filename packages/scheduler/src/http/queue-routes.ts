@@ -7,7 +7,12 @@ import type { QueueCalls } from "../api/queues.ts";
 import { cached } from "../inspect/cache.ts";
 import { DASHBOARD_FIELDS, FILTER_FIELDS } from "../inspect/filter.ts";
 import { type Naming, readQueueJob } from "../inspect/job-page.ts";
-import { readFailureGroups, readJobList, readTotals } from "../inspect/list-page.ts";
+import {
+  MAX_ERRORS_READ,
+  readFailureGroups,
+  readJobList,
+  readTotals,
+} from "../inspect/list-page.ts";
 import { type BulkFilter, type BulkVerb, bulkStep } from "../manage/bulk.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import { RANGES } from "../model/tally.ts";
@@ -19,7 +24,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { anyValue, check, namespaceOf, workName } from "../validation/input.ts";
 import { optionalInstantOf } from "../validation/instants.ts";
 import type { Query } from "./messages.ts";
-import { type ApiParts, empty, flagOf, get, limitOf, post, type Route } from "./routes.ts";
+import { type ApiParts, countOf, empty, flagOf, get, limitOf, post, type Route } from "./routes.ts";
 
 const INDEXED_FIELDS = ["namespace", "work", "group", "since", "until"];
 
@@ -31,8 +36,15 @@ export const LIST_ROUTES: readonly Route[] = [
     (runtime, naming, query) => readJobList(runtime, naming, { ...query, ...limitOf(query) }),
   ),
   listRoute(/^queue\/totals$/, INDEXED_FIELDS, (runtime, _, query) => readTotals(runtime, query)),
-  listRoute(/^queue\/failures$/, [...INDEXED_FIELDS, "search"], readFailureGroups),
+  listRoute(
+    /^queue\/failures$/,
+    [...INDEXED_FIELDS, "search", "maxJobs"],
+    (runtime, naming, query) => readFailureGroups(runtime, naming, query, maxJobsOf(query)),
+  ),
 ];
+
+const maxJobsOf = ({ maxJobs = `${MAX_ERRORS_READ}` }: Query): number =>
+  countOf("maxJobs", maxJobs, MAX_ERRORS_READ);
 
 function listRoute(
   path: RegExp,
@@ -40,7 +52,8 @@ function listRoute(
   read: (runtime: Runtime, naming: Naming, query: Query) => Promise<unknown>,
 ): Route {
   return get(path, parameters, async ({ ready, naming }, _, query) => {
-    check(query, mapOf({}, { ...DASHBOARD_FIELDS, limit: anyValue }), "this filter is not valid");
+    const fields = { ...DASHBOARD_FIELDS, limit: anyValue, maxJobs: anyValue };
+    check(query, mapOf({}, fields), "this filter is not valid");
     const runtime = await ready();
     return cached(runtime, `${path} ${JSON.stringify(query)}`, () => read(runtime, naming, query));
   });
@@ -74,11 +87,12 @@ const MONITOR_ROUTES: readonly Route[] = [
       readSeries(runtime.store, range as ChartRange, work),
     );
   }),
-  get(/^queue\/retries$/, ["work"], async ({ ready }, _, query) => {
-    check(query, mapOf({}, { work: workName }), "this query is not valid");
+  get(/^queue\/retries$/, ["work", "maxJobs"], async ({ ready }, _, query) => {
+    check(query, mapOf({}, { work: workName, maxJobs: anyValue }), "this query is not valid");
+    const maxJobs = maxJobsOf(query);
     const runtime = await ready();
-    return cached(runtime, `retries ${query.work ?? ""}`, () =>
-      readRetryGroups(runtime, query.work),
+    return cached(runtime, `retries ${maxJobs} ${query.work ?? ""}`, () =>
+      readRetryGroups(runtime, query.work, maxJobs),
     );
   }),
   get(/^queue\/jobs\/([^/]+)$/, NAMESPACE, async ({ ready }, id, query) =>

@@ -3,7 +3,7 @@ import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
 import { groupBy } from "../model/collections.ts";
-import { type JobKey, keyText } from "../model/records.ts";
+import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
@@ -11,7 +11,7 @@ import type { Store } from "../stores/store.ts";
 import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";
 import { isoText, type Naming } from "./job-page.ts";
-import { type FailureGroup, findOpenFailures } from "./open-failures.ts";
+import { type Failure, type FailureGroup, findOpenFailures } from "./open-failures.ts";
 import { summaryOf } from "./views.ts";
 
 // The dashboard's "Needs attention" list and timeline, which no method of a scheduler returns.
@@ -34,9 +34,11 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
     store.listSchedules({ hasProblem: true, limit: SHOWN }),
   ]);
   const dependentsOf = await readDependents(store, failed.flatMap(jobsOf));
+  const lastKeys = failed.flatMap((group) => inOrder(group).at(-1)?.job ?? []);
+  const lastJobs = byKeyText(lastKeys.length === 0 ? [] : await store.loadJobs(lastKeys));
   // One at a time: after a bad night there are hundreds, and workers need connections too.
   const found: (Attention | undefined)[] = [];
-  for (const group of failed) found.push(await failureOf(group, naming, dependentsOf));
+  for (const group of failed) found.push(await failureOf(group, lastJobs, naming, dependentsOf));
   const missedBy = groupBy(missed.runs, ({ row }) => row.scheduleUid);
   // Nothing of a removed schedule can be run again, so its problems end with it.
   const current = new Set(
@@ -60,18 +62,23 @@ const MAX_LISTED_RUNS = 10;
 const jobsOf = ({ failures }: FailureGroup): readonly JobKey[] =>
   Array.from(failures.values(), ({ job }) => job);
 
+const inOrder = ({ failures }: FailureGroup): readonly Failure[] =>
+  [...failures.values()].sort((a, b) => a.at - b.at);
+
+/** `lastJobs` has the whole record of each group's last failure, unless it was deleted meanwhile. */
 async function failureOf(
   group: FailureGroup,
+  lastJobs: ReadonlyMap<string, JobRecord>,
   naming: Naming,
   dependentsOf: DependentsOf,
 ): Promise<Attention | undefined> {
-  const { schedule, failures, isComplete } = group;
-  const failed = [...failures.values()].sort((a, b) => a.at - b.at);
+  const { schedule, isComplete } = group;
+  const failed = inOrder(group);
   const [first, last] = [failed[0], failed.at(-1)];
   if (first === undefined || last === undefined) return undefined;
-  const { attempts, explanation, silentTaskId, exitCode, reason } = summaryOf(last.job);
-  const printed =
-    silentTaskId && (await naming.lastLine?.(naming.attemptId(last.job, silentTaskId)));
+  const job = lastJobs.get(keyText(last.job)) ?? last.job;
+  const { attempts, explanation, silentTaskId, exitCode, reason } = summaryOf(job);
+  const printed = silentTaskId && (await naming.lastLine?.(naming.attemptId(job, silentTaskId)));
   const dependents = dependentsOf(jobsOf(group));
   return {
     kind: "failed",

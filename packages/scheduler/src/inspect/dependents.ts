@@ -12,6 +12,7 @@ import type { Store } from "../stores/store.ts";
 const MAX_OF_ONE = 100;
 const MAX_IN_ALL = 5_000;
 const BATCH = 100;
+const MAX_BATCH = 1_000;
 const LISTED = 20;
 
 /** Returns the Jobs that wait for any of the given ones, if there are some. */
@@ -21,8 +22,11 @@ export type DependentsOf = (jobs: readonly JobKey[]) => Dependents | undefined;
 export async function readDependents(store: Store, jobs: readonly JobKey[]): Promise<DependentsOf> {
   const found = new Map<string, readonly string[]>();
   let total = 0;
-  for (let i = 0; i < jobs.length && total < MAX_IN_ALL; i += BATCH) {
-    const batch = jobs.slice(i, i + BATCH);
+  for (let start = 0; start < jobs.length && total < MAX_IN_ALL; ) {
+    // Most Jobs have no dependents, so the batches grow until some are found.
+    const size = total === 0 ? Math.min(MAX_BATCH, start + BATCH) : BATCH;
+    const batch = jobs.slice(start, start + size);
+    start += size;
     const edges = (await store.jobData?.dependents?.(batch, MAX_OF_ONE + 1)) ?? [];
     const byJob = groupBy(edges, ({ namespace, afterId }) => keyText({ namespace, id: afterId }));
     for (const key of batch.map(keyText)) found.set(key, byJob.get(key)?.map(({ id }) => id) ?? []);

@@ -17,6 +17,8 @@ import { countJobs, findJobs, NO_JOBS, sumCounts } from "./list.ts";
 
 const PREVIEW_LENGTH = 200;
 export const MAX_GROUPS = 50;
+/** The most Jobs whose errors one request reads. Their long histories make them slow to read. */
+export const MAX_ERRORS_READ = 1_500;
 
 export async function readJobList(
   runtime: Runtime,
@@ -77,7 +79,7 @@ export async function readTotals(runtime: Runtime, filter: DashboardFilter): Pro
   const capped = new Set(tally.next ? (Object.keys(counts) as JobStatus[]) : []);
   if (hasTime) {
     // A failed Job is selected by its failure time, which no index has.
-    const failed = await newestFailures(runtime, filter);
+    const failed = await newestFailures(runtime, filter, MAX_ERRORS_READ);
     counts.failed = failed.records.length;
     capped[failed.next ? "add" : "delete"]("failed");
   }
@@ -88,8 +90,9 @@ export async function readFailureGroups(
   runtime: Runtime,
   naming: Naming,
   filter: DashboardFilter,
+  maxJobs: number,
 ): Promise<FailureGroups> {
-  const { records, next } = await newestFailures(runtime, filter);
+  const { records, next } = await newestFailures(runtime, filter, maxJobs);
   const failures = records
     .map((record) => {
       const state = storedState(record);
@@ -121,6 +124,9 @@ export async function readFailureGroups(
   };
 }
 
-/** Reads up to 1500 Jobs. A failure has a long history, which makes it slow to read. */
-const newestFailures = (runtime: Runtime, filter: DashboardFilter): Promise<ScannedJobs> =>
-  findJobs(runtime, { ...filter, status: "failed", limit: Infinity }, { extra: 1_400 });
+const newestFailures = (
+  runtime: Runtime,
+  filter: DashboardFilter,
+  maxJobs: number,
+): Promise<ScannedJobs> =>
+  findJobs(runtime, { ...filter, status: "failed", limit: Infinity }, { maxJobs });

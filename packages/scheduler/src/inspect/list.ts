@@ -63,8 +63,8 @@ export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<Jobs
 type FindQuery = DashboardFilter & { readonly cursor?: string | undefined; readonly limit: number };
 
 interface FindOptions extends Partial<Pick<JobScan, "order" | "after" | "createdUntil">> {
-  /** How many Jobs beyond the limit may be read. */
-  readonly extra?: number;
+  /** How many Jobs may be read, whether they match or not. */
+  readonly maxJobs?: number;
 }
 
 /** Matching Jobs, unredacted, from a bounded read. A `limit` of `Infinity` returns all it finds. */
@@ -112,12 +112,12 @@ async function scanJobs(
   runtime: Runtime,
   { cursor, limit }: FindQuery,
   { scan, matches }: Selection,
-  { extra = EXTRA_CANDIDATES, ...bounds }: FindOptions,
+  { maxJobs, ...bounds }: FindOptions,
 ): Promise<ScannedJobs> {
   const found: JobRecord[] = [];
   let after = cursor === undefined ? bounds.after : parseCursor(cursor);
-  let size = Number.isFinite(limit) ? limit + 1 : 100;
-  let jobsLeft = size + extra;
+  let size = Math.min(Number.isFinite(limit) ? limit + 1 : 100, maxJobs ?? Infinity);
+  let jobsLeft = maxJobs ?? size + EXTRA_CANDIDATES;
   let bytesLeft = MAX_BYTES;
   while (size > 0) {
     const page = await partsOf(runtime.store).manage.scan({

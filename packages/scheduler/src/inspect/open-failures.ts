@@ -17,9 +17,9 @@ const PAGE = 1_000;
 const MAX_GROUPS = 1_000;
 /** A group is not counted further once it has this many failures, or all groups together do. */
 const MAX_IN_GROUP = 1_000;
-const MAX_IN_ALL = 10_000;
+const MAX_IN_ALL = 3_000;
 
-/** A failed Job, and the occurrence that it was for, or else its creation time. */
+/** A failed Job without its attempts, and the occurrence that it was for, or else its creation time. */
 export interface Failure {
   readonly job: JobRecord;
   readonly at: Instant;
@@ -49,8 +49,8 @@ export async function findOpenFailures(
   let total = 0;
   let after: JobRecord | undefined;
   do {
-    const filter = { only: "failed", since, after, except: [...except], limit: PAGE + 1 } as const;
-    const page = pageOf(await store.listJobs(filter));
+    const filter = { only: "failed", since, after, except: [...except], isBrief: true } as const;
+    const page = pageOf(await store.listJobs({ ...filter, limit: PAGE + 1 }));
     after = page.after;
     const failures = page.jobs
       .filter((job) => !except.has(failureGroupOf(job)))

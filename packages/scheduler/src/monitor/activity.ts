@@ -27,9 +27,14 @@ export async function readRecent(
   minutes: number,
 ): Promise<ReadonlyMap<string, Activity>> {
   const now = store.now();
-  const rows = await partsOf(store).monitor.rollups(
-    spanOf({ ...RANGES.hour, count: minutes }, now),
-  );
+  const { monitor } = partsOf(store);
+  const { stepMs, since } = spanOf({ ...RANGES.hour, count: minutes }, now);
+  // Every handler has a row for each step, so longer steps are read wherever they fit.
+  const longMs = RANGES.day.stepMs;
+  const until = Math.ceil(since / longMs) * longMs;
+  const short = await monitor.rollups({ stepMs, since, until });
+  const long = await monitor.rollups({ stepMs: longMs, since: until });
+  const rows = [...short.filter(({ at }) => at < until), ...long];
   const past = rows.filter(({ work, at }) => work !== ALL_HANDLERS && at <= now);
   const byHandler = [...groupBy(past, ({ work }) => work)];
   return new Map(byHandler.map(([work, own]) => [work, activityOf(own.map(tallyOf))]));

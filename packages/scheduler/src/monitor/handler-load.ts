@@ -3,11 +3,10 @@ import type { Instant } from "@mesh/input";
 import type { GroupLoad, LimitUse } from "@mesh/views";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
-import type { LeasedJob, RateStarts } from "../stores/flow.ts";
-import { partsOf } from "../stores/optional.ts";
+import type { LeasedJob, RateStarts, Scope } from "../stores/flow.ts";
+import { findStalled, findStarts, partsOf } from "../stores/optional.ts";
 import type { QueueEntry } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
-import { readsOf } from "../stores/usage.ts";
 import type { Waiting } from "./backlog.ts";
 import type { Census } from "./census.ts";
 
@@ -30,39 +29,54 @@ export interface HandlerLoad {
 }
 
 interface Usages {
+  readonly limits: FlowLimits;
   readonly handler: FlowUsage;
   readonly groups: ReadonlyMap<string, FlowUsage & { readonly queued: number }>;
-  /** The groups whose first Job is not due. */
-  readonly stalled: ReadonlySet<string>;
 }
 
 const BUSIEST_GROUPS = 10;
 const CHECKED_GROUPS = 1_000;
 
-/** Why a handler's Jobs wait, by the rules of the claim, and how much of its limits is in use. */
-export async function readLoad(store: Store, facts: HandlerFacts): Promise<HandlerLoad> {
-  const limits = JSON.parse(facts.queue.limits ?? "{}") as FlowLimits;
-  const usages = await readUsages(store, facts, limits);
-  // A reservation that counts against a limit has no worker, and its Job is still queued.
-  const started = groupBy(
-    facts.leases.filter(({ work, worker }) => worker && work === facts.work),
-    ({ groupKey }) => groupKey,
-  );
-  const groups = [...usages.groups]
-    .map(([key, { queued }]) => [key, { queued, running: started.get(key)?.length ?? 0 }] as const)
-    .sort(([, a], [, b]) => b.queued + b.running - a.queued - a.running)
-    .slice(0, BUSIEST_GROUPS)
-    .map(([key, { queued, running }]) => ({ group: groupOfKey(key), queued, running }));
-  return {
-    waiting: waitingOf(facts, limits, usages, store.now()),
-    limits: limitUses(facts, limits, usages),
-    groups,
-  };
+/**
+ * For each handler, why its Jobs wait, by the rules of the claim, and how much of its limits is in
+ * use. Only rate limits and ordering need more than the facts, and all handlers share those reads.
+ */
+export async function readLoads(
+  store: Store,
+  all: readonly HandlerFacts[],
+): Promise<readonly HandlerLoad[]> {
+  const { flow } = partsOf(store);
+  const metered = all.flatMap(({ queue }) => (limitsOf(queue).rateLimit ? queue.name : []));
+  const starts = groupBy(await findStarts(flow, [...new Set(metered)]), ({ work }) => work);
+  const handlers = all.map((facts) => ({
+    facts,
+    usages: usagesOf(facts, starts.get(facts.queue.name) ?? []),
+  }));
+  const found: (readonly Scope[])[] = [];
+  for (const isShared of [false, true]) {
+    const groups = handlers
+      .filter(({ facts }) => facts.queue.isShared === isShared)
+      .flatMap(({ facts, usages }) => groupsToCheck(facts, usages));
+    found.push(await findStalled(flow, groups, isShared));
+  }
+  const stalled = groupBy(found.flat(), ({ work }) => work);
+  const now = store.now();
+  return handlers.map(({ facts, usages }) => {
+    const keys = new Set(stalled.get(facts.queue.name)?.map(({ groupKey }) => groupKey));
+    return {
+      waiting: waitingOf(facts, usages, keys, now),
+      limits: limitUses(facts, usages),
+      groups: busiestGroups(facts, usages),
+    };
+  });
 }
 
-/** Only rate limits and ordering need more than the facts. */
-async function readUsages(store: Store, facts: HandlerFacts, limits: FlowLimits): Promise<Usages> {
-  const { queue, paused, census, leases } = facts;
+const limitsOf = ({ limits = "{}" }: QueueEntry): FlowLimits => JSON.parse(limits);
+
+function usagesOf(
+  { queue, paused, census, leases }: HandlerFacts,
+  starts: readonly RateStarts[],
+): Usages {
   const unused = (key: string) => ({
     queued: 0,
     running: 0,
@@ -78,32 +92,50 @@ async function readUsages(store: Store, facts: HandlerFacts, limits: FlowLimits)
   };
   for (const { groupKey, count } of census.rows) groupOf(groupKey).queued += count;
   for (const { groupKey } of leases) groupOf(groupKey).running += 1;
-  const { flow } = partsOf(store);
-  if (limits.rateLimit) {
-    for (const starts of await flow.starts(queue.name)) {
-      (starts.groupKey === NO_GROUP ? handler : groupOf(starts.groupKey)).starts.push(starts);
-    }
+  for (const one of starts) {
+    (one.groupKey === NO_GROUP ? handler : groupOf(one.groupKey)).starts.push(one);
   }
+  return { limits: limitsOf(queue), handler, groups };
+}
+
+/** The idle ordered groups whose first Job may not be due. */
+function groupsToCheck(
+  { queue, census }: HandlerFacts,
+  { limits, groups }: Usages,
+): readonly Scope[] {
+  if (!limits.ordered) return [];
   const withDelay = new Set(
     census.rows.flatMap((row) => (row.state === "due" ? [] : row.groupKey)),
   );
   // A sample may have missed the one Job that stalls a group, so the largest are checked too.
-  const idle = [...(limits.ordered ? groups : [])]
+  return [...groups]
     .filter(([, { queued, running }]) => queued > 1 && running === 0)
     .sort(([, a], [, b]) => b.queued - a.queued)
-    .map(([key]) => key)
-    .filter((key, rank) => withDelay.has(key) || (census.isEstimate && rank < CHECKED_GROUPS));
-  const stalled =
-    idle.length === 0
-      ? []
-      : await flow.transact((tx) => readsOf(tx, queue).stalledGroups(queue.name, idle));
-  return { handler, groups, stalled: new Set(stalled) };
+    .filter(([key], rank) => withDelay.has(key) || (census.isEstimate && rank < CHECKED_GROUPS))
+    .map(([groupKey]) => ({ work: queue.name, groupKey }));
 }
 
+function busiestGroups(facts: HandlerFacts, { groups }: Usages): readonly GroupLoad[] {
+  // A reservation that counts against a limit has no worker, and its Job is still queued.
+  const started = groupBy(
+    facts.leases.filter(({ work, worker }) => worker && work === facts.work),
+    ({ groupKey }) => groupKey,
+  );
+  return Array.from(groups, ([key, { queued }]) => ({
+    key,
+    queued,
+    running: started.get(key)?.length ?? 0,
+  }))
+    .sort((a, b) => b.queued + b.running - a.queued - a.running)
+    .slice(0, BUSIEST_GROUPS)
+    .map(({ key, queued, running }) => ({ group: groupOfKey(key), queued, running }));
+}
+
+/** `stalled` has the groups whose first Job is not due. */
 function waitingOf(
   { work, queue: { name, isShared }, census, paused, workers }: HandlerFacts,
-  limits: FlowLimits,
-  { handler, groups, stalled }: Usages,
+  { limits, handler, groups }: Usages,
+  stalled: ReadonlySet<string>,
   now: Instant,
 ): readonly Waiting[] {
   const { rows, unexamined, isEstimate } = census;
@@ -142,9 +174,9 @@ function waitingOf(
 
 function limitUses(
   { workers }: HandlerFacts,
-  { concurrency = {}, rateLimit, ordered }: FlowLimits,
-  { handler, groups }: Usages,
+  { limits, handler, groups }: Usages,
 ): readonly LimitUse[] {
+  const { concurrency = {}, rateLimit, ordered } = limits;
   const uses: LimitUse[] = [];
   const add = (
     kind: LimitUse["kind"],

@@ -16,9 +16,9 @@ import { checkPart, partsOf } from "../stores/optional.ts";
 import { ofQueue, type QueueEntry, queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
-import { backlogOf, type Waiting } from "./backlog.ts";
+import { backlogOf } from "./backlog.ts";
 import { NOTHING_QUEUED, takeCensus } from "./census.ts";
-import { readLoad } from "./handler-load.ts";
+import { type HandlerFacts, type HandlerLoad, readLoads } from "./handler-load.ts";
 
 /** Every handler's entry repeats those of its queue. */
 const LISTED_HANDLERS = 10;
@@ -45,39 +45,39 @@ export async function readOverview(store: Store): Promise<Overview> {
   const served = workers.flatMap(({ works }) => works);
   const paused = [...pauses.keys()].flatMap((name) => directory.find(name).handlers);
   const works = new Set([...counts.keys(), ...paused, ...recent.keys(), ...served]);
-  const handlers: HandlerOverview[] = [];
-  const allWaiting: (readonly Waiting[])[] = [];
-  for (const work of [...works].sort()) {
+  const facts = [...works].sort().map((work): HandlerFacts => {
     const queue = directory.find(work);
-    const ownPauses = ofQueue(queue, pauses);
-    const slots = slotsFor(work, queue, workers, leasesByWorker);
-    const { waiting, ...load } = await readLoad(store, {
+    return {
       work,
       queue,
-      paused: new Set(ownPauses.map(({ groupKey }) => groupKey)),
+      paused: new Set(ofQueue(queue, pauses).map(({ groupKey }) => groupKey)),
       census: censuses.get(work) ?? NOTHING_QUEUED,
       leases: ofQueue(queue, leasesByHandler),
-      workers: slots,
-    });
+      workers: slotsFor(work, queue, workers, leasesByWorker),
+    };
+  });
+  const loads = await readLoads(store, facts);
+  const handlers = facts.map(({ work, queue, workers }, i): HandlerOverview => {
+    const { waiting, ...load } = loads[i] as HandlerLoad;
     const backlog = backlogOf(waiting);
     const dueAt = oldest.get(work) ?? Infinity;
-    allWaiting.push(waiting);
-    handlers.push({
+    const pausesByScope = groupBy(ofQueue(queue, pauses), ({ groupKey }) => groupKey);
+    return {
       work,
       counts: { ...(counts.get(work) ?? NO_JOBS), pending: backlog.queued },
       oldestDueAt: dueAt <= now ? isoText(dueAt) : undefined,
       backlog,
       queue: queueOf(queue, declared.get(queue.name)),
       ...load,
-      pauses: Array.from(groupBy(ownPauses, ({ groupKey }) => groupKey).values(), pauseOf),
-      workers: slots.length,
+      pauses: Array.from(pausesByScope.values(), pauseOf),
+      workers: workers.length,
       lastHour: recent.get(work) ?? activityOf([]),
-    });
-  }
+    };
+  });
   return {
     asOf: isoText(now),
     counts: sumCounts(handlers.map(({ counts }) => counts)),
-    backlog: backlogOf(allWaiting.flat()),
+    backlog: backlogOf(loads.flatMap(({ waiting }) => waiting)),
     handlers,
   };
 }

@@ -7,35 +7,41 @@ import { storedState } from "../model/job-state.ts";
 import { delayOf, dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { MonitorStore, RetryCount } from "../stores/monitor.ts";
+import type { MonitorStore, RequeuedCount, RetryWindow } from "../stores/monitor.ts";
 import { partsOf } from "../stores/optional.ts";
 import { fairShare } from "./census.ts";
 
 // During an outage no Job has failed yet: the errors are those of Jobs that wait for a retry.
 // Handlers share both bounds evenly, so that one with many Jobs hides no other.
 
-/** How many queued Jobs the store examines on either side of now. */
+/** How many Jobs the sample is drawn from, on either side of now. */
 const MAX_EXAMINED = 10_000;
-/** How many retrying Jobs are read with their errors. */
-const MAX_READ = 1_500;
 
-/** The retrying Jobs of one handler or of all, by handler and error, the largest group first. */
-export async function readRetryGroups(runtime: Runtime, only?: string): Promise<RetryGroups> {
+/**
+ * The retrying Jobs of one handler or of all, by handler and error, the largest group first. It
+ * reads the errors of at most `maxJobs`.
+ */
+export async function readRetryGroups(
+  runtime: Runtime,
+  only: string | undefined,
+  maxJobs: number,
+): Promise<RetryGroups> {
   const { store } = runtime;
   const { monitor } = partsOf(store);
   const works = only === undefined ? (await store.waitingWorks()).map(({ work }) => work) : [only];
-  const found = (await countRetries(monitor, works)).filter(({ count }) => count > 0);
+  const found = (await countRequeued(monitor, works)).filter(({ count }) => count > 0);
   const limit = fairShare(
     found.map(({ count }) => count),
-    MAX_READ,
+    maxJobs,
   );
-  const groups: RetryGroup[] = [];
-  for (const { work, count, examined, window } of found) {
-    const records = (await monitor.listRetries?.(work, window, limit)) ?? [];
-    await runtime.redactor?.prepare(records);
-    const countIsExact = count <= limit && examined < window;
-    for (const group of groupsOf(runtime, records)) groups.push({ work, ...group, countIsExact });
-  }
+  const records = found.length === 0 ? [] : ((await monitor.listRetries?.(found, limit)) ?? []);
+  await runtime.redactor?.prepare(records);
+  const byHandler = groupBy(records, ({ work }) => work);
+  const groups = found.flatMap(({ work, count, window }): readonly RetryGroup[] => {
+    const own = byHandler.get(work) ?? [];
+    const countIsExact = (count <= limit || own.length < limit) && count < window;
+    return groupsOf(runtime, own).map((group) => ({ work, ...group, countIsExact }));
+  });
   groups.sort((a, b) => b.count - a.count || (a.work + a.error < b.work + b.error ? -1 : 1));
   return {
     groups: groups.slice(0, MAX_GROUPS),
@@ -44,19 +50,19 @@ export async function readRetryGroups(runtime: Runtime, only?: string): Promise<
 }
 
 /** Handlers that fill their share are examined again, with a larger one. */
-async function countRetries(
+async function countRequeued(
   monitor: MonitorStore,
   works: readonly string[],
-): Promise<readonly (RetryCount & { readonly window: number })[]> {
+): Promise<readonly (RequeuedCount & RetryWindow)[]> {
   if (works.length === 0) return [];
   const window = Math.ceil(MAX_EXAMINED / works.length);
-  const rows = (await monitor.countRetries?.(works, window, MAX_READ + 1)) ?? [];
+  const rows = (await monitor.countRequeued?.(works, window)) ?? [];
   const counts = rows.map((row) => ({ ...row, window }));
-  const large = counts.filter(({ examined }) => examined >= window).map(({ work }) => work);
+  const large = counts.filter(({ count }) => count >= window).map(({ work }) => work);
   // A further round must at least double the window, so there are few rounds.
   if (large.length > works.length / 2) return counts;
-  const small = counts.filter(({ examined }) => examined < window);
-  return [...small, ...(await countRetries(monitor, large))];
+  const small = counts.filter(({ count }) => count < window);
+  return [...small, ...(await countRequeued(monitor, large))];
 }
 
 function groupsOf(

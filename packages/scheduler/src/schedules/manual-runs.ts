@@ -196,7 +196,9 @@ const AGAIN = "-rerun-";
 export function repeatNames(id: string, count: number): readonly string[] {
   const [first = id] = id.split(AGAIN);
   const short = first.slice(0, 180).replace(/[\ud800-\udbff]$/, "");
-  return Array.from({ length: count }, (_, i) => `${short}${AGAIN}${i + 1}`);
+  const names: string[] = [];
+  for (let n = 1; n <= count; n += 1) names.push(`${short}${AGAIN}${n}`);
+  return names;
 }
 
 /** A new Job with the work of one that no schedule made. */

@@ -200,6 +200,10 @@ export interface FlowStore {
   pauses(): Promise<readonly (Scope & WorkPause)[]>;
   /** The starts that count against the handler's rate limit now. */
   starts(work: string): Promise<readonly RateStarts[]>;
+  /** The same for many queues in one statement. */
+  startsOfQueues?(queues: readonly string[]): Promise<readonly (Scope & RateStarts)[]>;
+  /** `FlowTransaction.stalledGroups` for many queues of one kind, outside a transaction. */
+  stalledGroups?(groups: readonly Scope[], isShared: boolean): Promise<readonly Scope[]>;
   leases(): Promise<readonly LeasedJob[]>;
   /** The workers whose heartbeat has not expired, the oldest first. */
   workers(): Promise<readonly WorkerRecord[]>;

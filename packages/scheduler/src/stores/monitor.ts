@@ -10,19 +10,17 @@ export interface MonitorStore {
   /** Counts the queued Jobs in a bounded, even sample of all Jobs. */
   sampleQueued(): Promise<readonly QueuedCount[]>;
   /**
-   * Counts each handler's retrying Jobs. No index has them, so a store may examine only the
-   * `window` queued Jobs that are due next, and as many that became due last. It may stop
-   * counting at `enough`.
+   * Counts each handler's Jobs that are queued again after a failed attempt or a snooze. A store may
+   * stop at the `window` that are due next, and as many that became due last.
    */
-  countRetries?(
-    works: readonly string[],
-    window: number,
-    enough: number,
-  ): Promise<readonly RetryCount[]>;
-  /** The retrying Jobs in that window, or an even sample if there are more than `limit`. */
-  listRetries?(work: string, window: number, limit: number): Promise<readonly JobRecord[]>;
-  /** Those of all handlers unless `work` is given. */
-  rollups(span: RollupSpan, work?: string): Promise<readonly Rollup[]>;
+  countRequeued?(works: readonly string[], window: number): Promise<readonly RequeuedCount[]>;
+  /** The retrying Jobs in each handler's window, or an even sample of `limit` for each. */
+  listRetries?(handlers: readonly RetryWindow[], limit: number): Promise<readonly JobRecord[]>;
+  /** Those of all handlers unless `work` is given. A store may omit those from `until` on. */
+  rollups(
+    span: RollupSpan & { readonly until?: Instant },
+    work?: string,
+  ): Promise<readonly Rollup[]>;
   /** Adds to the stored roll-ups, and deletes those before each kept span, atomically. */
   addRollups(
     added: readonly Rollup[],
@@ -52,11 +50,15 @@ export interface QueuedCount extends Scope {
   readonly count: number;
 }
 
-export interface RetryCount {
+export interface RetryWindow {
   readonly work: string;
+  readonly window: number;
+}
+
+export interface RequeuedCount {
+  readonly work: string;
+  /** If it is less than the window, these are all. */
   readonly count: number;
-  /** Of how many queued Jobs. If that is less than the window, these are all. */
-  readonly examined: number;
 }
 
 /** What one handler, or with an empty `work` all of them, did in the step that starts `at`. */

@@ -11,9 +11,10 @@ import type {
   LedgerRecord,
   ScheduleRecord,
 } from "../model/records.ts";
-import type { FlowStore, FlowTransaction } from "./flow.ts";
+import type { FlowStore, FlowTransaction, RateStarts, Scope } from "./flow.ts";
 import type { ListedRun, Occurrence, OldRunFilter } from "./listing.ts";
 import type { Store } from "./store.ts";
+import { readsOf } from "./usage.ts";
 
 type Part = "flow" | "jobData" | "manage" | "monitor";
 type Feature = Part | "editSchedules" | "storesFollowUps" | "sharedQueues";
@@ -157,3 +158,34 @@ export const findKeyHolders = (
   keys: Parameters<FlowTransaction["findByKey"]>[0],
 ): Promise<readonly JobRecord[]> =>
   flow.findByKey?.(keys) ?? flow.transact((tx) => tx.findByKey(keys));
+
+/** The starts that count against the rate limits of these queues now. */
+export async function findStarts(
+  flow: FlowStore,
+  queues: readonly string[],
+): Promise<readonly (Scope & RateStarts)[]> {
+  if (queues.length === 0) return [];
+  if (flow.startsOfQueues) return flow.startsOfQueues(queues);
+  const ofQueue = async (work: string) =>
+    (await flow.starts(work)).map((one) => ({ ...one, work }));
+  return (await Promise.all(queues.map(ofQueue))).flat();
+}
+
+/** Those of the groups whose first waiting Job is not due. `work` is the name of a queue. */
+export async function findStalled(
+  flow: FlowStore,
+  groups: readonly Scope[],
+  isShared: boolean,
+): Promise<readonly Scope[]> {
+  if (groups.length === 0) return [];
+  if (flow.stalledGroups) return flow.stalledGroups(groups, isShared);
+  return flow.transact(async (tx) => {
+    const stalled: Scope[] = [];
+    for (const [work, own] of groupBy(groups, ({ work }) => work)) {
+      const keys = own.map(({ groupKey }) => groupKey);
+      const found = await readsOf(tx, { isShared }).stalledGroups(work, keys);
+      stalled.push(...found.map((groupKey) => ({ work, groupKey })));
+    }
+    return stalled;
+  });
+}

@@ -16,8 +16,10 @@ interface Usage {
 }
 
 /** The reads that cover all handlers of the queue. */
-export const readsOf = (tx: FlowTransaction, { isShared }: QueueEntry): QueueReads =>
-  (isShared && tx.ofSharedQueue?.()) || tx;
+export const readsOf = (
+  tx: FlowTransaction,
+  { isShared }: Pick<QueueEntry, "isShared">,
+): QueueReads => (isShared && tx.ofSharedQueue?.()) || tx;
 
 /**
  * The facts for `decideStarts` at the instant `at`, which a claim and `whyJob` share.

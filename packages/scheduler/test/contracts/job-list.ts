@@ -218,6 +218,12 @@ export function jobListVolumeContract(name: string, make: MakeStore): void {
         groups: [{ count: 1500 }],
         searchedBackTo: iso(START),
       });
+      for (const count of [1, 500]) {
+        expect(await get("queue/failures", { maxJobs: `${count}` })).toMatchObject({
+          groups: [{ count }],
+          searchedBackTo: iso(START),
+        });
+      }
       expect(await get("attention")).toMatchObject([{ count: 1000, countIsExact: false }]);
       const query = { status: "failed", error: "Error: down", dryRun: "true" };
       expect((await post("queue/retry", query)).count).toBe(1600);

@@ -79,6 +79,32 @@ function retries(make: MakeStore): void {
     expect(items).toMatchObject([{ id: "fails" }]);
   });
 
+  it("are read up to maxJobs, and are counted exactly beside more snoozed Jobs", async () => {
+    const report = defineWork({ handler: ({ snooze }) => snooze({ seconds: 30 }) });
+    const mail = defineWork({
+      handler({ input, snooze }) {
+        if (input === undefined) return snooze({ seconds: 30 });
+        throw new Error("down");
+      },
+    });
+    const { scheduler, enqueue, get, send } = await serviceOn(make, { work: { mail, report } });
+    await enqueue(20, (i) => ({ work: i % 2 ? "mail" : "report" }));
+    await enqueue(3, () => retrying("mail", "down"));
+    await scheduler.runDue();
+    const groups = async (maxJobs: string) => (await get("queue/retries", { maxJobs })).groups;
+    expect(await groups("8")).toMatchObject([{ work: "mail", count: 3, countIsExact: true }]);
+    expect(await groups("4")).toMatchObject([{ work: "mail", count: 2, countIsExact: false }]);
+    for (const path of ["queue/retries", "queue/failures"]) {
+      for (const maxJobs of ["0", "1501", "many"]) {
+        const response = await send("GET", path, { maxJobs });
+        expect([response.status, await response.text()]).toEqual([
+          400,
+          expect.stringContaining("maxJobs must be a whole number from 1 to 1500"),
+        ]);
+      }
+    }
+  });
+
   it("are grouped and selected by their redacted error", async () => {
     const mail = ({ input }: { input: { password: string } }) => {
       throw new Error(`login with "${input.password}" was refused`);
@@ -239,7 +265,7 @@ function sharedQueues(make: MakeStore): void {
   });
 }
 
-/** Retrying Jobs beside more queued Jobs than are examined. */
+/** Retrying Jobs beside many other queued Jobs. */
 export function outageVolumeContract(name: string, make: MakeStore): void {
   describe(`retrying Jobs among many on ${name}`, () => {
     it("are sampled evenly, so that a large outage hides no later error", async () => {
@@ -253,16 +279,16 @@ export function outageVolumeContract(name: string, make: MakeStore): void {
       ]);
     });
 
-    it("are found behind a backlog, before delayed Jobs, and beside a larger outage", async () => {
+    it("are found behind a backlog and delayed Jobs, and beside a larger outage", async () => {
       const { scheduler, enqueue, get, post, clock } = await serviceOn(make, { work: WORK });
       await enqueue(10, (i) => retrying("mail", `mail to u${i}@example.com was refused`));
       await enqueue(1600, () => retrying("sms", "down"));
       await scheduler.runDue({ concurrency: 200 });
       clock.now += 1;
-      await enqueue(18_000, (i) => ({ work: "mail", ...(i % 2 === 0 && { delaySeconds: 3600 }) }));
+      await enqueue(22_000, (i) => ({ work: "mail", ...(i % 2 === 0 && { delaySeconds: 30 }) }));
       expect((await get("queue/retries")).groups).toMatchObject([
         { work: "sms", count: 1490, countIsExact: false },
-        { work: "mail", count: 10, countIsExact: false },
+        { work: "mail", count: 10, countIsExact: true },
       ]);
       expect((await post("queue/promote", GROUP)).count).toBe(10);
     });

@@ -114,6 +114,36 @@ function overview(make: MakeStore): void {
     ]);
   });
 
+  it("finds the stalled groups and used rates of many queues", async () => {
+    const rateLimit = { starts: 1, perSeconds: 600 };
+    const work = {
+      a: { ordered: true, handler: failWith },
+      b: { ordered: true, handler: failWith },
+      c: { queue: "shared", handler: failWith },
+      d: { queue: "shared", handler: failWith },
+      e: { rateLimit, handler() {} },
+      f: { rateLimit: { ...rateLimit, starts: 2 }, handler() {} },
+    };
+    const queues = { shared: { ordered: true } };
+    const { scheduler, enqueue, get } = await serviceOn(make, { work, queues });
+    for (const name of ["a", "c", "e", "f"]) {
+      await enqueue(3, () => ({ work: name, group: "acme", ...BACKOFF }));
+    }
+    await scheduler.runDue();
+    await enqueue(4, (i) => ({ work: i % 2 ? "b" : "d", group: "acme" }));
+    const { handlers }: Overview = await get("queue/overview");
+    const causes = handlers.map(({ backlog }) => backlog.causes.map(({ reason }) => reason));
+    expect(causes).toEqual([
+      ["ordered", "backoff"],
+      ["noWorker"],
+      ["ordered", "backoff"],
+      ["ordered"],
+      ["rateLimit"],
+      ["rateLimit"],
+    ]);
+    expect(handlers.slice(4).map(({ limits }) => limits[0]?.used)).toEqual([1, 2]);
+  });
+
   it("links a waiting Job to what blocks it", async () => {
     const work = { single: { concurrency: { global: 1 }, handler: hang } };
     const { scheduler, get } = await serviceOn(make, { work });
@@ -151,6 +181,18 @@ function charts(make: MakeStore): void {
     expect(total.failed).toBe(0);
     expect(total.waitMs.p50 / 50_000).toBeCloseTo(1, 1);
     expect(total.waitMs.p95 / 95_000).toBeCloseTo(1, 1);
+  });
+
+  it("counts each minute of the last hour once, at any minute", async () => {
+    const { scheduler, get, clock } = await serviceOn(make, { work });
+    for (let minute = 0; minute < 78; minute += 1) {
+      clock.now = START + minute * 60_000;
+      await scheduler.enqueue({ work: "ok" });
+      await scheduler.runDue();
+      if (minute < 58) continue;
+      const { handlers }: Overview = await get("queue/overview");
+      expect(handlers[0]?.lastHour.succeeded).toBe(Math.min(60, minute + 1));
+    }
   });
 
   it("counts no backoff as waiting, and measures run time", async () => {

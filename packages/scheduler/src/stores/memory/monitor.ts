@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../../model/collections.ts";
 import { flowOf } from "../../model/job-state.ts";
-import { isRetrying, queuedStateOf } from "../../model/phase.ts";
+import { isQueued, isRetrying, queuedStateOf } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
 import type { FlowStore } from "../flow.ts";
 import type { Edge } from "../job-data.ts";
@@ -50,20 +50,21 @@ export function memoryMonitor(
       return count(works.flatMap((work) => byHandler.get(work)?.slice(0, limit) ?? []));
     },
     sampleQueued: () => count(queued()),
-    async countRetries(works) {
-      const byHandler = groupBy(queued(), ({ work }) => work);
-      return works.map((work) => {
-        const own = byHandler.get(work) ?? [];
-        return { work, count: own.filter(isRetrying).length, examined: own.length };
-      });
+    async countRequeued(works) {
+      const requeued = queued().filter((job) => isQueued(job) && job.history !== undefined);
+      const byHandler = groupBy(requeued, ({ work }) => work);
+      return works.map((work) => ({ work, count: byHandler.get(work)?.length ?? 0 }));
     },
-    listRetries: async (work, _, limit) =>
-      queued()
-        .filter((job) => job.work === work && isRetrying(job))
-        .map((job, n) => ({ job, place: (n * SHUFFLE.step) % SHUFFLE.period }))
-        .sort((a, b) => a.place - b.place)
-        .slice(0, limit)
-        .map(({ job }) => job),
+    async listRetries(handlers, limit) {
+      const byHandler = groupBy(queued().filter(isRetrying), ({ work }) => work);
+      return handlers.flatMap(({ work }) =>
+        (byHandler.get(work) ?? [])
+          .map((job, n) => ({ job, place: (n * SHUFFLE.step) % SHUFFLE.period }))
+          .sort((a, b) => a.place - b.place)
+          .slice(0, limit)
+          .map(({ job }) => job),
+      );
+    },
     rollups: async ({ stepMs, since }, work) =>
       [...rollups.values()].filter(
         (row) => row.stepMs === stepMs && row.at >= since && row.work === (work ?? row.work),

@@ -13,6 +13,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     seq: "seq",
     address: "ctid",
     bytewise: `collate "C"`,
+    strpos: "strpos",
     skipLocked: " for update skip locked",
     locked: " for update",
     impatient: ", (select set_config('lock_timeout', '500', true)) soon",

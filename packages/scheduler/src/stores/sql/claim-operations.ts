@@ -3,10 +3,10 @@ import type { Instant } from "@mesh/input";
 import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import type { Row, Rows, Run } from "../database.ts";
-import type { FlowTransaction, RateStarts, WorkPause } from "../flow.ts";
+import type { FlowTransaction, RateStarts, Scope, WorkPause } from "../flow.ts";
 import type { QueueTransaction } from "../local-claim.ts";
 import { select } from "./builder.ts";
-import { type ClaimStatements, GROUP, QUOTA } from "./claim-statements.ts";
+import { type ClaimStatements, GROUP, QUOTA, SCOPE } from "./claim-statements.ts";
 import { takenJob } from "./job-rows.ts";
 
 const groupRows = (keys: readonly string[]): Rows => ({
@@ -59,10 +59,10 @@ export function claimOperations(
     },
     starts: (work, keys, { after, through }) =>
       select<RateStarts>(send, sql.starts, [groupRows(keys), work, after, through]),
-    stalledGroups: async (work, keys) =>
-      (await send(sql.stalledGroups, [groupRows(keys), work, now()])).map(
-        ({ found }) => found as string,
-      ),
+    async stalledGroups(work, keys) {
+      const groups = keys.map((groupKey) => ({ work, groupKey }));
+      return (await findStalledGroups(send, sql, groups, now())).map(({ groupKey }) => groupKey);
+    },
     async claim(request) {
       const taken = await takeOperation(send, sql)({ ...request, now: now(), expiredBy: now() });
       return new Map(Array.from(taken, ([key, jobs]) => [key, jobs.map(({ record }) => record)]));
@@ -80,6 +80,15 @@ export function claimOperations(
     },
   } satisfies Partial<FlowTransaction>;
 }
+
+/** Those of the groups whose first waiting Job in enqueue order is not due. */
+export const findStalledGroups = (
+  send: Run,
+  sql: ClaimStatements,
+  groups: readonly Scope[],
+  now: Instant,
+): Promise<readonly Scope[]> =>
+  select(send, sql.stalledGroups, [{ columns: SCOPE, items: groups }, now]);
 
 /**
  * Leases or reserves the Jobs of groups, with one statement for each kind of group. For a shared

@@ -9,6 +9,11 @@ export const GROUP: Columns = [
   ["count", "count", "int"],
   ["expiresAt", "expires_at", "bigint"],
 ];
+/** A group of the queue `work`. */
+export const SCOPE: Columns = [
+  ["work", "work", "text"],
+  ["groupKey", "group_key", "text"],
+];
 /** `count` Jobs of a group, of the handlers in the JSON array `works` if the queue is shared. */
 export const QUOTA: Columns = [...GROUP, ["works", "works", "text"]];
 
@@ -160,9 +165,9 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
       where s.expires_at > $3 and s.expires_at <= $4
       group by s.group_key`,
 
-    /** $2 is the queue, $3 now. */
-    stalledGroups: `select i."groupKey" as found from ${rows(GROUP)} i
-      where (${firstOfGroup("due_at", "$2", 'i."groupKey"')}) > $3`,
+    /** $1 is the groups with their queues, $2 now. */
+    stalledGroups: `select i."work" as work, i."groupKey" as "groupKey" from ${rows(SCOPE)} i
+      where (${firstOfGroup("due_at", 'i."work"', 'i."groupKey"')}) > $2`,
 
     ...takeStatements(dialect, queues, firstOfGroup(address, "$2", 'i."groupKey"')),
 

@@ -20,6 +20,8 @@ export interface SqlDialect extends Dialect {
   readonly address: string;
   /** Follows a string to compare its bytes, whatever the default collation. */
   readonly bytewise: string;
+  /** The function that returns where a string has a substring, or 0. */
+  readonly strpos: string;
   /** Boolean columns of `workers` that tell this release from earlier ones beside it. */
   readonly workerFlags: readonly string[];
   /** Holds a lock on the name $1 until commit. Absent where only one transaction writes. */

@@ -2,7 +2,7 @@ import type { Columns } from "../database.ts";
 import { fields, INDEX_ORDER, nameWithin } from "./builder.ts";
 import { sameKeyAheadOf } from "./claim-statements.ts";
 import type { SqlDialect } from "./dialect.ts";
-import { JOB_COLUMNS, JOB_INSERT, JOB_KEY } from "./job-rows.ts";
+import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, WORK } from "./job-rows.ts";
 
 /** A claim that read the clock before a start expired must still find that start. */
 const KEEP_STARTS_MS = 60_000;
@@ -135,11 +135,13 @@ export function flowStatements(dialect: SqlDialect) {
       where until_at > $1
       order by work, group_key`,
 
-    /** $1 is the handler, $2 now. */
-    allStarts: `select group_key as "groupKey", sum(count) as count, min(expires_at) as "expiresAt"
-      from ${table("rate_starts")}
-      where work = $1 and expires_at > $2
-      group by group_key`,
+    /** $1 is the queues, $2 now. */
+    allStarts: `select s.work, s.group_key as "groupKey", sum(s.count) as count,
+        min(s.expires_at) as "expiresAt"
+      from ${rows(WORK)} i
+      join ${table("rate_starts")} s on s.work = i."work"
+      where s.expires_at > $2
+      group by s.work, s.group_key`,
 
     leases: `select namespace, id, work, group_key as "groupKey", coalesce(worker, '') as worker
       from ${jobs}

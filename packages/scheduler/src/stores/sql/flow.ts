@@ -21,7 +21,7 @@ import {
   withOverride,
 } from "../queue-directory.ts";
 import { fields, insert, recordOf, select } from "./builder.ts";
-import { claimOperations } from "./claim-operations.ts";
+import { claimOperations, findStalledGroups } from "./claim-operations.ts";
 import { claimStatements, GROUP } from "./claim-statements.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { flowStatements, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements.ts";
@@ -42,6 +42,8 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
   const ofJobs = jobStatements(database);
   const ofClaims = claimStatements(database);
   const saveRecords = recordSaver(database, driver);
+  const startsOfQueues = (queues: readonly string[]): Promise<readonly (Scope & RateStarts)[]> =>
+    select(run, sql.allStarts, [{ columns: WORK, items: queues.map((work) => ({ work })) }, now()]);
   return {
     async transact(work, transaction, insert) {
       /** The handlers that have got a waiting Job. */
@@ -81,7 +83,10 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
       (await run(sql.allPauses, [now()])).map(
         (row) => ({ ...row, reason: row.reason ?? undefined }) as Scope & WorkPause,
       ),
-    starts: (work) => select<RateStarts>(run, sql.allStarts, [work, now()]),
+    starts: async (work) => (await startsOfQueues([work])).map(({ work: _, ...starts }) => starts),
+    startsOfQueues,
+    stalledGroups: (groups, isShared) =>
+      findStalledGroups(run, ofClaims[isShared ? "shared" : "single"], groups, now()),
     leases: () => select<LeasedJob>(run, sql.leases, []),
     workers: async () =>
       (await run(sql.workers, [now()])).map(

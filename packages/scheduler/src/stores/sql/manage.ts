@@ -3,7 +3,7 @@ import type { Statement } from "../database.ts";
 import type { JobFilter, JobPosition, JobScan, ManageStore, StatusCount } from "../listing.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { BRIEF_JOB_COLUMNS, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { where } from "./lists.ts";
 
 /** No index covers a search, so one scan reads the text of at most this many Jobs. */
@@ -38,7 +38,7 @@ export function sqlManage(database: SqlDatabase): ManageStore {
 }
 
 /** The table or subquery that a scan reads, and how. */
-interface Source extends Pick<SqlDialect, "listing" | "bytewise"> {
+interface Source extends Pick<SqlDialect, "listing" | "bytewise" | "strpos"> {
   readonly jobs: string;
 }
 
@@ -57,7 +57,7 @@ const tightest = (pick: typeof Math.min, a?: number, b?: number): number | undef
 
 /** The statement of `Store.listJobs`, which can also select claimed Jobs or omit failure groups. */
 export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
-  const { namespace, only, since, after, except = [], limit } = filter;
+  const { namespace, only, since, after, except = [], isBrief, limit } = filter;
   const jobs = dialect.table("jobs");
   // Each part has an index, and the limit keeps planners from reading by creation time instead.
   const claimed = `(select * from ${jobs} where lease_expires_at is not null
@@ -73,17 +73,19 @@ export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
     ],
   ]);
   const index = only === "failed" ? dialect.indexedBy("jobs_failed") : "";
-  const text = `select ${JOB_COLUMNS} from ${only === "active" ? claimed : jobs} j ${index}
+  const columns = isBrief ? BRIEF_JOB_COLUMNS : JOB_COLUMNS;
+  const text = `select ${columns} from ${only === "active" ? claimed : jobs} j ${index}
         ${query.text}
         order by created_at desc, id desc limit $${query.values.length + 1}`;
   return [text, [...query.values, limit]];
 }
 
 async function sourceOf(
-  { listing, bytewise, run, table }: SqlDatabase,
+  { listing, bytewise, strpos, run, table }: SqlDatabase,
   query: JobScan,
 ): Promise<Source> {
-  return { listing, bytewise, jobs: (await listing.findSource?.(run, query)) ?? table("jobs") };
+  const jobs = (await listing.findSource?.(run, query)) ?? table("jobs");
+  return { listing, bytewise, strpos, jobs };
 }
 
 function countJobs(dialect: SqlDialect, namespace: string | undefined): Statement {
@@ -137,6 +139,6 @@ function conditionsOf(source: Source, query: JobScan, end: JobPosition | undefin
     ["created_at <= ?", tightest(Math.min, query.createdUntil, newest?.createdAt)],
     [`${position} ${later} (?, ?, ?)`, after?.createdAt, after?.id, after?.namespace],
     [`${position} ${earlier}= (?, ?, ?)`, end?.createdAt, end?.id, end?.namespace],
-    [`lower(${text}) like ?`, hint && `%${hint}%`],
+    [`${source.strpos}(lower(${text}), ?) > 0`, hint],
   ]);
 }

@@ -1,8 +1,9 @@
+import { FOREVER } from "@mesh/views";
 import type { Columns, Statement } from "../database.ts";
 import {
   type MonitorStore,
   type QueuedCount,
-  type RetryCount,
+  type RequeuedCount,
   type Rollup,
   rollupKey,
   SHUFFLE,
@@ -19,6 +20,8 @@ const ROLLUP: Columns = [
   ["tally", "tally", "text"],
 ];
 
+const RETRY_WINDOW: Columns = [...WORK, ["window", "window", "int"]];
+
 /** The sample is this many pages, or runs of ten rows. */
 const SAMPLE_BLOCKS = 1_000;
 
@@ -33,7 +36,13 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
   };
   const count = async (text: string, values: Parameters<typeof run>[1]) =>
     (await select<QueuedCount & { readonly failed: number }>(run, text, values)).map(
-      ({ failed, ...row }) => ({ ...row, hasFailedDependency: failed === 1 }),
+      ({ work, groupKey, state, count, failed }) => ({
+        work,
+        groupKey,
+        state,
+        count,
+        hasFailedDependency: failed === 1,
+      }),
     );
   return {
     countQueued(works, limit) {
@@ -41,17 +50,20 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
       return count(sql.countQueued, [{ columns: WORK, items }, now(), limit]);
     },
     sampleQueued: () => count(sql.sampleQueued, [SAMPLE_BLOCKS, now()]),
-    countRetries(works, window, enough) {
+    countRequeued(works, window) {
       const items = works.map((work) => ({ work }));
-      const values = [{ columns: WORK, items }, now(), window, enough];
-      return select<RetryCount>(run, sql.countRetries, values);
+      return select<RequeuedCount>(run, sql.countRequeued, [
+        { columns: WORK, items },
+        now(),
+        window,
+      ]);
     },
-    listRetries: async (work, window, limit) =>
-      (await run(sql.listRetries, [work, now(), window, limit])).map(jobOf),
-    rollups: ({ stepMs, since }, work) =>
+    listRetries: async (items, limit) =>
+      (await run(sql.listRetries, [{ columns: RETRY_WINDOW, items }, now(), limit])).map(jobOf),
+    rollups: ({ stepMs, since, until = FOREVER }, work) =>
       work === undefined
-        ? select<Rollup>(run, sql.list, [stepMs, since])
-        : select<Rollup>(run, sql.listOfHandler, [stepMs, since, work]),
+        ? select<Rollup>(run, sql.list, [stepMs, since, until])
+        : select<Rollup>(run, sql.listOfHandler, [stepMs, since, until, work]),
     addRollups: (added, merge, kept) =>
       database.transact(async (send) => {
         // Row locks cannot order two writers of a row that does not exist yet.
@@ -73,11 +85,11 @@ function rollupStatements({ table, rows }: SqlDialect) {
   const rollups = table("rollups");
   const list = `select step_ms as "stepMs", at, work, tally
     from ${rollups}
-    where step_ms = $1 and at >= $2`;
+    where step_ms = $1 and at >= $2 and at < $3`;
   return {
     list,
 
-    listOfHandler: `${list} and work = $3`,
+    listOfHandler: `${list} and work = $4`,
 
     load: `select i."stepMs" as "stepMs", i."at" as at, i."work" as work,
         (select tally from ${rollups}
@@ -92,44 +104,37 @@ function rollupStatements({ table, rows }: SqlDialect) {
   };
 }
 
-/**
- * Both examine up to $3 entries of `jobs_queue` on either side of the time $2, in each lane.
- * Searching a history is slow, so they stop once they have found $4 retrying Jobs.
- */
+/** Both read a window of the index `jobs_requeued` on either side of the time $2. */
 function retryStatements({ table, forEachRow, indexedBy, address, seq, census }: SqlDialect) {
   const jobs = table("jobs");
-  const ranges = (work: string, columns: string, outerClauses = ""): string => {
-    const range = (lane: string, comparison: string, order: string): string => `
-      select * from (select * from (
-        select ${columns} from ${jobs} ${indexedBy("jobs_queue")}
-        where work = ${work} and lane = '${lane}' and due_at ${comparison} $2 and worker is null
-        order by due_at ${order}
-        limit $3) c ${outerClauses}) examined`;
-    const all = ["fifo", "sorted", "delayed"].flatMap((lane) => [
-      range(lane, ">", "asc"),
-      range(lane, "<=", "desc"),
-    ]);
-    return `(${all.join(" union all ")}) near`;
+  const near = (window: string, columns: string): string => {
+    const range = (comparison: string, order: string): string => `select * from (
+      select ${columns} from ${jobs} ${indexedBy("jobs_requeued")}
+      where work = i."work" and due_at ${comparison} $2 and history is not null and worker is null
+      order by due_at ${order}
+      limit ${window}) side`;
+    return `(${range(">", "asc")} union all ${range("<=", "desc")}) near`;
   };
   const isRetrying = `case when ${census.isSnoozed} then false else ${census.isRetry} end`;
-  const retries = ranges('i."work"', "history", `where ${isRetrying} limit $4`);
   return {
-    countRetries: `select counted.* from ${forEachRow(
+    /** $3 is the window. */
+    countRequeued: `select counted.* from ${forEachRow(
       WORK,
-      `select i."work" as work,
-        (select count(*) from ${retries}) as count,
-        (select count(*) from ${ranges('i."work"', "due_at")}) as examined`,
+      `select i."work" as work, count(*) as count from ${near("$3", "due_at")}`,
     )} counted
       ${INDEX_ORDER}`,
 
-    /** $1 is the handler. The inner limit only keeps planners from dropping the order. */
+    /** $3 is the limit of each handler. The inner one keeps planners from dropping the order. */
     listRetries: `select ${JOB_COLUMNS}
-      from (select address
-        from (select address from ${ranges("$1", `${address} as address, ${seq} as n`)}
-          order by n * ${SHUFFLE.step} % ${SHUFFLE.period} limit 6 * $3) shuffled
-        cross join ${jobs} c
-        where c.${address} = shuffled.address and ${isRetrying}
-        limit $4) found
+      from ${forEachRow(
+        RETRY_WINDOW,
+        `select address
+          from (select address from ${near('i."window"', `${address} as address, ${seq} as n`)}
+            order by n * ${SHUFFLE.step} % ${SHUFFLE.period} limit 2 * i."window") shuffled
+          cross join ${jobs} c
+          where c.${address} = shuffled.address and ${isRetrying}
+          limit $3`,
+      )} found
       cross join ${jobs} j
       where j.${address} = found.address
       ${INDEX_ORDER}`,

@@ -82,6 +82,7 @@ export const SQLITE_DIALECT: SqlDialect = {
   seq: "rowid",
   address: "rowid",
   bytewise: "",
+  strpos: "instr",
   skipLocked: "",
   locked: "",
   impatient: "",

@@ -14,7 +14,11 @@ import { rollups } from "./migrations/009-rollups.ts";
 import { deadlines } from "./migrations/010-deadlines.ts";
 import { turns } from "./migrations/011-turns.ts";
 import { sharedQueues } from "./migrations/012-shared-queues.ts";
-import { COUNT_TRIGGERS, countTriggers, START_COUNTING } from "./migrations/013-count-triggers.ts";
+import {
+  COUNT_TRIGGERS,
+  countsAndErrors,
+  START_COUNTING,
+} from "./migrations/013-counts-and-errors.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 
 /** Append only: a released migration never changes. */
@@ -31,7 +35,7 @@ const MIGRATIONS: readonly Migration[] = [
   deadlines,
   turns,
   sharedQueues,
-  countTriggers,
+  countsAndErrors,
 ];
 
 const STEPS_TABLE = "mesh_steps";
@@ -123,11 +127,15 @@ function restoreIndexes(database: SqliteDatabase, file: string): void {
   }
 }
 
-/** Counts the Jobs again if a trigger was dropped, as by a tool that rebuilds a table to alter it. */
+const HAS_WRONG_COUNTS = `select 1
+  where exists (select 1 from mesh_jobs) <> exists (select 1 from mesh_job_counts)`;
+
+/** Counts the Jobs again if a trigger was dropped, or only one of the two tables was emptied. */
 function restoreCounts(database: SqliteDatabase): void {
   const triggers = query(database, "select name from sqlite_master where type = 'trigger'");
   const existing = new Set(triggers.map(({ name }) => name));
-  if (Object.keys(COUNT_TRIGGERS).every((name) => existing.has(name))) return;
+  const hasTriggers = Object.keys(COUNT_TRIGGERS).every((name) => existing.has(name));
+  if (hasTriggers && query(database, HAS_WRONG_COUNTS).length === 0) return;
   for (const statement of START_COUNTING) database.exec(statement);
 }
 

@@ -57,15 +57,18 @@ it.each([
   expect((await scheduler.counts()).a?.pending).toBe(1);
 });
 
-it("Jobs are counted again when the store opens and a trigger is missing", async () => {
-  const file = newFile();
-  const before = schedulerOn(sqliteStore(file));
-  await before.enqueue("one");
-  await before.scheduler.runDue();
-  connectionTo(file).exec("drop trigger mesh_count_insert");
-  await before.enqueue("two");
-  await before.scheduler.stop();
-  const { scheduler, enqueue } = schedulerOn(sqliteStore(file));
-  await enqueue("three");
-  expect((await scheduler.counts()).a).toMatchObject({ pending: 2, succeeded: 1 });
-});
+it.each(["drop trigger mesh_count_insert", "delete from mesh_job_counts"])(
+  "Jobs are counted again when the store opens after: %s",
+  async (damage) => {
+    const file = newFile();
+    const before = schedulerOn(sqliteStore(file));
+    await before.enqueue("one");
+    await before.scheduler.runDue();
+    await before.enqueue("two");
+    await before.scheduler.stop();
+    connectionTo(file).exec(damage);
+    const { scheduler, enqueue } = schedulerOn(sqliteStore(file));
+    await enqueue("three");
+    expect((await scheduler.counts()).a).toMatchObject({ pending: 2, succeeded: 1 });
+  },
+);

@@ -6,6 +6,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
 import { realTimers } from "../../../src/stores/sqlite/commits.ts";
 import { quietPeriods } from "../../../src/stores/sqlite/quiet-periods.ts";
+import { serviceOn } from "../../support/dashboard.ts";
 import { connectionTo, newFile, onLockWait, schedulerOn } from "../../support/sqlite.ts";
 import { waitUntil } from "../../support/time.ts";
 
@@ -36,6 +37,21 @@ function hurry(stepMs: number): () => number {
 }
 
 describe("while another connection writes", () => {
+  it("the overview returns, also with an ordered group that is stalled", async () => {
+    const file = newFile();
+    const work = { mail: { ordered: true, handler() {} } };
+    const { scheduler, enqueue, get } = await serviceOn((now) => sqliteStore(file, { now }), {
+      work,
+    });
+    await enqueue(3, (i) => ({ work: "mail", group: "acme", delaySeconds: i === 0 ? 60 : 0 }));
+    await scheduler.runDue();
+    const other = connectionTo(file);
+    other.exec("begin immediate");
+    const { backlog } = await get("queue/overview", {}, scheduler);
+    other.exec("rollback");
+    expect(backlog.summary).toBe("3 queued: 2 behind earlier Jobs of group acme, 1 delayed");
+  });
+
   it("reads return, and writes wait for its commit", async () => {
     const { other, scheduler, enqueue } = await withOneJob();
     other.exec("begin immediate; delete from mesh_jobs");

@@ -11,6 +11,7 @@ import { rollups } from "./009-rollups.ts";
 import { deadlines } from "./010-deadlines.ts";
 import { turns } from "./011-turns.ts";
 import { sharedQueues } from "./012-shared-queues.ts";
+import { retries } from "./013-retries.ts";
 import type { PostgresMigrations } from "./script.ts";
 
 /** Append only: a released migration never changes. Each is given the quoted schema name. */
@@ -27,6 +28,7 @@ const MIGRATIONS = [
   deadlines,
   turns,
   sharedQueues,
+  retries,
 ];
 
 /** The migrations of the scheduler's tables in `schema`. */

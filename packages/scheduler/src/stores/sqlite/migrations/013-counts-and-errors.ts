@@ -62,8 +62,8 @@ export const START_COUNTING: readonly string[] = [
   ]),
 ];
 
-/** Keeps the number of Jobs of each handler and namespace, so that counting reads no Job. */
-export const countTriggers: Migration = {
+/** Keeps the number of Jobs of each handler and namespace, and indexes the Jobs that have errors. */
+export const countsAndErrors: Migration = {
   statements: [
     `create table mesh_job_counts (
       namespace text not null,
@@ -74,5 +74,12 @@ export const countTriggers: Migration = {
       cancelled int not null,
       primary key (namespace, work)) without rowid`,
     ...START_COUNTING,
+    // The Jobs that are queued again. One that succeeds at its first attempt has no entry.
+    `create index mesh_jobs_requeued on mesh_jobs (work, due_at)
+      where history is not null and due_at is not null and worker is null`,
+    // Wider entries let a search skip the failures of a handler or schedule without reading them.
+    "drop index if exists mesh_jobs_failed",
+    `create index mesh_jobs_failed on mesh_jobs (created_at, id, schedule_uid, namespace, work)
+      where status = 'failed'`,
   ],
 };
