@@ -1,5 +1,5 @@
 import { type Bench, interleave, type Results, runTask, type Section } from "../measure.ts";
-import { formatNumber, ratio, summary, table } from "../report.ts";
+import { formatNumber, summary, table } from "../report.ts";
 import { withStorage } from "../storage.ts";
 import { VIEWS } from "../tasks/dashboard.ts";
 import type { Task } from "../tasks/task.ts";
@@ -8,6 +8,14 @@ const STORES = [
   { name: "dashboard-postgres", kind: "postgres", title: "PostgreSQL" },
   { name: "dashboard-sqlite", kind: "sqlite", title: "SQLite" },
 ] as const;
+
+const COST_HEADER = [
+  "an open overview on",
+  "Jobs per second without it",
+  "worker time lost per refresh, ms",
+  "seconds between refreshes",
+  "cost in %, required < 5",
+];
 
 interface Measured {
   readonly title: string;
@@ -32,28 +40,30 @@ export const dashboard: Section = {
         summary(views("redact"), name),
       ]),
     ]);
-    const rates = stores.map(({ title, drains }) => [
+    const costs = stores.map(({ title, drains }) => [
       title,
-      summary(drains("closed")),
-      summary(drains("open")),
-      ratio(drains("open"), [drains("closed")]),
+      ...["perSecond", "lostMs", "intervalSeconds", "costPercent"].map((field) =>
+        summary(drains("watched"), field),
+      ),
     ]);
     return [
-      table(["milliseconds for", ...header], times),
+      table(["milliseconds, required ≤ 300", ...header], times),
       "",
       `Of ${formatNumber(bench.history)} Jobs, 48% have succeeded, 2% have failed and 1% are in backoff.`,
       "The rest is queued: four fifths in one group, and the others in a group each.",
       "A time covers all requests of the view, on a new connection pool with nothing cached and no worker running.",
       "",
-      table(["Jobs per second", "no dashboard", "overview open", "ratio"], rates),
+      table(COST_HEADER, costs),
       "",
-      `Each run adds ${formatNumber(drainedJobs(bench))} Jobs to that store and drains them, in the process that serves the dashboard.`,
+      `Each run adds ${formatNumber(drainedJobs(bench))} empty Jobs to that store and drains them, in the process that serves the dashboard.`,
+      "Identical drains differ by more than the cost, so a run alternates seconds with and without an uncached refresh, and compares the Jobs that succeed in them.",
+      "It then keeps the overview open, and divides the time lost per refresh by the time between refreshes.",
     ];
   },
 };
 
-/** A drain should last about as long as a response is cached. */
-const drainedJobs = ({ history }: Bench): number => history / 4;
+/** A drain should last several times as long as a response is cached. */
+const drainedJobs = ({ history }: Bench): number => history * 0.75;
 
 function measureStore(
   bench: Bench,
@@ -74,10 +84,7 @@ function measureStore(
       redact: { kind: "views", redact: ["text"] },
     });
     const jobs = drainedJobs(bench);
-    const drains = await compare({
-      closed: { kind: "watched", jobs, isWatched: false },
-      open: { kind: "watched", jobs, isWatched: true },
-    });
+    const drains = await compare({ watched: { kind: "watched", jobs } });
     return { title, views, drains };
   });
 }

@@ -3,9 +3,14 @@ import type { JobContext, JobHandlers, Scheduler, SchedulerOptions } from "@mesh
 import type { Target } from "../libraries/library.ts";
 import { openScheduler } from "../libraries/mesh.ts";
 import { BULK_SIZE, forEachIndex, jobAt } from "./load.ts";
-import { type Sample, startStopwatch } from "./stopwatch.ts";
+import type { Sample } from "./stopwatch.ts";
 
-const OVERVIEW = ["queue/overview", "queue/activity?range=week", "queue/failures", "queue/retries"];
+const OVERVIEW = [
+  "queue/overview",
+  "queue/activity?range=week",
+  "queue/failures?maxJobs=500",
+  "queue/retries?maxJobs=500",
+];
 const list = (filter: string, totals = ""): readonly string[] => [
   `queue/jobs?limit=50&${filter}`,
   `queue/totals?${totals}`,
@@ -87,13 +92,15 @@ export async function seedIncident(target: Target, jobs: number): Promise<Sample
   return {};
 }
 
-async function load({ handler }: Scheduler, paths: readonly string[]): Promise<void> {
-  const fetchOne = async (path: string): Promise<void> => {
+/** Returns the body of each path. */
+async function load({ handler }: Scheduler, paths: readonly string[]): Promise<readonly string[]> {
+  const fetchOne = async (path: string): Promise<string> => {
     const response = await handler(new Request(`http://localhost/api/${path}`));
     const body = await response.text();
     if (!response.ok) throw new Error(`${path}: ${body}`);
+    return body;
   };
-  await Promise.all(["about", ...paths].map(fetchOne));
+  return Promise.all([...paths, "about"].map(fetchOne));
 }
 
 /** The milliseconds of each view. A new scheduler has nothing cached. */
@@ -110,12 +117,12 @@ export async function timeViews(target: Target, redact: readonly string[]): Prom
   return sample;
 }
 
-/** Drains new Jobs, while the same process serves an open overview if `isWatched`. */
-export async function drainWatched(
-  target: Target,
-  jobs: number,
-  isWatched: boolean,
-): Promise<Sample> {
+/**
+ * What an open overview costs a worker in the same process. Whole drains differ by far more than
+ * that, so this measures the time that one refresh takes from the worker, and then how often an
+ * open overview is refreshed.
+ */
+export async function drainWatched(target: Target, jobs: number): Promise<Sample> {
   let succeeded = 0;
   const scheduler = await open(target, {
     work: { work0() {}, work1() {} },
@@ -124,15 +131,62 @@ export async function drainWatched(
     },
   });
   await enqueue(scheduler, jobs, () => ({}));
-  const stop = await startStopwatch(undefined);
-  if (isWatched) void watch(scheduler);
   await scheduler.start({ concurrency: 200 });
-  while (succeeded < jobs) await sleep(5);
-  return stop(jobs, performance.now());
+  await sleep(WINDOW_MS);
+  const { perSecond, lostMs } = await compareWindows(scheduler, () => succeeded, jobs * 0.6);
+  if (succeeded === jobs) throw new Error("the backlog ran out too soon; use a larger --history");
+  const intervalMs = await watch(scheduler, () => succeeded === jobs);
+  return {
+    perSecond: Math.round(perSecond),
+    lostMs: Math.round(lostMs),
+    intervalSeconds: Number((intervalMs / 1000).toFixed(1)),
+    costPercent: Number(((100 * lostMs) / intervalMs).toFixed(1)),
+  };
 }
 
-/** Reloads at each live update, as a browser does. */
-async function watch(scheduler: Scheduler): Promise<void> {
+const WINDOW_MS = 1_000;
+
+/** Alternates windows with and without a refresh, until `until` Jobs have succeeded. */
+async function compareWindows(
+  scheduler: Scheduler,
+  countSucceeded: () => number,
+  until: number,
+): Promise<{ readonly perSecond: number; readonly lostMs: number }> {
+  const [plain, refreshed] = [
+    { jobs: 0, ms: 0 },
+    { jobs: 0, ms: 0 },
+  ];
+  let pairs = 0;
+  do {
+    for (const total of pairs % 2 === 0 ? [plain, refreshed] : [refreshed, plain]) {
+      await clearCache(scheduler);
+      const [before, startedAt] = [countSucceeded(), performance.now()];
+      await Promise.all([sleep(WINDOW_MS), total === refreshed && load(scheduler, OVERVIEW)]);
+      total.jobs += countSucceeded() - before;
+      total.ms += performance.now() - startedAt;
+    }
+    pairs += 1;
+  } while (countSucceeded() < until);
+  const perMs = plain.jobs / plain.ms;
+  return { perSecond: perMs * 1000, lostMs: (refreshed.ms - refreshed.jobs / perMs) / pairs };
+}
+
+/** Any action clears the cache, even a dry run. */
+async function clearCache({ handler }: Scheduler): Promise<void> {
+  const url = "http://localhost/api/queue/retry?status=failed&work=none&dryRun=true";
+  const headers = { "content-type": "application/json" };
+  const response = await handler(new Request(url, { method: "POST", headers }));
+  if (!response.ok) throw new Error(await response.text());
+}
+
+/** Reloads at each live update, as a browser does. Returns the mean time between refreshes. */
+async function watch(scheduler: Scheduler, isOver: () => boolean): Promise<number> {
   const { body } = await scheduler.handler(new Request("http://localhost/api/live"));
-  for await (const _ of body ?? []) await load(scheduler, OVERVIEW);
+  const startedAt = performance.now();
+  const overviews = new Set<string | undefined>();
+  for await (const _ of body ?? []) {
+    overviews.add((await load(scheduler, OVERVIEW))[0]);
+    if (isOver()) break;
+  }
+  return (performance.now() - startedAt) / overviews.size;
 }

@@ -21,7 +21,7 @@ function perform({ task, ...rest }: Assignment): Promise<Sample> {
     case "views":
       return timeViews(rest.target, task.redact);
     case "watched":
-      return drainWatched(rest.target, task.jobs, task.isWatched);
+      return drainWatched(rest.target, task.jobs);
     case "work":
       return work({ ...rest, task });
     case "serve":

@@ -21,9 +21,8 @@ export type Task =
   | ({ readonly kind: "bulk" | "produce" } & Load)
   | { readonly kind: "queries" }
   | ({ readonly kind: "obstacle"; readonly obstacle: Obstacle } & Load)
-  | { readonly kind: "incident" | "expired"; readonly jobs: number }
+  | { readonly kind: "incident" | "watched" | "expired"; readonly jobs: number }
   | { readonly kind: "views"; readonly redact: readonly string[] }
-  | { readonly kind: "watched"; readonly jobs: number; readonly isWatched: boolean }
   | ({ readonly kind: "work" } & Work)
   | ({ readonly kind: "serve" } & Serve)
   | ({ readonly kind: "transactions" } & Transactions);
