@@ -65,7 +65,7 @@ const jobsOf = ({ failures }: FailureGroup): readonly JobKey[] =>
 const inOrder = ({ failures }: FailureGroup): readonly Failure[] =>
   [...failures.values()].sort((a, b) => a.at - b.at);
 
-/** `lastJobs` has the whole record of each group's last failure, unless it was deleted meanwhile. */
+/** `lastJobs` has the whole record of each group's last failure, unless it was just deleted. */
 async function failureOf(
   group: FailureGroup,
   lastJobs: ReadonlyMap<string, JobRecord>,

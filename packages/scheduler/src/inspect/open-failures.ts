@@ -19,7 +19,7 @@ const MAX_GROUPS = 1_000;
 const MAX_IN_GROUP = 1_000;
 const MAX_IN_ALL = 3_000;
 
-/** A failed Job without its attempts, and the occurrence that it was for, or else its creation time. */
+/** A failed Job without its attempts, and its occurrence, or else its creation time. */
 export interface Failure {
   readonly job: JobRecord;
   readonly at: Instant;

@@ -10,8 +10,8 @@ export interface MonitorStore {
   /** Counts the queued Jobs in a bounded, even sample of all Jobs. */
   sampleQueued(): Promise<readonly QueuedCount[]>;
   /**
-   * Counts each handler's Jobs that are queued again after a failed attempt or a snooze. A store may
-   * stop at the `window` that are due next, and as many that became due last.
+   * Counts each handler's Jobs that are queued again after a failed attempt or a snooze. A store
+   * may stop at the `window` that are due next, and as many that became due last.
    */
   countRequeued?(works: readonly string[], window: number): Promise<readonly RequeuedCount[]>;
   /** The retrying Jobs in each handler's window, or an even sample of `limit` for each. */

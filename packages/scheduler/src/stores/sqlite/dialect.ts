@@ -17,7 +17,7 @@ const KINDS = `(with recursive k as (
       ${first("status > k.status")}))
   select * from k) kind`;
 
-/** Triggers maintain `mesh_job_counts`. Few of its unfinished Jobs run, so an index counts those. */
+/** Triggers maintain `mesh_job_counts`. Few unfinished Jobs run, so an index counts those. */
 const COUNTS = `(with stored as materialized (
     select *, (select count(*) from ${BY_STATUS}
       where c.unfinished > 0 and status = 'running' and work = c.work and namespace = c.namespace

@@ -62,7 +62,7 @@ export const START_COUNTING: readonly string[] = [
   ]),
 ];
 
-/** Keeps the number of Jobs of each handler and namespace, and indexes the Jobs that have errors. */
+/** Keeps the number of Jobs of each handler and namespace, and indexes those with errors. */
 export const countsAndErrors: Migration = {
   statements: [
     `create table mesh_job_counts (
