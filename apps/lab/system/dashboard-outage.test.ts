@@ -20,6 +20,11 @@ inChromium("the dashboard during an outage", () => {
       /^10Error: SMTP 421 for \*mail · last .* · next attempt in (29|30)mRun now$/,
     );
     expect(await groups.last().textContent()).toContain(MARKUP);
+    // The benchmark times the overview with this sample size.
+    const requested = () => performance.getEntriesByType("resource").map(({ name }) => name);
+    expect(await page.evaluate(requested)).toContainEqual(
+      expect.stringMatching(/queue\/retries\?maxJobs=500$/),
+    );
     await expectUsableInEveryLook(page);
     await link(groups, /SMTP/).click();
     await expectIds(page).toHaveLength(10);

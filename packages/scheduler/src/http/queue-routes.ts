@@ -24,7 +24,16 @@ import type { Runtime } from "../runtime/context.ts";
 import { anyValue, check, namespaceOf, workName } from "../validation/input.ts";
 import { optionalInstantOf } from "../validation/instants.ts";
 import type { Query } from "./messages.ts";
-import { type ApiParts, countOf, empty, flagOf, get, limitOf, post, type Route } from "./routes.ts";
+import {
+  type ApiParts,
+  empty,
+  flagOf,
+  get,
+  limitOf,
+  parseCount,
+  post,
+  type Route,
+} from "./routes.ts";
 
 const INDEXED_FIELDS = ["namespace", "work", "group", "since", "until"];
 
@@ -44,7 +53,7 @@ export const LIST_ROUTES: readonly Route[] = [
 ];
 
 const maxJobsOf = ({ maxJobs = `${MAX_ERRORS_READ}` }: Query): number =>
-  countOf("maxJobs", maxJobs, MAX_ERRORS_READ);
+  parseCount("maxJobs", maxJobs, MAX_ERRORS_READ);
 
 function listRoute(
   path: RegExp,

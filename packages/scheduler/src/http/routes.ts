@@ -144,10 +144,10 @@ export const ROUTES: readonly Route[] = [
 const MAX_LIMIT = 1000;
 
 export const limitOf = ({ limit = "100" }: Query): { readonly limit: number } => ({
-  limit: countOf("limit", limit, MAX_LIMIT),
+  limit: parseCount("limit", limit, MAX_LIMIT),
 });
 
-export function countOf(name: string, text: string, max: number): number {
+export function parseCount(name: string, text: string, max: number): number {
   const count = Number(text);
   if (Number.isInteger(count) && count >= 1 && count <= max) return count;
   throw rangeError("invalidArgument", `${name} must be a whole number from 1 to ${max}`);
@@ -183,7 +183,7 @@ function stepsOf({ uid = "", from, to, steps = "200" }: Query, now: Instant) {
   const uids = uid.split(",").filter((one) => one !== "");
   if (uids.length > MAX_STRIPS)
     throw rangeError("invalidArgument", `uid may name at most ${MAX_STRIPS} schedules`);
-  const count = countOf("steps", steps, MAX_STEPS);
+  const count = parseCount("steps", steps, MAX_STEPS);
   const span = {
     from: instantOf(needed({ from }), "from", now),
     to: instantOf(needed({ to }), "to", now),

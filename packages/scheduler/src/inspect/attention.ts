@@ -65,7 +65,7 @@ const jobsOf = ({ failures }: FailureGroup): readonly JobKey[] =>
 const inOrder = ({ failures }: FailureGroup): readonly Failure[] =>
   [...failures.values()].sort((a, b) => a.at - b.at);
 
-/** `lastJobs` has the whole record of each group's last failure, unless it was just deleted. */
+/** `lastJobs` has each group's last failure. Deletions reach that one last, and end the item. */
 async function failureOf(
   group: FailureGroup,
   lastJobs: ReadonlyMap<string, JobRecord>,
@@ -75,8 +75,8 @@ async function failureOf(
   const { schedule, isComplete } = group;
   const failed = inOrder(group);
   const [first, last] = [failed[0], failed.at(-1)];
-  if (first === undefined || last === undefined) return undefined;
-  const job = lastJobs.get(keyText(last.job)) ?? last.job;
+  const job = last && lastJobs.get(keyText(last.job));
+  if (first === undefined || last === undefined || job === undefined) return undefined;
   const { attempts, explanation, silentTaskId, exitCode, reason } = summaryOf(job);
   const printed = silentTaskId && (await naming.lastLine?.(naming.attemptId(job, silentTaskId)));
   const dependents = dependentsOf(jobsOf(group));

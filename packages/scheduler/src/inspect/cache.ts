@@ -1,8 +1,7 @@
 import type { Runtime } from "../runtime/context.ts";
 
-// All queries share one budget: a result is reused until the time that it and the queries before it
-// have taken is 2% of the time that has passed. So neither more dashboards nor more queries in a
-// view cost a service more.
+// The queries of a runtime share one budget: a result is reused until its query and the earlier ones
+// have taken 2% of the time. So more dashboards, or more queries in a view, cost a service no more.
 
 const FACTOR = 50;
 /** A dashboard must not lag by more than this, even if it then exceeds the budget. */
@@ -17,37 +16,57 @@ interface Entry {
 
 interface Cache {
   readonly entries: Map<string, Entry>;
-  /** When the last query ended. */
-  endedAt: number;
-  /** When the queries so far are within the budget again. */
-  repaidAt: number;
+  /** The number of queries in progress. */
+  running: number;
+  /** The time before this has been charged to the budget, or no query ran in it. */
+  chargedUntil: number;
+  /** When the charged time is within the budget again. */
+  withinBudgetAt: number;
 }
 
 const caches = new WeakMap<Runtime, Cache>();
 
 /** Runs `query`, unless one with the same key is in progress or has a recent result. */
 export function cached<T>(runtime: Runtime, key: string, query: () => Promise<T>): Promise<T> {
-  const cache: Cache = caches.get(runtime) ?? { entries: new Map(), endedAt: 0, repaidAt: 0 };
+  const cache = caches.get(runtime) ?? emptyCache();
   caches.set(runtime, cache);
   const { entries } = cache;
   const startedAt = performance.now();
   for (const [other, { expiresAt }] of entries) if (expiresAt <= startedAt) entries.delete(other);
   const known = entries.get(key);
   if (known !== undefined) return known.result as Promise<T>;
+  if (cache.running === 0) cache.chargedUntil = startedAt;
   const result = query();
+  cache.running += 1;
   const entry: Entry = { result, expiresAt: Infinity };
   entries.set(key, entry);
-  const keep = (): void => {
+  const end = (isKept: boolean): void => {
     const now = performance.now();
-    // Time in which several queries ran counts once.
-    const busyMs = now - Math.max(startedAt, cache.endedAt);
-    cache.endedAt = now;
-    cache.repaidAt = Math.min(Math.max(cache.repaidAt, now) + FACTOR * busyMs, now + MAX_AGE_MS);
-    entry.expiresAt = Math.max(cache.repaidAt, now + MIN_FACTOR * (now - startedAt));
+    cache.running -= 1;
+    charge(cache, now);
+    if (!isKept) entries.delete(key);
+    entry.expiresAt = Math.max(cache.withinBudgetAt, now + MIN_FACTOR * (now - startedAt));
   };
-  result.then(keep, () => entries.delete(key));
+  result.then(
+    () => end(true),
+    () => end(false),
+  );
   return result;
 }
 
 /** The dashboard must show its own changes at once. */
 export const clearCache = (runtime: Runtime): void => void caches.delete(runtime);
+
+const emptyCache = (): Cache => ({
+  entries: new Map(),
+  running: 0,
+  chargedUntil: 0,
+  withinBudgetAt: 0,
+});
+
+/** Time in which several queries ran counts once. */
+function charge(cache: Cache, now: number): void {
+  const delayMs = FACTOR * (now - cache.chargedUntil);
+  cache.chargedUntil = now;
+  cache.withinBudgetAt = Math.min(Math.max(cache.withinBudgetAt, now) + delayMs, now + MAX_AGE_MS);
+}

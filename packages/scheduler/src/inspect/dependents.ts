@@ -3,6 +3,7 @@ import { groupBy } from "../model/collections.ts";
 import { factsOf } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import type { Edge } from "../stores/job-data.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
@@ -12,7 +13,6 @@ import type { Store } from "../stores/store.ts";
 const MAX_OF_ONE = 100;
 const MAX_IN_ALL = 5_000;
 const BATCH = 100;
-const MAX_BATCH = 1_000;
 const LISTED = 20;
 
 /** Returns the Jobs that wait for any of the given ones, if there are some. */
@@ -20,15 +20,14 @@ export type DependentsOf = (jobs: readonly JobKey[]) => Dependents | undefined;
 
 /** Reads the waiting dependents of these Jobs, those of the first Jobs first. */
 export async function readDependents(store: Store, jobs: readonly JobKey[]): Promise<DependentsOf> {
-  const found = new Map<string, readonly string[]>();
+  const awaited = jobs.length > BATCH ? await withDependents(store, jobs) : jobs;
+  const found = new Map<string, readonly string[]>(jobs.map((job) => [keyText(job), []]));
+  for (const job of awaited) found.delete(keyText(job));
   let total = 0;
-  for (let start = 0; start < jobs.length && total < MAX_IN_ALL; ) {
-    // Most Jobs have no dependents, so the batches grow until some are found.
-    const size = total === 0 ? Math.min(MAX_BATCH, start + BATCH) : BATCH;
-    const batch = jobs.slice(start, start + size);
-    start += size;
+  for (let i = 0; i < awaited.length && total < MAX_IN_ALL; i += BATCH) {
+    const batch = awaited.slice(i, i + BATCH);
     const edges = (await store.jobData?.dependents?.(batch, MAX_OF_ONE + 1)) ?? [];
-    const byJob = groupBy(edges, ({ namespace, afterId }) => keyText({ namespace, id: afterId }));
+    const byJob = groupBy(edges, awaitedKey);
     for (const key of batch.map(keyText)) found.set(key, byJob.get(key)?.map(({ id }) => id) ?? []);
     total += edges.length;
   }
@@ -43,6 +42,15 @@ export async function readDependents(store: Store, jobs: readonly JobKey[]): Pro
     };
   };
 }
+
+/** Few Jobs have a dependent, and one statement finds them. */
+async function withDependents(store: Store, jobs: readonly JobKey[]): Promise<readonly JobKey[]> {
+  const edges = (await store.jobData?.dependents?.(jobs, 1)) ?? [];
+  const keys = new Set(edges.map(awaitedKey));
+  return jobs.filter((job) => keys.has(keyText(job)));
+}
+
+const awaitedKey = ({ namespace, afterId }: Edge): string => keyText({ namespace, id: afterId });
 
 type Relations = Pick<JobRow, "failedDependency" | "dependents">;
 

@@ -18,6 +18,8 @@ const MAX_GROUPS = 1_000;
 /** A group is not counted further once it has this many failures, or all groups together do. */
 const MAX_IN_GROUP = 1_000;
 const MAX_IN_ALL = 3_000;
+/** The same total for a group that can be left out only together with others, found or not. */
+const MAX_IN_ALL_IF_INSEPARABLE = 10_000;
 
 /** A failed Job without its attempts, and its occurrence, or else its creation time. */
 export interface Failure {
@@ -49,7 +51,13 @@ export async function findOpenFailures(
   let total = 0;
   let after: JobRecord | undefined;
   do {
-    const filter = { only: "failed", since, after, except: [...except], isBrief: true } as const;
+    const filter = {
+      only: "failed",
+      since,
+      after,
+      except: [...except],
+      omitsAttempts: true,
+    } as const;
     const page = pageOf(await store.listJobs({ ...filter, limit: PAGE + 1 }));
     after = page.after;
     const failures = page.jobs
@@ -67,8 +75,10 @@ export async function findOpenFailures(
     const isLast = groups.size >= MAX_GROUPS;
     const unfinished = after === undefined ? [] : [...groups.values()];
     for (const group of unfinished.filter(({ storeKey }) => !except.has(storeKey))) {
-      const isFull = group.isSeparable && group.failures.size >= MAX_IN_GROUP;
-      if (!isFull && !isLast && total < MAX_IN_ALL) continue;
+      const isFull = group.isSeparable
+        ? group.failures.size >= MAX_IN_GROUP || total >= MAX_IN_ALL
+        : total >= MAX_IN_ALL_IF_INSEPARABLE;
+      if (!isFull && !isLast) continue;
       group.isComplete = false;
       except.add(group.storeKey);
     }

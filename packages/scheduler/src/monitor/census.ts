@@ -52,12 +52,12 @@ export async function takeCensus(
   return new Map(works.map((work) => [work, censusOf(work)]));
 }
 
-/** The highest limit per handler that stays within `total`. */
+/** The highest limit per handler that stays within `total`, but at least 1. */
 export function fairShare(sizes: readonly number[], total: number): number {
   let left = total;
   for (const [i, size] of sizes.toSorted((a, b) => a - b).entries()) {
     const share = Math.ceil(left / (sizes.length - i));
-    if (size > share) return share;
+    if (size > share) return Math.max(1, share);
     left -= size;
   }
   return total;

@@ -4,7 +4,7 @@ import type { GroupLoad, LimitUse } from "@mesh/views";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import type { LeasedJob, RateStarts, Scope } from "../stores/flow.ts";
-import { findStalled, findStarts, partsOf } from "../stores/optional.ts";
+import { findStalledGroups, findStarts, partsOf } from "../stores/optional.ts";
 import type { QueueEntry } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 import type { Waiting } from "./backlog.ts";
@@ -57,7 +57,7 @@ export async function readLoads(
     const groups = handlers
       .filter(({ facts }) => facts.queue.isShared === isShared)
       .flatMap(({ facts, usages }) => groupsToCheck(facts, usages));
-    found.push(await findStalled(flow, groups, isShared));
+    found.push(await findStalledGroups(flow, groups, isShared));
   }
   const stalled = groupBy(found.flat(), ({ work }) => work);
   const now = store.now();

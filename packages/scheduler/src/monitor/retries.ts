@@ -17,9 +17,17 @@ import { fairShare } from "./census.ts";
 /** How many Jobs the sample is drawn from, on either side of now. */
 const MAX_EXAMINED = 10_000;
 
+type Requeued = RequeuedCount & RetryWindow;
+
+interface Sample extends Requeued {
+  readonly records: readonly JobRecord[];
+  /** The handler's window may have more retrying Jobs. */
+  readonly isCut: boolean;
+}
+
 /**
  * The retrying Jobs of one handler or of all, by handler and error, the largest group first. It
- * reads the errors of at most `maxJobs`.
+ * groups about `maxJobs`, and at least one of each handler.
  */
 export async function readRetryGroups(
   runtime: Runtime,
@@ -30,17 +38,13 @@ export async function readRetryGroups(
   const { monitor } = partsOf(store);
   const works = only === undefined ? (await store.waitingWorks()).map(({ work }) => work) : [only];
   const found = (await countRequeued(monitor, works)).filter(({ count }) => count > 0);
-  const limit = fairShare(
-    found.map(({ count }) => count),
-    maxJobs,
-  );
-  const records = found.length === 0 ? [] : ((await monitor.listRetries?.(found, limit)) ?? []);
-  await runtime.redactor?.prepare(records);
-  const byHandler = groupBy(records, ({ work }) => work);
-  const groups = found.flatMap(({ work, count, window }): readonly RetryGroup[] => {
-    const own = byHandler.get(work) ?? [];
-    const countIsExact = (count <= limit || own.length < limit) && count < window;
-    return groupsOf(runtime, own).map((group) => ({ work, ...group, countIsExact }));
+  const samples = await readSamples(monitor, found, maxJobs);
+  await runtime.redactor?.prepare(samples.flatMap(({ records }) => records));
+  const groups = samples.flatMap(({ work, count, window, records, isCut }) => {
+    const countIsExact = !isCut && count < window;
+    return groupsOf(runtime, records).map(
+      (group): RetryGroup => ({ work, ...group, countIsExact }),
+    );
   });
   groups.sort((a, b) => b.count - a.count || (a.work + a.error < b.work + b.error ? -1 : 1));
   return {
@@ -53,7 +57,7 @@ export async function readRetryGroups(
 async function countRequeued(
   monitor: MonitorStore,
   works: readonly string[],
-): Promise<readonly (RequeuedCount & RetryWindow)[]> {
+): Promise<readonly Requeued[]> {
   if (works.length === 0) return [];
   const window = Math.ceil(MAX_EXAMINED / works.length);
   const rows = (await monitor.countRequeued?.(works, window)) ?? [];
@@ -63,6 +67,30 @@ async function countRequeued(
   if (large.length > works.length / 2) return counts;
   const small = counts.filter(({ count }) => count < window);
   return [...small, ...(await countRequeued(monitor, large))];
+}
+
+/** The counts include snoozed Jobs, so a second read hands out the shares that were not used. */
+async function readSamples(
+  monitor: MonitorStore,
+  handlers: readonly Requeued[],
+  maxJobs: number,
+): Promise<readonly Sample[]> {
+  const read = async (some: readonly Requeued[], limit: number): Promise<readonly Sample[]> => {
+    const all = some.length === 0 ? [] : ((await monitor.listRetries?.(some, limit)) ?? []);
+    const byHandler = groupBy(all, ({ work }) => work);
+    return some.map(({ work, count, window }) => {
+      const records = byHandler.get(work) ?? [];
+      return { work, count, window, records, isCut: records.length >= limit && count > limit };
+    });
+  };
+  const counts = handlers.map(({ count }) => count);
+  const share = fairShare(counts, maxJobs);
+  const first = await read(handlers, share);
+  const needs = first.map(({ count, records, isCut }) => (isCut ? count : records.length));
+  const larger = fairShare(needs, maxJobs);
+  if (larger <= share) return first;
+  const cut = first.filter(({ isCut }) => isCut);
+  return [...first.filter(({ isCut }) => !isCut), ...(await read(cut, larger))];
 }
 
 function groupsOf(

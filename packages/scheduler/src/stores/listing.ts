@@ -15,8 +15,8 @@ export interface JobFilter {
   readonly after?: Pick<JobRecord, "createdAt" | "id"> | undefined;
   /** The store may omit Jobs with one of these schedule uids or, without one, `namespace work`. */
   readonly except?: readonly string[] | undefined;
-  /** The store may omit all fields that tell how a Job has run, except its status. */
-  readonly isBrief?: boolean | undefined;
+  /** The store may omit each Job's history, result, worker and times other than its creation. */
+  readonly omitsAttempts?: boolean | undefined;
   readonly limit: number;
 }
 

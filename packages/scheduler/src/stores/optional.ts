@@ -172,7 +172,7 @@ export async function findStarts(
 }
 
 /** Those of the groups whose first waiting Job is not due. `work` is the name of a queue. */
-export async function findStalled(
+export async function findStalledGroups(
   flow: FlowStore,
   groups: readonly Scope[],
   isShared: boolean,

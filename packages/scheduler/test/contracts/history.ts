@@ -6,6 +6,7 @@ import {
   type JobContext,
   type Store,
 } from "../../src/index.ts";
+import { findOpenFailures } from "../../src/inspect/open-failures.ts";
 import type { StoreAt } from "./flow.ts";
 
 const START = Date.UTC(2026, 9, 23);
@@ -24,6 +25,7 @@ function setUp(storeAt: StoreAt) {
   const each = { name: "s", everySeconds: 1, missed: "All", jobTemplate: { work: "a" } } as const;
   return {
     scheduler,
+    store,
     state,
     each,
     apply: (fields: Partial<CronJobInput>) => scheduler.apply({ ...each, ...fields }),
@@ -162,6 +164,21 @@ export function manyFailuresContract(name: string, storeAt: StoreAt): void {
       await runAt(2);
       expect(await attention()).toEqual(["default/a 1000+", "default/b 1", "other/a 1"]);
       expect(state.reads).toBeLessThan(10);
+    });
+
+    it("stops counting at 3000 failures, but not if that would hide another label", async () => {
+      const { scheduler, store, runAt, attention, state } = setUp(storeAt);
+      state.fails = () => true;
+      await scheduler.enqueue({ work: "a", input: "old" }, { namespace: "n0" });
+      await runAt(1);
+      for (const i of [0, 1, 2, 3]) {
+        const jobs = times(800, () => ({ work: "a" as const, input: "new" }));
+        await scheduler.enqueueMany(jobs, { namespace: `n${i}` });
+        await runAt(2 + i);
+      }
+      expect(await attention()).toEqual(["n0/a 600+", "n1/a 800+", "n2/a 800+", "n3/a 800+"]);
+      const groups = await findOpenFailures(store, START, ({ spec }) => JSON.parse(spec).input);
+      expect(groups.map(({ failures }) => failures.size)).toEqual([800, 800, 800, 800, 1]);
     });
 
     it("reads past the failures of a schedule that has succeeded since", async () => {

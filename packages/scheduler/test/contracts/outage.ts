@@ -92,8 +92,8 @@ function retries(make: MakeStore): void {
     await enqueue(3, () => retrying("mail", "down"));
     await scheduler.runDue();
     const groups = async (maxJobs: string) => (await get("queue/retries", { maxJobs })).groups;
-    expect(await groups("8")).toMatchObject([{ work: "mail", count: 3, countIsExact: true }]);
-    expect(await groups("4")).toMatchObject([{ work: "mail", count: 2, countIsExact: false }]);
+    expect(await groups("4")).toMatchObject([{ work: "mail", count: 3, countIsExact: true }]);
+    expect(await groups("2")).toMatchObject([{ work: "mail", count: 2, countIsExact: false }]);
     for (const path of ["queue/retries", "queue/failures"]) {
       for (const maxJobs of ["0", "1501", "many"]) {
         const response = await send("GET", path, { maxJobs });
@@ -103,6 +103,14 @@ function retries(make: MakeStore): void {
         ]);
       }
     }
+  });
+
+  it("show every handler, however small maxJobs is", async () => {
+    const work = { a: failWith, b: failWith, c: failWith };
+    const { scheduler, enqueue, get } = await serviceOn(make, { work });
+    await enqueue(3, (i) => retrying("abc"[i] as string, "down"));
+    await scheduler.runDue();
+    expect((await get("queue/retries", { maxJobs: "1" })).groups).toHaveLength(3);
   });
 
   it("are grouped and selected by their redacted error", async () => {
@@ -195,6 +203,29 @@ function relations(make: MakeStore): void {
     await connect({ work: { mail() {} } }).runDue();
     expect(await get("attention")).toMatchObject([{ dependents: { ids: ["report"] } }]);
     await scheduler.cancel("report");
+    expect(await get("attention")).toEqual([]);
+  });
+
+  it("finds the dependents of the oldest among many failed Jobs", async () => {
+    const { scheduler, enqueue, get } = await serviceOn(make, { work: WORK });
+    await enqueue(150, (i) => failing(`mail-${1000 + i}`));
+    await enqueue(2, (i) => ({ work: "report", id: `report-${i}`, after: ["mail-1000"] }));
+    await scheduler.runDue();
+    const dependents = { count: 2, countIsExact: true, ids: ["report-0", "report-1"] };
+    expect(await get("attention")).toMatchObject([{ count: 150, dependents }]);
+  });
+
+  it("leaves a failure out of Needs attention if it is deleted between two reads", async () => {
+    const { scheduler, store, get } = await serviceOn(make, { work: WORK });
+    await scheduler.enqueue(failing("invoice"));
+    await scheduler.runDue();
+    const { listJobs } = store;
+    const listThenDelete: typeof listJobs = async (filter) => {
+      const jobs = await listJobs(filter);
+      await scheduler.delete("invoice");
+      return jobs;
+    };
+    Object.assign(store, { listJobs: listThenDelete });
     expect(await get("attention")).toEqual([]);
   });
 

@@ -2,28 +2,27 @@ import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { cached, clearCache } from "../../src/inspect/cache.ts";
 import type { Runtime } from "../../src/runtime/context.ts";
 
-let now = 0;
-beforeEach(() => void vi.spyOn(performance, "now").mockImplementation(() => now));
-afterEach(() => void vi.restoreAllMocks());
+beforeEach(() => void vi.useFakeTimers({ toFake: ["performance"] }));
+afterEach(() => void vi.useRealTimers());
 
 /** Sends these queries each second for ten minutes. Returns how often each one ran. */
 async function poll(durationsMs: readonly number[], isTogether = false): Promise<number[]> {
   const runtime = {} as Runtime;
   const runs = durationsMs.map(() => 0);
+  const startedAt = performance.now();
   for (let second = 0; second < 600; second += 1) {
-    now = Math.max(now, second * 1000);
+    vi.advanceTimersByTime(Math.max(0, startedAt + second * 1000 - performance.now()));
     const sent = [];
     for (const [i, ms] of durationsMs.entries()) {
       const result = cached(runtime, `${i}`, async () => {
         runs[i] = (runs[i] ?? 0) + 1;
         await Promise.resolve();
-        now += ms;
+        vi.advanceTimersByTime(ms);
       });
       sent.push(isTogether ? result : await result);
     }
     await Promise.all(sent);
   }
-  now = 0;
   return runs;
 }
 
@@ -37,6 +36,25 @@ it.each([
   const share = all.reduce((sum, ms, i) => sum + ms * (runs[i] ?? 0), 0) / 600_000;
   expect(share).toBeLessThan(0.0205);
   expect(share).toBeGreaterThan(0.012);
+});
+
+it("a long query is charged in full when a short one overlaps its end", async () => {
+  const runtime = {} as Runtime;
+  let runs = 0;
+  const long = () =>
+    cached(runtime, "long", async () => {
+      runs += 1;
+      await Promise.resolve();
+      vi.advanceTimersByTime(149);
+      await cached(runtime, "short", async () => vi.advanceTimersByTime(1));
+    });
+  await long();
+  vi.advanceTimersByTime(7_499);
+  await long();
+  expect(runs).toBe(1);
+  vi.advanceTimersByTime(1);
+  await long();
+  expect(runs).toBe(2);
 });
 
 it("fast queries run each time", async () => {
@@ -53,7 +71,7 @@ it("keeps no error, and nothing after a change", async () => {
   const runtime = {} as Runtime;
   const read = (value: string) =>
     cached(runtime, "key", async () => {
-      now += 100;
+      vi.advanceTimersByTime(100);
       if (value === "error") throw new Error(value);
       return value;
     });

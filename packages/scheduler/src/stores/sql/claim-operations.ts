@@ -61,7 +61,7 @@ export function claimOperations(
       select<RateStarts>(send, sql.starts, [groupRows(keys), work, after, through]),
     async stalledGroups(work, keys) {
       const groups = keys.map((groupKey) => ({ work, groupKey }));
-      return (await findStalledGroups(send, sql, groups, now())).map(({ groupKey }) => groupKey);
+      return (await selectStalledGroups(send, sql, groups, now())).map(({ groupKey }) => groupKey);
     },
     async claim(request) {
       const taken = await takeOperation(send, sql)({ ...request, now: now(), expiredBy: now() });
@@ -82,7 +82,7 @@ export function claimOperations(
 }
 
 /** Those of the groups whose first waiting Job in enqueue order is not due. */
-export const findStalledGroups = (
+export const selectStalledGroups = (
   send: Run,
   sql: ClaimStatements,
   groups: readonly Scope[],

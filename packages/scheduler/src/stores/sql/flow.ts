@@ -21,7 +21,7 @@ import {
   withOverride,
 } from "../queue-directory.ts";
 import { fields, insert, recordOf, select } from "./builder.ts";
-import { claimOperations, findStalledGroups } from "./claim-operations.ts";
+import { claimOperations, selectStalledGroups } from "./claim-operations.ts";
 import { claimStatements, GROUP } from "./claim-statements.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { flowStatements, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements.ts";
@@ -86,7 +86,7 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
     starts: async (work) => (await startsOfQueues([work])).map(({ work: _, ...starts }) => starts),
     startsOfQueues,
     stalledGroups: (groups, isShared) =>
-      findStalledGroups(run, ofClaims[isShared ? "shared" : "single"], groups, now()),
+      selectStalledGroups(run, ofClaims[isShared ? "shared" : "single"], groups, now()),
     leases: () => select<LeasedJob>(run, sql.leases, []),
     workers: async () =>
       (await run(sql.workers, [now()])).map(

@@ -13,8 +13,8 @@ export const JOB_COLUMNS = `
   j.created_at, j.due_at, j.wake_at, j.worker, j.claimed_at, j.ended_at,
   j.lease_expires_at, j.remote_state, j.reserved_until, j.result`;
 
-/** The same without the columns that tell how a Job has run, except its status. */
-export const BRIEF_JOB_COLUMNS = `
+/** The select list for `JobFilter.omitsAttempts`. */
+export const COLUMNS_WITHOUT_ATTEMPTS = `
   j.namespace, j.id, j.version, j.work, j.status, j.spec, j.run, j.schedule_uid, j.created_at`;
 
 /** The condition for a Job on a local or a remote worker. */

@@ -3,7 +3,7 @@ import type { Statement } from "../database.ts";
 import type { JobFilter, JobPosition, JobScan, ManageStore, StatusCount } from "../listing.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { BRIEF_JOB_COLUMNS, JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { COLUMNS_WITHOUT_ATTEMPTS, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 import { where } from "./lists.ts";
 
 /** No index covers a search, so one scan reads the text of at most this many Jobs. */
@@ -57,7 +57,7 @@ const tightest = (pick: typeof Math.min, a?: number, b?: number): number | undef
 
 /** The statement of `Store.listJobs`, which can also select claimed Jobs or omit failure groups. */
 export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
-  const { namespace, only, since, after, except = [], isBrief, limit } = filter;
+  const { namespace, only, since, after, except = [], omitsAttempts, limit } = filter;
   const jobs = dialect.table("jobs");
   // Each part has an index, and the limit keeps planners from reading by creation time instead.
   const claimed = `(select * from ${jobs} where lease_expires_at is not null
@@ -73,7 +73,7 @@ export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
     ],
   ]);
   const index = only === "failed" ? dialect.indexedBy("jobs_failed") : "";
-  const columns = isBrief ? BRIEF_JOB_COLUMNS : JOB_COLUMNS;
+  const columns = omitsAttempts ? COLUMNS_WITHOUT_ATTEMPTS : JOB_COLUMNS;
   const text = `select ${columns} from ${only === "active" ? claimed : jobs} j ${index}
         ${query.text}
         order by created_at desc, id desc limit $${query.values.length + 1}`;

@@ -16,9 +16,9 @@ import { turns } from "./migrations/011-turns.ts";
 import { sharedQueues } from "./migrations/012-shared-queues.ts";
 import {
   COUNT_TRIGGERS,
-  countsAndErrors,
+  countsAndRequeued,
   START_COUNTING,
-} from "./migrations/013-counts-and-errors.ts";
+} from "./migrations/013-counts-and-requeued.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 
 /** Append only: a released migration never changes. */
@@ -35,7 +35,7 @@ const MIGRATIONS: readonly Migration[] = [
   deadlines,
   turns,
   sharedQueues,
-  countsAndErrors,
+  countsAndRequeued,
 ];
 
 const STEPS_TABLE = "mesh_steps";
@@ -127,15 +127,11 @@ function restoreIndexes(database: SqliteDatabase, file: string): void {
   }
 }
 
-const HAS_WRONG_COUNTS = `select 1
-  where exists (select 1 from mesh_jobs) <> exists (select 1 from mesh_job_counts)`;
-
-/** Counts the Jobs again if a trigger was dropped, or only one of the two tables was emptied. */
+/** Counts the Jobs again if a trigger was dropped, alone or with its table. */
 function restoreCounts(database: SqliteDatabase): void {
   const triggers = query(database, "select name from sqlite_master where type = 'trigger'");
   const existing = new Set(triggers.map(({ name }) => name));
-  const hasTriggers = Object.keys(COUNT_TRIGGERS).every((name) => existing.has(name));
-  if (hasTriggers && query(database, HAS_WRONG_COUNTS).length === 0) return;
+  if (Object.keys(COUNT_TRIGGERS).every((name) => existing.has(name))) return;
   for (const statement of START_COUNTING) database.exec(statement);
 }
 

@@ -28,7 +28,8 @@ const RETURNING = /\breturning [\w., ]+$/;
 const UPDATE_FROM = /^(update .*) from \(select 1\) i\s+where /s;
 /**
  * For a table with triggers, SQLite copies each page that a statement changes, in case it has to
- * undo it. `or fail` saves that, and the write of a single Job fails before it has changed a page.
+ * undo it. `or fail` saves that. The write of a single Job fails before it has changed a page, and
+ * a batch that fails is rolled back with its transaction or savepoint.
  */
 const JOB_WRITE = /^(update|insert)(?= (into )?mesh_jobs\b)/;
 /** An insert that cannot skip a row and returns nothing. */

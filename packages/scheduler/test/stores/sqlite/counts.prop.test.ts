@@ -26,6 +26,9 @@ const write = fc.oneof(
     .tuple(assignments, condition)
     .map(([set, where]) => `update mesh_jobs set ${["version = 2", ...set]} where ${where}`),
   condition.map((where) => `delete from mesh_jobs where ${where}`),
+  fc
+    .constantFrom("true", "work = 'a'")
+    .map((where) => `delete from mesh_job_counts where ${where}`),
 );
 
 it("the stored counts equal a count of the rows after any writes", () => {
@@ -57,7 +60,7 @@ it.each([
   expect((await scheduler.counts()).a?.pending).toBe(1);
 });
 
-it.each(["drop trigger mesh_count_insert", "delete from mesh_job_counts"])(
+it.each(["drop trigger mesh_count_insert", "drop table mesh_job_counts"])(
   "Jobs are counted again when the store opens after: %s",
   async (damage) => {
     const file = newFile();

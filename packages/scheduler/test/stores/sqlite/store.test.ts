@@ -142,3 +142,16 @@ it("the store opens, waits for a lock and closes under fake timers", async () =>
   expect(await store.pause()).toBeUndefined();
   await store.close();
 });
+
+it("a batch of new Jobs that fails in the middle stores none of them", async () => {
+  const file = newFile();
+  const { scheduler, enqueue } = schedulerOn(sqliteStore(file));
+  await enqueue("first");
+  connectionTo(file).exec(`create trigger refuse before insert on mesh_jobs
+    when json_extract(new.spec, '$.input') = 20 begin select raise(fail, 'refused'); end`);
+  const jobs = Array.from({ length: 40 }, (_, input) => ({ work: "a" as const, input }));
+  await expect(scheduler.enqueueMany(jobs)).rejects.toThrow("refused");
+  expect((await scheduler.jobs()).items).toHaveLength(1);
+  await scheduler.enqueueMany(jobs.slice(21));
+  expect((await scheduler.counts()).a?.pending).toBe(20);
+});

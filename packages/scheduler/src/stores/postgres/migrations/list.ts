@@ -11,7 +11,7 @@ import { rollups } from "./009-rollups.ts";
 import { deadlines } from "./010-deadlines.ts";
 import { turns } from "./011-turns.ts";
 import { sharedQueues } from "./012-shared-queues.ts";
-import { retries } from "./013-retries.ts";
+import { requeued } from "./013-requeued.ts";
 import type { PostgresMigrations } from "./script.ts";
 
 /** Append only: a released migration never changes. Each is given the quoted schema name. */
@@ -28,7 +28,7 @@ const MIGRATIONS = [
   deadlines,
   turns,
   sharedQueues,
-  retries,
+  requeued,
 ];
 
 /** The migrations of the scheduler's tables in `schema`. */

@@ -1,7 +1,7 @@
 import type { PostgresMigration } from "./script.ts";
 
 /** Indexes the Jobs that are queued again. One that succeeds at its first attempt has no entry. */
-export const retries = (schema: string): PostgresMigration => ({
+export const requeued = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "has_jobs_requeued",
   locks: ["jobs"],

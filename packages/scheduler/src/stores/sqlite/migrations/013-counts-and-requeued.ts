@@ -31,6 +31,18 @@ const CHANGE_STATUS = `update mesh_job_counts
       cancelled = cancelled + (new.status = 'cancelled') - (old.status = 'cancelled')
     where ${OLD_KEY};`;
 
+const countWhere = (condition: string): string => `insert into mesh_job_counts
+    select namespace, work,
+      sum(count * ${isUnfinished("j")}),
+      sum(count * (status = 'succeeded')),
+      sum(count * (status = 'failed')),
+      sum(count * (status = 'cancelled'))
+    from (
+      select status, work, namespace, count(*) as count from mesh_jobs
+      where status in ('pending', 'running', 'succeeded', 'failed', 'cancelled') and ${condition}
+      group by 1, 2, 3) j
+    group by namespace, work`;
+
 /** The definitions by name. */
 export const COUNT_TRIGGERS: Readonly<Record<string, string>> = {
   mesh_count_insert: `after insert on mesh_jobs begin ${ADD_NEW} end`,
@@ -43,36 +55,31 @@ export const COUNT_TRIGGERS: Readonly<Record<string, string>> = {
   mesh_count_move: `after update of namespace, work on mesh_jobs
     when not ${HAS_SAME_KEY}
     begin ${SUBTRACT_OLD} ${ADD_NEW} end`,
+  // A test helper may empty this table before the Jobs, or leave them.
+  mesh_count_again: `after delete on mesh_job_counts
+    when max(old.unfinished, old.succeeded, old.failed, old.cancelled) > 0
+    begin ${countWhere(OLD_KEY)}; end`,
 };
 
-/** Counts the stored Jobs and creates the triggers. These statements can be repeated. */
+/** Creates the table, its rows and the triggers. These statements can be repeated. */
 export const START_COUNTING: readonly string[] = [
-  "delete from mesh_job_counts",
-  `insert into mesh_job_counts
-    select namespace, work,
-      sum(count * ${isUnfinished("j")}),
-      sum(count * (status = 'succeeded')),
-      sum(count * (status = 'failed')),
-      sum(count * (status = 'cancelled'))
-    from (select status, work, namespace, count(*) as count from mesh_jobs group by 1, 2, 3) j
-    group by namespace, work`,
-  ...Object.entries(COUNT_TRIGGERS).flatMap(([name, definition]) => [
-    `drop trigger if exists ${name}`,
-    `create trigger ${name} ${definition}`,
-  ]),
+  ...Object.keys(COUNT_TRIGGERS).map((name) => `drop trigger if exists ${name}`),
+  "drop table if exists mesh_job_counts",
+  `create table mesh_job_counts (
+    namespace text not null,
+    work text not null,
+    unfinished int not null,
+    succeeded int not null,
+    failed int not null,
+    cancelled int not null,
+    primary key (namespace, work)) without rowid`,
+  countWhere("true"),
+  ...Object.entries(COUNT_TRIGGERS).map(([name, body]) => `create trigger ${name} ${body}`),
 ];
 
-/** Keeps the number of Jobs of each handler and namespace, and indexes those with errors. */
-export const countsAndErrors: Migration = {
+/** Counts the Jobs of each handler and namespace, and indexes requeued and failed ones. */
+export const countsAndRequeued: Migration = {
   statements: [
-    `create table mesh_job_counts (
-      namespace text not null,
-      work text not null,
-      unfinished int not null,
-      succeeded int not null,
-      failed int not null,
-      cancelled int not null,
-      primary key (namespace, work)) without rowid`,
     ...START_COUNTING,
     // The Jobs that are queued again. One that succeeds at its first attempt has no entry.
     `create index mesh_jobs_requeued on mesh_jobs (work, due_at)
