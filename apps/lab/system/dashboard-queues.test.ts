@@ -24,7 +24,8 @@ inChromium("queues in the dashboard", () => {
     await waitForText(page, "In the code: 4 in total, 2 starts in 1h.");
     await expectUsableInEveryLook(page);
     await link(page.getByRole("navigation", { name: "Breadcrumb" }), "Overview").click();
-    await waitForText(page, "3 at queue media's rate limit");
+    const cause = link(page.getByRole("region", { name: "Backlog" }), /3 at queue media's rate/);
+    expect(await cause.getAttribute("href")).toMatch(/work=(thumbnail|transcode)/);
     const marked = page.getByRole("row").filter({ hasText: /queue media.*override/ });
     expect(await marked.count()).toBe(2);
     await link(marked, "transcode").click();

@@ -110,6 +110,8 @@ export interface BacklogCause {
   readonly count: number;
   /** Set if all of these Jobs have one handler. */
   readonly work?: string | undefined;
+  /** Otherwise the handler that has the most of them. */
+  readonly mainWork?: string | undefined;
   /** Set if the cause lies in one group. */
   readonly group?: GroupName | undefined;
   /** Such as "11,900 at group acme's limit". */

@@ -54,7 +54,8 @@ export function FailureGroups(props: Props) {
       {groups.length === 0 && searchedBackTo === undefined && <p>No failed Jobs.</p>}
       {searchedBackTo !== undefined && (
         <p>
-          Only Jobs created since <Time at={searchedBackTo} /> are counted.
+          Only the newest failures are counted, back to Jobs created at <Time at={searchedBackTo} />
+          .
         </p>
       )}
     </GroupList>

@@ -35,7 +35,11 @@ export function RetryGroups(props: {
         rows={value.groups.map((group) => (
           <Group key={`${group.work} ${group.error}`} group={group} />
         ))}
-      />
+      >
+        {value.groups.some(({ countIsExact }) => !countIsExact) && (
+          <p>A count with + is from a sample, so more Jobs may have that error.</p>
+        )}
+      </GroupList>
     </section>
   );
 }

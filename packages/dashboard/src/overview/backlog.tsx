@@ -14,9 +14,19 @@ function waitingOf({ reason, group }: BacklogCause): string | undefined {
   return OWN_REASONS.includes(reason) ? reason : "due";
 }
 
-/** The queued Jobs of a cause. The filter cannot tell apart the causes that hold back due Jobs. */
-export const causeLink = (cause: BacklogCause, work = cause.work): string =>
-  to.jobList({ status: "pending", work, ...groupFilter(cause.group), waiting: waitingOf(cause) });
+/** These hold back the Jobs of some handlers only. */
+const HANDLER_REASONS = ["globalLimit", "groupLimit", "rateLimit", "paused", "noWorker"];
+
+/**
+ * The queued Jobs of a cause. The filter takes one handler, and cannot tell apart the causes that
+ * hold back due Jobs. So a cause of several handlers leads to its main one, not to all due Jobs.
+ */
+export function causeLink(cause: BacklogCause, only = cause.work): string {
+  const isOfHandlers = cause.group === undefined && HANDLER_REASONS.includes(cause.reason);
+  const work = only ?? (isOfHandlers ? cause.mainWork : undefined);
+  const group = groupFilter(cause.group);
+  return to.jobList({ status: "pending", work, ...group, waiting: waitingOf(cause) });
+}
 
 /** Why the queued Jobs wait, in one line over a bar of each cause's share. */
 export function BacklogCard(props: {

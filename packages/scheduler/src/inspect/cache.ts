@@ -1,7 +1,7 @@
 import type { Runtime } from "../runtime/context.ts";
 
-// The queries of a runtime share one budget: a result is reused until its query and the earlier ones
-// have taken 2% of the time. So more dashboards, or more queries in a view, cost a service no more.
+// The queries of a runtime share one budget: a result is reused until its query and the earlier
+// ones have taken 2% of the time. So more dashboards, or more queries in a view, cost no more.
 
 const FACTOR = 50;
 /** A dashboard must not lag by more than this, even if it then exceeds the budget. */

@@ -18,16 +18,43 @@ export interface Waiting extends Scope {
 const NAMED_SHARE = 0.2;
 const CAUSES_IN_SUMMARY = 4;
 
-/** `named` takes the handler, queue or group in which the cause lies. */
-const PHRASES: Readonly<
-  Record<Waiting["reason"], { readonly plain: string; readonly named?: (name: string) => string }>
-> = {
-  groupLimit: { plain: "at their group's limit", named: (name) => `at ${name}'s limit` },
-  globalLimit: { plain: "at their handler's limit", named: (name) => `at ${name}'s limit` },
-  rateLimit: { plain: "at a rate limit", named: (name) => `at ${name}'s rate limit` },
-  paused: { plain: "paused", named: (name) => `paused in ${name}` },
-  ordered: { plain: "behind earlier Jobs", named: (name) => `behind earlier Jobs of ${name}` },
-  noWorker: { plain: "with no worker", named: (name) => `with no worker for ${name}` },
+type Phrases =
+  | { readonly plain: string; readonly named?: undefined }
+  | {
+      readonly plain: string;
+      /** Takes the handler, queue or group in which the cause lies. */
+      readonly named: (name: string) => string;
+      /** For the Jobs that are left beside the named ones. */
+      readonly others: string;
+    };
+
+const PHRASES: Readonly<Record<Waiting["reason"], Phrases>> = {
+  groupLimit: {
+    plain: "at their group's limit",
+    named: (name) => `at ${name}'s limit`,
+    others: "at other groups' limits",
+  },
+  globalLimit: {
+    plain: "at their handler's limit",
+    named: (name) => `at ${name}'s limit`,
+    others: "at other handlers' limits",
+  },
+  rateLimit: {
+    plain: "at a rate limit",
+    named: (name) => `at ${name}'s rate limit`,
+    others: "at other rate limits",
+  },
+  paused: { plain: "paused", named: (name) => `paused in ${name}`, others: "paused elsewhere" },
+  ordered: {
+    plain: "behind earlier Jobs",
+    named: (name) => `behind earlier Jobs of ${name}`,
+    others: "behind earlier Jobs of other groups",
+  },
+  noWorker: {
+    plain: "with no worker",
+    named: (name) => `with no worker for ${name}`,
+    others: "with no worker for other handlers",
+  },
   workersBusy: { plain: "waiting for a worker slot" },
   backoff: { plain: "in backoff" },
   delayed: { plain: "delayed" },
@@ -63,8 +90,9 @@ export function backlogOf(waiting: readonly Waiting[]): Backlog {
 function causesOf(sameReason: readonly Waiting[]): readonly BacklogCause[] {
   const { reason, hasFailedDependency } = sameReason[0] as Waiting;
   if (hasFailedDependency) return [causeOf(sameReason, "blocked by a failed Job")];
-  const { plain, named } = PHRASES[reason];
-  if (named === undefined) return [causeOf(sameReason, plain)];
+  const phrases = PHRASES[reason];
+  if (phrases.named === undefined) return [causeOf(sameReason, phrases.plain)];
+  const { plain, named, others } = phrases;
   const least = NAMED_SHARE * sumOf(sameReason, countOf);
   const causes: BacklogCause[] = [];
   const unnamed: Waiting[][] = [];
@@ -80,7 +108,8 @@ function causesOf(sameReason: readonly Waiting[]): readonly BacklogCause[] {
     const whole = queue === undefined ? work : `queue ${queue}`;
     causes.push({ ...causeOf(own, named(group ? `group ${prefix}${group.name}` : whole)), group });
   }
-  return unnamed.length === 0 ? causes : [...causes, causeOf(unnamed.flat(), plain)];
+  if (unnamed.length === 0) return causes;
+  return [...causes, causeOf(unnamed.flat(), causes.length === 0 ? plain : others)];
 }
 
 function causeOf(waiting: readonly Waiting[], phrase: string): BacklogCause {
@@ -91,12 +120,18 @@ function causeOf(waiting: readonly Waiting[], phrase: string): BacklogCause {
   const amount = waiting.some(({ isEstimate }) => isEstimate)
     ? `about ${formatCount(count - (count % unit))}`
     : formatCount(count);
-  return {
-    reason,
-    count,
-    work: waiting.every((one) => one.work === work) ? work : undefined,
-    text: `${amount} ${phrase}`,
-  };
+  const handler = waiting.every((one) => one.work === work)
+    ? { work }
+    : { mainWork: mainHandlerOf(waiting) };
+  return { reason, count, ...handler, text: `${amount} ${phrase}` };
+}
+
+function mainHandlerOf(waiting: readonly Waiting[]): string {
+  const totals = Array.from(
+    groupBy(waiting, ({ work }) => work),
+    ([work, own]) => ({ work, count: sumOf(own, countOf) }),
+  );
+  return totals.reduce((a, b) => (b.count > a.count ? b : a)).work;
 }
 
 const countOf = ({ count }: { readonly count: number }): number => count;
