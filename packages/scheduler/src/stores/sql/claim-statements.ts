@@ -41,10 +41,10 @@ export interface QueueSql {
 }
 
 export function queueSql(dialect: SqlDialect): Readonly<Record<"single" | "shared", QueueSql>> {
-  const { table, address, indexedBy, jsonValues } = dialect;
-  const scanOf = (work: string, { index, where, order, limit }: Scan): string =>
+  const { table, address, among, firstOfEach, indexedBy, jsonValues } = dialect;
+  const scanOf = (isOfWork: string, { index, where, order, limit }: Scan): string =>
     `from ${table("jobs")} c ${index ? indexedBy(index) : ""}
-      where c.work = ${work} and ${where}
+      where c.work ${isOfWork} and ${where}
       order by ${order} limit ${limit}`;
   const members = (queue: string, works?: string): string => {
     const isListed = works ? `h.work in (select value from ${jsonValues(works)})` : "true";
@@ -55,20 +55,20 @@ export function queueSql(dialect: SqlDialect): Readonly<Record<"single" | "share
     single: {
       has: (column, queue) => `${column} = ${queue}`,
       least: (queue, query) => `(${query(queue)})`,
-      first: (scan) => scanOf(scan.queue, scan),
+      first: (scan) => scanOf(`= ${scan.queue}`, scan),
     },
     shared: {
       has: (column, queue) => `${column} in (${members(queue)})`,
       least: (queue, query, works) =>
         `(select min((${query("member.name")})) from (${members(queue, works)}) member)`,
-      first: (scan) => `from ${table("jobs")} c
-        where c.${address} ${dialect.among(
-          dialect.firstOfEach(
-            `(${members(scan.queue, scan.works)}) member`,
-            `select c.${address} ${scanOf("member.name", scan)}`,
-          ),
-        )}
-        order by ${scan.order} limit ${scan.limit}`,
+      first(scan) {
+        const handlers = `(${members(scan.queue, scan.works)})`;
+        if (firstOfEach === undefined) return scanOf(`in ${handlers}`, scan);
+        const ofMember = `select c.${address} ${scanOf("= member.name", scan)}`;
+        return `from ${table("jobs")} c
+          where c.${address} ${among(firstOfEach(`${handlers} member`, ofMember))}
+          order by ${scan.order} limit ${scan.limit}`;
+      },
     },
   };
 }

@@ -40,8 +40,11 @@ export interface SqlDialect extends Dialect {
   jsonValues(parameter: string): string;
   /** The rows of `query` for each row `i` of the first parameter. It needs an alias. */
   forEachRow(columns: Columns, query: string): string;
-  /** The addresses of the Jobs that `query` finds for each row of `source`. */
-  firstOfEach(source: string, query: string): string;
+  /**
+   * The addresses of the Jobs that `query` finds for each row of `source`. Absent where a query
+   * with `in`, an order and a limit leaves each value's index range once it has enough rows.
+   */
+  readonly firstOfEach?: (source: string, query: string) => string;
   readonly insertion: Insertion;
   readonly listing: Listing;
   readonly census: CensusSql;

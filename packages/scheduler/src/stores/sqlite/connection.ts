@@ -43,7 +43,12 @@ export interface Connection {
   close(): void;
 }
 
-/** Four times the size at which SQLite copies the log into the database by itself. */
+/**
+ * SQLite copies the log into the database at this length, which is about 12 MB. Commits keep
+ * changing the same index pages, so three times its default copies far fewer of them.
+ */
+const CHECKPOINT_PAGES = 3_000;
+/** A log beyond this size has missed its checkpoints. */
 const MAX_LOG_BYTES = 16 * 2 ** 20;
 /** Changes to a file within this time may get the same timestamp. */
 const TIMESTAMP_STEP_MS = 20;
@@ -54,7 +59,8 @@ export function connect(Driver: SqliteDriver, path: string): Connection {
   try {
     // SQLite's own wait for a lock would block the event loop.
     database.exec(`pragma busy_timeout = 0; pragma journal_mode = wal;
-      pragma synchronous = full; pragma cache_size = -16000; pragma schema_version`);
+      pragma synchronous = full; pragma cache_size = -16000;
+      pragma wal_autocheckpoint = ${CHECKPOINT_PAGES}; pragma schema_version`);
     // It is empty for a database in memory.
     const file = String(query(database, "pragma database_list")[0]?.file);
     if (file !== "") {

@@ -92,8 +92,6 @@ export const SQLITE_DIALECT: SqlDialect = {
   among: (query) => `in (${query})`,
   jsonValues: (parameter) => `json_each(${parameter})`,
   forEachRow: (_, query) => `(${query})`,
-  firstOfEach: (source, query) =>
-    `select found.rowid from ${source} cross join mesh_jobs found on found.rowid in (${query})`,
   insertion: {
     seq: "",
     batch: ONE_ROW,

@@ -7,6 +7,7 @@ import { flowStatements } from "../../../src/stores/sql/flow-statements.ts";
 import { jobStatements } from "../../../src/stores/sql/job-statements.ts";
 import { listStatements } from "../../../src/stores/sql/lists.ts";
 import { NEXT_GROUPS, turnStatements } from "../../../src/stores/sqlite/exchange.ts";
+import { prepare } from "../../../src/stores/sqlite/statement.ts";
 
 const dialect = sqliteStore(":memory:").database as SqlDatabase;
 const ofJobs = jobStatements(dialect);
@@ -75,4 +76,36 @@ it.each([
   const plan = planOf(statements[name]);
   expect(plan).toContain(expected);
   expect(plan).not.toMatch(/SCAN mesh_|TEMP B-TREE/);
+});
+
+it.each([
+  ["claimByPriority", "sorted", "g"],
+  ["claimInOrder", "sorted", "g"],
+  ["claimUngrouped", "fifo", ""],
+  ["stalledGroups", "sorted", "g"],
+  ["addTurn", "sorted", "g"],
+  ["promote", "delayed", "g"],
+] as const)("%s reads few Jobs of each handler in a shared queue", (name, lane, groupKey) => {
+  const database = new DatabaseSync(":memory:");
+  database.exec(`${migrationSql()}
+    insert into mesh_handlers (work, queue) values ('0', 'q'), ('1', 'q'), ('2', 'q');
+    with recursive n(i) as (select 1 union all select i + 1 from n where i < 3000)
+    insert into mesh_jobs (namespace, id, version, work, status, spec, created_at, due_at, lane, group_key)
+    select 'default', i, 1, 2 - i / 1001, 'pending', '{}', 0, i, '${lane}', '${groupKey}' from n;
+    delete from mesh_turns`);
+  let visits = 0;
+  database.function("visit", (_: unknown) => ++visits);
+  const statement = shared[name];
+  const text = (typeof statement === "string" ? statement : statement.reserve).replaceAll(
+    "where c.work in",
+    "where visit(c.rowid) and c.work in",
+  );
+  const item = { work: "q", groupKey, count: 2, works: '["0","1","2"]' };
+  const rows = { columns: [], items: [item] };
+  const values = { promote: ["q", 5000, 2], stalledGroups: [rows, 5000] }[name as string];
+  const given = values ?? [rows, "q", 5000, 6000, 5000];
+  prepare(database, text, given)(given);
+  database.close();
+  expect(visits).toBeGreaterThan(0);
+  expect(visits).toBeLessThan(20);
 });
