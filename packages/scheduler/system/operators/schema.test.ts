@@ -63,7 +63,8 @@ it("a store of release 9348852 is upgraded without the indexes that mark its ste
   await admin.query(`drop index ${schema}.jobs_by_group, ${schema}.jobs_queue`);
   const service = processOn(admin, schema);
   expect(await service.enqueue({ work: "mail" })).toMatchObject({ isNew: true });
-  expect(service.warnings).toEqual([expect.stringContaining("jobs_queue, jobs_by_group")]);
+  // The upgrade has built them again.
+  expect(service.warnings).toEqual([]);
 });
 
 it("without a unique index a store refuses to open, until its help is followed", async () => {

@@ -32,11 +32,12 @@ async function postgres() {
   onTestFinished(() => pool.end());
   await pool.query(`${readFileSync(fixture("postgres.sql"), "utf8")}; reset all`);
   const run = async (sql: string) => (await pool.query(sql)).rows;
-  const indexBuilds =
-    "select from pg_stat_progress_create_index where datname = current_database()";
+  const indexBuilds = `select from pg_stat_progress_create_index
+    where datname = current_database() and command = 'CREATE INDEX CONCURRENTLY'`;
   return {
     location,
     jobs: "mesh.jobs",
+    listLastIndex: "select from pg_class where relname = 'jobs_requeued'",
     run,
     store: (release: Release) => release.postgresStore(pool, { now }),
     checksum: (columns: string) =>
@@ -62,6 +63,7 @@ async function sqlite() {
     location,
     Driver,
     jobs: "mesh_jobs",
+    listLastIndex: "select 1 from sqlite_master where name = 'mesh_jobs_requeued'",
     run,
     store: (release: Release) => release.sqliteStore(location, { now }),
     async checksum(columns: string) {
@@ -114,7 +116,7 @@ it.each([
 ] as const)(
   "1 000 000 Jobs on %s migrate whole after a migration was killed",
   async (name, create) => {
-    const { location, jobs, run, store, checksum, isHalfway } = await create();
+    const { location, jobs, listLastIndex, run, store, checksum, isHalfway } = await create();
     const count = async () => Number((await run(`select count(*) as n from ${jobs}`))[0]?.n);
     const originals = await withStore(store(previous), addAssignments);
     await run(copySql(jobs, "every", COPIES, "true"));
@@ -125,9 +127,7 @@ it.each([
     const killed = current.spawn("open-store", location);
     await expect.poll(isHalfway, { timeout: 120_000, interval: 5 }).toBe(true);
     expect(await killed.kill("SIGKILL")).toBe("SIGKILL");
-    await expect(run(`select remote_state from ${jobs} limit 1`)).rejects.toThrow(
-      /column.*remote_state/,
-    );
+    expect(await run(listLastIndex)).toEqual([]);
     expect(await withStore(store(previous), (old) => old.loadJobs(originals))).toEqual(
       expect.arrayContaining([...originals]),
     );
@@ -135,6 +135,7 @@ it.each([
     const startedAt = performance.now();
     expect(await current.spawn("open-store", location).exited).toBe(0);
     console.info(`${name}: migrated in ${Math.round(performance.now() - startedAt)} ms`);
+    expect(await run(listLastIndex)).toHaveLength(1);
     expect(await count()).toBe(JOBS);
     expect(await checksum(AFTER)).toEqual(before);
 

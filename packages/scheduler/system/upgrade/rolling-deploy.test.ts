@@ -29,6 +29,7 @@ async function deployment() {
   const backlog: string[] = [];
   const services = new Map<string, ReturnType<Release["spawn"]>>();
   return {
+    url,
     pool,
     client,
     count,
@@ -58,7 +59,9 @@ async function deployment() {
 
       const runs = new Map<string, string[]>();
       for (const { id, by } of logged("ran")) runs.set(id, [...(runs.get(id) ?? []), by]);
-      const { rows } = await pool.query("select id, status from mesh.jobs");
+      const { rows } = await pool.query(
+        "select id, status from mesh.jobs where namespace = 'default'",
+      );
       const statuses = new Map(rows.map(({ id, status }) => [id, status]));
       const isDone = (id: string) =>
         statuses.get(id) === "succeeded"
@@ -106,6 +109,25 @@ it("every Job runs once while e67ec33 works through the migration and beside new
   expect((await pool.query("select id from mesh.job_view where attempts > 1")).rows).toEqual([]);
   const workers = runs.filter(({ id }) => id.startsWith("backlog")).flatMap(({ by }) => by);
   expect(new Set(workers)).toEqual(new Set(["old", "new1", "new2"]));
+});
+
+it("a running Job keeps its lease while 400 000 Jobs are migrated", async () => {
+  const { url, pool, client, start, waitFor, finish } = await deployment();
+  await client.enqueue({ id: "original", work: "idle" });
+  await client.cancel("original");
+  await pool.query(`insert into mesh.jobs
+      (namespace, id, version, work, status, spec, created_at, history)
+    select 'tenant-' || n, id, version, work, status, spec, created_at, history
+    from mesh.jobs, generate_series(1, 400000) n;
+    analyze mesh.jobs`);
+  await start(previous, "old");
+  await client.enqueue({ id: "running", work: "long", input: 3_600_000 });
+  await waitFor("ran", "old", "running");
+
+  expect(await current.spawn("open-store", url).exited).toBe(0);
+  await client.cancel("running");
+  expect((await finish()).filter(({ by }) => by.length > 1)).toEqual([]);
+  expect((await pool.query("select id from mesh.job_view where attempts > 1")).rows).toEqual([]);
 });
 
 it("e67ec33 restarts on the migrated schema, and only Jobs of killed processes repeat", async () => {

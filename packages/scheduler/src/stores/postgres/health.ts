@@ -7,6 +7,7 @@ import type { StoreWarning } from "../notifications.ts";
 import { INDEX_ORDER, quoteName } from "../sql/builder.ts";
 import type { Index } from "../sql/migrate.ts";
 import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "./errors.ts";
+import { isUnfinished } from "./migrations/deferred.ts";
 import { advanceSequences } from "./migrations/maintenance-routines.ts";
 
 /** Rejects if a guarantee cannot hold, warns of what is only slow, and repairs derived data. */
@@ -45,7 +46,7 @@ function inspection(schema: string, indexes: readonly Index[]): string {
           to_regclass('${schema}.' || name) is not null)) as missing,
       current_setting('client_encoding') as client,
       current_setting('server_encoding') as server,
-      has_table_privilege('${schema}.jobs', 'insert')
+      has_table_privilege('${schema}.jobs', 'insert') and not ${isUnfinished(schema)}
         and current_setting('transaction_read_only') = 'off'
         and current_setting('transaction_isolation') = 'read committed' as may_repair`;
 }

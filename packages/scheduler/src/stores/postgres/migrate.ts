@@ -5,6 +5,7 @@ import type { StoreWarning } from "../notifications.ts";
 import { migrate, needsMigration } from "../sql/migrate.ts";
 import type { Calls } from "./calls.ts";
 import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
+import { advance, hasDeferredWork, type Next } from "./index-builds.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { postgresTarget } from "./migrations/script.ts";
 import type { Timeouts } from "./pool.ts";
@@ -17,7 +18,9 @@ const RETRY_MS = 1_000;
 const WARN_MS = 60_000;
 const STILL_RUNNING: StoreWarning = {
   code: "migrationWaiting",
-  message: "the migration is still running; restart if pg_stat_activity does not show it",
+  message:
+    "the migration is still running, or an index build waits for an older transaction; " +
+    "restart if pg_stat_activity does not show it",
 };
 /** The setting exists from PostgreSQL 17 on. */
 const NO_TRANSACTION_TIMEOUT =
@@ -30,18 +33,23 @@ interface MigrationOptions {
   readonly isCancelled?: () => boolean;
 }
 
-/** Brings the schema up to date. Lock timeouts are retried until it is cancelled. */
+/**
+ * Brings the schema up to date, and retries after lock timeouts. Once cancelled, it stops before the
+ * next attempt or index build.
+ */
 export async function migrateWithRetries(
   calls: Calls,
   schema: string,
   { warn, isCancelled }: MigrationOptions,
 ): Promise<void> {
-  const check = (session: Session) => isDue(session.run, schema);
+  const check = (session: Session) => isIncomplete(session.run, schema);
   let warnAt = 0;
   for (;;) {
     try {
       if (await calls.withSession(check, { retriesLocks: false })) {
-        await withReminder(warn, () => tryMigration(calls, (run) => applySteps(run, schema)));
+        await withReminder(warn, () => complete(calls, schema, isCancelled)).catch((error) =>
+          explainDenial(schema, error),
+        );
       }
       return;
     } catch (error) {
@@ -66,7 +74,7 @@ export async function runMigration<T>(
   return withReminder(warn, async () => {
     for (;;) {
       try {
-        return await tryMigration(calls, work);
+        return await withoutTimeouts(calls, (session) => commit(session, work));
       } catch (error) {
         if (sqlStateOf(error) !== LOCK_TIMEOUT) throw error;
         await sleep(RETRY_MS * (1 + Math.random()));
@@ -75,10 +83,14 @@ export async function runMigration<T>(
   });
 }
 
-/** Brings the schema up to date in a caller's transaction, where a failure cannot be retried. */
+/**
+ * Applies the missing steps in a caller's transaction, where a failure cannot be retried. Deferred
+ * work is left to `migrateWithRetries`, whose index builds wait for that transaction.
+ */
 export async function migrateWithin(run: Run, schema: string): Promise<void> {
   try {
-    if (await isDue(run, schema)) await applySteps(run, schema);
+    if (!(await needsMigration(targetOf(schema), run))) return;
+    await migrate(targetOf(schema), run).catch((error) => explainDenial(schema, error));
   } catch (error) {
     throw failure(schema, error);
   }
@@ -86,18 +98,39 @@ export async function migrateWithin(run: Run, schema: string): Promise<void> {
 
 /** Rejects unless the schema is up to date. It only reads. */
 export async function checkMigrated(run: Run, schema: string): Promise<void> {
-  if (!(await isDue(run, schema))) return;
+  if (!(await isIncomplete(run, schema))) return;
   const state = "is missing, was renamed or needs a migration";
   const reason = `the schema ${schema} ${state}, and migrate is false`;
   const help = "check the database and schema, or run migrate(pool, { schema }) or migrationSql()";
   throw new StoreError("missingTables", reason, help);
 }
 
-function tryMigration<T>(calls: Calls, work: (run: Run) => Promise<T>): Promise<T> {
-  const apply = (session: Session) =>
-    session.transact((run) => run(NO_TRANSACTION_TIMEOUT, []).then(() => work(run)));
-  return calls.withSession(apply, { timeouts: TIMEOUTS, retriesLocks: false });
+/** Applies the missing steps, and then builds their indexes one by one, with other processes. */
+async function complete(calls: Calls, schema: string, isCancelled?: () => boolean): Promise<void> {
+  const set = schedulerMigrations(schema);
+  const applySteps = (run: Run) => migrate(postgresTarget(set), run);
+  await withoutTimeouts(calls, (session) => commit(session, applySteps));
+  const step = async (session: Session): Promise<Next> => {
+    const next = await commit(session, (run) => advance(run, set));
+    if (next.kind === "build") await session.runAlone(next.statement);
+    return next;
+  };
+  for (;;) {
+    const { kind } = await withoutTimeouts(calls, step);
+    if (kind === "done") return;
+    if (kind === "wait") await sleep(RETRY_MS);
+    if (isCancelled?.()) {
+      const reason = `the migration of the schema ${schema} was stopped between two index builds`;
+      throw new StoreError("failed", reason, "start again, or run migrate(pool), to finish it");
+    }
+  }
 }
+
+const withoutTimeouts = <T>(calls: Calls, work: (session: Session) => Promise<T>): Promise<T> =>
+  calls.withSession(work, { timeouts: TIMEOUTS, retriesLocks: false });
+
+const commit = <T>(session: Session, work: (run: Run) => Promise<T>): Promise<T> =>
+  session.transact((run) => run(NO_TRANSACTION_TIMEOUT, []).then(() => work(run)));
 
 /** No timeout applies to a migration, so a connection that died would otherwise go unnoticed. */
 function withReminder<T>(warn: Warn, work: () => Promise<T>): Promise<T> {
@@ -106,17 +139,18 @@ function withReminder<T>(warn: Warn, work: () => Promise<T>): Promise<T> {
 }
 
 const targetOf = (schema: string) => postgresTarget(schedulerMigrations(schema));
-const isDue = (run: Run, schema: string) => needsMigration(targetOf(schema), run);
+const isIncomplete = async (run: Run, schema: string): Promise<boolean> =>
+  (await needsMigration(targetOf(schema), run)) ||
+  hasDeferredWork(run, schedulerMigrations(schema));
 
-async function applySteps(run: Run, schema: string): Promise<void> {
-  await migrate(targetOf(schema), run).catch((error: Error) => {
-    if (sqlStateOf(error) !== PERMISSION_DENIED) throw error;
-    const reason =
-      `the schema ${schema} is new, older or renamed, ` +
-      `and needs a migration that this role may not run: ${error.message}`;
-    const help = "run migrate(pool) or migrationSql() as the owner, and then grantsSql({ role })";
-    throw new StoreError("failed", reason, help, error);
-  });
+function explainDenial(schema: string, error: Error): never {
+  if (sqlStateOf(error) !== PERMISSION_DENIED) throw error;
+  const denial = (isStoreError(error) ? error.cause : error) as Error;
+  const reason =
+    `the schema ${schema} is new, older or renamed, ` +
+    `and needs a migration that this role may not run: ${denial.message}`;
+  const help = "run migrate(pool) or migrationSql() as the owner, and then grantsSql({ role })";
+  throw new StoreError("failed", reason, help, denial);
 }
 
 /** Whatever the server refuses while a store opens has the code `failed`. */

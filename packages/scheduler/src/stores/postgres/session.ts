@@ -6,7 +6,7 @@ import { noResponse, READ_ONLY, sqlStateOf } from "./errors.ts";
 import { type Pipeline, type Result, sendPipeline } from "./pipeline.ts";
 import type { PostgresClient, Timeouts } from "./pool.ts";
 import { asParameter } from "./transaction.ts";
-import { withTimeout } from "./waiting.ts";
+import { UNLIMITED_MS, withTimeout } from "./waiting.ts";
 
 /** Transactions on one client, one at a time. No setting outlives its transaction. */
 export interface Session {
@@ -16,6 +16,8 @@ export interface Session {
   runAll(statements: readonly Statement[], lockMs?: number): Promise<(readonly Row[])[]>;
   /** Commits everything that `work` sends, or nothing. `work` may be called again. */
   transact<T>(work: (run: Run) => Promise<T>): Promise<T>;
+  /** Runs a command that allows no transaction, without any timeout. The client is then spent. */
+  runAlone(text: string): Promise<void>;
   /** Whether the client must be discarded. */
   isBroken(): boolean;
 }
@@ -32,6 +34,10 @@ const PIN_PLAN = `select where concat(
   set_config('enable_hashjoin', 'off', true),
   set_config('jit', 'off', true),
   set_config('plan_cache_mode', 'force_generic_plan', true)) is null`;
+/** `transaction_timeout` exists from PostgreSQL 17 on. */
+const setTimeouts = (value: string): string =>
+  `select where (select count(set_config(name, ${value}, false)) from pg_settings
+    where name in ('statement_timeout', 'lock_timeout', 'transaction_timeout')) is null`;
 
 export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared = false): Session {
   const begin = (lockMs = timeouts.lockMs): readonly string[] => [
@@ -86,10 +92,22 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     }
     return result;
   };
+  const runAlone = async (text: string): Promise<void> => {
+    // The service may have set its own timeouts on this client.
+    isBroken = true;
+    // A pooler keeps the server's connection, and assigns it for one round trip.
+    const reset = setTimeouts("null");
+    const pipeline = { ...command(text, ["begin", setTimeouts("'0'"), "commit"]), after: [reset] };
+    await send(pipeline, UNLIMITED_MS).catch(async (error: unknown) => {
+      await send(command(reset), ROLLBACK_MS).catch(() => undefined);
+      throw error;
+    });
+  };
   return {
     run: (...statement) => runAll([statement]).then(firstOf),
     runAll,
     transact: (work) => withAsciiFallback((encode) => transact(work, encode).catch(rollBack)),
+    runAlone,
     isBroken: () => isBroken,
   };
 }

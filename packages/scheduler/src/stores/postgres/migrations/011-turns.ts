@@ -1,6 +1,6 @@
 import { createJobView } from "./004-job-view.ts";
 import { claimTypes } from "./claim-routines.ts";
-import { addTurns, WAITING } from "./routines.ts";
+import { WAITING } from "./routines.ts";
 import type { PostgresMigration } from "./script.ts";
 
 /** Adds the turns of groups, and the function that claims for all queues at once. */
@@ -43,7 +43,6 @@ export const turns = (schema: string): PostgresMigration => ({
       where debounce_key like 'debounce:%'`,
     // Always empty outside a transaction: see the statement `lockKeys`.
     `create table ${schema}.key_locks (hash bigint primary key)`,
-    addTurns(schema, `${schema}.jobs`, "work"),
     replaceJobView(schema),
     `alter table ${schema}.workers add column skips_reserved boolean not null default false`,
     ...claimTypes(schema),

@@ -1,5 +1,5 @@
 import { CLAIM_FUNCTIONS } from "./claim-routines.ts";
-import { routines } from "./routines.ts";
+import { backfills, routines } from "./routines.ts";
 import type { PostgresMigration } from "./script.ts";
 
 /** Lets handlers share a queue, and an operator override a queue's limits. It touches no Job. */
@@ -22,4 +22,5 @@ export const sharedQueues = (schema: string): PostgresMigration => ({
     `create type ${schema}.claim_handlers as ()`,
   ],
   routines: routines(schema),
+  backfills: backfills(schema),
 });

@@ -12,7 +12,14 @@ import { deadlines } from "./010-deadlines.ts";
 import { turns } from "./011-turns.ts";
 import { sharedQueues } from "./012-shared-queues.ts";
 import { requeued } from "./013-requeued.ts";
-import type { PostgresMigrations } from "./script.ts";
+import type { PostgresMigration, PostgresMigrations } from "./script.ts";
+
+/** Migration 6 without its first count of the Jobs, which the backfill of migration 12 makes. */
+function jobCountsWithoutScan(schema: string): PostgresMigration {
+  const released = jobCounts(schema);
+  const statements = released.statements.filter((text) => !text.startsWith("insert into"));
+  return { ...released, statements };
+}
 
 /** Append only: a released migration never changes. Each is given the quoted schema name. */
 const MIGRATIONS = [
@@ -21,7 +28,7 @@ const MIGRATIONS = [
   failedRuns,
   queue,
   flowControl,
-  jobCounts,
+  jobCountsWithoutScan,
   jobData,
   scheduleKeys,
   rollups,
@@ -36,6 +43,7 @@ export const schedulerMigrations = (schema: string): PostgresMigrations => ({
   schema,
   stepsTable: "steps",
   lockKey: `mesh:${schema}`,
+  largeTable: "jobs",
   migrations: MIGRATIONS.map((migration) => migration(quoteName(schema))),
   newer: {
     reason: `the schema ${schema} was written by a newer release of @mesh/scheduler`,

@@ -2,6 +2,7 @@
 // empties some of them, or copies them without their sequences.
 
 import { jobCounts } from "./006-job-counts.ts";
+import { isUnfinished } from "./deferred.ts";
 
 /** The SQLSTATE of a function that was called in a schema other than the one that it names. */
 export const RENAMED = "MSH01";
@@ -41,8 +42,10 @@ export function countFunction(schema: string): string {
   return triggerFunction(schema, "count_jobs", released?.split("$$")[1]?.trim() as string);
 }
 
-/** Adds what the counts lack. Both tables are read in one snapshot, so writers may go on. */
-export const recount = (schema: string): string => `insert into ${schema}.job_counts
+/** PL/pgSQL that adds what the counts lack. It reads one snapshot, so writers may go on. */
+export const recount = (schema: string): string => `perform pg_advisory_xact_lock(
+        hashtext('mesh:recount'), '${schema}.job_counts'::regclass::int);
+      insert into ${schema}.job_counts
       select namespace, work, status, sum(count)
       from (select namespace, work, status, 1 as count from ${schema}.jobs
         union all
@@ -52,12 +55,7 @@ export const recount = (schema: string): string => `insert into ${schema}.job_co
 
 /** Makes the order in which tables are emptied irrelevant, and emptying `jobs` enough. */
 export const maintenanceTriggers = (schema: string): readonly string[] => [
-  triggerFunction(
-    schema,
-    "recount_jobs",
-    `perform pg_advisory_xact_lock(hashtext('mesh:recount'), tg_relid::int);
-      ${recount(schema)}`,
-  ),
+  triggerFunction(schema, "recount_jobs", recount(schema)),
   // Only triggers delete counts in normal operation.
   trigger(
     "recount_on_delete",
@@ -125,7 +123,8 @@ export function advanceSequences(schema: string): string {
 /**
  * PL/pgSQL for a trigger whose `new_jobs` have numbers from `lowest` on. If an older Job has such a
  * number, as after a switch to a logical replica, it advances the sequences and renumbers them.
- * Under a stricter isolation level, its read could fail a caller's transaction.
+ * Under a stricter isolation level, its read could fail a caller's transaction, and during a
+ * migration it may have no index.
  */
 export function renumberAfterRestart(schema: string): string {
   const sequence = `'${schema}.jobs_seq_seq'`;
@@ -133,7 +132,7 @@ export function renumberAfterRestart(schema: string): string {
         highest bigint;
       begin
         if (lowest = 1 or current_setting('transaction_isolation') = 'read committed')
-          and has_sequence_privilege(${sequence}, 'update')
+          and has_sequence_privilege(${sequence}, 'update') and not ${isUnfinished(schema)}
         then
           select max(seq) into highest from (select seq from ${schema}.jobs
             where created_at < (select min(created_at) from new_jobs)

@@ -39,15 +39,21 @@ export const routines = (schema: string): NonNullable<PostgresMigration["routine
     ...maintenanceTriggers(schema),
     ...claimFunctions(schema),
     grantToWriters(schema),
-    // Earlier releases kept the counts of a renamed schema in the original one.
-    recount(schema),
   ],
 });
 
+/** What the triggers would have written for the Jobs that are older than they are. */
+export const backfills = (schema: string): readonly string[] => [
+  addTurns(schema, `${schema}.jobs`),
+  // Earlier releases also kept the counts of a renamed schema in the original one.
+  recount(schema),
+];
+
 /** Delayed Jobs need no turn: they get one when a claim moves them to the sorted lane. */
-export const addTurns = (schema: string, jobs: string, queue: string): string =>
+const addTurns = (schema: string, jobs: string): string =>
   `insert into ${schema}.turns (work, group_key, first_rank, first_due_at, first_seq)
-    select ${queue}, group_key, min(-priority::bigint), min(due_at), min(seq)
+    select ${queueOf(schema, "added.work")}, group_key,
+      min(-priority::bigint), min(due_at), min(seq)
     from ${jobs} added
     where group_key <> '' and lane = 'sorted' and ${WAITING}
     group by work, group_key
@@ -66,7 +72,7 @@ const triggers = (schema: string): readonly string[] => [
           ${renumberAfterRestart(schema)};
         end if;
         if lowest is not null then
-          ${addTurns(schema, "new_jobs", queueOf(schema, "added.work"))};
+          ${addTurns(schema, "new_jobs")};
         end if;
       end`,
   ),

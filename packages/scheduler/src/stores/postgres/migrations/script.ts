@@ -1,8 +1,15 @@
 import { quoteName } from "../../sql/builder.ts";
-import type { Migration, MigrationTarget } from "../../sql/migrate.ts";
+import type { MigrationTarget } from "../../sql/migrate.ts";
+import {
+  type Deferrable,
+  finishingStatements,
+  immediateStatements,
+  isSmall,
+  isUnfinished,
+} from "./deferred.ts";
 
 /** All names are without the schema. Statements may use any dollar quote but `$migration$`. */
-export type PostgresMigration = Migration & {
+export type PostgresMigration = Deferrable & {
   /** Existing tables that it alters. They are locked before any expensive work. */
   readonly locks?: readonly string[];
   /** What it creates that a restricted role needs privileges on. */
@@ -35,6 +42,8 @@ export interface PostgresMigrations {
   readonly lockKey: string;
   /** The wait for each table lock; `LOCK_MS` if absent. */
   readonly lockTimeoutMs?: number;
+  /** The table that grows without bound, if any: see deferred.ts. */
+  readonly largeTable?: string;
   readonly migrations: readonly PostgresMigration[];
   readonly newer: MigrationTarget["newer"];
 }
@@ -42,6 +51,7 @@ export interface PostgresMigrations {
 /** While a migration waits for a table, every other statement on that table queues behind it. */
 const LOCK_MS = 200;
 
+/** Applies the missing steps, and leaves their deferred work undone unless the table is small. */
 export function postgresTarget(set: PostgresMigrations): MigrationTarget {
   const latestStep = set.migrations.length;
   return {
@@ -59,19 +69,32 @@ export function postgresTarget(set: PostgresMigrations): MigrationTarget {
       return step > latestStep ? step : Math.min(step, Number(row?.current_step ?? step));
     },
     // The statement reads the step again once it holds the lock.
-    upgradeFrom: () => [migrationStatement(set)],
+    upgradeFrom: () => [stepsStatement(set, isSmall(set))],
   };
 }
 
-/** One atomic statement that applies the missing steps and leaves all settings as they were. */
-export function migrationStatement(set: PostgresMigrations): string {
+/** One atomic statement that applies the missing steps and does all deferred work. */
+export const migrationStatement = (set: PostgresMigrations): string => stepsStatement(set, "true");
+
+/** The call that serializes migrations until its transaction ends. */
+export const migrationLock = ({ lockKey }: PostgresMigrations): string =>
+  `pg_advisory_xact_lock(hashtext('${lockKey}'))`;
+
+/** Does the deferred work if the SQL condition `finishes` holds. It restores all settings. */
+function stepsStatement(set: PostgresMigrations, finishes: string): string {
   const schema = quoteName(set.schema);
+  const blocks = set.migrations.map((migration, i) => applyIfPending(set, migration, i + 1));
+  if (set.largeTable !== undefined) {
+    blocks.push(`  if ${isUnfinished(schema)} and ${finishes} then
+    ${finishingStatements(set).join(";\n    ")};
+  end if;`);
+  }
   return `do $migration$
 declare
   applied_step int;
   previous_lock_timeout text := current_setting('lock_timeout');
 begin
-  perform pg_advisory_xact_lock(hashtext('${set.lockKey}'));
+  perform ${migrationLock(set)};
   perform set_config('lock_timeout', '${set.lockTimeoutMs ?? LOCK_MS}', true);
   -- Reading the catalog also refreshes its cache after the wait for another migration.
   perform from pg_namespace where nspname = '${set.schema}';
@@ -80,7 +103,7 @@ begin
   end if;
   create table if not exists ${schema}.${set.stepsTable} (step int primary key);
   applied_step := ${recordedStep(set)};
-${set.migrations.map((migration, i) => applyIfPending(set, migration, i + 1)).join("\n")}
+${blocks.join("\n")}
   perform set_config('lock_timeout', previous_lock_timeout, true);
 end
 $migration$`;
@@ -139,7 +162,8 @@ function applyIfPending(
     `  if ${condition} then
     ${[...locks, ...statements].join(";\n    ")};
   end if;`;
-  const { statements, isCompatible, routines } = migration;
+  const { isCompatible, routines } = migration;
+  const statements = immediateStatements(set, migration);
   const once = when(`applied_step < ${step}`, isCompatible ? statements : [...statements, record]);
   if (routines === undefined) return once;
   const isStale = `applied_step <= ${set.migrations.length} and not (${routines.areCurrent})`;

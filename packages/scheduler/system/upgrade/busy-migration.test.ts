@@ -1,0 +1,157 @@
+import { readFileSync } from "node:fs";
+import pg from "pg";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { createScheduler } from "../../src/index.ts";
+import { migrate, migrationSql, postgresStore } from "../../src/postgres.ts";
+import { fixture } from "../../test/contracts/released-store.ts";
+import { freshDatabase } from "../fresh-database.ts";
+import { startPgBouncer } from "../pgbouncer.ts";
+
+const WAIT = { timeout: 30_000, interval: 20 };
+const COPIES = 12_000;
+const QUIET = { onWarning: () => undefined };
+
+const STATE = `select indexdef as fact from pg_indexes where schemaname = 'mesh'
+  union all select concat_ws(' ', relname, relkind) from pg_class
+    where relnamespace = 'mesh'::regnamespace
+  union all select 'invalid ' || indexrelid::regclass from pg_index where not indisvalid
+  union all select distinct concat_ws(' ', 'turn', work, group_key) from mesh.turns
+  union all select concat_ws(' ', namespace, work, status, sum(count)) from mesh.job_counts
+    group by namespace, work, status having sum(count) <> 0
+  order by 1`;
+const WRONG_COUNTS = `select work, status from (
+    select work, status, count from mesh.job_counts
+    union all select work, status, -1 from mesh.jobs) counts
+  group by 1, 2 having sum(count) <> 0`;
+const WAITING_BUILDS = `select pid from pg_stat_progress_create_index
+  where datname = current_database() and phase = 'waiting for old snapshots'`;
+
+/** The dump of a release, with too many Jobs to index under a lock. */
+async function largeStore(release: string) {
+  const url = await freshDatabase();
+  const newPool = (config: pg.PoolConfig = {}) => {
+    const pool = new pg.Pool({ connectionString: url, ...config });
+    onTestFinished(() => pool.end());
+    return pool;
+  };
+  const admin = newPool();
+  const rows = async (sql: string) => (await admin.query(sql)).rows;
+  await rows(`${readFileSync(fixture("postgres.sql", release), "utf8")}; reset all;
+    insert into mesh.jobs (namespace, id, version, work, status, spec, created_at, due_at)
+    select 'default', 'copy-' || n, 1, 'copied', 'pending', rpad(spec, 1500), created_at, due_at
+    from generate_series(1, ${COPIES}) n,
+      (select * from mesh.jobs where status = 'pending' and due_at is not null limit 1) original`);
+  return {
+    url,
+    admin,
+    newPool,
+    rows,
+    /** Keeps the first index build waiting, as a report would. It holds no lock on a table. */
+    async holdSnapshot() {
+      const client = await admin.connect();
+      onTestFinished(() => client.release(true));
+      await client.query("begin isolation level repeatable read; select");
+      return () => client.query("rollback");
+    },
+    async waitForBuild(): Promise<number> {
+      await expect.poll(() => rows(WAITING_BUILDS), WAIT).toHaveLength(1);
+      return (await rows(WAITING_BUILDS))[0].pid;
+    },
+  };
+}
+
+async function stateAfterOneStatement(release: string) {
+  const { rows } = await largeStore(release);
+  await rows(migrationSql());
+  expect(await rows(WRONG_COUNTS)).toEqual([]);
+  return rows(STATE);
+}
+
+describe.each(["e67ec33", "9348852"])("a large store of %s", (release) => {
+  it("accepts writes while its indexes are built, and counts them", async () => {
+    const { newPool, rows, holdSnapshot, waitForBuild } = await largeStore(release);
+    const endSnapshot = await holdSnapshot();
+    const migrated = migrate(newPool(), QUIET);
+    await waitForBuild();
+    await rows(`begin; set local lock_timeout = 1;
+      update mesh.jobs set status = 'cancelled', due_at = null where id like 'copy-1__';
+      delete from mesh.jobs where id like 'copy-2__'; commit`);
+    await endSnapshot();
+    await migrated;
+    expect(await rows(WRONG_COUNTS)).toEqual([]);
+  });
+
+  it("ends as after migrationSql when four replicas start, and builds each index once", async () => {
+    const { newPool, rows } = await largeStore(release);
+    await rows(`create table public.builds (name text);
+      create function public.note_build() returns event_trigger language plpgsql as $$ begin
+        insert into public.builds select substring(current_query() from 'concurrently.*? on ');
+      end $$;
+      create event trigger note_build on ddl_command_end when tag in ('CREATE INDEX')
+        execute function public.note_build()`);
+    await Promise.all([1, 2, 3, 4].map(() => migrate(newPool({ max: 1 }), QUIET)));
+    expect(await rows(STATE)).toEqual(await stateAfterOneStatement(release));
+    const builds =
+      "select distinct count(*)::int from public.builds where name is not null group by name";
+    expect(await rows(builds)).toEqual([{ count: 1 }]);
+  });
+});
+
+it.each([
+  ["migrate", (pool: pg.Pool) => migrate(pool, QUIET)],
+  ["migrationSql", (pool: pg.Pool) => pool.query(migrationSql())],
+])("%s finishes an upgrade whose index build was cancelled", async (_, finish) => {
+  const { admin, newPool, rows, holdSnapshot, waitForBuild } = await largeStore("9348852");
+  const endSnapshot = await holdSnapshot();
+  const failure = migrate(newPool(), QUIET).catch((error: unknown) => error);
+  await rows(`select pg_cancel_backend(${await waitForBuild()})`);
+  expect(await failure).toMatchObject({ code: "unreachable" });
+  await endSnapshot();
+  await expect(postgresStore(admin, { migrate: false }).open()).rejects.toMatchObject({
+    code: "missingTables",
+  });
+  await finish(admin);
+  expect(await rows(STATE)).toEqual(await stateAfterOneStatement("9348852"));
+});
+
+it("an enqueue in a transaction does not wait for the indexes, and stop() ends the builds", async () => {
+  const { admin, newPool, rows, holdSnapshot, waitForBuild } = await largeStore("e67ec33");
+  const endSnapshot = await holdSnapshot();
+  const scheduler = createScheduler({ store: postgresStore(newPool()) });
+  for (const id of ["first", "during-build"]) {
+    const tx = await admin.connect();
+    await tx.query("begin");
+    await scheduler.enqueue({ id, work: "mail", unique: id }, { transaction: tx });
+    await tx.query("commit").finally(() => tx.release());
+    await waitForBuild();
+  }
+  await Promise.all([scheduler.stop(), endSnapshot()]);
+  expect(await rows("select to_regclass('mesh.jobs_requeued') as last")).toEqual([{ last: null }]);
+
+  await migrate(admin, QUIET);
+  expect(await rows("select id from mesh.jobs where work = 'mail'")).toHaveLength(2);
+  expect(await rows(WRONG_COUNTS)).toEqual([]);
+});
+
+it.each(["directly", "through PgBouncer"])(
+  "a build outlasts the timeouts of its connection %s, and leaves them set",
+  async (route) => {
+    const { url, newPool, rows, holdSnapshot, waitForBuild } = await largeStore("9348852");
+    const endSnapshot = await holdSnapshot();
+    const database = new URL(url).pathname.slice(1);
+    await rows(`alter database ${database} set statement_timeout = 1000;
+      alter database ${database} set lock_timeout = 500`);
+    const bouncer = route === "directly" ? undefined : await startPgBouncer(url);
+    onTestFinished(() => bouncer?.stop());
+    const pool = newPool({ connectionString: bouncer?.url ?? url, query_timeout: 1_000, max: 1 });
+    const migrated = migrate(pool, QUIET);
+    const lateBuild = `select from pg_stat_activity
+      where pid = ${await waitForBuild()} and state = 'active' and now() - query_start > '2 s'`;
+    await expect.poll(() => rows(lateBuild), WAIT).toHaveLength(1);
+    await endSnapshot();
+    await migrated;
+    const settings = `select current_setting('statement_timeout') as statement,
+      current_setting('lock_timeout') as lock`;
+    expect((await pool.query(settings)).rows).toEqual([{ statement: "1s", lock: "500ms" }]);
+  },
+);
