@@ -35,8 +35,13 @@ export function maskFactory(fields: readonly string[]): (sources: readonly unkno
     if (path === undefined && (typeof value === "string" || typeof value === "number"))
       found.add(String(value));
     if (typeof inner !== "object" || inner === null || depth > MAX_DEPTH) return;
-    for (const [name, item] of Object.entries(inner)) {
-      const next = path === undefined || Array.isArray(inner) ? path : pathTo(path, name);
+    if (Array.isArray(inner)) {
+      for (const item of inner) collect(found, item, path, depth + 1);
+      return;
+    }
+    for (const name of Object.keys(inner)) {
+      const next = path === undefined ? path : pathTo(path, name);
+      const item: unknown = Reflect.get(inner, name);
       collect(found, item, next && isHidden(next) ? undefined : next, depth + 1);
     }
   };
@@ -87,12 +92,25 @@ const MIN_LENGTH = 3;
 const MIN_PART_LENGTH = 6;
 const ALPHANUMERIC = /[a-z\d]/i;
 
-/** Masks the values in one pass, also as JSON or URLs spell them, and when truncated. */
+/** Searching a text for each of this many secrets is cheaper than indexing them. */
+const FEW_SECRETS = 32;
+
+/** Masks the values, also as JSON or URLs spell them, and when truncated. */
 function valueScrubber(values: ReadonlySet<string>): Scrub {
-  const secrets = new Set(
-    [...values].filter(({ length }) => length >= MIN_LENGTH).flatMap(spellingsOf),
-  );
-  if (secrets.size === 0) return String;
+  const secrets: string[] = [];
+  for (const value of values) if (value.length >= MIN_LENGTH) secrets.push(...spellingsOf(value));
+  let scrub: Scrub | undefined;
+  return (text) => {
+    // A list makes a mask for each of its Jobs, and most errors quote no secret.
+    const mayOccur = (secret: string): boolean => text.includes(secret.slice(0, MIN_PART_LENGTH));
+    if (secrets.length <= FEW_SECRETS && !secrets.some(mayOccur)) return text;
+    scrub ??= indexedScrubber(new Set(secrets));
+    return scrub(text);
+  };
+}
+
+/** Masks any number of secrets in one pass. */
+function indexedScrubber(secrets: ReadonlySet<string>): Scrub {
   const byStart = groupBy([...secrets], (secret) => secret.slice(0, MIN_LENGTH));
   const lengthsByStart = new Map(
     [...byStart].map(([start, own]) => [

@@ -38,22 +38,25 @@ export function addTally(sum: Tally, added: Tally): Tally {
 }
 
 export function activityOf(tallies: readonly Tally[]): Activity {
-  const { wait, run, ...outcomes } = tallies.reduce(addTally, emptyTally());
-  return { ...outcomes, waitMs: percentilesOf(wait), runMs: percentilesOf(run) };
+  const { succeeded, failed, retried, wait, run } =
+    tallies.length === 1 ? (tallies[0] as Tally) : tallies.reduce(addTally, emptyTally());
+  return { succeeded, failed, retried, waitMs: percentilesOf(wait), runMs: percentilesOf(run) };
 }
 
 /** By nearest rank. Integer keys are enumerated in ascending order. */
 function percentilesOf(histogram: Histogram): Percentiles | undefined {
-  const buckets = Object.entries(histogram);
-  const total = buckets.reduce((sum, [, count]) => sum + count, 0);
+  const buckets = Object.keys(histogram);
+  const counts = Object.values(histogram);
+  const total = counts.reduce((sum, count) => sum + count, 0);
   const percentile = (percent: number): number => {
     let seen = 0;
-    const [bucket] =
-      buckets.find(([, count]) => {
-        seen += count;
-        return seen * 100 >= total * percent;
-      }) ?? [];
-    return Number((SHORTEST_MS * 2 ** (Number(bucket) / BUCKETS_PER_DOUBLING)).toPrecision(3));
+    const rank = counts.findIndex((count) => {
+      seen += count;
+      return seen * 100 >= total * percent;
+    });
+    return Number(
+      (SHORTEST_MS * 2 ** (Number(buckets[rank]) / BUCKETS_PER_DOUBLING)).toPrecision(3),
+    );
   };
   return total === 0 ? undefined : { p50: percentile(50), p95: percentile(95) };
 }

@@ -34,8 +34,8 @@ interface MigrationOptions {
 }
 
 /**
- * Brings the schema up to date, and retries after lock timeouts. Once cancelled, it stops before the
- * next attempt or index build.
+ * Brings the schema up to date, and retries after lock timeouts. Once cancelled, it stops before
+ * the next attempt or index build.
  */
 export async function migrateWithRetries(
   calls: Calls,

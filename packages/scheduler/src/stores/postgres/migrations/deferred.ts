@@ -30,7 +30,8 @@ export const isUnfinished = (schema: string): string =>
 
 /** An SQL condition: the index exists, and its build has ended. */
 export const isBuilt = (schema: string, { name }: Index): string =>
-  `exists (select from pg_index where indexrelid = to_regclass('${schema}.${name}') and indisvalid)`;
+  `exists (select from pg_index where indexrelid = to_regclass('${schema}.${name}')
+    and indisvalid)`;
 
 /** An SQL condition: the deferred work is too little to be worth a concurrent build. */
 export const isSmall = (set: Tables): string =>
