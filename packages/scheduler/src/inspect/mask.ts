@@ -1,5 +1,6 @@
 // Masks the fields of the `redact` option in data, and their values in free text such as errors.
 
+import { inspect } from "node:util";
 import { groupBy } from "../model/collections.ts";
 import type { Scrub } from "../model/values.ts";
 
@@ -92,19 +93,26 @@ const MIN_LENGTH = 3;
 const MIN_PART_LENGTH = 6;
 const ALPHANUMERIC = /[a-z\d]/i;
 
-/** Searching a text for each of this many secrets is cheaper than indexing them. */
+/** Searching a string for each of this many secrets is cheaper than indexing their spellings. */
 const FEW_SECRETS = 32;
+/** The first characters that every spelling leaves as they are, even a truncated one. */
+const PLAIN_START = new RegExp(String.raw`^[\w.-]{0,${MIN_PART_LENGTH}}`);
 
-/** Masks the values, also as JSON or URLs spell them, and when truncated. */
+/** Masks the values, in any of their spellings, and when truncated. */
 function valueScrubber(values: ReadonlySet<string>): Scrub {
   const secrets: string[] = [];
-  for (const value of values) if (value.length >= MIN_LENGTH) secrets.push(...spellingsOf(value));
+  for (const value of values) {
+    if (value.length >= MIN_LENGTH) secrets.push(value);
+    if (!value.includes("\n")) continue;
+    // `inspect` prints a long string line by line.
+    for (const line of value.split(/\r?\n/)) if (line.length >= MIN_PART_LENGTH) secrets.push(line);
+  }
   let scrub: Scrub | undefined;
   return (text) => {
     // A list makes a mask for each of its Jobs, and most errors quote no secret.
-    const mayOccur = (secret: string): boolean => text.includes(secret.slice(0, MIN_PART_LENGTH));
+    const mayOccur = (secret: string) => text.includes(PLAIN_START.exec(secret)?.[0] ?? "");
     if (secrets.length <= FEW_SECRETS && !secrets.some(mayOccur)) return text;
-    scrub ??= indexedScrubber(new Set(secrets));
+    scrub ??= indexedScrubber(new Set(secrets.flatMap(spellingsOf)));
     return scrub(text);
   };
 }
@@ -148,12 +156,24 @@ function indexedScrubber(secrets: ReadonlySet<string>): Scrub {
   };
 }
 
+/** The value as it is, and as JSON, `util.inspect` and the parts of a URL spell it. */
 function spellingsOf(value: string): readonly string[] {
   if (/^[\w.-]*$/.test(value)) return [value];
-  const inUrl = encodeURIComponent(value.replace(/\p{Cs}/gu, "\ufffd"));
-  const inForm = new URLSearchParams({ "": value }).toString().slice(1);
-  return [value, JSON.stringify(value).slice(1, -1), inUrl, inForm];
+  const wellFormed = value.replace(/\p{Cs}/gu, "\ufffd");
+  const url = Object.assign(new URL("http://host"), { password: value, search: `?${value}` });
+  return [
+    value,
+    JSON.stringify(value).slice(1, -1),
+    inspect(value, ON_ONE_LINE).slice(1, -1),
+    encodeURIComponent(wellFormed),
+    encodeURI(wellFormed),
+    new URLSearchParams({ "": value }).toString().slice(1),
+    url.password,
+    url.search.slice(1),
+  ].filter(({ length }) => length >= MIN_LENGTH);
 }
+
+const ON_ONE_LINE = { breakLength: Infinity, maxStringLength: Infinity };
 
 /** Masks the value of `name=value`, `name: value` and `"name":"value"`. */
 function assignmentScrubber(names: readonly string[]): Scrub {

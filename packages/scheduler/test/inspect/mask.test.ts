@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { describe, expect, it } from "vitest";
 import { maskFactory } from "../../src/inspect/mask.ts";
 
@@ -17,3 +18,25 @@ describe.each([0, 100])("beside %i other secrets", (count) => {
     expect(mask(text)).toBe(shown);
   });
 });
+
+const KEY = `-----BEGIN KEY-----\n${"ZQa1".repeat(16)}\n${"ZQb2".repeat(16)}\n-----END KEY-----\n`;
+const inUrl = (part: string) => (secret: string) =>
+  String(Object.assign(new URL("https://u@h/"), { [part]: secret }));
+
+describe.each([KEY, 'ZQd1"a\\b', "ZQe'1\"`a\\b\tc", "ZQg1p@ss$w é"])(
+  "the secret %j",
+  (password) => {
+    const mask = maskFactory(["password"])([{ password }]);
+
+    it.each([
+      ["inspect", (secret: string) => inspect(secret)],
+      ["inspect, in an object", (secret: string) => inspect({ password: secret })],
+      ["JSON", (secret: string) => JSON.stringify(secret)],
+      ["encodeURI", encodeURI],
+      ["a URL's password", inUrl("password")],
+      ["a URL's query", inUrl("search")],
+    ])("is masked as spelled by %s", (_, spell) => {
+      expect(mask(`bad ${spell(password)}`)).not.toContain("ZQ");
+    });
+  },
+);
