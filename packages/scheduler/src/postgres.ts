@@ -17,11 +17,8 @@ import { postgresExpiry } from "./stores/postgres/expiry.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
 import { dropPreviousRelease } from "./stores/postgres/migrations/004-queue.ts";
 import { schedulerMigrations } from "./stores/postgres/migrations/list.ts";
-import {
-  grantStatements,
-  lockTable,
-  migrationStatement,
-} from "./stores/postgres/migrations/script.ts";
+import { grantStatements, migrationStatement } from "./stores/postgres/migrations/script.ts";
+import { lockTable } from "./stores/postgres/migrations/table-lock.ts";
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
 import { checkOpen } from "./stores/postgres/transaction.ts";

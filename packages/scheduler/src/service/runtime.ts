@@ -3,6 +3,7 @@ import { ownerOfHook } from "../model/failure-hook.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { withTelemetry } from "../monitor/telemetry.ts";
+import { waitAtMost } from "../runtime/clock.ts";
 import type { Definitions, Runtime } from "../runtime/context.ts";
 import { timedId } from "../runtime/ids.ts";
 import { eventListener } from "../runtime/listener.ts";
@@ -71,11 +72,15 @@ function warn({ type, message }: SchedulerEvent): void {
   if (PROBLEMS.test(type)) inNeutralContext(() => process.emitWarning(message, "SchedulerWarning"));
 }
 
+const SLOW_OPENING_MS = 1_000;
+
 /** Opens the store on first use, and again after `close`. */
 export function storeOpener(runtime: Runtime): {
   open(transaction?: unknown): Promise<Runtime>;
   /** For a call that the store has bound to its transaction, which has made the tables. */
   openNow(transaction: unknown): Runtime | undefined;
+  /** Tells a store that is slow to open, as in a migration, that nobody waits for it any more. */
+  abandonOpening(): Promise<void>;
   close(): Promise<void>;
 } {
   const { store } = runtime;
@@ -112,14 +117,28 @@ export function storeOpener(runtime: Runtime): {
     void begin();
     return current;
   };
-  const close = async (): Promise<void> => {
+  /** A store stops migrating when its last listener has left. */
+  const leave = (): void => {
     endWarnings?.();
     endWarnings = undefined;
+  };
+  const abandonOpening = async (): Promise<void> => {
+    const opening = opened;
+    if (opening === undefined) return;
+    let isSettled = false;
+    const settle = (): void => {
+      isSettled = true;
+    };
+    await waitAtMost(opening.then(settle, settle), SLOW_OPENING_MS);
+    if (!isSettled && opened === opening) leave();
+  };
+  const close = async (): Promise<void> => {
+    leave();
     const opening = opened;
     opened = undefined;
     await opening?.then(store.close, () => undefined);
   };
-  return { open, openNow, close };
+  return { open, openNow, abandonOpening, close };
 }
 
 /** The same method, bound to the transaction that is open when it is called. */

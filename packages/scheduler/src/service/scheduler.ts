@@ -90,7 +90,7 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
   const inTurn = turns();
 
   const runtime = withRecorder(runtimeOf(options, definitions));
-  const { open, openNow, close } = storeOpener(runtime);
+  const { open, openNow, abandonOpening, close } = storeOpener(runtime);
   const waiter = jobWaiter(open);
   const works = (): readonly string[] => [...handlers.keys()];
   const onCancelled = (): void => running?.worker.renewSoon();
@@ -160,6 +160,8 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
       const drainMs = drainMsOf(settings);
       runtime.listener?.detachCurrent();
       drainEndsAt = Math.min(drainEndsAt, systemClock.elapsed() + drainMs);
+      // A `start` that waits for the store would delay this call's turn.
+      void abandonOpening();
       // Not in turn, so that a later call can cut the drain of an earlier one short.
       const stopping = Promise.all([
         running?.stop(drainMs),

@@ -2,7 +2,9 @@ import { readFileSync } from "node:fs";
 import pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../../src/index.ts";
-import { migrate, migrationSql, postgresStore } from "../../src/postgres.ts";
+import { grantsSql, migrate, migrationSql, postgresStore } from "../../src/postgres.ts";
+import { schedulerMigrations } from "../../src/stores/postgres/migrations/list.ts";
+import { migrationStatement, postgresTarget } from "../../src/stores/postgres/migrations/script.ts";
 import { fixture } from "../../test/contracts/released-store.ts";
 import { freshDatabase } from "../fresh-database.ts";
 import { startPgBouncer } from "../pgbouncer.ts";
@@ -117,7 +119,8 @@ it.each([
 it("an enqueue in a transaction does not wait for the indexes, and stop() ends the builds", async () => {
   const { admin, newPool, rows, holdSnapshot, waitForBuild } = await largeStore("e67ec33");
   const endSnapshot = await holdSnapshot();
-  const scheduler = createScheduler({ store: postgresStore(newPool()) });
+  const pool = newPool();
+  const scheduler = createScheduler({ store: postgresStore(pool) });
   for (const id of ["first", "during-build"]) {
     const tx = await admin.connect();
     await tx.query("begin");
@@ -125,12 +128,75 @@ it("an enqueue in a transaction does not wait for the indexes, and stop() ends t
     await tx.query("commit").finally(() => tx.release());
     await waitForBuild();
   }
-  await Promise.all([scheduler.stop(), endSnapshot()]);
+  await scheduler.stop();
+  await expect.poll(() => pool.totalCount - pool.idleCount, WAIT).toBe(0);
+  await endSnapshot();
   expect(await rows("select to_regclass('mesh.jobs_requeued') as last")).toEqual([{ last: null }]);
 
   await migrate(admin, QUIET);
   expect(await rows("select id from mesh.jobs where work = 'mail'")).toHaveLength(2);
   expect(await rows(WRONG_COUNTS)).toEqual([]);
+});
+
+it("start() names the transaction that delays a build, and stop() ends that start", async () => {
+  const { newPool, rows, holdSnapshot, waitForBuild } = await largeStore("9348852");
+  await holdSnapshot();
+  const listOld = `select pid from pg_stat_activity
+    where datname = current_database() and now() - xact_start > '2 s'`;
+  await expect.poll(() => rows(listOld), WAIT).toHaveLength(1);
+  const [{ pid }] = await rows(listOld);
+  const messages: string[] = [];
+  const scheduler = createScheduler({
+    store: postgresStore(newPool()),
+    // Longer than this test may take.
+    graceSeconds: 3_600,
+    onEvent: ({ message }) => void messages.push(message),
+  });
+  const started = scheduler.start().catch((error: Error) => error.message);
+  await waitForBuild();
+  await scheduler.stop();
+  expect(await started).toMatch(/was stopped before its last index/);
+  expect(messages).toEqual([expect.stringContaining(`transaction of process ${pid}`)]);
+});
+
+it("a restricted role is refused during the builds, and claims none", async () => {
+  const { url, admin, newPool, rows, holdSnapshot, waitForBuild } = await largeStore("9348852");
+  const restricted = new URL(url);
+  restricted.username = `app_${restricted.pathname.slice(1)}`;
+  const role = restricted.username;
+  await rows(`create role ${role} login; ${grantsSql({ role })}
+    alter default privileges grant all on tables to ${role}`);
+  onTestFinished(async () => void (await rows(`drop owned by ${role}; drop role ${role}`)));
+  const store = postgresStore(newPool({ connectionString: restricted.href }));
+  const endSnapshot = await holdSnapshot();
+  const migrated = migrate(admin, QUIET);
+  await waitForBuild();
+  await expect(store.open()).rejects.toThrow(/needs a migration that this role may not run/);
+  await endSnapshot();
+  await migrated;
+  await store.open();
+  await store.close();
+});
+
+it("the deferred work of a later release is left to that release", async () => {
+  const { admin, rows } = await largeStore("9348852");
+  await rows(migrationSql());
+  const current = schedulerMigrations("mesh");
+  const statements = ['create index jobs_later on "mesh".jobs (ended_at)'];
+  const next = { isCompatible: true, marker: "jobs_later", statements } as const;
+  const later = { ...current, migrations: [...current.migrations, next] };
+  await rows(postgresTarget(later).upgradeFrom(current.migrations.length).join(";"));
+
+  await migrate(admin, QUIET);
+  await rows(migrationSql());
+  const store = postgresStore(admin, { migrate: false });
+  await store.open();
+  await store.close();
+  const listLeft = `select relname from pg_class
+    where relname in ('jobs_later', 'unfinished_migration')`;
+  expect(await rows(listLeft)).toEqual([{ relname: "unfinished_migration" }]);
+  await rows(migrationStatement(later));
+  expect(await rows(listLeft)).toEqual([{ relname: "jobs_later" }]);
 });
 
 it.each(["directly", "through PgBouncer"])(
@@ -139,11 +205,11 @@ it.each(["directly", "through PgBouncer"])(
     const { url, newPool, rows, holdSnapshot, waitForBuild } = await largeStore("9348852");
     const endSnapshot = await holdSnapshot();
     const database = new URL(url).pathname.slice(1);
-    await rows(`alter database ${database} set statement_timeout = 1000;
-      alter database ${database} set lock_timeout = 500`);
+    await rows(`alter database ${database} set statement_timeout = 1000`);
     const bouncer = route === "directly" ? undefined : await startPgBouncer(url);
     onTestFinished(() => bouncer?.stop());
     const pool = newPool({ connectionString: bouncer?.url ?? url, query_timeout: 1_000, max: 1 });
+    await pool.query("set lock_timeout = 500");
     const migrated = migrate(pool, QUIET);
     const lateBuild = `select from pg_stat_activity
       where pid = ${await waitForBuild()} and state = 'active' and now() - query_start > '2 s'`;

@@ -150,7 +150,7 @@ function describe(schema: string, missing: readonly Index[]): string {
   return `the schema ${schema} lacks the ${missing.length > 1 ? "indexes" : "index"} ${names}`;
 }
 
-/** A store never builds them itself: on a large table, that would block all writes at a restart. */
+/** Only an upgrade builds them again: on a large table, that would delay an ordinary restart. */
 function rebuild(schema: string, missing: readonly Index[]): string {
   const statements = missing.flatMap((index) =>
     isKey(index)

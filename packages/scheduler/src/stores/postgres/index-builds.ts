@@ -6,21 +6,20 @@ import type { Run } from "../database.ts";
 import { quoteName } from "../sql/builder.ts";
 import type { Index } from "../sql/migrate.ts";
 import {
+  canFinish,
   deferredIndexes,
+  dropIfInvalid,
   isBuilt,
-  isUnfinished,
+  isInvalid,
   largeTableOf,
   unfinishedTable,
+  type WithLargeTable,
 } from "./migrations/deferred.ts";
-import {
-  lockTable,
-  migrationLock,
-  migrationStatement,
-  type PostgresMigrations,
-} from "./migrations/script.ts";
+import { migrationLock, migrationStatement, type PostgresMigrations } from "./migrations/script.ts";
+import { lockTable } from "./migrations/table-lock.ts";
 
 /** What a process does after its transaction has committed. */
-export type Next =
+export type BuildDecision =
   | { readonly kind: "build"; readonly statement: string }
   | { readonly kind: "wait" | "done" };
 
@@ -28,17 +27,21 @@ export type Next =
 const START_SECONDS = 5;
 
 /** Whether a migration has left deferred work. */
-export async function hasDeferredWork(run: Run, { schema }: PostgresMigrations): Promise<boolean> {
-  const [row] = await run(`select ${isUnfinished(quoteName(schema))} as is_unfinished`, []);
+export async function hasDeferredWork(run: Run, set: WithLargeTable): Promise<boolean> {
+  const [row] = await run(`select ${canFinish(set)} as is_unfinished`, []);
   return row?.is_unfinished === true;
 }
 
 /** Claims the next index build, or ends the migration if none is left. It needs a transaction. */
-export async function advance(run: Run, set: PostgresMigrations): Promise<Next> {
+export async function advance(
+  run: Run,
+  set: PostgresMigrations & WithLargeTable,
+): Promise<BuildDecision> {
   await run(`select ${migrationLock(set)}`, []);
   // Reading the catalog refreshes its cache after the wait.
   await run("select from pg_namespace limit 1", []);
   if (!(await hasDeferredWork(run, set))) return { kind: "done" };
+  await run(checkOwner(set), []);
   // Read first: a build that ends after this must not be taken for an interrupted one.
   const isTableBusy = (await run(listBuilders(set), [])).length > 0;
   const index = await firstMissing(run, set);
@@ -50,26 +53,40 @@ export async function advance(run: Run, set: PostgresMigrations): Promise<Next> 
     return { kind: "wait" };
   }
   await run(dropInterrupted(set, index), []);
-  return { kind: "build", statement: index.create.replace("index", "index concurrently") };
+  // A process that starts its build late may find that another has taken it over.
+  return {
+    kind: "build",
+    statement: index.create.replace("index", "index concurrently if not exists"),
+  };
 }
 
-async function firstMissing(run: Run, set: PostgresMigrations): Promise<Index | undefined> {
+/** The process of the oldest transaction that a build would have to wait for, if it is visible. */
+export async function findBlocker(run: Run): Promise<number | undefined> {
+  const [row] = await run(OLDEST_SNAPSHOT, []);
+  return row?.pid as number | undefined;
+}
+
+const OLDEST_SNAPSHOT = `select pid from pg_stat_activity
+  where datname = current_database() and backend_type = 'client backend'
+    and backend_xmin is not null and now() - xact_start > interval '2 seconds'
+  order by xact_start
+  limit 1`;
+
+async function firstMissing(run: Run, set: WithLargeTable): Promise<Index | undefined> {
   const indexes = deferredIndexes(set);
-  const checks = indexes.map(
-    (index) => `${isBuilt(quoteName(set.schema), index)} as ${index.name}`,
-  );
+  const checks = indexes.map((index) => `${isBuilt(set, index)} as ${index.name}`);
   const [built = {}] = await run(`select ${checks.join(", ")}`, []);
   return indexes.find(({ name }) => !built[name]);
 }
 
 /** Autovacuum takes the same lock as a build, but has no user, and yields. */
-const listBuilders = (set: PostgresMigrations): string => `select pid
+const listBuilders = (set: WithLargeTable): string => `select pid
   from pg_locks join pg_stat_activity using (pid)
   where relation = '${largeTableOf(set)}'::regclass and datname = current_database()
     and mode = 'ShareUpdateExclusiveLock' and usesysid is not null`;
 
 /** $1 is the name of the index. It returns no row if another process is about to build it. */
-function recordBuild({ schema }: PostgresMigrations): string {
+function recordBuild({ schema }: WithLargeTable): string {
   const builds = unfinishedTable(quoteName(schema));
   return `insert into ${builds} (index_name)
     select $1::text
@@ -78,13 +95,19 @@ function recordBuild({ schema }: PostgresMigrations): string {
     returning index_name`;
 }
 
-/** An interrupted build leaves an invalid index. */
-function dropInterrupted(set: PostgresMigrations, { name }: Index): string {
-  const index = `${quoteName(set.schema)}.${name}`;
-  return `do $$ begin
-    if to_regclass('${index}') is not null then
-      ${lockTable(largeTableOf(set)).join(";\n      ")};
-      drop index ${index};
+/** A role that cannot build must not record builds, which would keep the owner waiting. */
+const checkOwner = (set: WithLargeTable): string => `do $$ begin
+    if not pg_has_role(
+      (select relowner from pg_class where oid = '${largeTableOf(set)}'::regclass), 'usage')
+    then
+      raise insufficient_privilege using message = 'must be owner of table ${set.largeTable}';
     end if;
   end $$`;
-}
+
+/** A build that is about to commit looks interrupted, so it checks again under the lock. */
+const dropInterrupted = (set: WithLargeTable, index: Index): string => `do $$ begin
+    if ${isInvalid(set, index)} then
+      ${lockTable(largeTableOf(set)).join(";\n      ")};
+      ${dropIfInvalid(set, index)};
+    end if;
+  end $$`;

@@ -5,7 +5,7 @@ import type { StoreWarning } from "../notifications.ts";
 import { migrate, needsMigration } from "../sql/migrate.ts";
 import type { Calls } from "./calls.ts";
 import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
-import { advance, hasDeferredWork, type Next } from "./index-builds.ts";
+import { advance, type BuildDecision, findBlocker, hasDeferredWork } from "./index-builds.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { postgresTarget } from "./migrations/script.ts";
 import type { Timeouts } from "./pool.ts";
@@ -15,13 +15,21 @@ import { sleep, UNLIMITED_MS } from "./waiting.ts";
 /** `lockMs` is the wait for another replica's migration: tables get a shorter one. */
 const TIMEOUTS: Timeouts = { lockMs: 5_000, statementMs: 0, responseMs: UNLIMITED_MS };
 const RETRY_MS = 1_000;
+const CANCEL_CHECK_MS = 100;
 const WARN_MS = 60_000;
 const STILL_RUNNING: StoreWarning = {
   code: "migrationWaiting",
   message:
-    "the migration is still running, or an index build waits for an older transaction; " +
-    "restart if pg_stat_activity does not show it",
+    "the migration is still running\n" +
+    "help: look for it in pg_stat_activity; if an index build waits, end the older transaction " +
+    "that pg_blocking_pids() names, and if the migration is absent, restart this process",
 };
+const waitsFor = (pid: number): StoreWarning => ({
+  code: "migrationWaiting",
+  message:
+    `an index build of the migration waits for the older transaction of process ${pid}\n` +
+    "help: wait for that transaction, or end it; see pg_stat_activity",
+});
 /** The setting exists from PostgreSQL 17 on. */
 const NO_TRANSACTION_TIMEOUT =
   "select set_config(name, '0', true) from pg_settings where name = 'transaction_timeout'";
@@ -33,22 +41,19 @@ interface MigrationOptions {
   readonly isCancelled?: () => boolean;
 }
 
-/**
- * Brings the schema up to date, and retries after lock timeouts. Once cancelled, it stops before
- * the next attempt or index build.
- */
+/** Brings the schema up to date. Lock timeouts are retried until it is cancelled. */
 export async function migrateWithRetries(
   calls: Calls,
   schema: string,
-  { warn, isCancelled }: MigrationOptions,
+  { warn, isCancelled = () => false }: MigrationOptions,
 ): Promise<void> {
   const check = (session: Session) => isIncomplete(session.run, schema);
   let warnAt = 0;
   for (;;) {
     try {
       if (await calls.withSession(check, { retriesLocks: false })) {
-        await withReminder(warn, () => complete(calls, schema, isCancelled)).catch((error) =>
-          explainDenial(schema, error),
+        await withReminder(warn, () => upgrade(calls, schema, { warn, isCancelled })).catch(
+          (error) => explainDenial(schema, error),
         );
       }
       return;
@@ -60,7 +65,7 @@ export async function migrateWithRetries(
         warn({ code: "migrationWaiting", message });
       }
       await sleep(RETRY_MS * (1 + Math.random()));
-      if (isCancelled?.()) throw error;
+      if (isCancelled()) throw error;
     }
   }
 }
@@ -74,7 +79,7 @@ export async function runMigration<T>(
   return withReminder(warn, async () => {
     for (;;) {
       try {
-        return await withoutTimeouts(calls, (session) => commit(session, work));
+        return await withMigrationSession(calls, (session) => commit(session, work));
       } catch (error) {
         if (sqlStateOf(error) !== LOCK_TIMEOUT) throw error;
         await sleep(RETRY_MS * (1 + Math.random()));
@@ -99,35 +104,57 @@ export async function migrateWithin(run: Run, schema: string): Promise<void> {
 /** Rejects unless the schema is up to date. It only reads. */
 export async function checkMigrated(run: Run, schema: string): Promise<void> {
   if (!(await isIncomplete(run, schema))) return;
-  const state = "is missing, was renamed or needs a migration";
+  const state = (await hasDeferredWork(run, schedulerMigrations(schema)))
+    ? "has a migration that is still running or was interrupted"
+    : "is missing, was renamed or needs a migration";
   const reason = `the schema ${schema} ${state}, and migrate is false`;
   const help = "check the database and schema, or run migrate(pool, { schema }) or migrationSql()";
   throw new StoreError("missingTables", reason, help);
 }
 
 /** Applies the missing steps, and then builds their indexes one by one, with other processes. */
-async function complete(calls: Calls, schema: string, isCancelled?: () => boolean): Promise<void> {
+async function upgrade(
+  calls: Calls,
+  schema: string,
+  { warn, isCancelled }: Required<MigrationOptions>,
+): Promise<void> {
   const set = schedulerMigrations(schema);
   const applySteps = (run: Run) => migrate(postgresTarget(set), run);
-  await withoutTimeouts(calls, (session) => commit(session, applySteps));
-  const step = async (session: Session): Promise<Next> => {
-    const next = await commit(session, (run) => advance(run, set));
-    if (next.kind === "build") await session.runAlone(next.statement);
-    return next;
+  await withMigrationSession(calls, (session) => commit(session, applySteps));
+  const checkCancelled = (): void => {
+    if (!isCancelled()) return;
+    const reason = `the migration of the schema ${schema} was stopped before its last index`;
+    throw new StoreError("failed", reason, "start again, or run migrate(pool), to finish it");
+  };
+  let lastBlocker: number | undefined;
+  const buildNext = async (session: Session): Promise<BuildDecision> => {
+    const decision = await commit(session, (run) => advance(run, set));
+    if (decision.kind !== "done") checkCancelled();
+    if (decision.kind === "build") {
+      const blocker = await findBlocker(session.run);
+      if (blocker !== undefined && blocker !== lastBlocker) warn(waitsFor(blocker));
+      lastBlocker = blocker;
+      await abandonable(session.runOutsideTransaction(decision.statement), checkCancelled);
+    }
+    return decision;
   };
   for (;;) {
-    const { kind } = await withoutTimeouts(calls, step);
+    const { kind } = await withMigrationSession(calls, buildNext);
     if (kind === "done") return;
     if (kind === "wait") await sleep(RETRY_MS);
-    if (isCancelled?.()) {
-      const reason = `the migration of the schema ${schema} was stopped between two index builds`;
-      throw new StoreError("failed", reason, "start again, or run migrate(pool), to finish it");
-    }
   }
 }
 
-const withoutTimeouts = <T>(calls: Calls, work: (session: Session) => Promise<T>): Promise<T> =>
-  calls.withSession(work, { timeouts: TIMEOUTS, retriesLocks: false });
+/** Stops waiting for a build once `check` throws. The server may still complete that build. */
+async function abandonable(build: Promise<void>, check: () => void): Promise<void> {
+  const built = build.then(() => true);
+  while (!(await Promise.race([built, sleep(CANCEL_CHECK_MS)]))) check();
+}
+
+const withMigrationSession = <T>(
+  calls: Calls,
+  work: (session: Session) => Promise<T>,
+): Promise<T> => calls.withSession(work, { timeouts: TIMEOUTS, retriesLocks: false });
 
 const commit = <T>(session: Session, work: (run: Run) => Promise<T>): Promise<T> =>
   session.transact((run) => run(NO_TRANSACTION_TIMEOUT, []).then(() => work(run)));

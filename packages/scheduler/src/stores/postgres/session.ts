@@ -8,7 +8,7 @@ import type { PostgresClient, Timeouts } from "./pool.ts";
 import { asParameter } from "./transaction.ts";
 import { UNLIMITED_MS, withTimeout } from "./waiting.ts";
 
-/** Transactions on one client, one at a time. No setting outlives its transaction. */
+/** Transactions on one client, one at a time. No setting outlives its call. */
 export interface Session {
   /** Commits one statement. */
   readonly run: Run;
@@ -16,8 +16,8 @@ export interface Session {
   runAll(statements: readonly Statement[], lockMs?: number): Promise<(readonly Row[])[]>;
   /** Commits everything that `work` sends, or nothing. `work` may be called again. */
   transact<T>(work: (run: Run) => Promise<T>): Promise<T>;
-  /** Runs a command that allows no transaction, without any timeout. The client is then spent. */
-  runAlone(text: string): Promise<void>;
+  /** Runs a command that allows no transaction, with the session's timeouts lifted meanwhile. */
+  runOutsideTransaction(text: string): Promise<void>;
   /** Whether the client must be discarded. */
   isBroken(): boolean;
 }
@@ -35,9 +35,19 @@ const PIN_PLAN = `select where concat(
   set_config('jit', 'off', true),
   set_config('plan_cache_mode', 'force_generic_plan', true)) is null`;
 /** `transaction_timeout` exists from PostgreSQL 17 on. */
-const setTimeouts = (value: string): string =>
-  `select where (select count(set_config(name, ${value}, false)) from pg_settings
-    where name in ('statement_timeout', 'lock_timeout', 'transaction_timeout')) is null`;
+const forEachTimeout = (call: string): string => `select where (select count(${call})
+  from pg_settings
+  where name in ('statement_timeout', 'lock_timeout', 'transaction_timeout')) is null`;
+const LIFT_TIMEOUTS = [
+  "begin",
+  forEachTimeout("set_config('mesh.saved_' || name, setting, false)"),
+  forEachTimeout("set_config(name, '0', false)"),
+  "commit",
+];
+const RESTORE_TIMEOUTS = forEachTimeout(
+  `set_config(name,
+    coalesce(nullif(current_setting('mesh.saved_' || name, true), ''), setting), false)`,
+);
 
 export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared = false): Session {
   const begin = (lockMs = timeouts.lockMs): readonly string[] => [
@@ -92,22 +102,22 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     }
     return result;
   };
-  const runAlone = async (text: string): Promise<void> => {
-    // The service may have set its own timeouts on this client.
+  const runOutsideTransaction = async (text: string): Promise<void> => {
+    // A client that is released before the end has no timeouts.
     isBroken = true;
-    // A pooler keeps the server's connection, and assigns it for one round trip.
-    const reset = setTimeouts("null");
-    const pipeline = { ...command(text, ["begin", setTimeouts("'0'"), "commit"]), after: [reset] };
+    // A pooler keeps one server connection for a round trip, but not for a second one.
+    const pipeline = { ...command(text, LIFT_TIMEOUTS), after: [RESTORE_TIMEOUTS] };
     await send(pipeline, UNLIMITED_MS).catch(async (error: unknown) => {
-      await send(command(reset), ROLLBACK_MS).catch(() => undefined);
+      await send(command(RESTORE_TIMEOUTS), ROLLBACK_MS).catch(() => undefined);
       throw error;
     });
+    isBroken = false;
   };
   return {
     run: (...statement) => runAll([statement]).then(firstOf),
     runAll,
     transact: (work) => withAsciiFallback((encode) => transact(work, encode).catch(rollBack)),
-    runAlone,
+    runOutsideTransaction,
     isBroken: () => isBroken,
   };
 }

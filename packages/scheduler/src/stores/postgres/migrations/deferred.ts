@@ -1,20 +1,22 @@
 // A migration locks the tables that it alters, and a worker cannot renew its leases meanwhile. So
 // the work that reads a large table is deferred until all steps are applied, when it needs no lock.
-// While some is left, the table `unfinished_migration` exists.
+// While some is left, the table `unfinished_migration` exists. Its comment is the last step of the
+// release that deferred the work, which an earlier release must not declare finished.
 
 import { quoteName } from "../../sql/builder.ts";
 import { type Index, indexesOf, type Migration } from "../../sql/migrate.ts";
+import { lockTable } from "./table-lock.ts";
 
-/** The part of a migration that can be deferred. */
+/** A migration with statements that run after the last step. */
 export interface Deferrable extends Migration {
-  /** Statements that derive rows from the large table. Safe to repeat, also beside writers. */
+  /** They derive rows from the large table, and are repeated with any later deferred work. */
   readonly backfills?: readonly string[];
 }
 
-interface Tables {
+export interface WithLargeTable {
   readonly schema: string;
   /** The table that grows without bound. Its indexes are deferred, except for unique ones. */
-  readonly largeTable?: string;
+  readonly largeTable: string;
   readonly migrations: readonly Deferrable[];
 }
 
@@ -24,59 +26,81 @@ const SMALL_BYTES = 16_000_000;
 /** It has a row for each index build that was begun. The schema's name is quoted. */
 export const unfinishedTable = (schema: string): string => `${schema}.unfinished_migration`;
 
-/** An SQL condition: deferred work is left. The schema's name is quoted. */
+/** An SQL condition: any release has left deferred work. The schema's name is quoted. */
 export const isUnfinished = (schema: string): string =>
   `(to_regclass('${unfinishedTable(schema)}') is not null)`;
 
-/** An SQL condition: the index exists, and its build has ended. */
-export const isBuilt = (schema: string, { name }: Index): string =>
-  `exists (select from pg_index where indexrelid = to_regclass('${schema}.${name}')
-    and indisvalid)`;
+/** An SQL condition: deferred work is left, and this release knows all of it. */
+export function canFinish({ schema, migrations }: WithLargeTable): string {
+  const table = `to_regclass('${unfinishedTable(quoteName(schema))}')`;
+  return `(${table} is not null
+    and coalesce(obj_description(${table}, 'pg_class')::int, 0) <= ${migrations.length})`;
+}
 
-/** An SQL condition: the deferred work is too little to be worth a concurrent build. */
-export const isSmall = (set: Tables): string =>
-  `pg_relation_size('${largeTableOf(set)}') < ${SMALL_BYTES}`;
+/** An SQL condition: the index exists, and its build has ended. */
+export const isBuilt = (set: WithLargeTable, index: Index): string =>
+  `exists (select from pg_index
+    where indexrelid = to_regclass('${qualifiedName(set, index)}') and indisvalid)`;
 
 /** The name with its quoted schema. */
-export const largeTableOf = ({ schema, largeTable }: Tables): string =>
+export const largeTableOf = ({ schema, largeTable }: WithLargeTable): string =>
   `${quoteName(schema)}.${largeTable}`;
 
 /** The indexes that are built after the last step, in the order of their migrations. */
-export const deferredIndexes = (set: Tables): readonly Index[] =>
+export const deferredIndexes = (set: WithLargeTable): readonly Index[] =>
   indexesOf(set.migrations).filter(
     ({ table, isUnique }) => table === largeTableOf(set) && !isUnique,
   );
 
 /** The statements of a migration that run under its locks. They record that others are left. */
-export function immediateStatements(set: Tables, migration: Deferrable): readonly string[] {
+export function immediateStatements(set: WithLargeTable, migration: Deferrable): readonly string[] {
   const { statements, backfills } = migration;
   const deferred = deferredIndexes(set).map(({ create }) => create);
   const immediate = statements.filter((statement) => !deferred.includes(statement));
   if (immediate.length === statements.length && backfills === undefined) return statements;
+  const schema = quoteName(set.schema);
   return [
     ...immediate,
     // Logical replication ignores an unlogged table, which its subscribers would lack.
-    `if not ${isUnfinished(quoteName(set.schema))} then
-      create unlogged table ${unfinishedTable(quoteName(set.schema))} (
+    `if not ${isUnfinished(schema)} then
+      create unlogged table ${unfinishedTable(schema)} (
         index_name text not null,
         started_at timestamptz not null default clock_timestamp());
     end if`,
+    `comment on table ${unfinishedTable(schema)} is '${set.migrations.length}'`,
   ];
 }
 
 /** PL/pgSQL that does all deferred work. It blocks writes only if an index is still to be built. */
-export function finishingStatements(set: Tables): readonly string[] {
-  const schema = quoteName(set.schema);
-  // An interrupted concurrent build leaves an invalid index.
-  const build = (index: Index): string => `if not ${isBuilt(schema, index)} then
-      if to_regclass('${schema}.${index.name}') is not null then
-        drop index ${schema}.${index.name};
-      end if;
+export function finishingBlock(set: WithLargeTable, when: "always" | "ifSmall"): string {
+  const table = largeTableOf(set);
+  const isSmall = `pg_relation_size('${table}') < ${SMALL_BYTES}`;
+  const indexes = deferredIndexes(set);
+  const statements = [
+    `drop table ${unfinishedTable(quoteName(set.schema))}`,
+    `if not (${["true", ...indexes.map((index) => isBuilt(set, index))].join(" and ")}) then
+      ${lockTable(table).join(";\n      ")};
+    end if`,
+    ...indexes.map(
+      (index) => `if not ${isBuilt(set, index)} then
+      ${dropIfInvalid(set, index)};
       ${index.create};
-    end if`;
-  return [
-    `drop table ${unfinishedTable(schema)}`,
-    ...deferredIndexes(set).map(build),
+    end if`,
+    ),
     ...set.migrations.flatMap(({ backfills = [] }) => backfills),
   ];
+  return `  if ${canFinish(set)}${when === "ifSmall" ? ` and ${isSmall}` : ""} then
+    ${statements.join(";\n    ")};
+  end if;`;
 }
+
+/** An SQL condition: an interrupted concurrent build has left the index unusable. */
+export const isInvalid = (set: WithLargeTable, index: Index): string =>
+  `to_regclass('${qualifiedName(set, index)}') is not null and not ${isBuilt(set, index)}`;
+
+/** PL/pgSQL for a transaction that has locked the large table. */
+export const dropIfInvalid = (set: WithLargeTable, index: Index): string =>
+  `if ${isInvalid(set, index)} then drop index ${qualifiedName(set, index)}; end if`;
+
+const qualifiedName = ({ schema }: WithLargeTable, { name }: Index): string =>
+  `${quoteName(schema)}.${name}`;

@@ -12,6 +12,7 @@ import { deadlines } from "./010-deadlines.ts";
 import { turns } from "./011-turns.ts";
 import { sharedQueues } from "./012-shared-queues.ts";
 import { requeued } from "./013-requeued.ts";
+import type { WithLargeTable } from "./deferred.ts";
 import type { PostgresMigration, PostgresMigrations } from "./script.ts";
 
 /** Migration 6 without its first count of the Jobs, which the backfill of migration 12 makes. */
@@ -21,7 +22,7 @@ function jobCountsWithoutScan(schema: string): PostgresMigration {
   return { ...released, statements };
 }
 
-/** Append only: a released migration never changes. Each is given the quoted schema name. */
+/** Append only: the effect of a released one never changes. Each is given the quoted schema. */
 const MIGRATIONS = [
   createTables,
   listsAndPauses,
@@ -39,7 +40,7 @@ const MIGRATIONS = [
 ];
 
 /** The migrations of the scheduler's tables in `schema`. */
-export const schedulerMigrations = (schema: string): PostgresMigrations => ({
+export const schedulerMigrations = (schema: string): PostgresMigrations & WithLargeTable => ({
   schema,
   stepsTable: "steps",
   lockKey: `mesh:${schema}`,

@@ -2,11 +2,11 @@ import { quoteName } from "../../sql/builder.ts";
 import type { MigrationTarget } from "../../sql/migrate.ts";
 import {
   type Deferrable,
-  finishingStatements,
+  finishingBlock,
   immediateStatements,
-  isSmall,
-  isUnfinished,
+  type WithLargeTable,
 } from "./deferred.ts";
+import { LOCK_MS, lockTable } from "./table-lock.ts";
 
 /** All names are without the schema. Statements may use any dollar quote but `$migration$`. */
 export type PostgresMigration = Deferrable & {
@@ -48,9 +48,6 @@ export interface PostgresMigrations {
   readonly newer: MigrationTarget["newer"];
 }
 
-/** While a migration waits for a table, every other statement on that table queues behind it. */
-const LOCK_MS = 200;
-
 /** Applies the missing steps, and leaves their deferred work undone unless the table is small. */
 export function postgresTarget(set: PostgresMigrations): MigrationTarget {
   const latestStep = set.migrations.length;
@@ -69,26 +66,26 @@ export function postgresTarget(set: PostgresMigrations): MigrationTarget {
       return step > latestStep ? step : Math.min(step, Number(row?.current_step ?? step));
     },
     // The statement reads the step again once it holds the lock.
-    upgradeFrom: () => [stepsStatement(set, isSmall(set))],
+    upgradeFrom: () => [stepsStatement(set, "ifSmall")],
   };
 }
 
 /** One atomic statement that applies the missing steps and does all deferred work. */
-export const migrationStatement = (set: PostgresMigrations): string => stepsStatement(set, "true");
+export const migrationStatement = (set: PostgresMigrations): string =>
+  stepsStatement(set, "always");
 
 /** The call that serializes migrations until its transaction ends. */
 export const migrationLock = ({ lockKey }: PostgresMigrations): string =>
   `pg_advisory_xact_lock(hashtext('${lockKey}'))`;
 
-/** Does the deferred work if the SQL condition `finishes` holds. It restores all settings. */
-function stepsStatement(set: PostgresMigrations, finishes: string): string {
+const hasLargeTable = (set: PostgresMigrations): set is PostgresMigrations & WithLargeTable =>
+  set.largeTable !== undefined;
+
+/** `finishes` says when it also does the deferred work. It leaves all settings as they were. */
+function stepsStatement(set: PostgresMigrations, finishes: "always" | "ifSmall"): string {
   const schema = quoteName(set.schema);
   const blocks = set.migrations.map((migration, i) => applyIfPending(set, migration, i + 1));
-  if (set.largeTable !== undefined) {
-    blocks.push(`  if ${isUnfinished(schema)} and ${finishes} then
-    ${finishingStatements(set).join(";\n    ")};
-  end if;`);
-  }
+  if (hasLargeTable(set)) blocks.push(finishingBlock(set, finishes));
   return `do $migration$
 declare
   applied_step int;
@@ -129,18 +126,6 @@ export function grantStatements(set: PostgresMigrations, role: string): readonly
   ];
 }
 
-/**
- * PL/pgSQL that locks a table exclusively. Autovacuum yields only to a session that has waited for
- * `deadlock_timeout`, so that wait is spent on a weaker lock, which blocks no reads or writes.
- */
-export const lockTable = (table: string, timeoutMs = LOCK_MS): readonly string[] => [
-  `perform set_config('lock_timeout', (setting::int + 1000)::text, true)
-      from pg_settings where name = 'deadlock_timeout'`,
-  `lock table ${table} in share update exclusive mode`,
-  `perform set_config('lock_timeout', '${timeoutMs}', true)`,
-  `lock table ${table}`,
-];
-
 /** Grants may run before an upgrade, when the objects that it adds do not exist yet. */
 const ifExists = (grant: string): string =>
   `do 'begin ${grant.replaceAll("'", "''")};
@@ -163,7 +148,9 @@ function applyIfPending(
     ${[...locks, ...statements].join(";\n    ")};
   end if;`;
   const { isCompatible, routines } = migration;
-  const statements = immediateStatements(set, migration);
+  const statements = hasLargeTable(set)
+    ? immediateStatements(set, migration)
+    : migration.statements;
   const once = when(`applied_step < ${step}`, isCompatible ? statements : [...statements, record]);
   if (routines === undefined) return once;
   const isStale = `applied_step <= ${set.migrations.length} and not (${routines.areCurrent})`;
