@@ -120,6 +120,17 @@ it("a connection attempt without a response times out and frees its pool slot", 
   await waitUntil(() => pool.totalCount === 0);
 });
 
+it.each([false, true])("a client without a response is closed (pipeline: %s)", async (pipeline) => {
+  const config = { query_timeout: 500, pipeline };
+  const pool = postgresFixture().newPool(config);
+  const client = await pool.connect();
+  const socket = client.connection.stream.pause();
+  onTestFinished(() => void socket.destroy());
+  client.release();
+  await expect(databaseOf(pool).run("select", [])).rejects.toThrow(/no response/);
+  expect(socket.destroyed).toBe(true);
+});
+
 it("read-only connections are replaced, including the listen connection", async () => {
   const { schema, admin, newPool, newScheduler } = postgresFixture();
   const pool = newPool();

@@ -3,7 +3,7 @@ import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { noResponse } from "./errors.ts";
 import type { PostgresClient, PostgresPool } from "./pool.ts";
-import { connect, ignore, sharedOn, timeoutsOf } from "./pool.ts";
+import { connect, ignore, release, sharedOn, timeoutsOf } from "./pool.ts";
 import { sessionOn } from "./session.ts";
 import { clearTimer, limiter, setTimer, sleep } from "./waiting.ts";
 
@@ -197,7 +197,7 @@ function reserve(pool: PostgresPool, client: PostgresClient, events: ReservedEve
   const discard = (): void => {
     if (!isOpen) return;
     isOpen = false;
-    client.release(true);
+    release(pool, client, true);
     events.onClose();
   };
   const send: Run = (text, values) =>

@@ -151,11 +151,23 @@ export function release(pool: PostgresPool, client: PostgresClient, isBroken = f
   const configured = options.allowExitOnIdle;
   // The pool reads this option synchronously, so the service's own clients are unaffected.
   options.allowExitOnIdle = true;
+  // In pipeline mode, pg would close the client only after its last response, which may never come.
+  if (isBroken) leavePipelineMode(client);
   try {
     client.release(isBroken);
   } finally {
     options.allowExitOnIdle = configured;
   }
+}
+
+/** Takes a client out of the pipeline mode of `pg`, and returns a function that undoes this. */
+export function leavePipelineMode(client: PostgresClient): () => void {
+  const driver = client as { pipeline?: boolean };
+  if (!driver.pipeline) return ignore;
+  driver.pipeline = false;
+  return () => {
+    driver.pipeline = true;
+  };
 }
 
 /**
