@@ -12,11 +12,11 @@ export interface PgBouncer {
 }
 
 /** Starts PgBouncer in transaction mode on loopback, in front of the server of `databaseUrl`. */
-export async function startPgBouncer(databaseUrl: string): Promise<PgBouncer> {
+export async function startPgBouncer(databaseUrl: string, poolSize = 20): Promise<PgBouncer> {
   const url = new URL(databaseUrl);
   url.host = `127.0.0.1:${await freePort()}`;
   const folder = await mkdtemp(join(tmpdir(), "mesh-pgbouncer-"));
-  const file = await configure(folder, new URL(databaseUrl), url.port);
+  const file = await configure(folder, new URL(databaseUrl), url.port, poolSize);
   // PgBouncer refuses to run as root.
   const user = process.getuid?.() === 0 ? ["-u", "nobody"] : [];
   const child = spawn("pgbouncer", [...user, file], {
@@ -43,7 +43,12 @@ export async function startPgBouncer(databaseUrl: string): Promise<PgBouncer> {
   return { url: url.href, stop };
 }
 
-async function configure(folder: string, server: URL, port: string): Promise<string> {
+async function configure(
+  folder: string,
+  server: URL,
+  port: string,
+  poolSize: number,
+): Promise<string> {
   const [file, users] = [join(folder, "pgbouncer.ini"), join(folder, "users.txt")];
   const lines = [
     "[databases]",
@@ -53,6 +58,7 @@ async function configure(folder: string, server: URL, port: string): Promise<str
     `listen_port = ${port}`,
     "unix_socket_dir =",
     "pool_mode = transaction",
+    `default_pool_size = ${poolSize}`,
     "auth_type = trust",
     `auth_file = ${users}`,
     "log_connections = 0",

@@ -5,6 +5,7 @@ import { createScheduler } from "../../src/index.ts";
 import { grantsSql, migrate, migrationSql, postgresStore } from "../../src/postgres.ts";
 import { schedulerMigrations } from "../../src/stores/postgres/migrations/list.ts";
 import { migrationStatement, postgresTarget } from "../../src/stores/postgres/migrations/script.ts";
+import type { PostgresPool } from "../../src/stores/postgres/pool.ts";
 import { fixture } from "../../test/contracts/released-store.ts";
 import { freshDatabase } from "../fresh-database.ts";
 import { startPgBouncer } from "../pgbouncer.ts";
@@ -107,7 +108,11 @@ it.each([
   const endSnapshot = await holdSnapshot();
   const failure = migrate(newPool(), QUIET).catch((error: unknown) => error);
   await rows(`select pg_cancel_backend(${await waitForBuild()})`);
-  expect(await failure).toMatchObject({ code: "unreachable" });
+  expect(await failure).toMatchObject({
+    code: "unreachable",
+    reason: expect.stringMatching(/^PostgreSQL cancelled the migration: .*user request/),
+    help: expect.stringMatching(/^run it again/),
+  });
   await endSnapshot();
   await expect(postgresStore(admin, { migrate: false }).open()).rejects.toMatchObject({
     code: "missingTables",
@@ -199,25 +204,82 @@ it("the deferred work of a later release is left to that release", async () => {
   expect(await rows(listLeft)).toEqual([{ relname: "jobs_later" }]);
 });
 
-it.each(["directly", "through PgBouncer"])(
-  "a build outlasts the timeouts of its connection %s, and leaves them set",
-  async (route) => {
-    const { url, newPool, rows, holdSnapshot, waitForBuild } = await largeStore("9348852");
-    const endSnapshot = await holdSnapshot();
-    const database = new URL(url).pathname.slice(1);
-    await rows(`alter database ${database} set statement_timeout = 1000`);
-    const bouncer = route === "directly" ? undefined : await startPgBouncer(url);
+describe.each([false, true])("the timeouts of a connection (pipeline: %s)", (pipeline) => {
+  const SETTINGS = `select current_setting('statement_timeout') as statement,
+    current_setting('lock_timeout') as lock`;
+  const CONFIGURED = [{ statement: "1s", lock: "900ms" }];
+
+  async function storeWithTimeouts(route: "directly" | "through PgBouncer", max: number) {
+    const store = await largeStore("9348852");
+    const endSnapshot = await store.holdSnapshot();
+    const database = new URL(store.url).pathname.slice(1);
+    await store.rows(`alter database ${database} set statement_timeout = 1000;
+      alter database ${database} set lock_timeout = 900`);
+    // With one server connection, a waiting client gets it as soon as the build lets go of it.
+    const bouncer = route === "directly" ? undefined : await startPgBouncer(store.url, 1);
     onTestFinished(() => bouncer?.stop());
-    const pool = newPool({ connectionString: bouncer?.url ?? url, query_timeout: 1_000, max: 1 });
-    await pool.query("set lock_timeout = 500");
-    const migrated = migrate(pool, QUIET);
-    const lateBuild = `select from pg_stat_activity
-      where pid = ${await waitForBuild()} and state = 'active' and now() - query_start > '2 s'`;
-    await expect.poll(() => rows(lateBuild), WAIT).toHaveLength(1);
-    await endSnapshot();
-    await migrated;
-    const settings = `select current_setting('statement_timeout') as statement,
-      current_setting('lock_timeout') as lock`;
-    expect((await pool.query(settings)).rows).toEqual([{ statement: "1s", lock: "500ms" }]);
-  },
-);
+    const connectionString = bouncer?.url ?? store.url;
+    const config = { connectionString, query_timeout: 1_000, max, pipeline };
+    return { ...store, endSnapshot, connectionString, pool: store.newPool(config) };
+  }
+
+  it.each(["directly", "through PgBouncer"] as const)(
+    "do not end a build that runs %s, and are restored",
+    async (route) => {
+      const { pool, rows, endSnapshot, waitForBuild } = await storeWithTimeouts(route, 1);
+      await pool.query("set lock_timeout = 500");
+      const migrated = migrate(pool, QUIET);
+      const lateBuild = `select from pg_stat_activity
+        where pid = ${await waitForBuild()} and state = 'active' and now() - query_start > '2 s'`;
+      await expect.poll(() => rows(lateBuild), WAIT).toHaveLength(1);
+      await endSnapshot();
+      await migrated;
+      expect((await pool.query(SETTINGS)).rows).toEqual([{ statement: "1s", lock: "500ms" }]);
+      const client = await pool.connect();
+      client.release();
+      expect(client).toHaveProperty("pipeline", pipeline);
+    },
+  );
+
+  it.each(["succeeds", "is cancelled", "is abandoned"])(
+    "hold for the next client of PgBouncer after a build that %s",
+    async (outcome) => {
+      const store = await storeWithTimeouts("through PgBouncer", 2);
+      const service = await store.newPool({ connectionString: store.connectionString }).connect();
+      onTestFinished(() => service.release());
+      const scheduler = createScheduler({ store: postgresStore(store.pool), onEvent: () => {} });
+      const started = scheduler.start().then(
+        () => true,
+        () => false,
+      );
+      const pid = await store.waitForBuild();
+      const settings = service.query(SETTINGS);
+      if (outcome === "is cancelled") await store.rows(`select pg_cancel_backend(${pid})`);
+      else if (outcome === "is abandoned") await scheduler.stop();
+      else await store.endSnapshot();
+      expect((await settings).rows).toEqual(CONFIGURED);
+      expect(await started).toBe(outcome === "succeeds");
+      await scheduler.stop();
+    },
+  );
+});
+
+it("a pool that hides the clients of pg keeps its timeouts, and the error says so", async () => {
+  const { newPool, rows, holdSnapshot } = await largeStore("9348852");
+  const endSnapshot = await holdSnapshot();
+  const pool = newPool({ statement_timeout: 1_000 });
+  const wrapped: PostgresPool = {
+    query: pool.query.bind(pool),
+    on: pool.on.bind(pool),
+    connect: (callback) =>
+      pool.connect((error, client) => {
+        const methods = ["query", "release", "on", "off"] as const;
+        const bound = methods.map((name) => [name, client?.[name].bind(client)]);
+        callback(error, client && Object.fromEntries(bound));
+      }),
+  };
+  await expect(migrate(wrapped, QUIET)).rejects.toThrow(/statement timeout.*plain pg\.Pool/s);
+  await endSnapshot();
+  await migrate(pool, QUIET);
+  expect(await rows(STATE)).toEqual(await stateAfterOneStatement("9348852"));
+});

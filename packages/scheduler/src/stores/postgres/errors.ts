@@ -7,6 +7,7 @@ import { schedulerMigrations } from "./migrations/list.ts";
 import { RENAMED } from "./migrations/maintenance-routines.ts";
 
 export const LOCK_TIMEOUT = "55P03";
+export const CANCELLED = "57014";
 export const READ_ONLY = "25006";
 export const PERMISSION_DENIED = "42501";
 

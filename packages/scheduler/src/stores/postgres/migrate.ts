@@ -4,7 +4,7 @@ import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { migrate, needsMigration } from "../sql/migrate.ts";
 import type { Calls } from "./calls.ts";
-import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
+import { CANCELLED, LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
 import { advance, type BuildDecision, findBlocker, hasDeferredWork } from "./index-builds.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { postgresTarget } from "./migrations/script.ts";
@@ -154,7 +154,8 @@ async function abandonable(build: Promise<void>, check: () => void): Promise<voi
 const withMigrationSession = <T>(
   calls: Calls,
   work: (session: Session) => Promise<T>,
-): Promise<T> => calls.withSession(work, { timeouts: TIMEOUTS, retriesLocks: false });
+): Promise<T> =>
+  calls.withSession(work, { timeouts: TIMEOUTS, retriesLocks: false }).catch(explainCancellation);
 
 const commit = <T>(session: Session, work: (run: Run) => Promise<T>): Promise<T> =>
   session.transact((run) => run(NO_TRANSACTION_TIMEOUT, []).then(() => work(run)));
@@ -169,6 +170,15 @@ const targetOf = (schema: string) => postgresTarget(schedulerMigrations(schema))
 const isIncomplete = async (run: Run, schema: string): Promise<boolean> =>
   (await needsMigration(targetOf(schema), run)) ||
   hasDeferredWork(run, schedulerMigrations(schema));
+
+/** The usual help names `query_timeout`, which does not apply to a migration. */
+function explainCancellation(error: Error): never {
+  if (sqlStateOf(error) !== CANCELLED) throw error;
+  const cause = error.cause as Error;
+  const reason = `PostgreSQL cancelled the migration: ${cause.message}`;
+  const help = "run it again to continue; if a timeout ended it, pass a plain pg.Pool to migrate";
+  throw new StoreError("unreachable", reason, help, cause);
+}
 
 function explainDenial(schema: string, error: Error): never {
   if (sqlStateOf(error) !== PERMISSION_DENIED) throw error;

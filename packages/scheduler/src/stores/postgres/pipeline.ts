@@ -20,18 +20,19 @@ export interface Result {
 }
 
 /** The protocol messages that `pg` offers to a custom query, such as a cursor. */
-interface Wire {
-  readonly stream: { cork?(): void; uncork?(): void };
+export interface Wire {
+  readonly stream: { cork?(): void; uncork?(): void; destroy(): void };
   close(message: { type: "S"; name: string }): void;
   parse(message: { text: string; name?: string }): void;
   bind(message: { statement?: string; values?: readonly unknown[] }): void;
   describe(message: { type: "P" }): void;
   execute(message: object): void;
+  flush(): void;
   sync(): void;
 }
 
-/** What this file reads of a client of `pg`. */
-interface Driver {
+/** The parts of a client of `pg` that custom queries depend on. */
+export interface Driver {
   readonly connection?: Partial<Wire>;
   readonly connectionParameters?: { readonly query_timeout?: number | false };
   readonly pipeline?: boolean;
@@ -60,6 +61,11 @@ export function sendPipeline(client: PostgresClient, pipeline: Pipeline): Promis
     // A wrapper around the client may return a promise, where pg returns the query.
     Promise.resolve(client.query(query)).catch(reject);
   });
+}
+
+/** One statement without parameters, after the commands in `before`. */
+export function pipelineOf(text: string, before: readonly string[] = []): Pipeline {
+  return { before, statements: [[text, []]], after: [], isPrepared: false };
 }
 
 /**

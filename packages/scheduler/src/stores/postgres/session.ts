@@ -3,10 +3,11 @@ import type { Row, Run, Statement } from "../database.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
 import { type Encode, withAsciiFallback } from "./encoding.ts";
 import { noResponse, READ_ONLY, sqlStateOf } from "./errors.ts";
-import { type Pipeline, type Result, sendPipeline } from "./pipeline.ts";
+import { type Pipeline, pipelineOf, type Result, sendPipeline } from "./pipeline.ts";
 import type { PostgresClient, Timeouts } from "./pool.ts";
 import { asParameter } from "./transaction.ts";
-import { UNLIMITED_MS, withTimeout } from "./waiting.ts";
+import { runUntimed } from "./untimed-command.ts";
+import { withTimeout } from "./waiting.ts";
 
 /** Transactions on one client, one at a time. No setting outlives its call. */
 export interface Session {
@@ -34,20 +35,6 @@ const PIN_PLAN = `select where concat(
   set_config('enable_hashjoin', 'off', true),
   set_config('jit', 'off', true),
   set_config('plan_cache_mode', 'force_generic_plan', true)) is null`;
-/** `transaction_timeout` exists from PostgreSQL 17 on. */
-const forEachTimeout = (call: string): string => `select where (select count(${call})
-  from pg_settings
-  where name in ('statement_timeout', 'lock_timeout', 'transaction_timeout')) is null`;
-const LIFT_TIMEOUTS = [
-  "begin",
-  forEachTimeout("set_config('mesh.saved_' || name, setting, false)"),
-  forEachTimeout("set_config(name, '0', false)"),
-  "commit",
-];
-const RESTORE_TIMEOUTS = forEachTimeout(
-  `set_config(name,
-    coalesce(nullif(current_setting('mesh.saved_' || name, true), ''), setting), false)`,
-);
 
 export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared = false): Session {
   const begin = (lockMs = timeouts.lockMs): readonly string[] => [
@@ -80,7 +67,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     // Closing a client in mid-transaction makes a pooler discard its server connection, too.
     isBroken ||= sqlStateOf(error) === READ_ONLY;
     if (!isBroken) {
-      await send(command("rollback"), ROLLBACK_MS).catch(() => {
+      await send(pipelineOf("rollback"), ROLLBACK_MS).catch(() => {
         isBroken = true;
       });
     }
@@ -91,12 +78,12 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
       sendBetween(begin(lockMs), statements, ["commit"], encode).catch(rollBack),
     );
   const transact = async <T>(work: (run: Run) => Promise<T>, encode: Encode): Promise<T> => {
-    await send(command(IDLE_TIMEOUT, begin()));
+    await send(pipelineOf(IDLE_TIMEOUT, begin()));
     const result = await work((...statement) =>
       sendBetween([], [statement], [], encode).then(firstOf),
     );
     // This is the response to a commit after `work` has swallowed an error.
-    if ((await send(command("commit"))).command === "ROLLBACK") {
+    if ((await send(pipelineOf("commit"))).command === "ROLLBACK") {
       const help = "look for the failed statement in the server's log";
       throw new StoreError("failed", "PostgreSQL rolled back the transaction", help);
     }
@@ -105,12 +92,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
   const runOutsideTransaction = async (text: string): Promise<void> => {
     // A client that is released before the end has no timeouts.
     isBroken = true;
-    // A pooler keeps one server connection for a round trip, but not for a second one.
-    const pipeline = { ...command(text, LIFT_TIMEOUTS), after: [RESTORE_TIMEOUTS] };
-    await send(pipeline, UNLIMITED_MS).catch(async (error: unknown) => {
-      await send(command(RESTORE_TIMEOUTS), ROLLBACK_MS).catch(() => undefined);
-      throw error;
-    });
+    await runUntimed(client, text);
     isBroken = false;
   };
   return {
@@ -120,10 +102,6 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     runOutsideTransaction,
     isBroken: () => isBroken,
   };
-}
-
-function command(text: string, before: readonly string[] = []): Pipeline {
-  return { before, statements: [[text, []]], after: [], isPrepared: false };
 }
 
 const firstOf = ([rows = []]: readonly (readonly Row[])[]): readonly Row[] => rows;
