@@ -264,7 +264,40 @@ describe.each([false, true])("the timeouts of a connection (pipeline: %s)", (pip
   );
 });
 
-it("a pool that hides the clients of pg keeps its timeouts, and the error says so", async () => {
+it("a build leaves a session without timeouts unchanged", async () => {
+  const pool = (await largeStore("9348852")).newPool({ max: 1 });
+  await migrate(pool, QUIET);
+  const { rows } = await pool.query(
+    "select current_setting('mesh.saved_lock_timeout', true) saved",
+  );
+  expect(rows).toEqual([{ saved: null }]);
+});
+
+it("a process that freezes during its build does not delay the builds of others", async () => {
+  const { admin, newPool, holdSnapshot, waitForBuild } = await largeStore("9348852");
+  const endSnapshot = await holdSnapshot();
+  const pool = newPool({ max: 1, statement_timeout: 60_000 });
+  const client = await pool.connect();
+  client.release();
+  const frozen = migrate(pool, QUIET);
+  await waitForBuild();
+  client.connection.stream.pause();
+  await endSnapshot();
+  await migrate(admin, QUIET);
+  client.connection.stream.resume();
+  await frozen;
+  await expect(postgresStore(admin, { migrate: false }).open()).resolves.toBeUndefined();
+});
+
+it("a build rejects if a pooler drops its Flush messages", async () => {
+  const { newPool, holdSnapshot } = await largeStore("9348852");
+  await holdSnapshot();
+  const pool = newPool({ statement_timeout: 60_000 });
+  pool.on("connect", (client) => Object.assign(client.connection, { flush: () => undefined }));
+  await expect(migrate(pool, QUIET)).rejects.toThrow(/no response.*direct connection/s);
+});
+
+it("a wrapper that hides the connection keeps its timeouts, and the error says so", async () => {
   const { newPool, rows, holdSnapshot } = await largeStore("9348852");
   const endSnapshot = await holdSnapshot();
   const pool = newPool({ statement_timeout: 1_000 });

@@ -7,7 +7,6 @@ import { schedulerMigrations } from "./migrations/list.ts";
 import { RENAMED } from "./migrations/maintenance-routines.ts";
 
 export const LOCK_TIMEOUT = "55P03";
-export const CANCELLED = "57014";
 export const READ_ONLY = "25006";
 export const PERMISSION_DENIED = "42501";
 
@@ -53,6 +52,10 @@ export function sqlStateOf(error: unknown): string {
   const original = isStoreError(error) ? error.cause : error;
   return String((original as { code?: unknown } | undefined)?.code);
 }
+
+/** Whether the server ended a statement on request, or after a statement or transaction timeout. */
+export const isCancellation = (error: unknown): boolean =>
+  /^(57014|25P04)$/.test(sqlStateOf(error));
 
 /** A `StoreError` for a condition that stops all work; any other error is returned unchanged. */
 export function translate(error: unknown): unknown {

@@ -4,7 +4,7 @@ import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { migrate, needsMigration } from "../sql/migrate.ts";
 import type { Calls } from "./calls.ts";
-import { CANCELLED, LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
+import { isCancellation, LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
 import { advance, type BuildDecision, findBlocker, hasDeferredWork } from "./index-builds.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { postgresTarget } from "./migrations/script.ts";
@@ -172,12 +172,11 @@ const isIncomplete = async (run: Run, schema: string): Promise<boolean> =>
   hasDeferredWork(run, schedulerMigrations(schema));
 
 /** The usual help names `query_timeout`, which does not apply to a migration. */
-function explainCancellation(error: Error): never {
-  if (sqlStateOf(error) !== CANCELLED) throw error;
+function explainCancellation(error: unknown): never {
+  if (!isStoreError(error) || error.code !== "unreachable" || !isCancellation(error)) throw error;
   const cause = error.cause as Error;
   const reason = `PostgreSQL cancelled the migration: ${cause.message}`;
-  const help = "run it again to continue; if a timeout ended it, pass a plain pg.Pool to migrate";
-  throw new StoreError("unreachable", reason, help, cause);
+  throw new StoreError("unreachable", reason, "run it again to continue", cause);
 }
 
 function explainDenial(schema: string, error: Error): never {

@@ -31,8 +31,8 @@ export interface Wire {
   sync(): void;
 }
 
-/** The parts of a client of `pg` that custom queries depend on. */
-export interface Driver {
+/** What this file reads of a client of `pg`. */
+interface Driver {
   readonly connection?: Partial<Wire>;
   readonly connectionParameters?: { readonly query_timeout?: number | false };
   readonly pipeline?: boolean;
@@ -49,18 +49,22 @@ interface Field {
  * Clients that take no custom queries, as in pg's pipeline mode, need a round trip for each part.
  */
 export function sendPipeline(client: PostgresClient, pipeline: Pipeline): Promise<Result> {
-  const driver = client as Driver;
-  const takesCustomQueries = driver.connection?.parse !== undefined && !driver.pipeline;
   const hasOnlyScalars = pipeline.statements.every(([, values]) => values.every(isScalar));
-  if (!takesCustomQueries || !hasOnlyScalars) return sendInTurn(client, pipeline);
+  if (!takesCustomQueries(client) || !hasOnlyScalars) return sendInTurn(client, pipeline);
   return new Promise((resolve, reject) => {
     const query = customQuery(preparedOn(client), pipeline, (error, result) =>
       result === undefined ? reject(error) : resolve(result),
     );
-    if (mayTimeOut(driver)) Object.assign(query, { query_timeout: UNLIMITED_MS });
+    if (mayTimeOut(client as Driver)) Object.assign(query, { query_timeout: UNLIMITED_MS });
     // A wrapper around the client may return a promise, where pg returns the query.
     Promise.resolve(client.query(query)).catch(reject);
   });
+}
+
+/** False in pipeline mode, and for a wrapper that hides the client's `connection`. */
+export function takesCustomQueries(client: PostgresClient): boolean {
+  const driver = client as Driver;
+  return driver.connection?.parse !== undefined && !driver.pipeline;
 }
 
 /** One statement without parameters, after the commands in `before`. */

@@ -162,12 +162,10 @@ export function release(pool: PostgresPool, client: PostgresClient, isBroken = f
 
 /** Takes a client out of the pipeline mode of `pg`, and returns a function that undoes this. */
 export function leavePipelineMode(client: PostgresClient): () => void {
-  const driver = client as { pipeline?: boolean };
-  if (!driver.pipeline) return ignore;
-  driver.pipeline = false;
-  return () => {
-    driver.pipeline = true;
-  };
+  if (!Reflect.get(client, "pipeline")) return ignore;
+  // An assignment would throw on a wrapper that has only a getter.
+  Reflect.set(client, "pipeline", false);
+  return () => void Reflect.set(client, "pipeline", true);
 }
 
 /**

@@ -17,7 +17,7 @@ export interface Session {
   runAll(statements: readonly Statement[], lockMs?: number): Promise<(readonly Row[])[]>;
   /** Commits everything that `work` sends, or nothing. `work` may be called again. */
   transact<T>(work: (run: Run) => Promise<T>): Promise<T>;
-  /** Runs a command that allows no transaction, with the session's timeouts lifted meanwhile. */
+  /** Runs a command that allows no transaction, without the session's timeouts if possible. */
   runOutsideTransaction(text: string): Promise<void>;
   /** Whether the client must be discarded. */
   isBroken(): boolean;
@@ -90,7 +90,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     return result;
   };
   const runOutsideTransaction = async (text: string): Promise<void> => {
-    // A client that is released before the end has no timeouts.
+    // A client that is released before the end may have no timeouts.
     isBroken = true;
     await runUntimed(client, text);
     isBroken = false;

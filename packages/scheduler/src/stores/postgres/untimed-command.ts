@@ -2,9 +2,11 @@
 // lift the timeouts for it, so they are lifted for the session. A pooler must not give that server
 // connection to another client until they are restored.
 
-import { type Driver, pipelineOf, sendPipeline, type Wire } from "./pipeline.ts";
+import { StoreError } from "../../model/errors.ts";
+import { isCancellation } from "./errors.ts";
+import { pipelineOf, sendPipeline, takesCustomQueries, type Wire } from "./pipeline.ts";
 import { leavePipelineMode, type PostgresClient } from "./pool.ts";
-import { UNLIMITED_MS } from "./waiting.ts";
+import { clearTimer, setTimer, UNLIMITED_MS } from "./waiting.ts";
 
 /** `transaction_timeout` exists from PostgreSQL 17 on. */
 const TIMEOUTS = `pg_settings
@@ -18,49 +20,47 @@ const LIFT = [
   forEachTimeout("set_config(name, '0', false)"),
   "commit",
 ];
-const RESTORE = forEachTimeout("set_config(name, current_setting('mesh.saved_' || name), false)");
+/** Without its own commit, it would hold a snapshot for as long as the client is frozen. */
+const RESTORE = [
+  "begin",
+  forEachTimeout("set_config(name, current_setting('mesh.saved_' || name), false)"),
+  "commit",
+];
+/** The wait for the first response, which never comes from a pooler that ignores Flush. */
+const FLUSH_MS = 15_000;
 
-/**
- * Resolves once the command has run. Until then, and after a failure, the client must not be
- * reused. A wrapper that hides the connection of `pg` keeps the session's timeouts.
- */
+/** Resolves once the command has run. Until then, and after a failure, the client is unusable. */
 export async function runUntimed(client: PostgresClient, text: string): Promise<void> {
-  const exposesConnection = (client as Driver).connection?.parse !== undefined;
-  if (!exposesConnection || !(await hasTimeouts(client))) {
-    await sendPipeline(client, pipelineOf(text));
-    return;
-  }
   // In pipeline mode, pg refuses custom queries. No other query is pending on this client.
   const restoreMode = leavePipelineMode(client);
-  await sendOnOneConnection(client, [...LIFT, text, RESTORE]);
+  const send = (sql: string) => sendPipeline(client, pipelineOf(sql));
+  const hasTimeouts = (await send(LIST_ACTIVE)).results.flat().length > 0;
+  // An ordinary round trip works with every pooler, so it is used wherever it is enough.
+  if (!hasTimeouts) await send(text);
+  else if (takesCustomQueries(client)) await sendWithDeferredSync(client, text);
+  else await send(text).catch(explainWrapper);
   restoreMode();
-}
-
-async function hasTimeouts(client: PostgresClient): Promise<boolean> {
-  const { results } = await sendPipeline(client, pipelineOf(LIST_ACTIVE));
-  return results.flat().length > 0;
 }
 
 /**
  * A pooler keeps a server connection until the Sync message, and discards it if the client leaves
- * earlier. So the Sync is sent only when every command has succeeded.
+ * earlier. So the Sync is sent only when the timeouts have been restored.
  */
-function sendOnOneConnection(client: PostgresClient, commands: readonly string[]): Promise<void> {
-  return new Promise((resolve, reject) => {
-    let remaining = commands.length;
+function sendWithDeferredSync(client: PostgresClient, text: string): Promise<void> {
+  const batches = [LIFT, [text, ...RESTORE]];
+  let remaining = batches.flat().length;
+  let timer: NodeJS.Timeout | undefined;
+  return new Promise<void>((resolve, reject) => {
     const query = {
-      text: commands.join(";\n"),
+      text,
       query_timeout: UNLIMITED_MS,
       callback: (error?: unknown): void => (error ? reject(error) : resolve()),
       submit(wire: Wire): void {
-        for (const text of commands) {
-          wire.parse({ text });
-          wire.bind({});
-          wire.execute({});
-        }
-        wire.flush();
+        timer = setTimer(() => this.handleError(flushIgnored(), wire), FLUSH_MS);
+        for (const commands of batches) writeAndFlush(wire, commands);
       },
       handleCommandComplete(_: unknown, wire: Wire): void {
+        clearTimer(timer);
         remaining -= 1;
         if (remaining === 0) wire.sync();
       },
@@ -74,5 +74,27 @@ function sendOnOneConnection(client: PostgresClient, commands: readonly string[]
       },
     };
     Promise.resolve(client.query(query)).catch(reject);
-  });
+  }).finally(() => clearTimer(timer));
+}
+
+function writeAndFlush(wire: Wire, commands: readonly string[]): void {
+  for (const text of commands) {
+    wire.parse({ text });
+    wire.bind({});
+    wire.execute({});
+  }
+  wire.flush();
+}
+
+function flushIgnored(): StoreError {
+  const reason = `an index build got no response from PostgreSQL within ${FLUSH_MS} ms`;
+  const help = "check the server; behind a pooler, run migrate(pool) with a direct connection";
+  return new StoreError("unreachable", reason, help);
+}
+
+function explainWrapper(error: Error): never {
+  if (!isCancellation(error)) throw error;
+  const reason = "the timeouts of a wrapped client cannot be lifted for an index build";
+  const help = "run migrate(pool) with a plain pg.Pool";
+  throw new StoreError("failed", `${reason}: ${error.message}`, help, error);
 }
