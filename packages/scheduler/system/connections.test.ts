@@ -159,6 +159,25 @@ it.each([
   await expect(run(`do $$ begin raise ${condition}; end $$`, [])).rejects.toMatchObject({ code });
 });
 
+it.each([
+  ["57014", "query_timeout"],
+  ["25P03", "idle_in_transaction_session_timeout"],
+  ["25P04", "transaction_timeout"],
+])("the help for the timeout %s names %s", async (sqlState, setting) => {
+  const { run } = databaseOf(postgresFixture().newPool());
+  await expect(run(`do $$ begin raise sqlstate '${sqlState}'; end $$`, [])).rejects.toMatchObject({
+    code: "unreachable",
+    help: expect.stringContaining(` ${setting}`),
+  });
+});
+
+it("a wrapper whose connect() only returns a promise works, and gets its client back", async () => {
+  const pool = postgresFixture().newPool({ query_timeout: 1_000 });
+  const wrapper = Object.assign(Object.create(pool), { connect: () => pool.connect() });
+  expect(await databaseOf(wrapper).run("select 1 as n", [])).toEqual([{ n: 1 }]);
+  expect(pool.idleCount).toBe(1);
+});
+
 it("a refused login is named", async () => {
   const url = new URL(serverUrl);
   url.username = "no_such_role";

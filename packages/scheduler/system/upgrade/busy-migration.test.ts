@@ -101,16 +101,16 @@ describe.each(["e67ec33", "9348852"])("a large store of %s", (release) => {
 });
 
 it.each([
-  ["migrate", (pool: pg.Pool) => migrate(pool, QUIET)],
-  ["migrationSql", (pool: pg.Pool) => pool.query(migrationSql())],
-])("%s finishes an upgrade whose index build was cancelled", async (_, finish) => {
+  ["migrate", "pg_cancel_backend", (pool: pg.Pool) => migrate(pool, QUIET)],
+  ["migrationSql", "pg_terminate_backend", (pool: pg.Pool) => pool.query(migrationSql())],
+])("%s finishes an upgrade whose index build was ended by %s", async (_, end, finish) => {
   const { admin, newPool, rows, holdSnapshot, waitForBuild } = await largeStore("9348852");
   const endSnapshot = await holdSnapshot();
   const failure = migrate(newPool(), QUIET).catch((error: unknown) => error);
-  await rows(`select pg_cancel_backend(${await waitForBuild()})`);
+  await rows(`select ${end}(${await waitForBuild()})`);
   expect(await failure).toMatchObject({
     code: "unreachable",
-    reason: expect.stringMatching(/^PostgreSQL cancelled the migration: .*user request/),
+    reason: expect.stringMatching(/^PostgreSQL interrupted the migration: .* due to /),
     help: expect.stringMatching(/^run it again/),
   });
   await endSnapshot();

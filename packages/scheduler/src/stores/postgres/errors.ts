@@ -38,10 +38,22 @@ const CAUSES: readonly Cause[] = [
   ],
   [/^53100$/, "full", "the disk of PostgreSQL is full", "free disk space on the server"],
   [
-    /^(57014|25P03|25P04)$/,
+    /^57014$/,
     "unreachable",
     "PostgreSQL timed out or cancelled the call",
     "check the load of the server, or raise the pool's query_timeout",
+  ],
+  [
+    /^25P03$/,
+    "unreachable",
+    "PostgreSQL ended an idle transaction",
+    "look for a slow link, a blocked event loop or a low idle_in_transaction_session_timeout",
+  ],
+  [
+    /^25P04$/,
+    "unreachable",
+    "PostgreSQL ended a long transaction",
+    "raise the transaction_timeout of the role or database",
   ],
   [/^XX00[12]$/, "damaged", "PostgreSQL found corrupt data", "reindex, or restore a backup"],
   [/^(53[024]00|58\w{3})$/, "failed", "PostgreSQL lacks a resource", "check the server's log"],
@@ -52,10 +64,6 @@ export function sqlStateOf(error: unknown): string {
   const original = isStoreError(error) ? error.cause : error;
   return String((original as { code?: unknown } | undefined)?.code);
 }
-
-/** Whether the server ended a statement on request, or after a statement or transaction timeout. */
-export const isCancellation = (error: unknown): boolean =>
-  /^(57014|25P04)$/.test(sqlStateOf(error));
 
 /** A `StoreError` for a condition that stops all work; any other error is returned unchanged. */
 export function translate(error: unknown): unknown {

@@ -4,7 +4,7 @@ import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { migrate, needsMigration } from "../sql/migrate.ts";
 import type { Calls } from "./calls.ts";
-import { isCancellation, LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
+import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
 import { advance, type BuildDecision, findBlocker, hasDeferredWork } from "./index-builds.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { postgresTarget } from "./migrations/script.ts";
@@ -14,6 +14,8 @@ import { sleep, UNLIMITED_MS } from "./waiting.ts";
 
 /** `lockMs` is the wait for another replica's migration: tables get a shorter one. */
 const TIMEOUTS: Timeouts = { lockMs: 5_000, statementMs: 0, responseMs: UNLIMITED_MS };
+/** The SQLSTATEs of a cancelled statement and a terminated session. */
+const INTERRUPTED = /^(57014|57P01)$/;
 const RETRY_MS = 1_000;
 const CANCEL_CHECK_MS = 100;
 const WARN_MS = 60_000;
@@ -22,7 +24,7 @@ const STILL_RUNNING: StoreWarning = {
   message:
     "the migration is still running\n" +
     "help: look for it in pg_stat_activity; if an index build waits, end the older transaction " +
-    "that pg_blocking_pids() names, and if the migration is absent, restart this process",
+    "that pg_blocking_pids() names, and if it is not listed, restart this process",
 };
 const waitsFor = (pid: number): StoreWarning => ({
   code: "migrationWaiting",
@@ -155,7 +157,7 @@ const withMigrationSession = <T>(
   calls: Calls,
   work: (session: Session) => Promise<T>,
 ): Promise<T> =>
-  calls.withSession(work, { timeouts: TIMEOUTS, retriesLocks: false }).catch(explainCancellation);
+  calls.withSession(work, { timeouts: TIMEOUTS, retriesLocks: false }).catch(explainInterruption);
 
 const commit = <T>(session: Session, work: (run: Run) => Promise<T>): Promise<T> =>
   session.transact((run) => run(NO_TRANSACTION_TIMEOUT, []).then(() => work(run)));
@@ -171,11 +173,12 @@ const isIncomplete = async (run: Run, schema: string): Promise<boolean> =>
   (await needsMigration(targetOf(schema), run)) ||
   hasDeferredWork(run, schedulerMigrations(schema));
 
-/** The usual help names `query_timeout`, which does not apply to a migration. */
-function explainCancellation(error: unknown): never {
-  if (!isStoreError(error) || error.code !== "unreachable" || !isCancellation(error)) throw error;
+/** The usual help, to raise `query_timeout` or check the address, does not apply here. */
+function explainInterruption(error: unknown): never {
+  if (!isStoreError(error) || error.code !== "unreachable") throw error;
+  if (!INTERRUPTED.test(sqlStateOf(error))) throw error;
   const cause = error.cause as Error;
-  const reason = `PostgreSQL cancelled the migration: ${cause.message}`;
+  const reason = `PostgreSQL interrupted the migration: ${cause.message}`;
   throw new StoreError("unreachable", reason, "run it again to continue", cause);
 }
 

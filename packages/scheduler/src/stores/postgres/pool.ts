@@ -123,8 +123,7 @@ export function connect(pool: PostgresPool): Promise<PostgresClient> {
     if (idleCount <= waitingCount) options.connectionTimeoutMillis = waitMs;
     if (isQueued) queued.add(reject);
     try {
-      // With the pool's promise, a client could break before it has an error listener.
-      pool.connect((error, client) => {
+      requestClient(pool, (error, client) => {
         queued.delete(reject);
         if (client === undefined) {
           const isLate = performance.now() - startedAt >= waitMs * 0.9;
@@ -140,6 +139,22 @@ export function connect(pool: PostgresPool): Promise<PostgresClient> {
     }
   });
   return withTimeout(connected, waitMs, timedOut);
+}
+
+/**
+ * With the pool's promise, a client could break before it has an error listener. So the promise
+ * counts only for a wrapper that ignores the callback.
+ */
+function requestClient(pool: PostgresPool, callback: Parameters<PostgresPool["connect"]>[0]): void {
+  let isAnswered = false;
+  const answer: typeof callback = (error, client) => {
+    if (isAnswered) return;
+    isAnswered = true;
+    callback(error, client);
+  };
+  const returned: unknown = pool.connect(answer);
+  if (returned instanceof Promise)
+    returned.then((client) => client && answer(null, client), answer);
 }
 
 /**

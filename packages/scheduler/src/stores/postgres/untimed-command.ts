@@ -3,7 +3,7 @@
 // connection to another client until they are restored.
 
 import { StoreError } from "../../model/errors.ts";
-import { isCancellation } from "./errors.ts";
+import { sqlStateOf } from "./errors.ts";
 import { pipelineOf, sendPipeline, takesCustomQueries, type Wire } from "./pipeline.ts";
 import { leavePipelineMode, type PostgresClient } from "./pool.ts";
 import { clearTimer, setTimer, UNLIMITED_MS } from "./waiting.ts";
@@ -26,6 +26,8 @@ const RESTORE = [
   forEachTimeout("set_config(name, current_setting('mesh.saved_' || name), false)"),
   "commit",
 ];
+/** The SQLSTATEs of a statement timeout and a transaction timeout. */
+const TIMED_OUT = /^(57014|25P04)$/;
 /** The wait for the first response, which never comes from a pooler that ignores Flush. */
 const FLUSH_MS = 15_000;
 
@@ -93,7 +95,7 @@ function flushIgnored(): StoreError {
 }
 
 function explainWrapper(error: Error): never {
-  if (!isCancellation(error)) throw error;
+  if (!TIMED_OUT.test(sqlStateOf(error))) throw error;
   const reason = "the timeouts of a wrapped client cannot be lifted for an index build";
   const help = "run migrate(pool) with a plain pg.Pool";
   throw new StoreError("failed", `${reason}: ${error.message}`, help, error);
