@@ -24,7 +24,7 @@ const STILL_RUNNING: StoreWarning = {
   message:
     "the migration is still running\n" +
     "help: look for it in pg_stat_activity; if an index build waits, end the older transaction " +
-    "that pg_blocking_pids() names, and if it is not listed, restart this process",
+    "that pg_blocking_pids() names, and if the migration is not listed, restart this process",
 };
 const waitsFor = (pid: number): StoreWarning => ({
   code: "migrationWaiting",
