@@ -49,6 +49,10 @@ describe("a release", () => {
   });
 });
 
+it.each(publicWorkspaces())("$folder has keywords for the registry's search", ({ manifest }) => {
+  expect(manifest).toHaveProperty("keywords", expect.arrayContaining([expect.any(String)]));
+});
+
 describe("the root package, which a git install delivers", () => {
   const root = readManifest(".");
 
