@@ -68,7 +68,7 @@ function joinLines(
     "",
     `  MESH_SERVER=${serverUrl} MESH_JOIN_TOKEN=${token} MESH_NODE=$(hostname -s) mesh-agent`,
     "",
-    "If it is not installed globally, use npx mesh-agent.",
+    "If it is installed in a project, use npx mesh-agent there.",
     "A root agent runs Jobs as an unprivileged user. To run them as a specific user, as cron",
     "does, start the agent as that user and also set MESH_AGENT_DATA_DIR=~/mesh.",
     "Without Docker or Podman, Jobs can run as plain processes: see docs/fleet/import.md.",
