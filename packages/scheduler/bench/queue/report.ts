@@ -6,7 +6,7 @@ const INTRODUCTION = `# Benchmarks of \`@mesh/scheduler\`
 \`npm run bench -w @mesh/scheduler\` starts PostgreSQL and Redis on loopback and writes this page.
 Both must be installed; append \`-- --help\` for the flags.
 The databases, producers and workers share one machine, and every run uses fresh processes.
-A figure is the median of interleaved runs, followed by their range.`;
+A figure is the median of interleaved runs, with their range where one is shown; some figures come from a single run.`;
 
 export function median(samples: readonly Sample[], field = "perSecond"): number {
   const sorted = samples.map((sample) => figure(sample, field)).sort((a, b) => a - b);

@@ -14,7 +14,7 @@ const COST_HEADER = [
   "Jobs per second without it",
   "worker time lost per refresh, ms",
   "seconds between refreshes",
-  "cost in %, required < 5",
+  "cost in %",
 ];
 
 interface Measured {
@@ -47,7 +47,7 @@ export const dashboard: Section = {
       ),
     ]);
     return [
-      table(["milliseconds, required ≤ 300", ...header], times),
+      table(["milliseconds", ...header], times),
       "",
       `Of ${formatNumber(bench.history)} Jobs, 48% have succeeded, 2% have failed and 1% are in backoff.`,
       "The rest is queued: four fifths in one group, and the others in a group each.",

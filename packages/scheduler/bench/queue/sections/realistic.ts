@@ -10,8 +10,6 @@ import { HANDLER_MS, jobsFor, ratesBetween, SLOTS, seed, warmUp, withWorkers } f
 
 const SQLITE = "mesh-sqlite";
 const LIBRARIES = ["mesh", "bullmq", "bullmq-postgres", "graphile-worker", "pg-boss", SQLITE];
-/** The share of the required figure that applies to several processes and to SQLite. */
-const REDUCED = 0.9;
 /** graphile-worker and pg-boss reserve this many Jobs, and the backlog must not run out. */
 const RESERVED_PER_SLOT = 10;
 
@@ -21,8 +19,6 @@ interface Row {
   readonly load: Omit<Load, "jobs">;
   /** The most handlers that the slots and limits allow at a time. */
   readonly allowed: number;
-  /** The required utilization of one process, by the round trip in milliseconds. */
-  readonly required: Readonly<Record<number, number>>;
 }
 
 interface Setting {
@@ -30,53 +26,45 @@ interface Setting {
   readonly processes: number;
 }
 
-const UNLIMITED = { 2: 0.95, 20: 0.85 };
-const LIMITED = { 2: 0.7, 20: 0.42 };
 const LOCAL: Setting = { roundTripMs: 0, processes: 1 };
 
 const ROWS: readonly Row[] = [
-  { name: "plain", title: "plain", load: {}, allowed: SLOTS, required: UNLIMITED },
+  { name: "plain", title: "plain", load: {}, allowed: SLOTS },
   {
     name: "retries",
     title: "every tenth Job fails once",
     load: { failEvery: 10 },
     allowed: SLOTS,
-    required: { ...UNLIMITED, 20: 0.8 },
   },
   {
     name: "priorities",
     title: "three priorities",
     load: { priorities: 3 },
     allowed: SLOTS,
-    required: UNLIMITED,
   },
   {
     name: "global-limit",
     title: "a global limit of 20",
     load: { globalLimit: 20 },
     allowed: 20,
-    required: LIMITED,
   },
   {
     name: "tenants",
     title: "200 tenants, one at a time each",
     load: { groups: { count: 200, limit: 1 } },
     allowed: SLOTS,
-    required: LIMITED,
   },
   {
     name: "ten-limited-handlers",
     title: "ten handlers with a limit of 5 each",
     load: { handlers: 10, globalLimit: 5 },
     allowed: SLOTS,
-    required: LIMITED,
   },
   {
     name: "one-ordered-group",
     title: "one ordered group",
     load: { groups: { count: 1, limit: 1 }, isOrdered: true },
     allowed: 1,
-    required: LIMITED,
   },
 ];
 
@@ -154,9 +142,9 @@ async function measureRows(
     return [title, describe(bench.settings[name] ?? {}, { isTimed: true })];
   });
   return [
-    ...figures,
     ...method(bench),
     "",
+    ...figures,
     table(["library", "settings"], settings),
     ...(libraries.includes("bullmq") ? ["", await describeRedis(bench)] : []),
   ];
@@ -211,17 +199,9 @@ function report(
   const titles = libraries.map((name) => libraryNamed(name).title);
   const figures = rows.map((row) => [
     row.title,
-    requiredOf(row, setting),
     ...libraries.map((library) => cell(results(caseName(row, setting, library)))),
   ]);
-  return [`### ${heading}`, "", table(["workload", "required of Mesh", ...titles], figures), ""];
-}
-
-function requiredOf({ required }: Row, setting: Setting): string {
-  const figure = required[setting === LOCAL ? 2 : setting.roundTripMs];
-  if (figure === undefined) return "–";
-  const isReduced = setting === LOCAL || setting.processes > 1;
-  return isReduced ? (figure * REDUCED).toFixed(3) : figure.toFixed(2);
+  return [`### ${heading}`, "", table(["workload", ...titles], figures), ""];
 }
 
 function cell(samples: readonly Sample[]): string {
@@ -238,6 +218,7 @@ function method({ warmUpSeconds, windowSeconds, runs, peerRuns }: Bench): string
     "A proxy in its own process delays every response of the database by the round trip.",
     `A run measures ${windowSeconds} s of a stored backlog, after a warm-up of ${warmUpSeconds} s.`,
     `Runs per figure: ${runs} for Mesh and ${peerRuns} for a peer.`,
+    "Runs this short do not show sustained throughput, and a small difference between libraries can be noise.",
     "A dash means that the library lacks the feature; † marks a lower bound, where the backlog ran out.",
   ];
 }

@@ -180,8 +180,8 @@ async function besideObstacles(bench: Bench, fixtures: Fixtures): Promise<string
       ratio(results(name), [results(workload)], field),
     ]),
   ]);
-  const header = ["beside", "workload", "Jobs per second", "ratio, required ≥ 0.9"];
-  const costs = ["requests", "pages"].flatMap((unit) => [`${unit} per Job`, "ratio, required ≤ 2"]);
+  const header = ["beside", "workload", "Jobs per second", "ratio"];
+  const costs = ["requests", "pages"].flatMap((unit) => [`${unit} per Job`, "ratio"]);
   return part("Beside Jobs that cannot run", table([...header, ...costs], figures), [
     "A pair of figures is with and without the blocked Jobs.",
     `A run measures ${bench.windowSeconds} s after a warm-up of ${bench.warmUpSeconds} s.`,
@@ -211,21 +211,20 @@ async function underSnapshot(bench: Bench, fixtures: Fixtures): Promise<string[]
       }
       return series;
     });
-    const row = (title: string, field: string, required: string): string[] => [
+    const row = (title: string, field: string): string[] => [
       `${workload}: ${title}`,
       ...samples.map((sample) => summary([sample], field)),
       ratio(samples.slice(-1), [samples.slice(0, 1)], field),
-      required,
     ];
-    figures.push(row("Jobs per second", "perSecond", "≥ 0.8"));
-    figures.push(row("pages per Job", "pagesPerJob", "levels off"));
+    figures.push(row("Jobs per second", "perSecond"));
+    figures.push(row("pages per Job", "pagesPerJob"));
   }
   if (figures.length === 0) return [];
   const times = Array.from(
     { length: SNAPSHOT_INTERVALS },
     (_, i) => `to ${formatNumber((i + 1) * interval)} s`,
   );
-  const header = ["workload", "before", ...times, "last / before", "required"];
+  const header = ["workload", "before", ...times, "last / before"];
   return part("Under an old snapshot", table(header, figures), [
     "A row is one run, during which a `REPEATABLE READ` transaction opens and stays open.",
     "With priorities, the pages step up when the last priority is reached, whatever the snapshot's age.",
@@ -272,7 +271,7 @@ async function retention(bench: Bench, fixtures: Fixtures): Promise<string[]> {
   const header = [
     "deleted per second",
     "completed per second",
-    "ratio, required > 1",
+    "ratio",
     "first deletion, s",
     "Jobs left",
   ];
@@ -348,9 +347,8 @@ async function repeatedByKill(bench: Bench, fixtures: Fixtures): Promise<string[
         ? summary(samples, "repeated")
         : "refused";
     }),
-    `≤ ${SLOTS}`,
   ]);
-  const header = ["handler", ...columns.map(({ title }) => title), "required without prefetch"];
+  const header = ["handler", ...columns.map(({ title }) => title)];
   return part("Finished Jobs that one SIGKILL repeats", table(header, figures), [
     "The worker is killed at a random point in the second quarter of its backlog.",
     "The figure is the number of handlers that had returned, less the completions that were stored.",
