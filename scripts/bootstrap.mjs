@@ -3,11 +3,9 @@
 // second when there is nothing to do. Arguments name the workspaces to build (default: all);
 // `--run` before them builds only what running them takes, and no declarations of types.
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { capture, withoutNoise } from "./child-process.mjs";
-
-const root = join(dirname(fileURLToPath(import.meta.url)), "..");
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { capture, npmCommand, root, toolEntry, withoutNoise } from "./child-process.mjs";
 
 /** The first line of help for a Node.js that is too old, or `undefined`. */
 export function nodeProblem(version, range) {
@@ -62,12 +60,6 @@ async function run(what, command, args) {
   throw Object.assign(new Error(message), { isInterrupted });
 }
 
-/** npm as it was called, so that an `npm start` does not find another npm on the path. */
-function npmCommand() {
-  const cli = process.env.npm_execpath;
-  return cli?.endsWith(".js") ? [process.execPath, [cli]] : ["npm", []];
-}
-
 /** A native module is compiled for one Node.js ABI; another needs a new install. */
 const abiFile = join(root, "node_modules", ".mesh-abi");
 
@@ -115,10 +107,11 @@ async function install() {
   const problem = installProblem(locked, installed) ?? abiProblem();
   if (problem === undefined) return;
   say(`Installing dependencies: ${problem}.`);
-  const [npm, first] = npmCommand();
-  const ci = () =>
-    run("installing", npm, [...first, "ci", "--no-audit", "--no-fund", "--loglevel=error"]);
-  const { output } = await capture(npm, [...first, "config", "get", "registry"], { cwd: root });
+  const npm = (...args) => npmCommand([...args, "--loglevel=error"]);
+  // The tools are needed even where the user's settings omit them, as NODE_ENV=production does.
+  const flags = ["--include=dev", "--include=optional", "--no-audit", "--no-fund"];
+  const ci = () => run("installing", ...npm("ci", ...flags));
+  const { output } = await capture(...npm("config", "get", "registry"), { cwd: root });
   await withShrinkwrap(withTarballUrls(locked, output.trim()), ci).catch((error) => {
     if (error.isInterrupted) throw error;
     // The registry may have another layout of URLs.
@@ -128,11 +121,10 @@ async function install() {
 }
 
 async function build(workspaces) {
-  const turbo = join(root, "node_modules", ".bin", "turbo");
   const filters = workspaces.map((name) => `--filter=${name}`);
-  const options = ["--output-logs=errors-only", "--ui=stream", "--no-update-notifier"];
+  const args = [toolEntry("turbo"), "run", "build", "--output-logs=errors-only", ...filters];
   const slow = setTimeout(() => say("Building what has changed."), 1500);
-  await run("building", turbo, ["run", "build", ...filters, ...options]);
+  await run("building", process.execPath, args);
   clearTimeout(slow);
 }
 

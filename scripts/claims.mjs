@@ -3,9 +3,9 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isCode, isTest, listFiles, readText } from "./checks/source-tree.mjs";
+import { root } from "./child-process.mjs";
 import { parseClaims, renderDocument, shownBy, statusOf, unknownIds } from "./claims-table.mjs";
 import { readResults, testedFolders } from "./results.mjs";
-import { root } from "./steps.mjs";
 
 const documentPath = "reports/claims.md";
 const introductionPath = "scripts/cases/claims-introduction.md";

@@ -1,6 +1,6 @@
 // What the workspaces' last test runs say: `.results/test.json` and `.results/system.json`.
 import { existsSync, readFileSync, rmSync } from "node:fs";
-import { join, relative } from "node:path";
+import { join, relative, sep } from "node:path";
 import { listWorkspaces } from "./checks/source-tree.mjs";
 
 /** The folders that have tests: every workspace, and the scripts themselves. */
@@ -24,7 +24,7 @@ export function readResults(root, folder, suite) {
   if (!existsSync(file)) return undefined;
   const { testResults } = JSON.parse(readFileSync(file, "utf8"));
   return testResults.flatMap((result) => {
-    const path = relative(root, result.name);
+    const path = relative(root, result.name).replaceAll(sep, "/");
     if (result.assertionResults.length === 0 && result.status === "failed") {
       return [{ path, title: result.message, status: "failed" }];
     }
@@ -36,6 +36,38 @@ export function readResults(root, folder, suite) {
   });
 }
 
+/**
+ * The counts of each folder, the failures and the totals. Whatever its exit code, a run has failed
+ * if one of its folders or files has no results.
+ * @type {(root: string, suite: string, selection: Omit<import("./suites.ts").Selection, "tasks">,
+ *   exitCode: number) => { text: string, hasPassed: boolean }}
+ */
+export function summarize(root, suite, { folders, files }, exitCode) {
+  const runs = folders.map((folder) => ({ folder, tests: readResults(root, folder, suite) }));
+  const all = runs.flatMap(({ tests }) => tests ?? []);
+  const failures = [
+    ...all
+      .filter(({ status }) => status === "failed")
+      .map(({ path, title }) => `${path}: ${title}`),
+    ...runs.filter(({ tests }) => !tests).map(({ folder }) => `${folder} left no results`),
+    ...files
+      .filter((file) => !all.some(({ path }) => path === file))
+      .map((file) => `${file} did not run; it may belong to another suite`),
+  ];
+  if (exitCode !== 0 && failures.length === 0) failures.push("a task above did not succeed");
+  const lines = [
+    ...runs
+      .filter(({ tests }) => tests?.length > 0)
+      .map(
+        ({ folder, tests }) => `       ${folder.padEnd(34)}${formatCounts(countResults(tests))}`,
+      ),
+    ...failures.map((failure) => `  FAIL ${failure}`),
+    "",
+    closingLine({ ...countResults(all), failed: failures.length }),
+  ];
+  return { text: lines.join("\n"), hasPassed: failures.length === 0 };
+}
+
 const none = { passed: 0, failed: 0, skipped: 0, todo: 0 };
 
 export function countResults(tests) {
@@ -44,16 +76,8 @@ export function countResults(tests) {
   return counts;
 }
 
-export function addCounts(counts) {
-  return counts.reduce(
-    (sum, count) =>
-      Object.fromEntries(Object.keys(none).map((key) => [key, sum[key] + (count[key] ?? 0)])),
-    none,
-  );
-}
-
 /** `12 passed, 0 failed`, and what else there is. */
-export function formatCounts({ passed, failed, skipped, todo }) {
+function formatCounts({ passed, failed, skipped, todo }) {
   const rest = [
     ...(skipped > 0 ? [`${skipped} skipped`] : []),
     ...(todo > 0 ? [`${todo} todo`] : []),

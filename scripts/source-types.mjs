@@ -4,16 +4,17 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { tool } from "./steps.mjs";
+import { toolEntry } from "./child-process.mjs";
 
 /** The sources of each project that also includes tests. */
 const projects = {
   "packages/config/tsconfig.pure.json": undefined,
   "packages/dashboard/tsconfig.json": ["packages/dashboard/src"],
   "tsconfig.json": ["packages", "apps", "docs/examples"].map((top) => `${top}/*/src/**/*.ts`),
-  "scripts/tsconfig.json": ["scripts/release", "scripts/own-database.ts"],
+  "scripts/tsconfig.json": ["scripts/release", "scripts/checks/*.ts", "scripts/own-database.ts"],
 };
 
+const tsgo = toolEntry("@typescript/native-preview", "tsgo");
 const base = JSON.parse(readFileSync("packages/config/tsconfig.base.json", "utf8"));
 const absolute = (paths) => paths?.map((path) => resolve(path));
 const compilerOptions = {
@@ -38,7 +39,7 @@ for (const [project, sources] of Object.entries(projects)) {
   writeFileSync(config, JSON.stringify({ extends: resolve(project), compilerOptions, include }));
   // Parallel checkers repeat each other's work, and other steps use the other cores.
   const args = ["--project", config, "--singleThreaded", "--pretty", "false"];
-  const { status, stdout, error } = spawnSync(tool("tsgo"), args, {
+  const { status, stdout, error } = spawnSync(process.execPath, [tsgo, ...args], {
     encoding: "utf8",
     stdio: ["ignore", "pipe", "inherit"],
   });

@@ -1,4 +1,5 @@
 import { execFile, execFileSync } from "node:child_process";
+import { npmCommand } from "../child-process.mjs";
 import { root } from "./workspaces.ts";
 
 export interface CommandOptions {
@@ -21,9 +22,9 @@ export function run(
   });
 }
 
-/** Runs a command on this terminal, where it can prompt, for example for a one-time password. */
-export function runAttached(command: string, args: readonly string[]): void {
-  execFileSync(command, args, { cwd: root, stdio: "inherit" });
+/** Runs npm on this terminal, where it can prompt, for example for a one-time password. */
+export function runNpmAttached(args: readonly string[]): void {
+  execFileSync(...npmCommand(args), { cwd: root, stdio: "inherit" });
 }
 
 /** Runs a script's body, and reports a failure without a stack trace. */

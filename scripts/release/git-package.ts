@@ -2,20 +2,15 @@
 // when _PACOTE_NO_PREPARE_ is set, which npm does while it prepares a git dependency.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { childEnvironment } from "../child-process.mjs";
+import { childEnvironment, toolEntry } from "../child-process.mjs";
 import { main, run } from "./command.ts";
 import { publicWorkspaces, root } from "./workspaces.ts";
 
 await main(async () => {
   const workspaces = publicWorkspaces();
   const filters = workspaces.map(({ manifest }) => `--filter=${manifest.name}`);
-  await run(
-    "turbo",
-    ["run", "build", "--output-logs=errors-only", "--no-update-notifier", ...filters],
-    {
-      env: childEnvironment(process.env),
-    },
-  );
+  const args = [toolEntry("turbo"), "run", "build", "--output-logs=errors-only", ...filters];
+  await run(process.execPath, args, { env: childEnvironment(process.env) });
   for (const { folder, manifest } of workspaces) {
     if (manifest.bin === undefined) copyLibrary(folder);
   }

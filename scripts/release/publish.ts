@@ -3,7 +3,8 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { main, run, runAttached } from "./command.ts";
+import { npmCommand } from "../child-process.mjs";
+import { main, run, runNpmAttached } from "./command.ts";
 import { parseRegistry, registryFlags, releaseProblems } from "./preflight.ts";
 import { packAll } from "./tarballs.ts";
 import { repositoryUrl, root } from "./workspaces.ts";
@@ -34,7 +35,7 @@ await main(async () => {
       } else {
         const flags = [...registryFlags(registry, id), "--loglevel=warn"];
         if (values.provenance) flags.push("--provenance");
-        runAttached("npm", ["publish", path, ...flags]);
+        runNpmAttached(["publish", path, ...flags]);
       }
     }
   } finally {
@@ -45,7 +46,7 @@ await main(async () => {
 async function isPublished(id: string, registry: URL): Promise<boolean> {
   try {
     const args = ["view", id, "version", "--json", ...registryFlags(registry, id)];
-    return (await run("npm", args)).trim() !== "";
+    return (await run(...npmCommand(args))).trim() !== "";
   } catch (error) {
     if ((error as Error).message.includes("E404")) return false;
     throw error;

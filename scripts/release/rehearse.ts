@@ -14,6 +14,7 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
+import { childEnvironment } from "../child-process.mjs";
 import { main, run } from "./command.ts";
 import {
   checkDev,
@@ -34,7 +35,9 @@ const scratch = mkdtempSync(join(tmpdir(), "mesh-rehearsal-"));
 // An agent that root starts runs Jobs as another user, who must reach their folders.
 chmodSync(scratch, 0o711);
 const tools = join(scratch, "tools");
-const inherited = Object.entries(process.env).filter(([name]) => !/^(npm_|mesh_)/i.test(name));
+const inherited = Object.entries(childEnvironment(process.env)).filter(
+  ([name]) => !name.startsWith("MESH_"),
+);
 const env: NodeJS.ProcessEnv = {
   ...Object.fromEntries(inherited),
   PATH: [join(tools, "node_modules/.bin"), process.env.PATH].join(delimiter),
@@ -42,7 +45,6 @@ const env: NodeJS.ProcessEnv = {
   CC: "false",
   CXX: "false",
   DENO_NO_UPDATE_CHECK: "1",
-  DO_NOT_TRACK: "1",
   npm_config_audit: "false",
   npm_config_update_notifier: "false",
 };

@@ -1,7 +1,7 @@
 // `npm run release:scope -- @acme`: moves all packages to another npm scope.
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { main, run, runAttached } from "./command.ts";
+import { main, run, runNpmAttached } from "./command.ts";
 import { parseScope, renameScope } from "./rename-scope.ts";
 import { readManifest, root } from "./workspaces.ts";
 
@@ -20,9 +20,9 @@ await main(async () => {
   const count = renameScope(root, files, { from, to });
   rmSync(join(root, "node_modules", from), { recursive: true, force: true });
   // The new name sorts and wraps differently, in the lock file, the imports and the API reports.
-  runAttached("npm", ["install", "--no-audit", "--prefer-offline", "--loglevel=error"]);
-  runAttached("npm", ["run", "format"]);
-  runAttached("npm", ["run", "api:update"]);
-  runAttached("npm", ["run", "docs", "--workspace", "packages/dashboard"]);
+  runNpmAttached(["install", "--no-audit", "--prefer-offline", "--loglevel=error"]);
+  runNpmAttached(["run", "format"]);
+  runNpmAttached(["run", "api:update"]);
+  runNpmAttached(["run", "docs", "--workspace", "packages/dashboard"]);
   console.log(`Replaced ${from} with ${to} in ${count} files. Run npm test, and commit them.`);
 });

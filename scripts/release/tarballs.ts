@@ -10,7 +10,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join, resolve, sep } from "node:path";
+import { npmCommand } from "../child-process.mjs";
 import { run } from "./command.ts";
 import { relink, shippedDocuments, webRootOf } from "./manual.ts";
 import { publicWorkspaces, repositoryUrl, root, type Workspace } from "./workspaces.ts";
@@ -33,7 +34,7 @@ export async function packAll(destination: string): Promise<readonly Tarball[]> 
   try {
     const folders = publicWorkspaces().map((workspace) => stage(workspace, staging));
     const args = ["pack", "--json", "--pack-destination", destination, ...folders];
-    const output = await run("npm", args, { cwd: staging });
+    const output = await run(...npmCommand(args), { cwd: staging });
     const packed = Object.values<{ id: string; filename: string; size: number }>(
       JSON.parse(output),
     );
@@ -87,7 +88,7 @@ function stageManual({ folder, manifest }: Workspace, target: string): void {
   const shipped = shippedDocuments(folder);
   for (const path of shipped) cpSync(join(root, path), join(target, path), { recursive: true });
   const webRoot = webRootOf(repositoryUrl(), manifest.version);
-  const pages = readdirSync(target, { recursive: true, encoding: "utf8" });
+  const pages = readdirSync(target, { recursive: true, encoding: "utf8" }).map(withSlashes);
   for (const page of pages.filter((path) => path.endsWith(".md"))) {
     const source = page.startsWith("docs/") ? page : `${folder}/${page}`;
     const text = readFileSync(join(target, page), "utf8");
@@ -114,5 +115,9 @@ function bundledPackages({ folder, manifest }: Workspace): readonly string[] {
 function licenseOf(folder: string): string {
   const file = ["LICENSE", "LICENSE.md"].map((name) => join(folder, name)).find(existsSync);
   if (file === undefined) throw new Error(`${folder} is bundled, but has no LICENSE file`);
-  return `# ${folder.split("node_modules/").at(-1)}\n\n${readFileSync(file, "utf8")}`;
+  return `# ${withSlashes(folder).split("node_modules/").at(-1)}\n\n${readFileSync(file, "utf8")}`;
+}
+
+function withSlashes(path: string): string {
+  return path.replaceAll(sep, "/");
 }

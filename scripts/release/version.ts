@@ -1,15 +1,15 @@
 // `npm run release:version`: turns the pending changesets into one version and its changelogs.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { main, runAttached } from "./command.ts";
+import { main, runNpmAttached } from "./command.ts";
 import { allWorkspaces, readManifest, root } from "./workspaces.ts";
 
 await main(async () => {
-  runAttached("changeset", ["version"]);
+  runNpmAttached(["run", "changeset", "--", "version"]);
   // Private workspaces share the version, because the programs report it, but need no changelog.
   for (const { folder, manifest } of allWorkspaces()) {
     if (manifest.private) rmSync(join(root, folder, "CHANGELOG.md"), { force: true });
   }
-  runAttached("npm", ["pkg", "set", `version=${readManifest("apps/cli").version}`]);
-  runAttached("npm", ["install", "--package-lock-only", "--no-audit", "--loglevel=error"]);
+  runNpmAttached(["pkg", "set", `version=${readManifest("apps/cli").version}`]);
+  runNpmAttached(["install", "--package-lock-only", "--no-audit", "--loglevel=error"]);
 });

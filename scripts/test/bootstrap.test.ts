@@ -1,6 +1,5 @@
 import { describe, expect, it } from "vitest";
 import { installProblem, nodeProblem, withTarballUrls } from "../bootstrap.mjs";
-import { childEnvironment } from "../child-process.mjs";
 
 const locked = {
   packages: {
@@ -58,19 +57,6 @@ describe("what is installed", () => {
     const { "node_modules/a": _gone, ...packages } = installed().packages;
     expect(installProblem(locked, { packages })).toBe("node_modules/a is missing");
   });
-});
-
-it("a child npm sees nothing that an outer npm run set", () => {
-  const outer = {
-    PATH: "/bin",
-    npm_config_loglevel: "silent",
-    npm_lifecycle_event: "start",
-    npm_package_name: "mesh",
-    npm_execpath: "/npm.js",
-  };
-  const inner = childEnvironment(outer);
-  expect(Object.keys(inner).filter((name) => name.startsWith("npm_"))).toEqual([]);
-  expect(inner).toMatchObject({ PATH: "/bin" });
 });
 
 it("gives each downloaded package the URL of its tarball, and no workspace", () => {

@@ -1,6 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { expect, it } from "vitest";
-import { plantWithTools, tool } from "./planted-tree.ts";
+import { toolEntry } from "../child-process.mjs";
+import { plantWithTools } from "./planted-tree.ts";
 
 const entries = {
   "packages/cron/src/index.ts": "export const cron = 1;\n",
@@ -61,7 +62,9 @@ function cruise(
   const test = { "packages/cron/test/a.test.ts": "export const a = 1;\n" };
   const folder = plantWithTools({ ...entries, ...test, ...Object.fromEntries(sources) });
   const args = ["--config", ".dependency-cruiser.cjs", "packages", "apps"];
-  return spawnSync(tool("depcruise"), args, { cwd: folder, encoding: "utf8" }).stdout;
+  const depcruise = toolEntry("dependency-cruiser", "depcruise");
+  return spawnSync(process.execPath, [depcruise, ...args], { cwd: folder, encoding: "utf8" })
+    .stdout;
 }
 
 it("an import against the arrows breaks the rule for it", { timeout: 60_000 }, () => {

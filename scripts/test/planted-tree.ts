@@ -5,7 +5,6 @@ import { fileURLToPath } from "node:url";
 import { onTestFinished } from "vitest";
 
 export const root = join(fileURLToPath(import.meta.url), "../../..");
-export const tool = (name: string): string => join(root, "node_modules/.bin", name);
 
 /** A checkout in a temporary folder that holds just these files, removed after the test. */
 export function plant(files: Readonly<Record<string, string>>): string {
@@ -32,6 +31,6 @@ export function plantWithTools(files: Readonly<Record<string, string>>): string 
     mkdirSync(join(folder, dirname(name)), { recursive: true });
     copyFileSync(join(root, name), join(folder, name));
   }
-  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"), "junction");
   return folder;
 }

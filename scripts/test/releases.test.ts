@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import ts from "typescript";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { root } from "../steps.mjs";
+import { root } from "../child-process.mjs";
 
 const fixtures = join(root, "scripts/fixtures/releases");
 const checkout = resolve(process.env.MESH_TEST_CHECKOUT ?? root);

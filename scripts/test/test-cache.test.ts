@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { listFiles, readText } from "../checks/source-tree.mjs";
-import { childEnvironment } from "../child-process.mjs";
-import { root, tool } from "./planted-tree.ts";
+import { childEnvironment, toolEntry } from "../child-process.mjs";
+import { root } from "./planted-tree.ts";
 
 interface Task {
   readonly taskId: string;
@@ -22,7 +22,7 @@ const files: string[] = listFiles(root);
 
 /** The tasks that `turbo run test` would run. */
 function plan(): Task[] {
-  const json = execFileSync(tool("turbo"), ["run", "test", "--dry=json"], {
+  const json = execFileSync(process.execPath, [toolEntry("turbo"), "run", "test", "--dry=json"], {
     cwd: copy,
     env: childEnvironment(process.env),
     encoding: "utf8",

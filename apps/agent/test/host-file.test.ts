@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { isStartError } from "@mesh/host";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { noEngine, readHostConfig } from "../src/host-file.ts";
@@ -33,7 +34,7 @@ const LEAST = "node: n1\nserver: http://127.0.0.1:7373\n";
 
 describe("the host's own file", () => {
   it("as shipped matches its comments", () => {
-    const delivered = new URL("../host.example.yaml", import.meta.url).pathname;
+    const delivered = fileURLToPath(new URL("../host.example.yaml", import.meta.url));
     expect(readHostConfig(delivered, {})).toMatchObject({
       node: "atlas-1",
       serverUrl: "http://127.0.0.1:7373",

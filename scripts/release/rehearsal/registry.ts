@@ -38,8 +38,9 @@ export async function startRegistry({ cwd, env }: Required<CommandOptions>): Pro
     `//${url.host}/:_authToken=${token}\n@mesh:registry=${url}not/this/one/\n`,
   );
   const args = ["run", "release", "--", "--registry", url.href];
-  const overrides = { npm_config_userconfig: userconfig, npm_config_update_notifier: "false" };
-  return { url, release: () => run("npm", args, { env: { ...env, ...overrides } }) };
+  const kept = Object.entries(env).filter(([name]) => !/^npm_config_userconfig$/i.test(name));
+  const publisher = { ...Object.fromEntries(kept), npm_config_userconfig: userconfig };
+  return { url, release: () => run("npm", args, { env: publisher }) };
 }
 
 async function createUser(registry: URL): Promise<string> {
