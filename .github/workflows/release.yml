@@ -14,6 +14,8 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/test.yml
+    with:
+      everything: true
 
   publish:
     needs: test
@@ -28,7 +30,5 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: ^24.5.0
-      - name: Check that the tag matches the version
-        run: test "$GITHUB_REF_NAME" = "v$(jq -r .version package.json)"
       - name: Publish to npm's default registry
-        run: npm run release -- --registry "$(npm config get registry)" --provenance
+        run: bash .ci/publish "$GITHUB_REF_NAME" --provenance

@@ -1,48 +1,51 @@
-# Tests each pull request, and each release before it is published. `.ci/run` runs more.
+# Runs .ci/run for every change, and everything nightly and before a release.
 name: Test
 
 on:
   pull_request:
+  push:
+    branches: [main]
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+    inputs:
+      everything: { type: boolean, default: true, description: "Run every test" }
   workflow_call:
+    inputs:
+      everything: { type: boolean, default: false }
 
 permissions:
   contents: read
 
 jobs:
-  packages:
+  linux:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
-        with:
-          node-version-file: .node-version
-      - run: npm test
-      - run: npm run test:slow
-      - run: npm run publish-check
-      - run: npm run pack
-      - run: npm run docs:check
-
-  postgres:
-    runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 150
+    # The scripts need root on Debian. The Docker Engine that they start needs privileges, the
+    # host's cgroups, and a folder that is not on an overlay file system.
+    container:
+      image: node:20-bookworm
+      options: --privileged --cgroupns=host --init --shm-size=1g
+      volumes: [/tmp]
     steps:
       - uses: actions/checkout@v4
         with:
           # The upgrade tests build earlier releases from the history.
           fetch-depth: 0
+      - uses: mamba-org/setup-micromamba@v2
+      - name: Give the checkout to root, as Git requires
+        run: chown -R root:root .
+      - if: ${{ !inputs.everything && github.event_name != 'schedule' }}
+        run: bash .ci/run
+      - if: ${{ inputs.everything || github.event_name == 'schedule' }}
+        run: npm run test:all
+
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
           node-version-file: .node-version
-      - uses: mamba-org/setup-micromamba@v2
-      - run: sudo apt-get update && sudo apt-get install --yes pgbouncer postgresql
-      - name: Test the scheduler on the oldest and the newest PostgreSQL
-        run: npm run test:matrix
-      - name: Run the scheduler's other system tests
-        working-directory: packages/scheduler
-        run: node ../../apps/lab/dist/with-postgres.js npx vitest run --config vitest.system.config.ts
-        env:
-          MESH_SUITE: rest
-      - name: Test the fleet on PostgreSQL
-        working-directory: packages/fleet
-        run: node ../../apps/lab/dist/with-postgres.js npx vitest run --config vitest.system.config.ts
+      - run: npm run test:portable
