@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { describe, expect, it } from "vitest";
 
 const text = ["../README.md", "../../../docs/pure/concurrency.md"]
@@ -12,8 +13,9 @@ describe("the examples of the README and guide", () => {
   it.each(examples.map((code, i) => ({ n: i + 1, code })))("example $n runs", async ({ code }) => {
     const folder = mkdtempSync(join(tmpdir(), "readme-"));
     try {
-      writeFileSync(join(folder, "example.ts"), code);
-      await import(/* @vite-ignore */ join(folder, "example.ts"));
+      const file = pathToFileURL(join(folder, "example.ts"));
+      writeFileSync(file, code);
+      await import(/* @vite-ignore */ file.href);
       expect(code).toContain("assert");
     } finally {
       rmSync(folder, { recursive: true });

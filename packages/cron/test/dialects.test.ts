@@ -76,10 +76,11 @@ describe("a schedule with a dialect occurs when that program starts it (C14)", (
     expect(next(timing, 2, Date.parse("2027-10-31T00:10Z"))).toBe(expected);
   });
 
-  it("reads every constant of @nestjs/schedule as cron-parser does", async () => {
+  it("reads every constant of @nestjs/schedule as cron-parser does", () => {
     // The package's entry point would load all of NestJS.
-    const root = createRequire(import.meta.url).resolve("@nestjs/schedule/package.json");
-    const { CronExpression } = await import(join(root, "../dist/enums/cron-expression.enum.js"));
+    const require = createRequire(import.meta.url);
+    const root = require.resolve("@nestjs/schedule/package.json");
+    const { CronExpression } = require(join(root, "../dist/enums/cron-expression.enum.js"));
     const texts = Object.values<string>(CronExpression);
     expect(texts).toHaveLength(83);
     for (const schedule of texts) {

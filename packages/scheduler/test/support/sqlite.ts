@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { onTestFinished, vi } from "vitest";
 import { createScheduler } from "../../src/index.ts";
@@ -12,6 +12,20 @@ export function newFile(): string {
   const folder = mkdtempSync(join(tmpdir(), "mesh-sqlite-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   return join(folder, "jobs.db");
+}
+
+/**
+ * Another path to the file, through a link. On Windows it is a junction to the folder: a link to a
+ * file needs a privilege there, and SQLite would give it a write-ahead log of its own.
+ */
+export function linkTo(file: string): string {
+  const link = `${newFile()}-link`;
+  if (process.platform === "win32") {
+    symlinkSync(dirname(file), link, "junction");
+    return join(link, basename(file));
+  }
+  symlinkSync(file, link);
+  return link;
 }
 
 /** A scheduler with the handler `a`, and the codes of the warnings that it has raised. */

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
@@ -8,7 +8,7 @@ import { afterAll, expect, it, onTestFinished } from "vitest";
 import { createScheduler, isStoreError } from "../../../src/index.ts";
 import { sqliteStore } from "../../../src/sqlite.ts";
 import { fixture } from "../../contracts/released-store.ts";
-import { connectionTo, onLockWait } from "../../support/sqlite.ts";
+import { connectionTo, linkTo, onLockWait } from "../../support/sqlite.ts";
 import { waitUntil } from "../../support/time.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "mesh-scheduler-"));
@@ -46,8 +46,7 @@ it("the file is refused while an earlier release has it, until that is dead", as
   await once(other.stdout, "data");
   expect(await failure(file)).toMatch(/another process uses .* exclusively\nhelp: stop that/);
   writeFileSync(file, "");
-  symlinkSync(file, `${file}-link`);
-  expect(await failure(`${file}-link`)).toMatch(/another process uses/);
+  expect(await failure(linkTo(file))).toMatch(/another process uses/);
   other.kill("SIGKILL");
   await once(other, "exit");
   await open(file);

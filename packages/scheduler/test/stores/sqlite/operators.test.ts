@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
 import { expectResumedAfter } from "../../contracts/deleted-run.ts";
 import { driverOf } from "../../support/exchange.ts";
@@ -41,7 +41,9 @@ it("deleting all Jobs resumes a schedule that waits for its run", () =>
 
 it("a running worker keeps its limits when its handler's row is deleted", async () => {
   const file = newFile();
-  const { enqueue, exchange } = await driverOf(sqliteStore(file), { a: { ordered: true } });
+  const store = sqliteStore(file);
+  onTestFinished(() => store.close());
+  const { enqueue, exchange } = await driverOf(store, { a: { ordered: true } });
   const next = async () => (await exchange(5)).jobs.map(({ record }) => record.id);
   await enqueue(3, (i) => ({ work: "a", id: `old-${i}`, group: "g" }));
   expect(await next()).toEqual(["old-0"]);

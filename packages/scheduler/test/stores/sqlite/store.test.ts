@@ -1,8 +1,7 @@
-import { symlinkSync } from "node:fs";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { lockSqlite, migrationSql, sqliteStore } from "../../../src/sqlite.ts";
-import { connectionTo, newFile, onLockWait, schedulerOn } from "../../support/sqlite.ts";
+import { connectionTo, linkTo, newFile, onLockWait, schedulerOn } from "../../support/sqlite.ts";
 
 vi.setConfig({ testTimeout: 30_000 });
 
@@ -46,8 +45,7 @@ it("a transaction may be the first call, or reach the file by a link or attachme
   first.exec("begin immediate");
   await enqueue("first", first);
   first.exec("commit");
-  symlinkSync(file, `${file}-link`);
-  await enqueue("linked", connectionTo(`${file}-link`));
+  await enqueue("linked", connectionTo(linkTo(file)));
   const other = connectionTo(":memory:");
   other.prepare("attach ? as jobs").run(file);
   await enqueue("attached", other);
