@@ -4,9 +4,11 @@ import { describe, onTestFinished } from "vitest";
 import { finishUpgradeSql, postgresStore } from "../src/postgres.ts";
 import { jobViewContract } from "../test/contracts/job-view.ts";
 import { releasedQueueContract } from "../test/contracts/released-queue.ts";
+import { releasedSharedQueuesContract } from "../test/contracts/released-shared-queues.ts";
 import {
   BASIC_STORES,
   fixture,
+  QUEUE_STORES,
   type ReleasedStore,
   releasedBasicContract,
   type TestDatabase,
@@ -43,6 +45,7 @@ function storeIn(folder: string): ReleasedStore {
     onTestFinished(() => pool.end());
     return {
       store: (now) => postgresStore(pool, { now }),
+      query: async (sql) => (await pool.query(sql)).rows,
       async schema() {
         if (contents === "released") await pool.query(finishUpgradeSql());
         return (await pool.query(SCHEMA)).rows;
@@ -61,9 +64,16 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL).each(BASIC_STORES)(
   },
 );
 
+describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL).each(QUEUE_STORES)(
+  "the PostgreSQL dump of %s, with queue data",
+  (folder) => {
+    releasedQueueContract(storeIn(folder));
+  },
+);
+
 describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)(
-  "the PostgreSQL dump of 9348852, with queue data",
+  "the PostgreSQL dump of 2726143, with shared queues",
   () => {
-    releasedQueueContract(storeIn("9348852"));
+    releasedSharedQueuesContract(storeIn("2726143"));
   },
 );

@@ -6,7 +6,10 @@ import { readStore, WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
 import { eventually } from "../support/time.ts";
 
 /** The folders in which each release stored the scenario of `e67ec33/write.ts`. */
-export const BASIC_STORES = ["e67ec33", "9348852/basic"];
+export const BASIC_STORES = ["e67ec33", "9348852/basic", "2726143/basic"];
+
+/** The same for `9348852/write.ts`. */
+export const QUEUE_STORES = ["9348852", "2726143/queue"];
 
 export const fixture = (name: string, folder = "e67ec33") =>
   new URL(`../fixtures/${folder}/${name}`, import.meta.url);
@@ -15,6 +18,8 @@ export interface TestDatabase {
   store(now: () => number): Store;
   /** Tables, columns, indexes and applied migrations, from the catalog. */
   schema(): Promise<unknown[]>;
+  /** Runs a statement without migrating the database. */
+  query(sql: string): Promise<Record<string, unknown>[]>;
 }
 
 /** A fixture's store on one kind of database. */
@@ -31,7 +36,7 @@ export const recordingOf = ({ kind, folder }: ReleasedStore) =>
 /** Wording may change between releases; the instants, ids and counts in an explanation may not. */
 const factsIn = (text: unknown) => String(text).match(/[\w-]*\d(?:[\w:+-]*\w)?/g) ?? [];
 
-/** The release counted Jobs behind a failed dependency together with those behind any other. */
+/** Release 9348852 counted Jobs behind a failed dependency with those behind any other. */
 function withMergedCauses(value: unknown): unknown {
   const { backlog } = Object(value) as { backlog?: Backlog };
   const [first, second] = backlog?.causes.filter(({ reason }) => reason === "dependency") ?? [];
@@ -82,7 +87,10 @@ export function releasedStoreContract(released: ReleasedStore, read: typeof read
     for (const key of Object.keys(recorded)) {
       if (key.startsWith("why ")) {
         expect(factsIn(found[key]), key).toEqual(expect.arrayContaining(factsIn(recorded[key])));
-      } else expect(withMergedCauses(found[key]), key).toMatchObject(recorded[key]);
+      } else {
+        const value = released.folder === "9348852" ? withMergedCauses(found[key]) : found[key];
+        expect(value, key).toMatchObject(recorded[key]);
+      }
     }
   });
 

@@ -6,9 +6,11 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { jobViewContract } from "../contracts/job-view.ts";
 import { releasedQueueContract } from "../contracts/released-queue.ts";
+import { releasedSharedQueuesContract } from "../contracts/released-shared-queues.ts";
 import {
   BASIC_STORES,
   fixture,
+  QUEUE_STORES,
   type ReleasedStore,
   releasedBasicContract,
   type TestDatabase,
@@ -21,10 +23,15 @@ const SCHEMA = `
   select sql from sqlite_master where sql is not null and name not like 'sqlite_%'
   union all select 'migration ' || step from mesh_steps`;
 
-function schemaOf(file: string) {
+function query(file: string, sql: string): Record<string, unknown>[] {
   const database = new DatabaseSync(file);
-  const rows = database.prepare(SCHEMA).all() as { sql: string }[];
+  const rows = database.prepare(sql).all();
   database.close();
+  return rows;
+}
+
+function schemaOf(file: string) {
+  const rows = query(file, SCHEMA) as { sql: string }[];
   // SQLite keeps each statement as it was written, and whitespace is not part of the schema.
   return rows.map(({ sql }) => sql.match(/\w+|\S/g)?.join(" ")).sort();
 }
@@ -39,7 +46,11 @@ function storeIn(folder: string): ReleasedStore {
   const create = async (contents: "released" | "empty"): Promise<TestDatabase> => {
     const file = scratchFile();
     if (contents === "released") copyFileSync(fixture("sqlite.db", folder), file);
-    return { store: (now) => sqliteStore(file, { now }), schema: async () => schemaOf(file) };
+    return {
+      store: (now) => sqliteStore(file, { now }),
+      schema: async () => schemaOf(file),
+      query: async (sql) => query(file, sql),
+    };
   };
   return { kind: "sqlite", folder, create };
 }
@@ -50,8 +61,12 @@ describe.each(BASIC_STORES)("the SQLite file of %s", (folder) => {
   jobViewContract(released.kind, released.create);
 });
 
-describe("the SQLite file of 9348852, with queue data", () => {
-  releasedQueueContract(storeIn("9348852"));
+describe.each(QUEUE_STORES)("the SQLite file of %s, with queue data", (folder) => {
+  releasedQueueContract(storeIn(folder));
+});
+
+describe("the SQLite file of 2726143, with shared queues", () => {
+  releasedSharedQueuesContract(storeIn("2726143"));
 });
 
 it("the manual's rollback restores the SQLite schema of 9348852", async () => {
