@@ -40,12 +40,10 @@ const MAIL = ["mail-urgent 1", "mail-c 1", "mail-a 1", "mail-b 1", "mail-low 1"]
 /** These wait for a resume or a retry. */
 const BLOCKED = [...MAIL, "sync-initech 1", "order-reopened 2", "order-failed 2", "after-failed 1"];
 
-/** Each attempt of a row ends before the next one starts. */
+/** Each attempt of a row ends before the next one starts, in whichever worker. */
 const SEQUENCES = [
   ["ledger-acme-running 2", "ledger-acme-c 1", "ledger-acme-a 1", "ledger-acme-b 1"],
   ["ledger-globex-backoff 2", "ledger-globex-a 1"],
-  MAIL,
-  ["sync-acme-normal 1", "sync-acme-low 1"],
   ["debounced-block 2", "debounced-successor 1"],
   ["order-running 2", "after-running 1", "after-both 1"],
   ["order-snoozed 1", "after-both 1"],
@@ -185,6 +183,10 @@ export function releasedQueueContract(released: ReleasedStore) {
     await scheduler.runDue();
     const startedOf = (prefix: string) => attempts.filter((name) => name.startsWith(prefix));
     expect(startedOf("mail")).toEqual(MAIL.toSpliced(4, 0, "mail-0 1"));
+    expect(startedOf("sync-acme").filter((name) => name.endsWith(" 1"))).toEqual([
+      "sync-acme-normal 1",
+      "sync-acme-low 1",
+    ]);
     expect(startedOf("ledger-acme").slice(3)).toEqual(["ledger-acme-b 1", "ledger-acme-0 1"]);
   });
 
