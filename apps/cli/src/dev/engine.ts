@@ -1,3 +1,4 @@
+import { platform } from "node:os";
 import type { AgentConfig, RunningAgent } from "@mesh/host";
 import { findEngine, startAgent } from "@mesh/host";
 import { cannot } from "../errors/command-error.ts";
@@ -61,14 +62,24 @@ async function onRawExec(cleanup: Cleanup, base: AgentBase, why: string): Promis
   const { started: agent } = await cleanup.track(starting, stopAll);
   return {
     agent,
-    description: [
-      "raw-exec (plain processes)",
-      `Without containers: ${why}.`,
-      "Jobs run as plain processes under your user: no image, no isolation, no limits.",
-      "This is enough to try Mesh, but every Job needs a command.",
-      "For containers, start Docker or Podman and run mesh dev without --engine.",
-    ],
+    description: ["raw-exec (plain processes)", ...rawExecNotice(why, platform())],
   };
+}
+
+/** What running without containers means on this operating system. */
+export function rawExecNotice(why: string, system: NodeJS.Platform): readonly string[] {
+  if (system === "win32") {
+    return [
+      "Every Job will fail: a node needs Unix processes, which native Windows does not have.",
+      "To run Jobs, start mesh dev in WSL 2.",
+    ];
+  }
+  return [
+    `Without containers: ${why}.`,
+    "Jobs run as plain processes under your user: no image, no isolation, no limits.",
+    "This is enough to try Mesh, but every Job needs a command.",
+    "For containers, start Docker or Podman and run mesh dev without --engine.",
+  ];
 }
 
 const stopAll = (agent: RunningAgent): Promise<void> => agent.stop({ stopWorkloads: true });
