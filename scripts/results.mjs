@@ -51,10 +51,11 @@ export function summarize(root, suite, { folders, files }, exitCode) {
       .map(({ path, title }) => `${path}: ${title}`),
     ...runs.filter(({ tests }) => !tests).map(({ folder }) => `${folder} left no results`),
     ...files
-      .filter((file) => !all.some(({ path }) => path === file))
-      .map((file) => `${file} did not run; it may belong to another suite`),
+      .filter((file) => !all.some(({ path, status }) => path === file && status !== "skipped"))
+      .map((file) => `${file} ran no test; it may belong to another suite, or lack a service`),
   ];
   if (exitCode !== 0 && failures.length === 0) failures.push("a task above did not succeed");
+  if (all.length === 0 && failures.length === 0) failures.push("no test is selected");
   const lines = [
     ...runs
       .filter(({ tests }) => tests?.length > 0)
@@ -85,7 +86,7 @@ function formatCounts({ passed, failed, skipped, todo }) {
   return [`${passed} passed`, `${failed} failed`, ...rest].join(", ");
 }
 
-/** The closing line of a run; cases that wait for a later issue are told apart above it. */
+/** The closing line of a run. */
 export function closingLine({ passed, failed, skipped }) {
   return `${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`;
 }

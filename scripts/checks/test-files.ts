@@ -1,5 +1,5 @@
 // `npm run check:test-files`: fails if a test file is in no suite, and so would never run.
-// It asks Vitest, with the configuration and the variables of each run of `npm run test:all`.
+// It asks Vitest, with each suite's configuration. `npm run test:all` runs all suites.
 import { join, posix, relative, sep } from "node:path";
 import { createVitest } from "vitest/node";
 import { SUITES, type Suite, selectTests } from "../suites.ts";

@@ -47,7 +47,13 @@ it.each([
   ["only a check failed", { code: 1 }, "1 passed, 1 failed"],
   ["a workspace left no results", { folders: ["a", "b"] }, "1 passed, 1 failed"],
   ["a named file did not run", { files: ["a/1.test.ts", "a/2.test.ts"] }, "1 passed, 1 failed"],
-])("the summary when %s", (_title, changes, closingLine) => {
+  [
+    "a named file was skipped",
+    { status: "skipped", files: ["a/1.test.ts"] },
+    "0 passed, 1 failed, 1 skipped",
+  ],
+  ["there was no test", { folders: [] }, "0 passed, 1 failed"],
+])("the closing line counts each failure once when %s", (_title, changes, closingLine) => {
   const run = { status: "passed", code: 0, folders: ["a"], files: [], ...changes };
   const folder = plant({});
   const assertionResults = [{ fullName: "works", status: run.status }];
