@@ -24,7 +24,9 @@ export function run(
 
 /** Runs npm on this terminal, where it can prompt, for example for a one-time password. */
 export function runNpmAttached(args: readonly string[]): void {
-  execFileSync(...npmCommand(args), { cwd: root, stdio: "inherit" });
+  // `npm run` exports this setting, and an install refuses it as a variable.
+  const env = { ...process.env, npm_config_allow_scripts: undefined };
+  execFileSync(...npmCommand(args), { cwd: root, env, stdio: "inherit" });
 }
 
 /** Runs a script's body, and reports a failure without a stack trace. */

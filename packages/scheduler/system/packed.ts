@@ -33,8 +33,10 @@ export async function installPacked(
     cpSync(join(pinned, "package-lock.json"), join(folder, "package-lock.json"));
     const install = ["install", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
     const tarballs = await pack([...PACKAGES, ...others], join(folder, "packed"));
+    // `npm run` exports this setting, and an install refuses it as a variable.
+    const env = { ...process.env, npm_config_allow_scripts: undefined };
     // Otherwise npm keeps locked packages that are merely optional peers of ours.
-    await exec("npm", [...install, "--legacy-peer-deps", ...tarballs], { cwd: folder });
+    await exec("npm", [...install, "--legacy-peer-deps", ...tarballs], { cwd: folder, env });
   } catch (error) {
     remove();
     throw error;
