@@ -62,7 +62,7 @@ export function selectTests(
     const found = all.find(({ folder }) =>
       files.includes(name)
         ? name.startsWith(`${folder}/`) && existsSync(join(root, name))
-        : name === basename(folder),
+        : basename(name) === basename(folder),
     );
     if (found !== undefined) return found;
     const known = all.map(({ folder }) => basename(folder)).join(", ");

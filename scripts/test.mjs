@@ -1,6 +1,6 @@
 // `npm test`, and with `--slow` or `--system` the other suites: Turborepo runs the tasks, and this
 // adds up their results. Arguments name workspaces or files; `--except=NAME` leaves one out.
-import { join, sep } from "node:path";
+import { join, relative, resolve, sep } from "node:path";
 import { parseArgs } from "node:util";
 import { capture, root, toolEntry } from "./child-process.mjs";
 import { main } from "./release/command.ts";
@@ -17,7 +17,7 @@ await main(async () => {
     },
   });
   const suite = SUITES[["system", "slow"].find((name) => values[name]) ?? "quick"];
-  const names = positionals.map((name) => name.replaceAll(sep, "/"));
+  const names = positionals.map((name) => relative(root, resolve(root, name)).replaceAll(sep, "/"));
   const selection = selectTests(root, suite, names, values.except);
   for (const folder of selection.folders) forgetResults(root, folder, suite.name);
   const code = await (values.system ? runWithServices : runTasks)(suite, selection);

@@ -24,7 +24,7 @@ describe("the arguments of a test command", () => {
   it.each([
     ["slow", [], [], ["//#types", "//#boundaries", "//#test:scripts", "@x/a#test"]],
     ["slow", [], ["scripts"], ["//#types", "//#boundaries", "@x/a#test"]],
-    ["quick", ["a"], [], ["@x/a#test"]],
+    ["quick", ["a", "packages/a", "@x/a"], [], ["@x/a#test"]],
     ["system", ["apps/b/system/two.test.ts"], [], ["@x/b#test:system"]],
   ])("%s with %j except %j runs %j", (suite, names, except, tasks) => {
     expect(selectTests(plant(tree), SUITES[suite], names, except).tasks).toEqual(tasks);
