@@ -41,7 +41,7 @@ export interface SqliteOptions {
  * Keeps schedules and Jobs in a SQLite file, in tables whose names begin with `mesh_`, beside those
  * of your own. The processes of one machine can share a file. A commit is on the disk when its call
  * returns. Node.js brings SQLite from 22.13 on; before, the package `better-sqlite3` is needed, or
- * `@photostructure/sqlite`, which needs no compiler.
+ * `@photostructure/sqlite`, which needs no compiler. Under Bun, it uses `bun:sqlite`.
  */
 export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
   checkFile(file);

@@ -12,7 +12,7 @@ import {
   isSameInode,
   lacksHeader,
 } from "./inodes.ts";
-import { prepare, query, type Send, type SqliteDatabase } from "./statement.ts";
+import { execEach, prepare, query, type Send, type SqliteDatabase } from "./statement.ts";
 
 // A connection that believes it is the last one deletes the write-ahead log when it closes. It is
 // mistaken if it runs on a second copy of SQLite in this process, or if this process has lost its
@@ -58,14 +58,19 @@ export function connect(Driver: SqliteDriver, path: string): Connection {
   let reader: SqliteDatabase | undefined;
   try {
     // SQLite's own wait for a lock would block the event loop.
-    database.exec(`pragma busy_timeout = 0; pragma journal_mode = wal;
-      pragma synchronous = full; pragma cache_size = -16000;
-      pragma wal_autocheckpoint = ${CHECKPOINT_PAGES}; pragma schema_version`);
+    execEach(database, [
+      "pragma busy_timeout = 0",
+      "pragma journal_mode = wal",
+      "pragma synchronous = full",
+      "pragma cache_size = -16000",
+      `pragma wal_autocheckpoint = ${CHECKPOINT_PAGES}`,
+      "pragma schema_version",
+    ]);
     // It is empty for a database in memory.
     const file = String(query(database, "pragma database_list")[0]?.file);
     if (file !== "") {
       reader = openReadOnly(Driver, file);
-      reader.exec("pragma busy_timeout = 0; pragma schema_version");
+      execEach(reader, ["pragma busy_timeout = 0", "pragma schema_version"]);
       // Connections of one copy share the log's index, even a deleted one.
       if (inodeAt(`${file}-wal`) && !inodeAt(`${file}-shm`)) throw logStillInUse(file);
     }
@@ -149,6 +154,7 @@ function connectionOver(
       const ownsLog = hasDatabase() && hasLog() && secondCopy() === "absent";
       if (!hasLog()) saveLog();
       isOpen = false;
+      for (const send of statements.values()) send.finalize();
       statements.clear();
       for (const one of ownsLog ? [reader, database] : [database, reader]) one?.close();
     },

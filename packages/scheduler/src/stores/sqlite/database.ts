@@ -74,11 +74,15 @@ export function sqliteDatabase(
     checkStillOpen(transaction, text);
     const send = prepare(own, text, values);
     const isBatch = isRows(values[0]) && values[0].items.length > 1;
-    const rows = explainingBusy(() =>
-      isBatch ? atomically(own, () => send(values)) : send(values),
-    );
-    current()?.verify();
-    return rows;
+    try {
+      const rows = explainingBusy(() =>
+        isBatch ? atomically(own, () => send(values)) : send(values),
+      );
+      current()?.verify();
+      return rows;
+    } finally {
+      send.finalize();
+    }
   };
   const transact: Database["transact"] = async (work) => {
     for (;;) {

@@ -3,10 +3,13 @@ import { resolve } from "node:path";
 import { StoreError } from "../../model/errors.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 
-/** `DatabaseSync` of `node:sqlite` or `@photostructure/sqlite`, or `better-sqlite3` itself. */
+/**
+ * `DatabaseSync` of `node:sqlite` or `@photostructure/sqlite`, `Database` of `bun:sqlite`, or
+ * `better-sqlite3` itself.
+ */
 export type SqliteDriver = new (file: string) => SqliteDatabase;
 
-const BUILTIN = "node:sqlite";
+const BUILTIN = "Bun" in globalThis ? "bun:sqlite" : "node:sqlite";
 /** The built-in driver comes first: a package may have been built for another Node.js. */
 const DRIVERS = [BUILTIN, "@photostructure/sqlite", "better-sqlite3"];
 
@@ -105,8 +108,9 @@ export function isSameCopy(Driver: SqliteDriver, connection: SqliteDatabase): bo
 
 export function openReadOnly(driver: SqliteDriver, file: string): SqliteDatabase {
   const Driver = driver as new (file: string, options: object) => SqliteDatabase;
-  // `better-sqlite3`, the one with a `table` method, spells the option differently.
-  return new Driver(file, "table" in Driver.prototype ? { readonly: true } : { readOnly: true });
+  // `better-sqlite3` and `bun:sqlite`, each known by a method, spell the option differently.
+  const isLowerCase = "table" in Driver.prototype || "fileControl" in Driver.prototype;
+  return new Driver(file, isLowerCase ? { readonly: true } : { readOnly: true });
 }
 
 function alreadyLoaded(name: string): unknown {
@@ -132,7 +136,7 @@ async function load(name: string): Promise<unknown> {
 }
 
 function loadSync(name: string): unknown {
-  // Jest and bundlers cannot resolve a built-in module that exists only with the `node:` prefix.
+  // Jest and bundlers cannot resolve a built-in module that exists only with a prefix.
   return name === BUILTIN ? process.getBuiltinModule(name) : programRequire()(name);
 }
 

@@ -7,7 +7,7 @@ import type { SqliteDriver } from "./driver.ts";
 import { IN_MEMORY, type Lock, type LockMode, takeLock } from "./lock.ts";
 import { checkMigrated, migrateSqlite } from "./migrate.ts";
 import type { SqliteDatabase } from "./statement.ts";
-import { query } from "./statement.ts";
+import { execEach, query } from "./statement.ts";
 
 /** A store that has a file open. */
 export interface FileUser {
@@ -49,9 +49,10 @@ const CHECK_MS = 1_000;
 const FIND_CLAIMED = `select 1 from mesh_jobs where lease_expires_at > 0
   union all select 1 from mesh_jobs where reserved_until > 0 limit 1`;
 /** Leases and reservations end with their process. Remote assignments do not. */
-const FREE_CLAIMED = `
-  update mesh_jobs set lease_expires_at = 0 where lease_expires_at is not null;
-  update mesh_jobs set reserved_until = 0 where reserved_until is not null`;
+const FREE_CLAIMED = [
+  "update mesh_jobs set lease_expires_at = 0 where lease_expires_at is not null",
+  "update mesh_jobs set reserved_until = 0 where reserved_until is not null",
+];
 const ONE_DRIVER = "pass the driver that your service uses: sqliteStore(file, { driver })";
 
 /** The open files by real path. They are global, so that they survive a reload of this module. */
@@ -134,7 +135,7 @@ export function openFile(
  * expire. Call it in a write transaction, so that a process that starts now cannot claim yet.
  */
 function freeClaimed(database: SqliteDatabase, lock: Lock): void {
-  if (query(database, FIND_CLAIMED).length > 0 && lock.isAlone()) database.exec(FREE_CLAIMED);
+  if (query(database, FIND_CLAIMED).length > 0 && lock.isAlone()) execEach(database, FREE_CLAIMED);
 }
 
 /** Holds the lock and a connection, and restores either when it is lost. */

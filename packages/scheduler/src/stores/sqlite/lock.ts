@@ -6,6 +6,7 @@ import { StoreError } from "../../model/errors.ts";
 import type { SqliteDriver } from "./driver.ts";
 import { explained, isBusy } from "./errors.ts";
 import { descriptorsOf, holdsLock, inodeAt, isSameInode, realPath } from "./inodes.ts";
+import { execEach } from "./statement.ts";
 
 export type LockMode = "shared" | "exclusive";
 
@@ -89,9 +90,9 @@ export function usedByThisProcess(path: string): StoreError {
 
 const lockFileOf = (path: string) => `${realPath(path)}-lock`;
 
-const STATEMENTS: Readonly<Record<LockMode, string>> = {
-  shared: "begin; select 1 from sqlite_master",
-  exclusive: "pragma locking_mode = exclusive; begin exclusive",
+const STATEMENTS: Readonly<Record<LockMode, readonly string[]>> = {
+  shared: ["begin", "select 1 from sqlite_master"],
+  exclusive: ["pragma locking_mode = exclusive", "begin exclusive"],
 };
 
 function acquire(Driver: SqliteDriver, path: string, mode: LockMode) {
@@ -99,7 +100,7 @@ function acquire(Driver: SqliteDriver, path: string, mode: LockMode) {
   let connection: InstanceType<SqliteDriver> | undefined;
   try {
     connection = new Driver(file);
-    connection.exec(`pragma busy_timeout = 0; ${STATEMENTS[mode]}`);
+    execEach(connection, ["pragma busy_timeout = 0", ...STATEMENTS[mode]]);
   } catch (error) {
     connection?.close();
     throw isBusy(error) ? usedByAnotherProcess(path, mode, error) : explained(error);

@@ -18,10 +18,12 @@ export interface QuietPeriods {
   includes(at: number): boolean;
 }
 
-/** `originMs` converts times to the machine's monotonic clock, on which all processes agree. */
-export function quietPeriods(
-  originMs = Number(process.hrtime.bigint()) / 1e6 - performance.now(),
-): QuietPeriods {
+/** In Bun, the monotonic clock starts with the process instead of the machine. */
+const machineMs = (): number =>
+  "Bun" in globalThis ? Date.now() : Number(process.hrtime.bigint()) / 1e6;
+
+/** `originMs` converts times to the machine's clock, on which all processes agree. */
+export function quietPeriods(originMs = machineMs() - performance.now()): QuietPeriods {
   let cycle = 0;
   let waitedMs = 0;
   let wasContended = false;

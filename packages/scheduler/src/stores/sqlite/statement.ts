@@ -12,7 +12,11 @@ export interface SqliteDatabase {
 }
 
 /** Sends a prepared statement with its values. */
-export type Send = (values: readonly unknown[]) => readonly Row[];
+export interface Send {
+  (values: readonly unknown[]): readonly Row[];
+  /** `bun:sqlite` keeps a closed connection's files and locks until its statements are freed. */
+  finalize(): void;
+}
 
 /** Stands for the rows in a statement, whose values become parameters. */
 export const ONE_ROW = "(select 1)";
@@ -58,18 +62,20 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
   );
   const isQuery = /^(select|with|pragma)\b|\breturning\b/.test(own);
   const valuesOf = (values: readonly unknown[], item: Row = {}) =>
-    sources.map((source) => asValue(typeof source === "number" ? values[source] : item[source]));
+    sources.map((source) =>
+      asValue(database, typeof source === "number" ? values[source] : item[source]),
+    );
   const [, into, one] = PLAIN_INSERT.exec(own) ?? [];
   const isPlain = into !== undefined && sources.every((source) => typeof source === "string");
   const row = `(${one?.replace(/i\."\w+"/g, "?")})`;
   const rowsAtOnce = Array<string>(ROWS_PER_INSERT).fill(row).join(", ");
-  const together = isPlain ? database.prepare(`${into} values ${rowsAtOnce}`) : undefined;
+  const together = isPlain ? plainStatement(database, `${into} values ${rowsAtOnce}`) : undefined;
   const sendOne = (values: readonly unknown[], item: Row): readonly Row[] => {
     if (isQuery) return statement.all(...valuesOf(values, item)) as Row[];
     const { changes } = statement.run(...valuesOf(values, item)) as { changes: number };
     return changes > 0 ? [item] : [];
   };
-  return (values) => {
+  const send = (values: readonly unknown[]): readonly Row[] => {
     const [rows] = values;
     if (isRows(rows)) {
       const items = rows.items as readonly Row[];
@@ -91,6 +97,11 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
     statement.run(...valuesOf(values));
     return [];
   };
+  const finalize = (): void => {
+    statement.finalize?.();
+    together?.finalize?.();
+  };
+  return Object.assign(send, { finalize });
 }
 
 /** Whether a statement is certain to write nothing. */
@@ -98,23 +109,52 @@ export const isRead = (text: string): boolean =>
   /^\s*select\b/.test(text) ||
   (/^\s*with\b/.test(text) && !/\b(insert|update|delete|replace)\b/i.test(text));
 
-/** The rows of a statement without parameters. */
-export const query = (database: SqliteDatabase, text: string): readonly Row[] =>
-  plainStatement(database, text).all() as Row[];
+/** The rows of a statement that runs once. */
+export function query(
+  database: SqliteDatabase,
+  text: string,
+  ...values: unknown[]
+): readonly Row[] {
+  const statement = plainStatement(database, text);
+  try {
+    return statement.all(...values) as Row[];
+  } finally {
+    statement.finalize?.();
+  }
+}
 
-type RowSettings = Partial<
-  Record<"safeIntegers" | "setReadBigInts" | "setReturnArrays", (isOn: boolean) => unknown>
->;
+/** Stops at the first error. Given a script, `bun:sqlite` reports only that of its last statement. */
+export function execEach(database: SqliteDatabase, statements: readonly string[]): void {
+  for (const statement of statements) database.exec(statement);
+}
+
+/** A prepared statement, with the methods that only some drivers have. */
+interface DriverStatement extends ReturnType<SqliteDatabase["prepare"]> {
+  safeIntegers?(isOn: boolean): unknown;
+  setReadBigInts?(isOn: boolean): unknown;
+  setReturnArrays?(isOn: boolean): unknown;
+  finalize?(): unknown;
+}
 
 /** A statement that returns objects and numbers, whatever the connection's defaults are. */
-function plainStatement(database: SqliteDatabase, text: string) {
-  const statement = database.prepare(text);
-  const settings = statement as RowSettings;
-  settings.safeIntegers?.(false);
-  settings.setReadBigInts?.(false);
-  settings.setReturnArrays?.(false);
+function plainStatement(database: SqliteDatabase, text: string): DriverStatement {
+  const statement: DriverStatement = database.prepare(text);
+  statement.safeIntegers?.(false);
+  statement.setReadBigInts?.(false);
+  statement.setReturnArrays?.(false);
   return statement;
 }
 
-const asValue = (value: unknown): unknown =>
-  typeof value === "boolean" ? Number(value) : (storable(value) ?? null);
+const BYTE_ORDER_MARK = "\ufeff";
+const SWAPPED_MARK = "\ufffe";
+
+function asValue(database: SqliteDatabase, value: unknown): unknown {
+  if (typeof value === "boolean") return Number(value);
+  if (typeof value !== "string") return value ?? null;
+  const hasMark = value[0] === BYTE_ORDER_MARK || value[0] === SWAPPED_MARK;
+  return storable(hasMark && consumesMark(database) ? BYTE_ORDER_MARK + value : value);
+}
+
+/** `bun:sqlite` binds UTF-16, so SQLite removes a leading mark and decodes the rest by it. */
+const consumesMark = (database: SqliteDatabase): boolean =>
+  query(database, "select 1 where length(?) = 0", BYTE_ORDER_MARK).length > 0;
