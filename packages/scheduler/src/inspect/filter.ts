@@ -93,16 +93,23 @@ export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown):
     throw typeError("invalidArgument", `${call} takes one argument: put dryRun in the filter`);
   }
   check(filter, mapOf({}, FILTER_FIELDS[call]), `${call} received an invalid filter`);
-  if (call === "deleteMany") refuseUndefinedField(filter as JobsFilter);
+  if (call !== "jobs" && call !== "counts") refuseUndefinedFields(call, filter as JobsFilter);
 }
 
-/** A variable that is undefined by mistake would widen a deletion, which cannot be undone. */
-function refuseUndefinedField(filter: JobsFilter): void {
-  for (const [field, value] of Object.entries(filter)) {
-    if (value !== undefined || field === "dryRun") continue;
-    const fix = "pass a value, or omit the field to delete Jobs regardless of it";
-    throw typeError("invalidArgument", `deleteMany's ${field} is undefined: ${fix}`);
-  }
+/**
+ * A variable that is undefined by mistake must not turn a bulk change into one of all Jobs, nor
+ * widen a deletion at all.
+ */
+function refuseUndefinedFields(call: FilterCall, filter: JobsFilter): void {
+  const fields = Object.keys(filter).filter((field) => field !== "dryRun");
+  const unset = fields.filter((field) => Reflect.get(filter, field) === undefined);
+  const selectsAll = unset.length === fields.length;
+  if (unset.length === 0 || (!selectsAll && call !== "deleteMany")) return;
+  const what = `${call}'s ${unset.join(" and ")} ${unset.length === 1 ? "is" : "are"} undefined`;
+  const alternative = selectsAll
+    ? "the filter {} to select all Jobs"
+    : "omit the field to delete Jobs regardless of it";
+  throw typeError("invalidArgument", `${what}: pass a value, or ${alternative}`);
 }
 
 /** A field of the stored attempts, by which the store skips the Jobs that have never started. */

@@ -1,0 +1,65 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import { createScheduler } from "../../src/index.ts";
+import { memoryStore } from "../../src/testing.ts";
+
+/** Two tenants, each with a failed Job and a delayed one. */
+async function setUp() {
+  const scheduler = createScheduler({
+    store: memoryStore(Date.now),
+    work: { mail: () => Promise.reject(new Error("down")) },
+    authorize: () => true,
+    onEvent() {},
+  });
+  onTestFinished(() => scheduler.stop());
+  for (const group of ["red", "blue"]) {
+    await scheduler.enqueue({ work: "mail", group });
+    await scheduler.enqueue({ work: "mail", group, delaySeconds: 3600 });
+  }
+  await scheduler.runDue();
+  return scheduler;
+}
+
+describe.each(["cancel", "retry", "promote", "delete"] as const)("%sMany", (verb) => {
+  const call = `${verb}Many` as const;
+  const fields = ["namespace", "work", "status", "group", "unique", "since", "until", "search"];
+
+  it.each<object>([
+    ...fields.map((field) => ({ [field]: undefined })),
+    { work: undefined, group: undefined },
+    { tenant: undefined },
+    { group: undefined, dryRun: false },
+    { group: undefined, dryRun: true },
+  ])("refuses %o, and changes nothing", async (filter) => {
+    const scheduler = await setUp();
+    await expect(scheduler[call](filter)).rejects.toMatchObject({
+      code: "invalidArgument",
+      message: expect.stringMatching(`${call}'s ${Object.keys(filter)[0]}.* undefined.*\\{\\}`),
+    });
+    expect(await scheduler[call]({})).toEqual({ count: 2 });
+  });
+
+  it.each([undefined, false, true])("selects all Jobs with only dryRun: %s", async (dryRun) => {
+    expect(await (await setUp())[call]({ dryRun })).toEqual({ count: 2 });
+  });
+
+  it(`${verb === "delete" ? "refuses" : "omits"} one undefined field among others`, async () => {
+    const result = (await setUp())[call]({ work: undefined, group: "red" });
+    if (verb === "delete") await expect(result).rejects.toThrow("work is undefined");
+    else expect(await result).toEqual({ count: 1 });
+  });
+
+  it("over HTTP, refuses an empty parameter and selects all Jobs without any", async () => {
+    const { handler } = await setUp();
+    const init = { method: "POST", headers: { "content-type": "application/json" } };
+    const post = (query: string) =>
+      handler(new Request(`http://localhost/api/${verb}-many${query}`, init));
+    for (const field of fields) expect((await post(`?${field}=`)).status).toBe(400);
+    expect(await (await post("")).json()).toEqual({ count: 2 });
+  });
+});
+
+it("jobs and counts accept a filter whose fields are all undefined", async () => {
+  const scheduler = await setUp();
+  expect((await scheduler.jobs({ group: undefined })).items).toHaveLength(4);
+  expect((await scheduler.counts({ namespace: undefined })).mail?.failed).toBe(2);
+});
