@@ -20,6 +20,13 @@ export const awaitsDefaults = ({ definitions }: Runtime, record: JobRecord): boo
   definitions?.defaultsOf(record.work) !== undefined &&
   factsOf(record).awaitsDefaults !== undefined;
 
+/** The stored spec, without a `backoffLimit` that only stands in for the awaited default. */
+export function givenSpecOf(record: JobRecord): WorkSpec {
+  const spec = JSON.parse(record.spec) as WorkSpec;
+  const isImplied = factsOf(record).awaitsDefaults === "all" && spec.backoffLimit === 0;
+  return isImplied ? { ...spec, backoffLimit: undefined } : spec;
+}
+
 /** Stores the defaults that Jobs await, and returns all Jobs. A changed one is left as it is. */
 export async function storeLateDefaults(
   runtime: Runtime,
@@ -69,10 +76,8 @@ export async function catchUpWithDefinitions(
 function withLateDefaults(runtime: Runtime, record: JobRecord): JobRecord | undefined {
   if (!awaitsDefaults(runtime, record)) return undefined;
   try {
-    const given = JSON.parse(record.spec) as WorkSpec;
-    const isImplied = factsOf(record).awaitsDefaults === "all" && given.backoffLimit === 0;
-    const open = isImplied ? { ...given, backoffLimit: undefined } : given;
-    const filled = runtime.definitions?.withDefaults(open) ?? open;
+    const given = givenSpecOf(record);
+    const filled = runtime.definitions?.withDefaults(given) ?? given;
     const seconds = filled.activeDeadlineSeconds;
     const activeDeadlineSeconds =
       given.activeDeadlineSeconds ??

@@ -12,6 +12,7 @@ import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { blockRuns } from "../jobs/blocked-runs.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
+import { givenSpecOf } from "../jobs/late-defaults.ts";
 import { rangeError } from "../model/errors.ts";
 import { decodeInput } from "../model/input.ts";
 import {
@@ -203,9 +204,9 @@ export function repeatNames(id: string, count: number): readonly string[] {
 
 /** A new Job with the work of one that no schedule made. */
 export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<string> {
-  const { id, namespace, spec } = record;
+  const { id, namespace } = record;
   // An earlier release copies `hasOnFailed` into a spec, with the stored defaults of its handler.
-  const stored = JSON.parse(spec) as WorkSpec & { readonly hasOnFailed?: true };
+  const stored = givenSpecOf(record) as WorkSpec & { readonly hasOnFailed?: true };
   const { name: _, hasOnFailed: __, ...job } = decodeInput(stored);
   const { store } = runtime;
   const { unique, debounce, after, failure } = factsOf(record);

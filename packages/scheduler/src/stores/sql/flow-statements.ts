@@ -81,6 +81,7 @@ export function flowStatements(dialect: SqlDialect) {
     replace: `update ${jobs}
       set version = i."version",
         spec = i."spec",
+        run = i."run",
         due_at = i."dueAt",
         wake_at = i."wakeAt",
         lane = case when ${job}.worker is null or ${job}.priority <> i."priority" then 'delayed'
