@@ -17,7 +17,7 @@ export interface MeshModuleOptions extends SchedulerOptions<JobHandlers> {
   readonly drainSeconds?: number | undefined;
 }
 
-const MAX_DRAIN_SECONDS = 1_000_000;
+const MAX_DRAIN_SECONDS = 1_000_000_000;
 
 /** Checks what the scheduler never sees, or sees only at shutdown. */
 export function checkOptions(options: MeshModuleOptions): void {
@@ -27,8 +27,8 @@ export function checkOptions(options: MeshModuleOptions): void {
   const { enqueueOnly = false, drainSeconds = 0 } = options;
   if (typeof enqueueOnly !== "boolean")
     throw invalid("enqueueOnly must be true or false", enqueueOnly);
-  if (!Number.isFinite(drainSeconds) || drainSeconds < 0 || drainSeconds > MAX_DRAIN_SECONDS) {
-    throw invalid(`drainSeconds must be a number from 0 to ${MAX_DRAIN_SECONDS}`, drainSeconds);
+  if (!Number.isFinite(drainSeconds) || drainSeconds > MAX_DRAIN_SECONDS) {
+    throw invalid(`drainSeconds must be a number of at most ${MAX_DRAIN_SECONDS}`, drainSeconds);
   }
 }
 

@@ -17,11 +17,14 @@ import { rangeError, unknownJob } from "./model/errors.ts";
 import type { SchedulerEvent } from "./model/events.ts";
 import type { JobHandlers } from "./model/handler.ts";
 import type { Runtime } from "./runtime/context.ts";
+import { decideDue } from "./schedules/tick.ts";
+import { nextWorkAt } from "./service/next-due.ts";
 import { checkOptions, checkRunDue, type SchedulerOptions } from "./service/options.ts";
-import type { RunDueOptions, RunDueResult } from "./service/run-due.ts";
+import { type RunDueOptions, type RunDueResult, withNextDueAt } from "./service/run-due.ts";
 import { passOnce } from "./service/run-once.ts";
 import { runtimeOf } from "./service/runtime.ts";
 import { memoryStore } from "./stores/memory/store.ts";
+import { durationMs } from "./validation/durations.ts";
 import { checkNames } from "./validation/input.ts";
 import { clockStartOf, instantOf, type When } from "./validation/instants.ts";
 import { presenceOf } from "./worker/presence.ts";
@@ -52,7 +55,7 @@ export interface TestScheduler<W extends JobHandlers>
    * order. The clock stands still while a handler runs.
    */
   runUntil(at: When): Promise<void>;
-  /** Does what is due without advancing the clock, so it never times out. */
+  /** Does what is due without advancing the clock, so a positive `maxSeconds` never ends it. */
   runDue(options?: Pick<RunDueOptions, "maxSeconds">): Promise<RunDueResult>;
 }
 
@@ -167,13 +170,19 @@ export function createTestScheduler<W extends JobHandlers>(
         return jobDetails(record);
       };
       const isDone = async (): Promise<boolean> => isTerminalJob((await load()).status);
-      if (!(await isDone())) await runUntil(now + Math.ceil(timeoutSeconds * 1000), isDone);
+      if (!(await isDone())) await runUntil(now + durationMs(timeoutSeconds), isDone);
       if (!(await isDone())) throw waitTimeout(id, timeoutSeconds);
       return load() as Promise<FinishedJob<Result>>;
     },
     async runDue(settings = {}) {
       checkRunDue(settings);
-      return { count: await runUntil(now), timedOut: false };
+      const { maxSeconds = Infinity } = settings;
+      if (maxSeconds <= 0) return withNextDueAt({ count: 0, timedOut: true }, now);
+      const count = await runUntil(now);
+      const schedulesAt = await decideDue(runtime);
+      const jobsAt = await store.nextDueAt(works(), "waiting");
+      const at = await nextWorkAt(runtime, { jobsAt, schedulesAt });
+      return withNextDueAt({ count, timedOut: false }, at);
     },
   };
   return scheduler;

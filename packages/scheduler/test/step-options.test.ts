@@ -56,7 +56,9 @@ it("delays each step from when it was first reached, without using an attempt", 
 
 it.each([
   [{ key: 1 }, "/options/key"],
-  [{ delaySeconds: -1 }, "/options/delaySeconds"],
+  [{ startAt: new Date(Number.NaN) }, "startAt must be a Date"],
+  [{ startAt: NOW, delaySeconds: 0 }, "cannot be combined with startAt"],
+  [{ delaySeconds: Number.NaN }, "/options/delaySeconds"],
   [{ delay: 1 }, "delaySeconds"],
 ])("fails the Job for the step options %j", async (options, field) => {
   const job = await run(({ step }) => step("a", () => 1, options as never));

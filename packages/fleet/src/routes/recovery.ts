@@ -1,7 +1,9 @@
+import { type Instant, parseInstant } from "@mesh/input";
 import type { AttentionItem, AttentionView } from "@mesh/protocol";
 import { callsOf } from "../cronjobs/actions.ts";
 import { requireSchedule } from "../cronjobs/manage.ts";
 import { keyString, type Page, type PageQuery, pageInMemory, pager } from "../db/paging.ts";
+import { Refusal } from "../errors/api-error.ts";
 import type { Routes } from "../http/context.ts";
 import {
   backfillBody,
@@ -59,7 +61,13 @@ export const recoveryRoutes: Routes = (app) => {
 
   app.post("/v1/suspend-all", async ({ fleet, query, body }) => {
     parseInput(noQuery, query);
-    await callsOf(fleet).suspendAll(parseInput(suspendAllBody, body ?? undefined));
+    const options = parseInput(suspendAllBody, body ?? undefined);
+    if (hasPassed(options?.until, fleet.scheduler.now())) {
+      // The scheduler would change nothing, but an operator expects the suspension to hold.
+      const message = "until must be in the future; a number counts as epoch milliseconds";
+      throw new Refusal(400, { code: "request.invalid", message });
+    }
+    await callsOf(fleet).suspendAll(options);
     return {};
   });
 
@@ -96,4 +104,10 @@ async function readAttention(fleet: Fleet, query: PageQuery): Promise<Page<Atten
       lastAt: Date.parse(problem.lastAt),
     }));
   return { ...page, items };
+}
+
+function hasPassed(time: Instant | string | undefined, now: Instant): boolean {
+  if (typeof time !== "string") return time !== undefined && time <= now;
+  const parsed = parseInstant(time);
+  return parsed.ok && parsed.value <= now;
 }

@@ -1,8 +1,9 @@
 import type { Check } from "@mesh/input";
-import { flag, isLabel, isPlainMap, mapOf, numberFrom, oneOf, quote } from "@mesh/input";
+import { flag, isLabel, isPlainMap, mapOf, oneOf, quote } from "@mesh/input";
 import { typeError } from "../model/errors.ts";
 import type { JobKey, ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
+import { duration } from "../validation/durations.ts";
 import {
   anyValue,
   check,
@@ -50,7 +51,7 @@ const OPTIONS = {
   resumeWork: { namespace, group: keyName },
   waitFor: {
     namespace,
-    timeoutSeconds: numberFrom(0.001, 1_000_000),
+    timeoutSeconds: duration,
     signal: satisfying(
       (value) => typeof Object(value).throwIfAborted === "function",
       "an AbortSignal",

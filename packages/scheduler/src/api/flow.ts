@@ -1,7 +1,7 @@
 import { FOREVER } from "@mesh/views";
 import { explainJobWait, type JobWait } from "../inspect/why-job.ts";
 import { groupBy } from "../model/collections.ts";
-import { rangeError, typeError, unknownJob } from "../model/errors.ts";
+import { typeError, unknownJob } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -18,7 +18,7 @@ export interface WorkScope extends InNamespace {
 
 /** The options of `pauseWork`. */
 export interface PauseOptions extends WorkScope {
-  /** Until `resumeWork` by default. */
+  /** Until `resumeWork` by default. If it has passed, the call changes nothing. */
   readonly until?: When | undefined;
   /** Shown by `whyJob`. */
   readonly reason?: string | undefined;
@@ -61,7 +61,8 @@ export function flowCalls<W extends JobHandlers>(ready: () => Promise<Runtime>):
       const runtime = await ready();
       const now = runtime.store.now();
       const until = optionalInstantOf(options.until, "until", now) ?? FOREVER;
-      if (until <= now) throw rangeError("invalidArgument", "until must be in the future");
+      // Storing a pause that has already ended would lift the one in force.
+      if (until <= now) return;
       await partsOf(runtime.store).flow.setPause(scope, { until, reason: options.reason });
       announce(runtime, "paused", name, options);
     },

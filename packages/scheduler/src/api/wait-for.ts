@@ -4,9 +4,11 @@ import { type JobDetails, jobDetails } from "../inspect/views.ts";
 import { groupBy } from "../model/collections.ts";
 import { rangeError, StoreError, unknownJob } from "../model/errors.ts";
 import { type JobKey, keyText } from "../model/records.ts";
+import { MAX_TIMER_MS } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type Loop, startLoop } from "../runtime/loop.ts";
 import { checkPart, partsOf } from "../stores/optional.ts";
+import { durationMs } from "../validation/durations.ts";
 import { type InNamespace, jobKey } from "./arguments.ts";
 
 declare const RESULT: unique symbol;
@@ -16,7 +18,7 @@ export type JobId<Result = unknown> = string & { readonly [RESULT]?: Result };
 
 /** The options of `waitFor`. */
 export interface WaitOptions extends InNamespace {
-  /** 60 by default. */
+  /** 60 by default. With 0 or less, the Job is read once. */
   readonly timeoutSeconds?: number | undefined;
   /** Ends the wait, but not the Job. */
   readonly signal?: AbortSignal | undefined;
@@ -37,11 +39,15 @@ export interface WaitCalls {
 
 export const DEFAULT_WAIT_SECONDS = 60;
 const POLL_MS = { first: 10, last: 200 };
+/** How long a wait can outlast its timeout, so that it reads its Job at least once. */
+const FIRST_READ_MS = 1_000;
 
 interface Waiter {
   readonly key: JobKey;
   readonly since: number;
   settle(outcome: Promise<JobDetails>): void;
+  /** Called after each poll that has read its Job. */
+  onRead(): void;
 }
 
 /** All waits of a scheduler share one poll, which slows down as the youngest of them ages. */
@@ -60,6 +66,7 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
       else if (isTerminalJob(record.status as JobStatus))
         settle(Promise.resolve(record).then(jobDetails));
     }
+    for (const { onRead } of asked) onRead();
     const ageMs = performance.now() - ([...waiters].at(-1)?.since ?? 0);
     return (
       store.now() + Math.min(POLL_MS.first + Math.max(ageMs / 5, waiters.size / 10), POLL_MS.last)
@@ -82,12 +89,29 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
           void loop?.stop();
           loop = undefined;
         };
-        const waiter = { key, since: performance.now(), settle };
+        let wasRead = false;
+        let timer: NodeJS.Timeout | undefined;
+        const onRead = (): void => {
+          wasRead = true;
+        };
+        const waiter = { key, since: performance.now(), settle, onRead };
         const abort = (): void => settle(Promise.reject(signal?.reason));
-        const timer = setTimeout(
-          () => settle(Promise.reject(waitTimeout(id, timeoutSeconds))),
-          timeoutSeconds * 1000,
-        );
+        const timeOut = (): void => settle(Promise.reject(waitTimeout(id, timeoutSeconds)));
+        const countDown = (leftMs: number): void => {
+          if (leftMs > 0) {
+            timer = setTimeout(
+              () => countDown(leftMs - MAX_TIMER_MS),
+              Math.min(leftMs, MAX_TIMER_MS),
+            );
+          } else if (wasRead) {
+            timeOut();
+          } else {
+            waiter.onRead = timeOut;
+            timer = setTimeout(timeOut, FIRST_READ_MS);
+            loop?.wake();
+          }
+        };
+        countDown(durationMs(timeoutSeconds));
         signal?.addEventListener("abort", abort);
         waiters.add(waiter);
         loop ??= startLoop(runtime, () => poll(runtime));
@@ -107,4 +131,7 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
 }
 
 export const waitTimeout = (id: string, seconds: number): Error =>
-  rangeError("timeout", `${id} has not finished after ${seconds} s: wait again, or ask whyJob`);
+  rangeError(
+    "timeout",
+    `${id} has not finished after ${durationMs(seconds) / 1000} s: wait again, or ask whyJob`,
+  );

@@ -1,4 +1,4 @@
-import { type Check, mapOf, numberFrom } from "@mesh/input";
+import { mapOf } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
 import type { CompleteOptions } from "../model/handler.ts";
 import { readJob } from "../model/job-state.ts";
@@ -19,9 +19,6 @@ export interface AttemptHandle {
 
 /** What `snooze` returns. A step that returns it is left unfinished, and throws it. */
 export const SNOOZE: unknown = /* @__PURE__ */ new Error("the Job is snoozed");
-
-/** How long a Job can be snoozed at a time. */
-export const snoozeSeconds: Check = /* @__PURE__ */ numberFrom(0, 366 * 86_400);
 
 /** The error of a write by an attempt that no longer has its Job. */
 export function leaseLost(what: string): Error {

@@ -7,8 +7,9 @@ import { decodeInput } from "../model/input.ts";
 import { factsOf, readJob, type WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE, type JobRecord, type JobWrite } from "../model/records.ts";
 import { checkPart } from "../stores/optional.ts";
+import { duration, startAtOf } from "../validation/durations.ts";
 import { check } from "../validation/input.ts";
-import { type AttemptHandle, completeWithin, SNOOZE, snoozeSeconds } from "./attempt.ts";
+import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt.ts";
 import { reporterOf } from "./progress.ts";
 import { stepsOf } from "./steps.ts";
 
@@ -145,7 +146,7 @@ export interface Tools
 
 export const NOT_COMMITTED =
   "the handler called complete, but that call failed or its transaction was not committed";
-const snoozeShape = /* @__PURE__ */ mapOf({ seconds: snoozeSeconds });
+const snoozeShape = /* @__PURE__ */ mapOf({ seconds: duration });
 
 function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
   checkPart(handle.runtime.store, "jobData");
@@ -164,7 +165,8 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
     log: reporter.log,
     snooze(options) {
       check(options, snoozeShape, "snooze received invalid options");
-      snoozeUntil = handle.runtime.store.now() + Math.ceil(options.seconds * 1000);
+      const now = handle.runtime.store.now();
+      snoozeUntil = startAtOf({ delaySeconds: options.seconds }, now) ?? now;
       return SNOOZE as Snoozed;
     },
     async complete(options) {

@@ -10,8 +10,9 @@ import { inNeutralContext } from "../model/neutral-context.ts";
 import { isActive } from "../model/phase.ts";
 import { decodeOutcome, encodeOutcome } from "../model/values.ts";
 import { partsOf } from "../stores/optional.ts";
-import { keyName, satisfying } from "../validation/input.ts";
-import { type AttemptHandle, leaseLost, SNOOZE, snoozeSeconds } from "./attempt.ts";
+import { duration, oneStart, startAtOf } from "../validation/durations.ts";
+import { anyValue, check, keyName, satisfying } from "../validation/input.ts";
+import { type AttemptHandle, leaseLost, SNOOZE } from "./attempt.ts";
 
 const MAX_STEPS = 1_000;
 const MAX_STEP_BYTES = 64 * 1024;
@@ -23,6 +24,10 @@ const MAX_WAIT_MS = 600_000;
 const LABEL_LENGTH = 160;
 
 type Step = (name: string, run: () => unknown, options?: StepOptions) => Promise<unknown>;
+
+/** The work of a step without a result. It can ask whether another step has one. */
+type Body = (isStored: (name: string) => boolean) => unknown;
+type PlainStep = (name: string, run: Body) => Promise<unknown>;
 
 /** What steps need to know of their attempt, and can ask of it. */
 interface StepHost {
@@ -81,10 +86,10 @@ export function stepsOf(handle: AttemptHandle, host: StepHost): Steps {
 }
 
 /** Builds keys and delays from plain steps. A delay stores its due time as a step of its own. */
-function withOptions(runStep: Step, { runtime }: AttemptHandle, host: StepHost): Step {
+function withOptions(runStep: PlainStep, { runtime }: AttemptHandle, host: StepHost): Step {
   const { now } = runtime.store;
   const shared = new Map<string, Promise<unknown>>();
-  const runShared = (name: string, run: () => unknown): Promise<unknown> => {
+  const runShared = (name: string, run: Body): Promise<unknown> => {
     const earlier = shared.get(name);
     if (earlier !== undefined) return earlier;
     const result = runStep(name, run);
@@ -92,18 +97,21 @@ function withOptions(runStep: Step, { runtime }: AttemptHandle, host: StepHost):
     result.catch(() => shared.delete(name));
     return result;
   };
-  const delayed = (name: string, run: () => unknown, delaySeconds: number) => async () => {
-    const due = (): Date => new Date(now() + Math.ceil(delaySeconds * 1000));
-    const dueAt = Date.parse((await runShared(storedName("due", name), due)) as string);
-    if (dueAt <= now()) return run();
-    host.snoozeUntil(dueAt);
-    return SNOOZE;
-  };
   return (name, run, options = {}) => {
     checkStep(name, run, options);
-    const { key, delaySeconds } = options;
+    const { key } = options;
     const stored = key === undefined ? name : storedName("key", name, key);
-    const body = delaySeconds ? delayed(stored, run, delaySeconds) : run;
+    const body: Body = async (isStored) => {
+      const dueName = storedName("due", stored);
+      // A stored due time holds, whatever the handler has computed this time.
+      const wantedAt = isStored(dueName) ? undefined : requestedStart(name, options, now());
+      if (wantedAt !== undefined && wantedAt <= now()) return run();
+      const due = await runShared(dueName, () => new Date(wantedAt as Instant));
+      const dueAt = Date.parse(due as string);
+      if (dueAt <= now()) return run();
+      host.snoozeUntil(dueAt);
+      return SNOOZE;
+    };
     return key === undefined ? runStep(stored, body) : runShared(stored, body);
   };
 }
@@ -118,7 +126,7 @@ function storedName(kind: "key" | "due", ...parts: readonly string[]): string {
   return `${label} (${kind} ${hash.slice(0, 16)})`;
 }
 
-function stepRunner(handle: AttemptHandle, { isCompleting }: StepHost): Step {
+function stepRunner(handle: AttemptHandle, { isCompleting }: StepHost): PlainStep {
   const data = partsOf(handle.runtime.store).jobData;
   const used = new Set<string>();
   let loading: Promise<Map<string, string | undefined>> | undefined;
@@ -143,7 +151,7 @@ function stepRunner(handle: AttemptHandle, { isCompleting }: StepHost): Step {
       }
       handle.signal().throwIfAborted();
       try {
-        const value = await run();
+        const value = await run((other) => known.get(other) !== undefined);
         if (value === SNOOZE) throw value;
         json = encodeOutcome(value, MAX_STEP_BYTES);
       } catch (error) {
@@ -162,18 +170,33 @@ function stepRunner(handle: AttemptHandle, { isCompleting }: StepHost): Step {
   };
 }
 
+const keyShape = /* @__PURE__ */ mapOf(
+  {},
+  { key: /* @__PURE__ */ satisfying((value) => typeof value === "string", "a string") },
+  { open: true },
+);
 const optionsShape = /* @__PURE__ */ mapOf(
   {},
-  {
-    key: /* @__PURE__ */ satisfying((value) => typeof value === "string", "a string"),
-    delaySeconds: snoozeSeconds,
-  },
+  { key: anyValue, delaySeconds: duration, startAt: anyValue },
 );
 
+/** When a step that is reached for the first time may start. Throws for invalid options. */
+function requestedStart(name: string, options: StepOptions, now: Instant): Instant {
+  try {
+    for (const shape of [optionsShape, oneStart]) {
+      check({ options }, mapOf({ options: shape }), "invalid options");
+    }
+    return startAtOf(options, now) ?? -Infinity;
+  } catch (error) {
+    throw new PermanentError(`the step ${quote(name)} cannot start: ${(error as Error).message}`);
+  }
+}
+
+/** Checks only what is needed to find a stored step. */
 function checkStep(name: unknown, run: unknown, options: unknown): void {
   const problems: Diagnostic[] = [];
   keyName(name, "/name", problems);
-  optionsShape(options, "/options", problems);
+  keyShape(options, "/options", problems);
   if (problems.length > 0) throw new PermanentError(describeProblems("invalid step", problems));
   if (typeof run !== "function")
     throw new PermanentError(`the step ${quote(name)} needs a function, found ${quote(run)}`);

@@ -11,7 +11,7 @@ import { rangeError, typeError } from "../model/errors.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Trouble } from "../stores/listing.ts";
 import { checkOnly, namespaceOf } from "../validation/input.ts";
-import { instantOf, optionalInstantOf } from "../validation/instants.ts";
+import { checkPauseEnd, instantOf, optionalInstantOf } from "../validation/instants.ts";
 import type { ApiRequest, Query } from "./messages.ts";
 import { checkEmptyBody, decodeName, queryOf, refusalOf, refuse, respond } from "./messages.ts";
 
@@ -129,9 +129,10 @@ export const ROUTES: readonly Route[] = [
   post(/^schedules\/([^/]+)\/remove$/, SCHEDULE, ({ calls }, name, query) =>
     calls.remove(name, query).then(empty),
   ),
-  post(/^suspend-all$/, ["until", "reason", "because"], ({ calls }, _, query) =>
-    calls.suspendAll(query).then(empty),
-  ),
+  post(/^suspend-all$/, ["until", "reason", "because"], async ({ calls, ready }, _, query) => {
+    checkPauseEnd(query.until, (await ready()).store.now());
+    return calls.suspendAll(query).then(empty);
+  }),
   post(/^resume-all$/, [], ({ calls }) => calls.resumeAll().then(empty)),
   post(/^runs\/([^/]+)\/rerun$/, NAMESPACE, async ({ calls }, id, query) => ({
     jobId: await calls.rerun(id, query),

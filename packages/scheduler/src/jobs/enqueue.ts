@@ -1,16 +1,23 @@
 import { type Debounce, debouncedDueAt, mayHaveSeconds, scheduleOfRun } from "@mesh/concurrency";
-import { isLabel, parseInstant, quote } from "@mesh/input";
+import { type Instant, isLabel, parseInstant, quote } from "@mesh/input";
 import { createJob, type JobPolicy } from "@mesh/jobs";
 import { deadlineWithDelay } from "@mesh/jobs/deadlines";
 import { rangeError, typeError } from "../model/errors.ts";
 import { encodeInput } from "../model/input.ts";
-import { newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import { newRecord, type RunFacts, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import { asBlocked } from "../model/phase.ts";
 import type { JobKey, JobRecord, ScheduleRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
+import {
+  hasPassedDeadline,
+  startAtOf,
+  storablePolicy,
+  withoutNegative,
+  withShortestDeadline,
+} from "../validation/durations.ts";
 import { checkJob, checkSize } from "../validation/input.ts";
-import { optionalInstantOf, type When } from "../validation/instants.ts";
+import type { When } from "../validation/instants.ts";
 
 /** The argument of `enqueue`. */
 export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
@@ -22,7 +29,7 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   readonly id?: string | undefined;
   /** The earliest start time. */
   readonly startAt?: When | undefined;
-  /** The same as a delay from now, by the database's clock. */
+  /** The same as a delay from now, by the database's clock. A negative one means now. */
   readonly delaySeconds?: number | undefined;
   /** Whether an attempt lost with its worker counts against `backoffLimit`. */
   readonly countsLost?: boolean | undefined;
@@ -61,37 +68,56 @@ export function recordOfJob(
     startAt,
     delaySeconds,
     unique,
-    debounce,
-    after: given,
+    debounce: givenDebounce,
+    after: givenAfter,
     ...rest
   } = encodeInput(runtime.definitions?.withDefaults(job) ?? job);
   const now = runtime.store.now();
-  const at = debounce
-    ? debouncedDueAt(debounce, { firstAt: now, lastAt: now })
-    : optionalInstantOf(
-        delaySeconds ? now + Math.ceil(delaySeconds * 1000) : startAt,
-        "startAt",
-        now,
-      );
+  const spec: WorkSpec = storablePolicy(Object.assign(rest, { name: nameOf(rest.work) }));
+  const debounce = givenDebounce && withoutNegative(givenDebounce, ["seconds", "maxSeconds"]);
+  const waits = {
+    startAt: debounce
+      ? debouncedDueAt(debounce, { firstAt: now, lastAt: now })
+      : startAtOf({ startAt, delaySeconds }, now),
+    debounce,
+    after: givenAfter?.length ? [...new Set(givenAfter)] : undefined,
+  };
   checkIdIsFree(id);
-  const after = given?.length ? [...new Set(given)] : undefined;
-  const spec: WorkSpec = Object.assign(rest, { name: nameOf(rest.work) });
-  if (typeof rest.activeDeadlineSeconds === "number") {
-    const times = { createdAt: now, startAt: at };
-    rest.activeDeadlineSeconds = deadlineWithDelay(rest.activeDeadlineSeconds, times);
-  }
-  const created = createJob(spec, { jobId: id, namespace, now });
+  const start = hasPassedDeadline(spec) ? expiredStart(spec, now) : startAfter(waits, spec, now);
+  const created = createJob(start.spec, { jobId: id, namespace, now: start.createdAt });
   const record = newRecord(created, {
-    startAt: at,
+    startAt: start.waits.startAt,
     uid,
     unique,
-    debounce,
-    after,
+    debounce: start.waits.debounce,
+    after: start.waits.after,
     awaitsDefaults: runtime.definitions?.awaitsDefaults(job),
     trace: runtime.telemetry?.trace(),
   });
   checkSize(record.spec, job.id ?? `a Job for ${job.work}`);
-  return after === undefined ? record : asBlocked(record);
+  return start.waits.after === undefined ? record : asBlocked(record);
+}
+
+/** What a new Job waits for, and its spec with a deadline that counts from `createdAt`. */
+interface Start {
+  readonly waits: Pick<RunFacts, "startAt" | "debounce" | "after">;
+  readonly spec: WorkSpec;
+  readonly createdAt: Instant;
+}
+
+function startAfter(waits: Start["waits"], spec: WorkSpec, createdAt: Instant): Start {
+  if (typeof spec.activeDeadlineSeconds !== "number") return { waits, spec, createdAt };
+  const times = { createdAt, startAt: waits.startAt };
+  const activeDeadlineSeconds = deadlineWithDelay(spec.activeDeadlineSeconds, times);
+  return { waits, spec: { ...spec, activeDeadlineSeconds }, createdAt };
+}
+
+/**
+ * A stored deadline is at least a second, so a Job that has already expired is dated a second back.
+ * It waits for nothing, because each kind of wait would postpone its deadline.
+ */
+function expiredStart(spec: WorkSpec, now: Instant): Start {
+  return { waits: { startAt: now }, spec: withShortestDeadline(spec), createdAt: now - 1000 };
 }
 
 /** A label for the Job's policy, which the name of a handler need not be. */

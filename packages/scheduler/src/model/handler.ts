@@ -65,6 +65,8 @@ export interface StepOptions {
   readonly key?: string | undefined;
   /** Snoozes the Job until this long after the step was first reached. */
   readonly delaySeconds?: number | undefined;
+  /** Instead of `delaySeconds`: snoozes the Job until this instant, given as for `enqueue`. */
+  readonly startAt?: Date | number | string | undefined;
 }
 
 /** The argument of `complete`. */

@@ -39,6 +39,7 @@ import {
   utc,
 } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { storablePolicy } from "../validation/durations.ts";
 import { checkCronJob, checkSize } from "../validation/input.ts";
 import { instantOf, optionalInstantOf, type When } from "../validation/instants.ts";
 
@@ -127,6 +128,8 @@ export interface PreparedSchedule {
   readonly work: string;
 }
 
+const BOUNDS = ["startAt", "endAt"] as const;
+
 /** Throws for an invalid schedule, without reading the store. */
 export function prepareSchedule(
   { zones, store }: Runtime,
@@ -135,17 +138,19 @@ export function prepareSchedule(
 ): PreparedSchedule {
   checkCronJob(cronJob);
   const { kind: _, jobTemplate, key, ...declared } = cronJob;
-  const template = checkTemplate(encodeInput(jobTemplate));
+  const template = checkTemplate(storablePolicy(encodeInput(jobTemplate)));
   const { name } = declared;
   const identity = identityOf(namespace, name, isScheduleName(name) ? key : undefined);
   const spec = { ...declared, name: identity.name };
+  for (const field of BOUNDS) {
+    if (typeof spec[field] === "number") spec[field] = Math.floor(spec[field]);
+  }
   const errors = checkSchedule(spec, { zones })
     .filter(({ severity }) => severity === "error")
     .map((error) => (error.code === "name.invalid" ? invalidName(name) : error));
   if (errors.length > 0) throw new ScheduleSpecError(errors);
   // Refuses epoch seconds, which would be valid instants in 1970.
-  for (const field of ["startAt", "endAt"] as const)
-    optionalInstantOf(spec[field], field, store.now());
+  for (const field of BOUNDS) optionalInstantOf(spec[field], field, store.now());
   return { identity, spec, template, work: jobTemplate.work };
 }
 
@@ -358,12 +363,13 @@ export async function suspendAll(
     throw rangeError("invalidArgument", "reason and its alias because differ: pass only reason");
   const since = store.now();
   const end = until === undefined ? FOREVER : instantOf(until, "until", since);
-  if (end <= since) throw rangeError("invalidArgument", "until must be in the future");
   if (String(reason ?? "").length > 200)
     throw rangeError(
       "invalidArgument",
       `${because ? "because" : "reason"} has at most 200 characters`,
     );
+  // Storing a suspension that has already ended would lift the one in force.
+  if (end <= since) return;
   await store.setPause({ since, until: end, because: reason });
   const message = `all schedules are suspended ${pauseText({ until: end, because: reason })}`;
   emit({ type: "schedules.suspended", at: since, message });

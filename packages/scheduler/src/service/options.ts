@@ -1,12 +1,12 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import type { ZoneSource } from "@mesh/cron";
-import { flag, listOf, mapOf, numberFrom, quote, wholeNumber } from "@mesh/input";
+import { flag, listOf, mapOf, numberFrom, wholeNumber } from "@mesh/input";
 import type { Handlers } from "../api/jobs.ts";
 import type { Authorize } from "../http/routes.ts";
-import { typeError } from "../model/errors.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import type { JobHandlers, Middleware } from "../model/handler.ts";
 import type { Store } from "../stores/store.ts";
+import { duration, durationMs } from "../validation/durations.ts";
 import { callable, handlers, hasCall } from "../validation/handlers.ts";
 import { check, checkNames, nameUpTo, satisfying } from "../validation/input.ts";
 import { queueLimits, queueMembers } from "../validation/queues.ts";
@@ -95,7 +95,7 @@ export function checkOptions(options: unknown): void {
 }
 
 export function checkRunDue(options: unknown): void {
-  const shape = mapOf({}, { maxSeconds: seconds, concurrency: wholeNumber(1, 100_000) });
+  const shape = mapOf({}, { maxSeconds: duration, concurrency: wholeNumber(1, 100_000) });
   check(options, shape, "runDue received invalid options");
 }
 
@@ -111,7 +111,6 @@ export interface StopOptions {
   readonly drainSeconds?: number | undefined;
 }
 
-const MAX_DRAIN_SECONDS = 1_000_000;
 /** Whoever passes such a name expects a drain, and must not get an abort instead. */
 const LIKE_AN_OPTION = /drain|grace|second|timeout|wait/i;
 
@@ -134,9 +133,6 @@ export function drainMsOf(given: unknown): number {
     process.emitWarning(message, "SchedulerWarning");
   }
   const { drainSeconds = 0 } = given as StopOptions;
-  if (typeof drainSeconds === "number" && drainSeconds >= 0 && drainSeconds <= MAX_DRAIN_SECONDS) {
-    return drainSeconds * 1000;
-  }
-  const rule = `drainSeconds must be a number from 0 to ${MAX_DRAIN_SECONDS}`;
-  throw typeError("invalidArgument", `${rule}, found ${quote(drainSeconds)}`);
+  check({ drainSeconds }, mapOf({ drainSeconds: duration }), "stop received invalid options");
+  return durationMs(drainSeconds);
 }

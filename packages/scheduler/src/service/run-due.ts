@@ -1,10 +1,13 @@
+import type { Instant } from "@mesh/input";
 import { resolveDependencies, startResolver } from "../jobs/dependencies.ts";
 import { EXPIRY_LAG_MS, passTime } from "../jobs/maintenance.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
+import { durationMs } from "../validation/durations.ts";
 import type { Worker } from "../worker/worker.ts";
+import { nextStartAt, nextWorkAt } from "./next-due.ts";
 
 /** The options of `runDue`. */
 export interface RunDueOptions {
@@ -20,6 +23,21 @@ export interface RunDueResult {
   readonly count: number;
   /** Whether `maxSeconds` ended the call. */
   readonly timedOut: boolean;
+  /**
+   * When to call `runDue` again: now if the call was cut short, and absent if nothing waits for a
+   * time. It is not enumerable, so `{ ...result }` does not copy it.
+   */
+  readonly nextDueAt?: Date | undefined;
+}
+
+/** Adds `nextDueAt` so that the result stays deeply equal to what released programs expect. */
+export function withNextDueAt(result: RunDueResult, at: Instant | undefined): RunDueResult {
+  if (at === undefined) return result;
+  const nextDueAt = new Date(at);
+  return Object.defineProperties(result, {
+    nextDueAt: { value: nextDueAt },
+    toJSON: { value: () => ({ ...result, nextDueAt }) },
+  });
 }
 
 const PASS_MS = 1_000;
@@ -33,7 +51,11 @@ export async function runUntilIdle(
   maxSeconds = Infinity,
 ): Promise<RunDueResult> {
   const { now } = runtime.store;
+  if (maxSeconds <= 0) return withNextDueAt({ count: 0, timedOut: true }, now());
   let isOver = false;
+  let schedulesAt: Instant | undefined;
+  /** Set only if the call was not cut short. */
+  let next: { readonly at: Instant | undefined } | undefined;
   let endings = 0;
   const countEnding = ({ type }: SchedulerEvent): void => {
     if (ENDINGS.includes(type)) endings += 1;
@@ -41,7 +63,8 @@ export async function runUntilIdle(
   const progress = (): number => worker.countStarted() + endings;
   /** Returns whether more is due at once. */
   const pass = async (): Promise<boolean> => {
-    const wakes = [await decideDue(runtime), await passTime(runtime, EXPIRY_LAG_MS)];
+    schedulesAt = await decideDue(runtime);
+    const wakes = [schedulesAt, await passTime(runtime, EXPIRY_LAG_MS)];
     const hasMore = (await resolveDependencies(runtime)) === "more";
     return hasMore || wakes.some((at) => at !== undefined && at <= now());
   };
@@ -49,10 +72,19 @@ export async function runUntilIdle(
     while (!isOver) {
       const before = progress();
       const hasMore = await pass();
+      const claimedAt = now();
       await idle();
+      if (isOver || worker.isStopped()) break;
       // The end of a run can make its schedule due again.
-      isOver ||= worker.isStopped() || (!hasMore && progress() === before);
+      if (hasMore || progress() > before) continue;
+      const jobsAt = await nextStartAt(runtime.store, worker.reports(), claimedAt);
+      const at = await nextWorkAt(runtime, { jobsAt, schedulesAt });
+      // The worker may have started a Job during these reads.
+      if (progress() > before) continue;
+      next = { at };
+      break;
     }
+    isOver = true;
     await resolver.stop();
   };
   /** What becomes due while a long Job runs does not wait for its end. */
@@ -71,8 +103,9 @@ export async function runUntilIdle(
   const resolver = startResolver(runtime, () => worker.wake());
   runtime.watchers.add(countEnding);
   try {
-    await waitAtMost(work(), maxSeconds * 1000);
-    return { count: worker.countStarted(), timedOut: !isOver };
+    await waitAtMost(work(), durationMs(maxSeconds));
+    const result = { count: worker.countStarted(), timedOut: !isOver };
+    return withNextDueAt(result, next === undefined ? now() : next.at);
   } finally {
     isOver = true;
     runtime.watchers.delete(countEnding);

@@ -29,7 +29,7 @@ export interface ClaimMethods extends Required<Pick<Store, "claimJobs" | "reserv
 export function claimMethods(exchange: Exchange, options: ClaimOptions): ClaimMethods {
   const { now, waitingWorks, pollMs } = options;
   /** The last report of each queue, the least recently served first. */
-  const known = new Map<string, { report: QueueReport; at: Instant }>();
+  const known = new Map<string, LastClaim>();
   /** The queue in which each handler was last claimed. */
   const lastQueues = new Map<string, string>();
 
@@ -87,13 +87,26 @@ export function claimMethods(exchange: Exchange, options: ClaimOptions): ClaimMe
       for (const { work, since } of await waitingWorks()) {
         if (!works.includes(work)) continue;
         const last = known.get(lastQueues.get(work) ?? work);
-        const isBlocked = last !== undefined && since <= last.at && isSettled(last.report);
-        const dueAt = isBlocked ? Math.min(last.report.nextAt, last.at + pollMs) : since;
-        nextAt = Math.min(nextAt, dueAt);
+        nextAt = Math.min(nextAt, claimableAt(since, last, pollMs));
       }
       return nextAt === Infinity ? undefined : nextAt;
     },
   };
+}
+
+interface LastClaim {
+  readonly report: QueueReport;
+  readonly at: Instant;
+}
+
+/** When to claim again for a handler whose first waiting Job is due at `since`. */
+export function claimableAt(
+  since: Instant,
+  last: LastClaim | undefined,
+  pollMs = Infinity,
+): Instant {
+  const isBlocked = last !== undefined && since <= last.at && isSettled(last.report);
+  return isBlocked ? Math.min(last.report.nextAt, last.at + pollMs) : since;
 }
 
 const isSettled = ({ state }: QueueReport): boolean =>

@@ -7,7 +7,6 @@ import {
   isPlainMap,
   listOf,
   mapOf,
-  numberFrom,
   oneOf,
   problem,
   quote,
@@ -18,6 +17,7 @@ import { rangeError, typeError } from "../model/errors.ts";
 import { MAX_INPUT_DEPTH } from "../model/input.ts";
 import type { WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE } from "../model/records.ts";
+import { duration, oneStart } from "./durations.ts";
 
 export type { When } from "./instants.ts";
 
@@ -85,29 +85,23 @@ const dependencyIds: Check = (value, pointer, problems) => {
   );
 };
 
-const delaySeconds = numberFrom(0, 366 * 86_400);
 const jobFields = mapOf(
   { work: workName },
   {
     ...TEMPLATE,
     id: keyName,
     startAt: anyValue,
-    delaySeconds,
+    delaySeconds: duration,
     unique: keyName,
     after: dependencyIds,
-    debounce: mapOf({ key: keyName, seconds: delaySeconds }, { maxSeconds: delaySeconds }),
+    debounce: mapOf({ key: keyName, seconds: duration }, { maxSeconds: duration }),
   },
 );
 
 const jobShape: Check = (value, pointer, problems) => {
   jobFields(value, pointer, problems);
   const job = value as { readonly debounce?: Debounce; readonly [field: string]: unknown };
-  if (problems.length === 0 && job.delaySeconds !== undefined && job.startAt !== undefined) {
-    const help = "remove one of them: both set the earliest start";
-    problems.push(
-      problem("shape.type", "/delaySeconds", "cannot be combined with startAt", { help }),
-    );
-  }
+  if (problems.length === 0) oneStart(job, pointer, problems);
   if (problems.length > 0 || job.debounce === undefined) return;
   for (const field of ["id", "unique", "startAt", "delaySeconds", "after"].filter(
     (name) => job[name] !== undefined,
@@ -115,7 +109,8 @@ const jobShape: Check = (value, pointer, problems) => {
     const help = "remove one of them: debounce decides which Job runs, and when";
     problems.push(problem("shape.type", `/${field}`, "cannot be combined with debounce", { help }));
   }
-  if ((job.debounce.maxSeconds ?? Infinity) < job.debounce.seconds) {
+  const { seconds, maxSeconds = Infinity } = job.debounce;
+  if (maxSeconds > 0 && maxSeconds < seconds) {
     const help = "raise maxSeconds, or lower seconds";
     problems.push(problem("limit.range", "/debounce/maxSeconds", "is less than seconds", { help }));
   }

@@ -39,6 +39,12 @@ export function checkOrder<K extends string>(
   );
 }
 
+/** Throws for a pause that has already ended. An operator who types one expects it to hold. */
+export function checkPauseEnd(until: When | undefined, now: Instant): void {
+  if ((optionalInstantOf(until, "until", now) ?? Infinity) > now) return;
+  throw rangeError("invalidArgument", "until must be in the future");
+}
+
 /** Where the clock of a test starts: it may be near 0, but not what looks like epoch seconds. */
 export function clockStartOf(value: When): Instant {
   if (typeof value === "number" && isEpochSeconds(value)) throw tooSmall(value, "now");

@@ -6,7 +6,7 @@ import { every, sleep, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { turns } from "../runtime/turns.ts";
-import type { ServedQueue } from "../stores/exchange.ts";
+import type { QueueReport, ServedQueue } from "../stores/exchange.ts";
 import type { Scope } from "../stores/flow.ts";
 import { abortAll, allSettled, allStored } from "./active-jobs.ts";
 import { createExchanger } from "./exchange.ts";
@@ -42,6 +42,8 @@ export interface Worker {
   readonly listed: Promise<unknown>;
   /** Resolves when nothing runs here and no Job may start. Rejects if a claim fails. */
   idle(): Promise<void>;
+  /** By handler: what the last claim found in its queue. */
+  reports(): ReadonlyMap<string, QueueReport | undefined>;
   countStarted(): number;
   isStopped(): boolean;
   /**
@@ -168,6 +170,8 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
         await sleep(clock, LOCKED_MS);
       }
     },
+    reports: () =>
+      new Map(Array.from(worker.queues.ofHandler, ([work, { report }]) => [work, report])),
     isStopped: () => worker.isStopped,
     countStarted: () => worker.countStarted,
     wake(names) {

@@ -102,7 +102,7 @@ function promoting(make: MakeStore): void {
     await scheduler.enqueue(job);
     expect([await pass(29), await pass(1)]).toEqual([0, 1]);
     const debounce = { key: "k", seconds: 1 };
-    for (const wrong of [{ startAt: START }, { debounce }, { delaySeconds: -1 }]) {
+    for (const wrong of [{ startAt: START }, { debounce }, { delaySeconds: Number.NaN }]) {
       await expect(scheduler.enqueue({ ...job, ...wrong })).rejects.toThrow("delaySeconds");
     }
   });

@@ -40,9 +40,7 @@ it.each([
 
 it("pauses and queries that could have no effect are refused", async () => {
   await expect(scheduler.pauseWork("report", { namespace: "a" })).rejects.toThrow("add a group");
-  await expect(scheduler.pauseWork("report", { until: new Date(1e12) })).rejects.toThrow("future");
   await expect(scheduler.whyJob("none")).rejects.toMatchObject({ code: "notFound" });
-  await expect(scheduler.runDue({ maxSeconds: 0 })).rejects.toThrow("maxSeconds");
 });
 
 it("a misspelled handler is a compile error, and a warning in apply", async () => {

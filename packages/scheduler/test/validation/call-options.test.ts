@@ -189,7 +189,7 @@ it.each<[string, string, (test: Test) => Promise<unknown>]>([
   [
     "JobSpecError",
     "limit.range",
-    (t) => t.enqueue({ work: "report", startAt: LATER, activeDeadlineSeconds: -1 }),
+    (t) => t.enqueue({ work: "report", startAt: LATER, activeDeadlineSeconds: 1e10 }),
   ],
   ["ScheduleSpecError", "shape.enum", (t) => t.apply({ ...nightly, dst: "x" as never })],
 ])("a %s has the code %s", async (name, code, call) => {

@@ -59,14 +59,16 @@ it("a Job can be cancelled during a drain", async () => {
   expect(codes).toEqual(["cancelled"]);
 });
 
-it.each([{ drainSeconds: -1 }, { drainSeconds: Number.NaN }, { drainSeconds: "5" }, { drain: 5 }])(
-  "stop(%o) is refused and stops nothing",
-  async (given) => {
-    const { scheduler, codes } = await busy();
-    await expect(scheduler.stop(given as never)).rejects.toThrow(/drainSeconds/);
-    expect(codes).toEqual([]);
-  },
-);
+it.each([
+  { drainSeconds: Infinity },
+  { drainSeconds: Number.NaN },
+  { drainSeconds: "5" },
+  { drain: 5 },
+])("stop(%o) is refused and stops nothing", async (given) => {
+  const { scheduler, codes } = await busy();
+  await expect(scheduler.stop(given as never)).rejects.toThrow(/drainSeconds/);
+  expect(codes).toEqual([]);
+});
 
 it("a second start changes the concurrency", async () => {
   const { scheduler, reaches } = await started({ w: () => gate().opened }, { concurrency: 1 });

@@ -1,0 +1,60 @@
+import type { Instant } from "@mesh/input";
+import { FOREVER } from "@mesh/views";
+import { earliest } from "../model/collections.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { claimableAt } from "../stores/claims.ts";
+import type { QueueReport } from "../stores/exchange.ts";
+import type { Store } from "../stores/store.ts";
+
+// When a host must call `runDue` again. A time that is too early costs one idle call, and one that
+// is too late delays work, so every doubt is resolved towards the earlier time.
+
+const MAX_READ_SCHEDULES = 100;
+
+/** What the last pass found out. */
+interface Outlook {
+  /** When a Job of this scheduler's handlers can next start. */
+  readonly jobsAt: Instant | undefined;
+  /** The result of `decideDue`. */
+  readonly schedulesAt: Instant | undefined;
+}
+
+/** When time alone gives this scheduler work other than retention. Never before now. */
+export async function nextWorkAt(
+  { store, definitions }: Runtime,
+  { jobsAt, schedulesAt }: Outlook,
+): Promise<Instant | undefined> {
+  const at = earliest([
+    jobsAt,
+    await withoutRemovedSchedules(store, schedulesAt),
+    await store.nextWakeAt("deadlines"),
+    // The lease of another handler's Job can hold a slot of a shared queue, or block a dependent.
+    await store.nextDueAt(definitions?.names() ?? [], "claimed"),
+  ]);
+  return at === undefined || at >= FOREVER ? undefined : Math.max(Math.ceil(at), store.now());
+}
+
+/** When a Job can next start, given each handler's report of a claim that began at `at` or later. */
+export async function nextStartAt(
+  store: Store,
+  reports: ReadonlyMap<string, QueueReport | undefined>,
+  at: Instant,
+): Promise<Instant | undefined> {
+  const waiting = (await store.waitingWorks()).filter(({ work }) => reports.has(work));
+  return earliest(
+    waiting.map(({ work, since }) => {
+      const report = reports.get(work);
+      return claimableAt(since, report && { report, at });
+    }),
+  );
+}
+
+/** A removed schedule wakes only to be deleted, unless a suspension holds back its last runs. */
+async function withoutRemovedSchedules(
+  store: Store,
+  at: Instant | undefined,
+): Promise<Instant | undefined> {
+  if (at === undefined || (await store.pause()) !== undefined) return at;
+  const live = await store.listSchedules({ limit: MAX_READ_SCHEDULES });
+  return live.length === MAX_READ_SCHEDULES ? at : earliest(live.map(({ wakeAt }) => wakeAt));
+}

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { expect, it } from "vitest";
+import type { JobContext } from "../src/index.ts";
+import { sqliteStore } from "../src/sqlite.ts";
+import { createTestScheduler, memoryStore } from "../src/testing.ts";
+import { computedTimesContract, hostOf, START } from "./contracts/computed-times.ts";
+import { nextDueContract } from "./contracts/next-due.ts";
+import { useVirtualTime } from "./support/virtual-time.ts";
+
+useVirtualTime();
+
+for (const contract of [computedTimesContract, nextDueContract]) {
+  contract("memory", memoryStore);
+  contract("SQLite", (now) => sqliteStore(":memory:", { now }));
+}
+
+it.each([Number.NaN, Infinity, -Infinity, "-5", null, new Date(0), START / 1000] as never[])(
+  "refuses %s as a duration, and names the option",
+  async (wrong) => {
+    const { scheduler } = hostOf(memoryStore, ({ snooze }: JobContext) =>
+      snooze({ seconds: wrong }),
+    );
+    const enqueue = (fields: object) => scheduler.enqueue({ work: "a", ...fields });
+    const { id } = await enqueue({});
+    for (const [option, call] of Object.entries({
+      delaySeconds: enqueue,
+      activeDeadlineSeconds: enqueue,
+      attemptDeadlineSeconds: enqueue,
+      ttlSecondsAfterFinished: enqueue,
+      seconds: (fields: object) => enqueue({ debounce: { key: "k", ...fields } }),
+      timeoutSeconds: (fields: object) => scheduler.waitFor(id, fields),
+      maxSeconds: scheduler.runDue,
+      drainSeconds: scheduler.stop,
+    })) {
+      await expect(call({ [option]: wrong })).rejects.toThrow(option);
+    }
+    await scheduler.runDue();
+    expect((await scheduler.job(id))?.message).toContain("/seconds");
+  },
+);
+
+it("refuses a deadline that would fail every run of a schedule", async () => {
+  const jobTemplate = { work: "a", activeDeadlineSeconds: -0.5 };
+  const applied = hostOf(memoryStore).scheduler.apply({ name: "s", everySeconds: 5, jobTemplate });
+  await expect(applied).rejects.toThrow(/activeDeadlineSeconds.*-0\.5/s);
+});
+
+it("a test scheduler takes computed times, and says when work is next due", async () => {
+  const test = createTestScheduler({ now: 0, work: { a() {} } });
+  const { id } = await test.enqueue({ work: "a", delaySeconds: 2.007 });
+  await test.enqueue({ work: "a", activeDeadlineSeconds: -1 });
+  await expect(test.waitFor(id, { timeoutSeconds: -5 })).rejects.toMatchObject({ code: "timeout" });
+  expect(test.now).toEqual(new Date(0));
+  expect((await test.runDue({ maxSeconds: -1 })).timedOut).toBe(true);
+  await test.enqueue({ work: "a", delaySeconds: 0.0004 });
+  expect((await test.runDue()).nextDueAt).toEqual(new Date(1));
+  await test.runUntil(1);
+  expect((await test.runDue()).nextDueAt).toEqual(new Date(2007));
+  await test.runUntil(2007.5);
+  expect(await test.counts()).toMatchObject({ a: { succeeded: 2, failed: 1 } });
+  expect(await test.runDue()).not.toHaveProperty("nextDueAt");
+});
+
+it("the result of runDue equals that of earlier releases, and has nextDueAt as JSON", async () => {
+  const { scheduler } = hostOf(memoryStore);
+  await scheduler.enqueue({ work: "a", delaySeconds: 1 });
+  const result = await scheduler.runDue();
+  assert.deepEqual(result, { count: 0, timedOut: false });
+  expect(JSON.parse(JSON.stringify(result)).nextDueAt).toBe("2027-01-04T00:00:01.000Z");
+});
