@@ -4,10 +4,18 @@ import { lockSqlite, sqliteStore } from "@mesh/scheduler/sqlite";
 import { DatabaseSync } from "@photostructure/sqlite";
 
 const [file, storeOptions] = process.argv.slice(2);
+const { version, ...options } = JSON.parse(storeOptions);
+/** Reports `version` as that of its SQLite. */
+class Versioned extends DatabaseSync {
+  constructor(...given) {
+    super(...given);
+    this.function("sqlite_version", () => version);
+  }
+}
 const started = [];
 const problems = [];
 const scheduler = createScheduler({
-  store: sqliteStore(file, JSON.parse(storeOptions)),
+  store: sqliteStore(file, { ...options, driver: version ? Versioned : DatabaseSync }),
   leaseSeconds: 3_600,
   work: {
     quick: ({ runId }) => void started.push(runId),

@@ -8,6 +8,7 @@ import { IN_MEMORY, type Lock, type LockMode, takeLock } from "./lock.ts";
 import { checkMigrated, migrateSqlite } from "./migrate.ts";
 import type { SqliteDatabase } from "./statement.ts";
 import { execEach, query } from "./statement.ts";
+import { walResetCheck } from "./wal-reset.ts";
 
 /** A store that has a file open. */
 export interface FileUser {
@@ -70,14 +71,19 @@ export function openFile(
 ): OpenFile {
   const users = new Set([first]);
   const lock = takeLock(driver, path, mode.lock);
-  const guarded = guardedConnection(driver, path, lock, {
-    warn(warning) {
-      for (const user of users) user.warn(warning);
-    },
-    canWarn: () => [...users].some((user) => user.canWarn()),
-  });
+  lock.announceOpen();
+  const warn = (warning: StoreWarning): void => {
+    for (const user of users) user.warn(warning);
+  };
+  const canWarn = () => [...users].some((user) => user.canWarn());
+  const guarded = guardedConnection(driver, path, lock, { warn, canWarn });
+  const checkWalReset = walResetCheck(driver, path, lock, warn);
   const contended: Contended = {
-    connection: guarded.writable,
+    connection() {
+      const connection = guarded.writable();
+      if (canWarn()) checkWalReset(connection.database);
+      return connection;
+    },
     isLockedHere: () => guarded.current()?.isLockedHere() === true,
     announceWait: lock.touch,
     hasWaiter: lock.wasTouched,
@@ -87,10 +93,11 @@ export function openFile(
     const { database } = guarded.writable();
     if (mode.mayMigrate) migrateSqlite(database, path, () => freeClaimed(database, lock));
     else checkMigrated(database, path);
+    if (canWarn()) checkWalReset(database);
   };
   const timer = realTimers.setInterval(() => {
     try {
-      if (commits.isIdle()) guarded.writable();
+      if (commits.isIdle()) contended.connection();
     } catch {
       // The next call meets the same error and reports it.
     }

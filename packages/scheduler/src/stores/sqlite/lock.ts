@@ -5,7 +5,7 @@ import { statSync, utimesSync } from "node:fs";
 import { StoreError } from "../../model/errors.ts";
 import type { SqliteDriver } from "./driver.ts";
 import { explained, isBusy } from "./errors.ts";
-import { descriptorsOf, holdsLock, inodeAt, isSameInode, realPath } from "./inodes.ts";
+import { descriptorsOf, holdsLock, type Inode, inodeAt, isSameInode, realPath } from "./inodes.ts";
 import { execEach } from "./statement.ts";
 
 export type LockMode = "shared" | "exclusive";
@@ -22,16 +22,24 @@ export interface Lock {
   /** Sets the lock file's timestamp, which tells others that a process waits to write. */
   touch(): void;
   wasTouched(withinMs: number): boolean;
+  /** Tells others that this process has opened the file, by a timestamp too old to mean a wait. */
+  announceOpen(): void;
+  /** Whether another process has set the timestamp since `announceOpen`. */
+  hasSeenOthers(): boolean;
   close(): void;
 }
 
 export const IN_MEMORY = ":memory:";
+
+const OPEN_BACKDATE_MS = 1_000;
 
 const NO_LOCK: Lock = {
   renew() {},
   isAlone: () => true,
   touch() {},
   wasTouched: () => false,
+  announceOpen() {},
+  hasSeenOthers: () => false,
   close() {},
 };
 
@@ -42,6 +50,7 @@ export function takeLock(Driver: SqliteDriver, path: string, mode: LockMode): Lo
   // Asking SQLite would release a lock that this process holds through another driver.
   if (descriptorsOf(inodeAt(file)).some(holdsLock)) throw usedByThisProcess(path);
   let current: ReturnType<typeof acquire> | undefined = acquire(Driver, path, mode);
+  const timestamp = timestampOf(file);
   const close = (): void => {
     current?.connection.close();
     current = undefined;
@@ -49,6 +58,8 @@ export function takeLock(Driver: SqliteDriver, path: string, mode: LockMode): Lo
   const renew = (): void => {
     if (current?.isIntact()) return;
     close();
+    // A new lock file can get the inode number of the deleted one.
+    if (inodeAt(file) === undefined) timestamp.forget();
     current = acquire(Driver, path, mode);
   };
   return {
@@ -65,13 +76,9 @@ export function takeLock(Driver: SqliteDriver, path: string, mode: LockMode): Lo
         renew();
       }
     },
-    touch() {
-      try {
-        utimesSync(file, Date.now() / 1000, Date.now() / 1000);
-      } catch {
-        // Only its owner may. Another user's process still gets the write lock when it is free.
-      }
-    },
+    touch: () => timestamp.set(Date.now()),
+    announceOpen: () => timestamp.set(Date.now() - OPEN_BACKDATE_MS),
+    hasSeenOthers: timestamp.wasSetByOthers,
     wasTouched(withinMs) {
       try {
         return Math.abs(Date.now() - statSync(file).mtimeMs) < withinMs;
@@ -89,6 +96,34 @@ export function usedByThisProcess(path: string): StoreError {
 }
 
 const lockFileOf = (path: string) => `${realPath(path)}-lock`;
+
+/** A file's modification time, which tells this process's changes from those of others. */
+function timestampOf(file: string) {
+  let known: Inode | undefined;
+  let hasChanged = false;
+  const wasSetByOthers = (): boolean => {
+    if (hasChanged) return true;
+    const current = inodeAt(file);
+    hasChanged = isSameInode(current, known) && current?.mtimeNs !== known?.mtimeNs;
+    known = current;
+    return hasChanged;
+  };
+  return {
+    wasSetByOthers,
+    set(epochMs: number): void {
+      const isTracked = !wasSetByOthers();
+      try {
+        utimesSync(file, epochMs / 1000, epochMs / 1000);
+      } catch {
+        // Only its owner may. Another user's process still gets the write lock when it is free.
+      }
+      if (isTracked) known = inodeAt(file);
+    },
+    forget(): void {
+      known = undefined;
+    },
+  };
+}
 
 const STATEMENTS: Readonly<Record<LockMode, readonly string[]>> = {
   shared: ["begin", "select 1 from sqlite_master"],
