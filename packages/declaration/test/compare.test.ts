@@ -131,3 +131,13 @@ describe("compareManifests: each change with its place, old and new", () => {
 const nameOf = (one: Manifest) => (one.kind === "Module" ? { module: one.module } : {});
 /** What a manifest does not say of `suspended` is not compared. */
 const unsaid = (one: Manifest) => ("suspended" in one ? {} : { suspended: undefined });
+
+it.each([
+  [10, 0],
+  [3600, 1],
+])("maxSeconds 600 on a backoff from %i seconds makes %i changes", (delaySeconds, count) => {
+  const withCap = (cap: object) => job({ backoff: { kind: "Exponential", delaySeconds, ...cap } });
+  const [absent, written] = [withCap({}), withCap({ maxSeconds: 600 })];
+  expect(compareManifests(absent, written).changes).toHaveLength(count);
+  expect(compareManifests(written, absent).changes).toHaveLength(count);
+});

@@ -29,16 +29,17 @@ it("a promoted Job is assignable at once, with its attempts and deadline unchang
   );
 });
 
-it("an attempt is the last exactly if exit code 1 fails its Job", () => {
+it("an attempt is the last exactly if none can start after exit code 1", () => {
   fc.assert(
     fc.property(jobStates(), (state) => {
       if (isTerminalJob(state.job.status)) return;
-      const { id: taskId, desiredStatus } = currentTask(state);
-      if (desiredStatus === "removed") return;
+      const { id: taskId } = currentTask(state);
       const at = state.job.updatedAt;
       const event = { type: "taskReported", status: "failed", exitCode: 1, taskId, at } as const;
-      const { status } = transitionJob(state, event).state?.job ?? {};
-      expect(isLastAttempt(state, at)).toBe(status === "failed");
+      const next = transitionJob(state, event).state ?? state;
+      const due = { type: "timeReached", at: currentTask(next).notBefore ?? at } as const;
+      const { status } = transitionJob(next, due).state?.job ?? {};
+      expect(isLastAttempt(state, at)).toBe(status !== "pending");
     }),
   );
 });

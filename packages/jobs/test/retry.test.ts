@@ -384,3 +384,15 @@ describe("a failure of the worker", () => {
     expect(tasks.map(({ notBefore }) => notBefore)).toEqual([undefined, undefined]);
   });
 });
+
+it.each([
+  [{ delaySeconds: 599 }, [599, 600, 600]],
+  [{ delaySeconds: 600 }, [600, 1200, 1e9]],
+  [{ delaySeconds: 3600, factor: 3 }, [3600, 10_800, 1e9]],
+  [{ delaySeconds: 3600, maxSeconds: 600 }, [600, 600, 600]],
+  [{ delaySeconds: 500, maxSeconds: 5000 }, [500, 1000, 5000]],
+])("the default cap applies only above the first delay: %j", (fields, delays) => {
+  const backoff = { kind: "Exponential", ...fields } as const;
+  const delayAfter = (failures: number) => retryDelaySeconds(backoff, { failures, jobId: "j" });
+  expect([1, 2, 10_000].map(delayAfter)).toEqual(delays);
+});

@@ -110,7 +110,8 @@ function alignMap(changes: ManifestChange[], { before, after, defaults, path }: 
     const own = {
       before: fieldOf(was, key),
       after: fieldOf(is, key),
-      defaults: fieldOf(defaults, key),
+      defaults:
+        key === "maxSeconds" && [was, is].some(isUncapped) ? undefined : fieldOf(defaults, key),
       // In a dialect, even `*` and `1-31` can differ in meaning.
       isVerbatim: key === "schedule" && (was.dialect ?? is.dialect) !== undefined,
     };
@@ -124,6 +125,10 @@ function alignMap(changes: ManifestChange[], { before, after, defaults, path }: 
   if (Object.keys(aligned).length > 0) return aligned;
   return changes.length === known ? after : before;
 }
+
+/** A backoff that starts at or above the default cap does not get it. */
+const isUncapped = ({ delaySeconds, maxSeconds }: Fields): boolean =>
+  maxSeconds === undefined && Number(delaySeconds) >= JOB.backoff.maxSeconds;
 
 /** Like `align`, for the limits of two `resources`. An absent limit equals that side's request. */
 function alignLimits(

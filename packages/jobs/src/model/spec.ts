@@ -13,7 +13,7 @@ export type Backoff =
       readonly delaySeconds: number;
       /** Each further failure multiplies the delay by this, from 1 to 100. Defaults to 2. */
       readonly factor?: number | undefined;
-      /** The maximum delay. Defaults to 600. */
+      /** The maximum delay. By default 600, or none if `delaySeconds` is 600 or more. */
       readonly maxSeconds?: number | undefined;
       readonly jitter?: number | undefined;
     };

@@ -1,5 +1,12 @@
 import { argumentRangeError, type Instant } from "@mesh/input";
-import { currentTask, type Job, type JobReason, type JobState, type Task } from "../model/job.ts";
+import {
+  currentTask,
+  isTerminalJob,
+  type Job,
+  type JobReason,
+  type JobState,
+  type Task,
+} from "../model/job.ts";
 import type { Backoff, FailureRule, JobPolicy } from "../model/spec.ts";
 import { deadlineOf } from "./deadlines.ts";
 
@@ -29,10 +36,22 @@ export function decideRetry(
   return { retry: "counted" };
 }
 
-/** Whether the Job fails if its current attempt ends at `at` with exit code 1. */
+/**
+ * Whether no further attempt can start if the current one ends at `at` with exit code 1: the Job
+ * has ended, fails then, or reaches its deadline during the backoff.
+ */
 export function isLastAttempt(state: JobState<JobPolicy>, at: Instant): boolean {
-  return decideRetry(state.job, { ...currentTask(state), exitCode: 1 }, at).retry === false;
+  const { job } = state;
+  const { retry } = decideRetry(job, { ...currentTask(state), exitCode: 1 }, at);
+  if (retry === false || isTerminalJob(job.status)) return true;
+  if (retry === "ignored") return false;
+  const seconds = retryDelaySeconds(job.spec.backoff, { failures: job.attempts, jobId: job.id });
+  return at + Math.round(seconds * 1000) >= (deadlineOf(job) ?? Infinity);
 }
+
+const DEFAULT_MAX_SECONDS = 600;
+/** The longest delay that a spec can state. */
+const LONGEST_SECONDS = 1_000_000_000;
 
 /**
  * How many seconds to wait before the next attempt, rounded to milliseconds. `failures` is the
@@ -40,6 +59,8 @@ export function isLastAttempt(state: JobState<JobPolicy>, at: Instant): boolean 
  * `jitter` can only shorten it. The jitter is computed from `jobId` and `failures`, not at random,
  * so the result is always the same. Throws a `RangeError` if `failures` is not an integer of at
  * least 1.
+ *
+ * `maxSeconds` defaults to 600 only if the first delay is shorter than that.
  */
 export function retryDelaySeconds(
   backoff: Backoff | undefined,
@@ -54,7 +75,8 @@ export function retryDelaySeconds(
     backoff.kind === "Constant"
       ? backoff.delaySeconds
       : Math.min(
-          backoff.maxSeconds ?? 600,
+          backoff.maxSeconds ??
+            (backoff.delaySeconds < DEFAULT_MAX_SECONDS ? DEFAULT_MAX_SECONDS : LONGEST_SECONDS),
           backoff.delaySeconds *
             Math.min(Number.MAX_VALUE, (backoff.factor ?? 2) ** (failures - 1)),
         );
