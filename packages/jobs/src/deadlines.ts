@@ -1,11 +1,14 @@
 // Not an entry of the published package: `@mesh/scheduler` bundles these functions.
 
 export {
+  attemptDeadlineOf,
   attemptLimits,
   deadlineStartAt,
   deadlineWithDelay,
   deadlineWithoutDelay,
   postponedDeadline,
   type StartTimes,
+  startWindowMs,
   ttlSecondsOf,
 } from "./policy/deadlines.ts";
+export { freezeSuspicion, isLossTimeout } from "./queries/lost-attempts.ts";

@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { isLossTimeout } from "../src/deadlines.ts";
 import {
   crashIsolationMs,
   createJob,
@@ -65,4 +66,25 @@ it.each([
   ["a retry past its deadline", send(retrying, { type: "timeReached", at: 7_000 })],
 ])("a late success changes nothing for %s", (_, state) => {
   expect(lateSuccess(state, late)).toBeUndefined();
+});
+
+it.each([
+  ["", false],
+  ["LLLL", false],
+  ["LLLLL", true],
+  ["LLLLLF", false],
+  ["LLLFLL", false],
+])("after %j and a timeout of 5 s, that a loss is a timeout is %s", (endings, expected) => {
+  expect(isLossTimeout(after(endings), 99_000)).toBe(expected);
+});
+
+it("after one loss past its timeout, a Job is blamed for another unless it has snoozed", () => {
+  const lost = { type: "taskReported", status: "failed", reason: "nodeLost" } as const;
+  const start = { type: "taskReported", status: "running", taskId: "j-2", at: 6_000 } as const;
+  const second = send(send(after(""), { ...lost, taskId: "j-1", at: 5_000 }), start);
+  expect(crashIsolationMs(second)).toBe(60_000);
+  expect([10_999, 11_000].map((at) => isLossTimeout(second, at))).toEqual([false, true]);
+  const snooze = { type: "taskSnoozed", taskId: "j-2", at: 6_000, until: 6_000 } as const;
+  const woken = send(transitionJob(second, snooze).state as JobState, start);
+  expect(isLossTimeout(woken, 11_000)).toBe(false);
 });

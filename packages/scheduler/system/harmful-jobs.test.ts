@@ -45,6 +45,19 @@ describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)("in real proce
     expect((await web.job("poison"))?.message).toContain("the process died");
   });
 
+  it("a Job that never yields freezes two of four workers, and fails alone", async () => {
+    const { web, supervise, statuses, messages } = await service();
+    const ids = ["endless", "a", "b", "c"];
+    await web.enqueueMany(
+      ids.map((id, i) => ({ id, work: i === 0 ? "freeze" : "healthy", attemptDeadlineSeconds: 1 })),
+    );
+    for (let i = 0; i < 4; i += 1) supervise();
+    await expect.poll(() => statuses(ids), POLL).toEqual(["failed", ...Array(3).fill("succeeded")]);
+    await web.enqueue({ work: "healthy", id: "later" });
+    await expect.poll(() => statuses(["later"]), POLL).toEqual(["succeeded"]);
+    expect(messages.length).toBeLessThanOrEqual(2);
+  });
+
   it.each(["with", "without"])("a handler %s a signal may block past its lease", async (input) => {
     const { web, supervise, statuses, messages } = await service();
     await web.enqueue({ work: "block", id: "a", input });

@@ -9,6 +9,10 @@ const work = {
     if (delayMs > 0) await sleep(delayMs);
     process.kill(process.pid, "SIGKILL");
   },
+  async freeze() {
+    await new Promise((resolve) => process.send("frozen", resolve));
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 120_000);
+  },
   healthy: () => sleep(400),
   async block(context) {
     process.send("blocking");

@@ -29,6 +29,16 @@ export function attemptDeadlineOf(state: JobState<JobPolicy>): Instant | undefin
   return startedAt + seconds * 1000;
 }
 
+/**
+ * For how many milliseconds a waiting attempt can start: from the end of its backoff or snooze to
+ * the Job's deadline. 0 if it never can, or the Job has ended.
+ */
+export function startWindowMs(state: JobState<JobPolicy>): number {
+  if (isTerminalJob(state.job.status)) return 0;
+  const { createdAt, notBefore = createdAt } = currentTask(state);
+  return Math.max(0, (deadlineOf(state.job) ?? Infinity) - notBefore);
+}
+
 /** How long a Job is kept after it has ended with this status. The more specific field wins. */
 export function ttlSecondsOf(spec: JobPolicy, status: JobStatus): number | undefined {
   const { ttlSecondsAfterFinished, ttlSecondsAfterSucceeded, ttlSecondsAfterFailed } = spec;

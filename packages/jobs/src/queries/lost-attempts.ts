@@ -2,7 +2,8 @@ import type { Instant } from "@mesh/input";
 import type { JobEvent } from "../model/event.ts";
 import { currentTask, isTerminalJob, type JobState, type Task } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
-import { decideRetry } from "../policy/retry.ts";
+import { attemptDeadlineOf } from "../policy/deadlines.ts";
+import { decideRetry, isLastAttempt } from "../policy/retry.ts";
 
 /**
  * The event that completes a Job whose attempt `taskId` was declared lost and then succeeded after
@@ -34,16 +35,62 @@ export function lateSuccess(
  * For how many milliseconds the current attempt should run apart from other suspects, because the
  * Job may be what crashes its worker; 0 if it is not a suspect. A suspect lost its last two
  * attempts, or lost the last one and would fail on another loss. It is cleared once it has run
- * twice as long as those attempts took.
+ * twice as long as those attempts took. A Job that was lost past its timeout is a suspect too, for
+ * at least a minute.
  */
-export function crashIsolationMs({ job, tasks }: JobState<JobPolicy>): number {
+export function crashIsolationMs(state: JobState<JobPolicy>): number {
+  const { job, tasks } = state;
+  const leastMs = freezeSuspicion(state)?.isolationMs ?? 0;
   const last = tasks.at(-2);
-  if (!isLost(last)) return 0;
+  if (!isLost(last)) return leastMs;
   const lost = [last, tasks.at(-3)].filter(isLost);
-  if (lost.length < 2 && decideRetry(job, last, job.updatedAt).retry) return 0;
-  const durations = lost.map((task) => task.updatedAt - (task.startedAt ?? task.createdAt));
-  return 2 * Math.max(1, ...durations);
+  if (lost.length < 2 && decideRetry(job, last, job.updatedAt).retry) return leastMs;
+  return Math.max(leastMs, 2 * Math.max(1, ...lost.map(durationOf)));
 }
+
+/** Bounds what long Jobs cost that were only found lost after hours of downtime. */
+const FREEZE_ISOLATION_MS = 60_000;
+
+/** How to run the attempt of a Job that may block its worker's event loop for good. */
+export interface FreezeSuspicion {
+  readonly isolationMs: number;
+  /** A timeout would fail the Job, so no other Job should be able to cause one. */
+  readonly runsAlone: boolean;
+  /** It has had a second chance, so a loss counts even if it could not run alone. */
+  readonly isRepeated: boolean;
+}
+
+/**
+ * Defined if the Job's latest attempts were lost, and together outlasted its timeout: a frozen
+ * worker cannot enforce that itself, and its lease may end first. A snooze or an ordinary failure
+ * clears the Job, and a written `maxIgnored` replaces this rule.
+ */
+export function freezeSuspicion(state: JobState<JobPolicy>): FreezeSuspicion | undefined {
+  const { job, tasks } = state;
+  const { attemptDeadlineSeconds: seconds, failurePolicy } = job.spec;
+  if (seconds === undefined || failurePolicy?.maxIgnored !== undefined) return undefined;
+  let count = 0;
+  let lostMs = 0;
+  for (let i = tasks.length - 1; i > 0 && tasks[i]?.snoozedAt === undefined; i -= 1) {
+    const earlier = tasks[i - 1];
+    if (earlier?.failureReason !== "deadlineExceeded" && !isLost(earlier)) break;
+    if (isLost(earlier)) lostMs += durationOf(earlier);
+    // One that was asked to stop timed out on a worker that may have been healthy.
+    if (earlier.desiredStatus === "running") count += 1;
+  }
+  if (lostMs < seconds * 1000) return undefined;
+  const runsAlone = isLastAttempt(state, attemptDeadlineOf(state) ?? job.updatedAt);
+  return { isolationMs: FREEZE_ISOLATION_MS, runsAlone, isRepeated: count > 1 };
+}
+
+/** Whether the current attempt, which ran apart and is lost at `at`, counts as timed out. */
+export function isLossTimeout(state: JobState<JobPolicy>, at: Instant): boolean {
+  const suspicion = freezeSuspicion(state);
+  if (suspicion === undefined) return false;
+  return suspicion.isRepeated || at >= (attemptDeadlineOf(state) ?? at);
+}
+
+const durationOf = (task: Task): number => task.updatedAt - (task.startedAt ?? task.createdAt);
 
 function isLost(task: Task | undefined): task is Task {
   return task?.failureReason === "nodeLost";

@@ -2,7 +2,7 @@ import { PermanentError } from "../model/errors.ts";
 import { hookNameOf } from "../model/failure-hook.ts";
 import type { AnyHandler, JobContext, JobHandlers, WorkDefinition } from "../model/handler.ts";
 import { factsOf } from "../model/job-state.ts";
-import { errorFrom } from "../model/thrown.ts";
+import { errorFrom } from "../model/stored-error.ts";
 import { recordOf } from "./context.ts";
 
 /** The handlers by name, and after each one with `onFailed` the handler that calls it. */
@@ -21,8 +21,11 @@ function hookHandler(work: string, definition: WorkDefinition): AnyHandler {
     if (report === undefined) {
       throw new PermanentError(`${hookNameOf(work)} cannot be enqueued: enqueue ${work} instead`);
     }
-    const { id, attempts, reason } = report;
-    const error = errorFrom(report.error);
+    const { id, attempts, reason, exitCode } = report;
+    const error = Object.assign(
+      errorFrom(report.error),
+      exitCode === undefined ? {} : { exitCode },
+    );
     const job = { id, namespace, work, input, attempts, reason, error };
     return definition.onFailed?.({ ...job, signal, idempotencyKey });
   };

@@ -5,6 +5,7 @@ import type { At, Attempt, JobLink, JobPage, JobRow, QueueJobPage } from "@mesh/
 import { readAttempts } from "../jobs/attempts.ts";
 import { unknownJob } from "../model/errors.ts";
 import { factsOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import { explainCause } from "../model/losses.ts";
 import { dueAtOf } from "../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
@@ -120,12 +121,12 @@ async function pageOfJob(runtime: Runtime, naming: Naming, record: JobRecord): P
     input,
     backoffLimit,
     exitCode: state.job.lastExitCode,
-    list: tasks.map((task) => attemptOf(task, naming.attemptId(record, task.id))),
+    list: tasks.map((task) => attemptOf(state, task, naming.attemptId(record, task.id))),
     why: [...(await whyItBegan(runtime, record, row)), ...whyItEnded(state)],
   };
 }
 
-function attemptOf(task: WorkState["tasks"][number], id: string): Attempt {
+function attemptOf(state: WorkState, task: WorkState["tasks"][number], id: string): Attempt {
   const { actualStatus: status, createdAt, startedAt, finishedAt, exitCode, nodeId } = task;
   return {
     id,
@@ -136,7 +137,7 @@ function attemptOf(task: WorkState["tasks"][number], id: string): Attempt {
     node: nodeId,
     startedAt: isoIfKnown(startedAt),
     endedAt: isoIfKnown(finishedAt),
-    failure: task.failureReason && explainJobReason(task.failureReason),
+    failure: task.failureReason && explainCause(task.failureReason, state),
   };
 }
 

@@ -4,6 +4,7 @@ import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
 import { logOf } from "../handlers/progress.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
+import { explainCause } from "../model/losses.ts";
 import type { JobRecord, ScheduleRecord } from "../model/records.ts";
 import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
@@ -194,7 +195,7 @@ export function summaryOf(record: JobRecord): Summary {
     const starts = startsOf(state);
     const ended = tasks.filter(({ finishedAt }) => finishedAt !== undefined);
     const failure = failureReasonOf(state);
-    const reason = failure && explainJobReason(failure);
+    const reason = failure && explainCause(failure, state);
     // An earlier attempt's message does not explain the last failure.
     const relevant = job.status === "failed" ? tasks.slice(-1) : tasks;
     const message = relevant.findLast((task) => task.message !== undefined)?.message;

@@ -1,7 +1,10 @@
 import { decideWait, type FlowLimits, type WaitFacts, type WaitReason } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
+import { deadlineOf } from "@mesh/jobs";
+import { startWindowMs } from "@mesh/jobs/deadlines";
 import { decideForJob } from "../jobs/dependencies.ts";
 import { groupBy } from "../model/collections.ts";
+import { MISSES_DEADLINE } from "../model/events.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf, readJob } from "../model/job-state.ts";
 import { delayOf, dueAtOf } from "../model/phase.ts";
@@ -37,6 +40,11 @@ export async function explainJobWait(
   if (dueAt === undefined) {
     return { reason: "ordered", message: `${id} waits for an earlier run of its schedule` };
   }
+  const { job } = readJob(record);
+  if (startWindowMs(readJob(record)) === 0) {
+    const until = new Date(deadlineOf(job) as Instant);
+    return { reason: delayOf(record), message: `${id} ${MISSES_DEADLINE}`, until };
+  }
   const { flow } = partsOf(store);
   const { groupKey } = flowOf(record);
   const now = store.now();
@@ -53,7 +61,6 @@ export async function explainJobWait(
   const workers = (await flow.workers()).filter(({ works }) => works.includes(work));
   const byWorker = groupBy(leases, ({ worker }) => worker);
   const slots = slotsFor(work, queue, workers, byWorker);
-  const { job } = readJob(record);
   const { isLocked = false } = ahead;
   const isBeingReplaced = isLocked && factsOf(record).debounce !== undefined;
   const { reason, until } = decideWait({

@@ -11,9 +11,11 @@ import {
   spreadOffsetMs,
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { currentTask, explainFailure, explainJobReason } from "@mesh/jobs";
-import { countAttempts } from "../model/events.ts";
+import { currentTask, explainJobReason } from "@mesh/jobs";
+import { startWindowMs } from "@mesh/jobs/deadlines";
+import { countAttempts, MISSES_DEADLINE } from "../model/events.ts";
 import { readJob, type WorkState } from "../model/job-state.ts";
+import { explainCause } from "../model/losses.ts";
 import { isBlocked } from "../model/phase.ts";
 import type { ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import { stateOf, utc } from "../model/schedule.ts";
@@ -200,7 +202,9 @@ async function explainRun(
   const attempts = countAttempts(read);
   const last = [...tasks].reverse().find(({ finishedAt }) => finishedAt !== undefined);
   const reason = state.reason === "deadlineExceeded" ? undefined : last?.failureReason;
-  const cause = explainFailure({ reason, message: last?.message });
+  const cause = [reason && explainCause(reason, read), last?.message?.split("\n")[0]]
+    .filter(Boolean)
+    .join(": ");
   const detail = cause === "" ? "" : `: ${cause}`;
   switch (state.status) {
     case "succeeded":
@@ -215,6 +219,7 @@ async function explainRun(
       return `it has been running since ${utc(job.claimedAt ?? state.updatedAt)}`;
     case "pending": {
       if (isBlocked(job)) return "it waits for the other runs of its schedule to finish";
+      if (startWindowMs(read) === 0) return `it ${MISSES_DEADLINE}${detail}`;
       const attempt = currentTask(read).restartCount + 1;
       const wait = works && store.flow && (await explainJobWait(store, job));
       if (wait !== undefined && !PLAIN_WAITS.includes(wait.reason)) {

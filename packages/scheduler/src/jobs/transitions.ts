@@ -238,12 +238,7 @@ export type AttemptEnding = TaskEnding & {
   readonly completion?: JobWrite | undefined;
 };
 
-/** The end of an attempt whose process died or released it. It is not counted. */
-export const LOST = {
-  status: "failed",
-  reason: "nodeLost",
-  message: "its lease expired: the process died, blocked its event loop or lost the database",
-} as const satisfies TaskEnding;
+export { LOST } from "../model/losses.ts";
 
 /** The end of the current attempt, as an event of its Job. */
 export function endOf(

@@ -1,8 +1,16 @@
 import { type Decision, explainReason, type Interval, type Outcome } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { Transition } from "@mesh/jobs";
-import { currentTask, explainJobReason, isTerminalJob, isTerminalTask } from "@mesh/jobs";
+import {
+  crashIsolationMs,
+  currentTask,
+  explainJobReason,
+  isTerminalJob,
+  isTerminalTask,
+} from "@mesh/jobs";
+import { startWindowMs } from "@mesh/jobs/deadlines";
 import { factsOf, startsOf, type WorkSpec, type WorkState } from "./job-state.ts";
+import { explainCause, isLossMessage } from "./losses.ts";
 import type { JobRecord, ScheduleKey, ScheduleRecord } from "./records.ts";
 import { scheduleFields, scheduleLabel } from "./schedule.ts";
 
@@ -16,6 +24,7 @@ export interface SchedulerEvent {
     | "job.failed"
     | "job.cancelled"
     | "job.notStopping"
+    | "job.suspected"
     | "job.problem"
     | "run.created"
     | "run.held"
@@ -55,6 +64,8 @@ export interface SchedulerEvent {
   /** The number of the attempt that ended, counted from 1. */
   readonly attempt?: number | undefined;
   readonly exitCode?: number | undefined;
+  /** On `job.retried`: false if the Job will fail at its deadline before the backoff ends. */
+  readonly willRetry?: boolean | undefined;
   /** The handler's error, or the reason for the Job's status or the occurrence's outcome. */
   readonly reason?: string | undefined;
 }
@@ -79,6 +90,8 @@ export function countAttempts(state: WorkState): string {
   return `${count} attempt${count === 1 ? "" : "s"}`;
 }
 
+export const MISSES_DEADLINE = "will fail at its deadline, before another attempt is due";
+
 /** The events of a Job's transition: its end, a retry or a snooze. */
 export function jobEvents(
   before: WorkState,
@@ -93,7 +106,8 @@ export function jobEvents(
   const isRetry = tasks.length > before.tasks.length;
   if (job.status === before.job.status && !isRetry) return [];
   const ended = isRetry ? tasks[tasks.length - 2] : currentTask(state);
-  const reason = ended?.message ?? (ended?.failureReason && explainJobReason(ended.failureReason));
+  const reason =
+    ended?.message ?? (ended?.failureReason && explainCause(ended.failureReason, state));
   const attempt = currentTask(state).restartCount + (isRetry ? 0 : 1);
   const exitCode = ended?.exitCode || undefined;
   const facts = { attempt, ...(exitCode ? { exitCode } : {}), ...(reason ? { reason } : {}) };
@@ -108,8 +122,14 @@ export function jobEvents(
   const cause = firstLine === undefined ? "" : `${deadline}: ${firstLine}`;
   const attempts = countAttempts(state);
   if (isRetry) {
-    const next = `attempt ${attempt + 1} follows`;
-    return [{ ...base, type: "job.retried", message: `${id} did not finish, ${next}${cause}` }];
+    const willRetry = startWindowMs(state) > 0;
+    const next = willRetry ? `attempt ${attempt + 1} follows` : `and ${MISSES_DEADLINE}`;
+    const message = `${id} did not finish, ${next}${cause}`;
+    const retried = { ...base, type: "job.retried", willRetry, message } as const;
+    if (!willRetry || !isLossMessage(ended?.message) || crashIsolationMs(state) === 0)
+      return [retried];
+    const suspicion = `${id} (${spec.work}) may have frozen or crashed its worker, and runs apart`;
+    return [retried, { ...base, type: "job.suspected", message: suspicion }];
   }
   switch (job.status) {
     case "succeeded":

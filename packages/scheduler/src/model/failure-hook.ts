@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { createJob, currentTask, explainJobReason, failureReasonOf } from "@mesh/jobs";
+import { createJob, currentTask, failureReasonOf } from "@mesh/jobs";
 import { ttlSecondsOf } from "@mesh/jobs/deadlines";
 import { copyOfInput } from "./input.ts";
 import {
@@ -9,6 +9,7 @@ import {
   type WorkSpec,
   type WorkState,
 } from "./job-state.ts";
+import { explainCause } from "./losses.ts";
 import type { JobRecord } from "./records.ts";
 import { keepSecondsOf, type Retention } from "./writes.ts";
 
@@ -43,13 +44,13 @@ export function hookJobOf(
   }: { readonly uid: string; readonly now: Instant; readonly retention: Retention },
 ): JobRecord {
   const { id, namespace, spec, reason = "backoffLimit" } = state.job;
-  const { message } = currentTask(state);
-  const cause = failureReasonOf(state);
+  const { exitCode } = currentTask(state);
   const failure: FailureReport = {
     id,
     attempts: startsOf(state).count,
     reason,
-    error: (cause === undefined && message) || `Error: ${explainJobReason(cause ?? reason)}`,
+    error: errorTextOf(state),
+    exitCode: exitCode === 1 ? undefined : exitCode || undefined,
   };
   const hook: WorkSpec = {
     ...RETRIES,
@@ -62,4 +63,27 @@ export function hookJobOf(
   };
   const jobId = `${id.slice(0, MAX_PREFIX).replace(/\p{Cs}$/u, "")}-failed-${uid}`;
   return newRecord(createJob(hook, { jobId, namespace, now }), { failure });
+}
+
+/** The codes with which a handler's signal is aborted for the same causes. */
+const CODES: Readonly<Record<string, string>> = {
+  deadlineExceeded: "deadline",
+  nodeLost: "leaseLost",
+};
+
+/** What the handler threw, or else an error in the same format with the last message as its cause. */
+function errorTextOf(state: WorkState): string {
+  const cause = failureReasonOf(state);
+  const { message } = currentTask(state);
+  if (cause === undefined && message) return message;
+  const reason = cause ?? state.job.reason ?? "backoffLimit";
+  const last = state.tasks.findLast((task) => task.message)?.message;
+  const code = CODES[reason];
+  return [
+    `Error: ${explainCause(reason, state)}`,
+    code && `  code: ${code}`,
+    last && `Caused by: ${last}`,
+  ]
+    .filter(Boolean)
+    .join("\n");
 }

@@ -62,6 +62,8 @@ export interface FailureReport {
   readonly reason: JobReason;
   /** The text that `messageOf` wrote, or else why the Job failed. */
   readonly error: string;
+  /** The error's own, which that text leaves out. */
+  readonly exitCode?: number | undefined;
 }
 
 export interface RunHistory {

@@ -43,16 +43,6 @@ export function headlineOf(error: unknown): { readonly name: string; readonly me
   return { name: nameOf(error), message };
 }
 
-/** Where the message ends in the text of `messageOf`. */
-const DETAILS = /\n(?: +(?:at |code: |\{ |errors)|Caused by: )/;
-
-/** An error with the name and message in a text of `messageOf`, and that text as its stack. */
-export function errorFrom(text: string): Error {
-  const [head = ""] = text.split(DETAILS, 1);
-  const [, name = "Error", message = head] = /^([\w$.]+): (.*)$/s.exec(head) ?? [];
-  return Object.assign(new Error(message), { name, stack: text });
-}
-
 function nestedLines(error: unknown, indent: string, seen: Set<unknown>): string[] {
   const visit = (value: unknown, label: string, inner: string): string[] => {
     if (seen.size >= MAX_VISITS) return [];
@@ -76,7 +66,11 @@ function nestedLines(error: unknown, indent: string, seen: Set<unknown>): string
 function describe(value: unknown, label: string, indent: string): readonly string[] {
   const lines = [`${indent}${label}${headOf(value)}`];
   const code = fieldOf(value, "code");
-  if (typeof code === "string" || typeof code === "number") lines.push(`${indent}  code: ${code}`);
+  if (typeof code === "string" || typeof code === "number") {
+    // Quotes tell the SQLSTATE "23505" from the number, for `errorFrom`.
+    const isWord = /^(?!(true|false|null)$)[a-z_].*$/i.test(String(code));
+    lines.push(`${indent}  code: ${isWord ? code : dataOf(code, 0)}`);
+  }
   if (typeof fieldOf(value, "message") === "string") {
     const fields = fieldsOf(value, 1, [...DESCRIBED, ...(isPlain(value) ? [] : bulkyKeys(value))]);
     if (fields !== "") lines.push(`${indent}  ${fields}`);

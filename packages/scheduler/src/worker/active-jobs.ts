@@ -1,11 +1,12 @@
 import { crashIsolationMs, currentTask } from "@mesh/jobs";
-import { attemptLimits, ttlSecondsOf } from "@mesh/jobs/deadlines";
+import { attemptLimits, startWindowMs, ttlSecondsOf } from "@mesh/jobs/deadlines";
 import { runHandler } from "../handlers/execute.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
-import { endOf, isSameJob, isStartedAnew, LOST, sendEvents } from "../jobs/transitions.ts";
+import { endOf, isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
 import { firstSuccessEvent, jobEvent } from "../model/events.ts";
 import type { Handler } from "../model/handler.ts";
 import { readJob, type WorkState } from "../model/job-state.ts";
+import { LOST } from "../model/losses.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { leaseEndOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
@@ -13,7 +14,7 @@ import { stateOf } from "../model/schedule.ts";
 import { errorOf } from "../model/values.ts";
 import { firstSuccess, keepSecondsOf } from "../model/writes.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
-import { callOnError, callOnSucceeded } from "./attempt-hooks.ts";
+import { callOnError, callOnSucceeded, recordAfter } from "./attempt-hooks.ts";
 import { recordAttempt } from "./pace.ts";
 import { queueOf } from "./queues.ts";
 import {
@@ -88,18 +89,26 @@ function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
   worker.runtime.recorder?.ended(attempt.record, runMs);
   const hook = attempt.isReleased ? undefined : callOnError(worker.runtime, attempt, ending);
   if (hook === undefined) vacateInTurn(worker, attempt, ending);
-  else void awaitHook(worker, attempt, hook).then(() => vacateInTurn(worker, attempt, ending));
+  else
+    void awaitHook(worker, attempt, ending, hook).then(() => vacateInTurn(worker, attempt, ending));
 }
 
 /** How long before its deadline an ending is sent, so that the deadline does not replace it. */
 const DEADLINE_MARGIN_MS = 500;
 
-/** Waits for at most a lease, and not into a deadline that has yet to pass. */
-function awaitHook(worker: WorkerState, attempt: Running, hook: Promise<void>): Promise<void> {
+/** Waits for at most a lease, and neither into a deadline nor until the retry would miss one. */
+function awaitHook(
+  worker: WorkerState,
+  attempt: Running,
+  ending: AttemptEnding,
+  hook: Promise<void>,
+): Promise<void> {
   const now = worker.runtime.store.now();
   const state = readJob(attempt.record);
   const { endsAt } = attemptLimits(state.job, currentTask(state).startedAt ?? now);
-  const leftMs = endsAt > now ? Math.max(0, endsAt - now - DEADLINE_MARGIN_MS) : Infinity;
+  const retryMs = startWindowMs(readJob(recordAfter(worker.runtime, attempt.record, ending)));
+  const limitsMs = [endsAt - now, retryMs].filter((ms) => ms > 0);
+  const leftMs = Math.max(0, Math.min(...limitsMs) - DEADLINE_MARGIN_MS);
   attempt.awaitsHook = true;
   return new Promise<void>((resolve) => {
     attempt.cancelGrace = worker.clock.after(Math.min(worker.leaseMs, leftMs), resolve);
@@ -198,6 +207,7 @@ function forget(worker: WorkerState, attempt: Running): void {
   if (!attempt.isReleased || attempt.stored !== undefined) endSpan(worker, attempt);
   followSuccess(worker, attempt);
   worker.running.delete(attempt);
+  attempt.endIsolation?.();
   if (worker.running.size === 0) for (const listener of worker.idleListeners.splice(0)) listener();
   // Starts pause while too many results wait.
   worker.onStored();
@@ -360,6 +370,7 @@ export async function abortAll(worker: WorkerState): Promise<void> {
   const late = [...running];
   for (const attempt of late) {
     attempt.isReleased = true;
+    attempt.endIsolation?.();
     clearTimers(attempt);
   }
   const open = late.filter((attempt) => attempt.ending === undefined || isCutShort(attempt));

@@ -1,3 +1,4 @@
+import { startWindowMs } from "@mesh/jobs/deadlines";
 import { attemptNumber } from "../handlers/context.ts";
 import { type AttemptEnding, endOf } from "../jobs/transitions.ts";
 import { jobEvent } from "../model/events.ts";
@@ -13,8 +14,8 @@ import type { Runtime } from "../runtime/context.ts";
 import { attemptResultOf } from "./report.ts";
 import type { Running } from "./state.ts";
 
-// The hooks of a definition that follow an attempt in its worker. Each function returns undefined
-// if it calls nothing, and otherwise a promise that never rejects.
+// The hooks of a definition that follow an attempt in its worker. Each call returns undefined
+// if there is no hook to call, and otherwise a promise that never rejects.
 
 /** Calls `onError` if storing this ending will fail the attempt. */
 export function callOnError(
@@ -26,20 +27,26 @@ export function callOnError(
   if (ending.status === "stopped" && abortReason === undefined) return undefined;
   const definition = runtime.definitions?.definitionOf(record.work);
   if (definition?.onError === undefined) return undefined;
-  // A handler that has called `complete` has succeeded if its transaction was committed.
-  const isCommitted = async (): Promise<boolean> =>
-    ending.completion !== undefined &&
-    (await runtime.store.loadJobs([record]))[0]?.status === "succeeded";
   return guarded(runtime, record, "onError", async () => {
-    const { state, event } = endOf(attempt, ending, runtime.store.now());
-    const stored = advanceJob(record, state, event, runtime.retention).write?.next ?? record;
+    const stored = recordAfter(runtime, record, ending);
     const result = attemptResultOf({ ending, stored, abortReason, isInterrupted });
-    if (result.outcome !== "failed" || (await isCommitted())) return;
+    if (result.outcome !== "failed") return;
+    const willRetry = startWindowMs(readJob(stored)) > 0;
+    // The worker may not know yet of a cancellation, or that `complete` was committed.
+    const loading = runtime.store.loadJobs([record]);
+    const [latest] = await (ending.completion ? loading : loading.catch(() => [record]));
+    if (latest?.status === "cancelled" || (ending.completion && latest?.status === "succeeded"))
+      return;
     const cause = abortReason ?? ending.error;
     const error = cause instanceof Error ? cause : new Error(result.error?.message, { cause });
-    const willRetry = stored.status !== "failed";
     await definition.onError?.({ ...describe(record), error, willRetry });
   });
+}
+
+/** The Job as it would be if this ending were stored now. */
+export function recordAfter(runtime: Runtime, record: JobRecord, ending: AttemptEnding): JobRecord {
+  const { state, event } = endOf({ record }, ending, runtime.store.now());
+  return advanceJob(record, state, event, runtime.retention).write?.next ?? record;
 }
 
 /** Calls `onSucceeded` if the attempt was stored as a success. */

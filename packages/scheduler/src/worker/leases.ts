@@ -1,8 +1,9 @@
 import type { Instant } from "@mesh/input";
 import { currentTask, isTerminalTask } from "@mesh/jobs";
 import { readJobs } from "../jobs/maintenance.ts";
-import { endOf, isSameJob, isStartedAnew, LOST, sendEvents } from "../jobs/transitions.ts";
+import { endOf, isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
 import { readJob } from "../model/job-state.ts";
+import { lossOf } from "../model/losses.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import { abort, isSameAttempt } from "./active-jobs.ts";
@@ -175,7 +176,7 @@ export function reclaimer(worker: WorkerState): () => Promise<Instant | undefine
     const at = store.now();
     await sendEvents(
       runtime,
-      expired.map((job) => endOf(job, LOST, at)),
+      expired.map((job) => endOf(job, lossOf(job.record, at), at)),
     );
     if (records.length === RECLAIMED_JOBS) return at;
     const nextAt = await store.nextDueAt(works, "claimed");

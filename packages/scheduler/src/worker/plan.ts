@@ -93,6 +93,7 @@ function mayClaim(worker: WorkerState, situation: Situation): boolean {
   return (
     situation.mayClaim &&
     worker.isListed &&
+    !worker.isExclusive &&
     !worker.isStopped &&
     !(isSerial && situation.inFlight.some(({ asks }) => asks.length > 0))
   );

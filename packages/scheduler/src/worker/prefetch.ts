@@ -36,7 +36,7 @@ interface Batch {
 /** The Jobs that a worker has reserved and not yet started. */
 export interface Prefetch {
   size(): number;
-  /** Whether Jobs are reserved, successors included, or are being released. */
+  /** Whether Jobs are reserved, successors included, are being released, or are deferred. */
   holdsJobs(): boolean;
   readonly track: WorkerState["track"];
   /** How many Jobs the worker should hold now. */
@@ -113,7 +113,8 @@ export function createPrefetch(worker: WorkerState): Prefetch {
       const batch = batches[0] as Batch;
       const now = clock.elapsed();
       sliceEndsAt ??= startSlice(now);
-      if (worker.isStopped || !worker.prefetches || now > batch.startBy) releaseAll();
+      const isClosed = worker.isStopped || worker.isExclusive || !worker.prefetches;
+      if (isClosed || now > batch.startBy) releaseAll();
       if (size === 0 || now > sliceEndsAt) break;
       const reserved = batch.jobs[batch.next] as ReservedJob;
       const job = unrecordedStart(worker, reserved);
@@ -136,7 +137,9 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   return {
     release,
     size: () => size,
-    holdsJobs: () => size + countSuccessors(worker) + writes.size > 0,
+    holdsJobs: () =>
+      size + countSuccessors(worker) + writes.size > 0 ||
+      clock.elapsed() < (worker.suspectsDueAt ?? -Infinity),
     track,
     target: () =>
       worker.prefetches && store.reserveJobs

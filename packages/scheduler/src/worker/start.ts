@@ -1,10 +1,10 @@
 import type { Instant } from "@mesh/input";
 import { crashIsolationMs, currentTask } from "@mesh/jobs";
+import { freezeSuspicion } from "@mesh/jobs/deadlines";
 import { awaitsDefaults, storeLateDefaults } from "../jobs/late-defaults.ts";
 import { readJobs } from "../jobs/maintenance.ts";
 import type { PendingEvent } from "../jobs/transitions.ts";
 import { endOf, isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
-import { jobEvent } from "../model/events.ts";
 import { readJob } from "../model/job-state.ts";
 import { isActive } from "../model/phase.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
@@ -13,7 +13,8 @@ import type { Runtime } from "../runtime/context.ts";
 import { startAttempt } from "./active-jobs.ts";
 import { releaseClaims } from "./report.ts";
 import { checkStart } from "./reserved-jobs.ts";
-import type { ClaimedJob, Running, WorkerState } from "./state.ts";
+import type { ClaimedJob, WorkerState } from "./state.ts";
+import { deferSuspects, isolatedAttempt, startSuspect } from "./suspects.ts";
 
 /** The event that fails a claimed Job at its deadline. The claim does not count as an attempt. */
 export function expiryOfClaim(record: JobRecord, at: Instant): PendingEvent {
@@ -38,19 +39,53 @@ export async function startLeased(
   const expired: PendingEvent[] = [];
   const released: { readonly record: JobRecord }[] = [];
   let late = 0;
+  // Another claim may have started a suspect meanwhile.
+  const isAdmitted = (state: ClaimedJob["state"]): boolean =>
+    !worker.isStopped &&
+    !worker.isExclusive &&
+    (crashIsolationMs(state) === 0 || !isolatedAttempt(worker));
+  const hasSlot = (): boolean =>
+    (worker.prefetches ? worker.busy : Math.max(worker.busy, worker.running.size)) <
+    worker.concurrency;
+  const suspect = jobs.find(
+    ({ record, state }) =>
+      freezeSuspicion(state) &&
+      isAdmitted(state) &&
+      hasSlot() &&
+      checkStart({ record, spec: state.job.spec }, leaseMs, runtime.store.now()) === "start",
+  );
+  if (suspect !== undefined) worker.isExclusive = true;
   // Checked for each Job, because a handler can block the process before the next one starts.
   for (const { record, state } of jobs) {
+    if (record === suspect?.record) continue;
     const job = { record, spec: state.job.spec };
     const now = runtime.store.now();
     const decision = checkStart(job, leaseMs, now);
-    const used = worker.prefetches ? worker.busy : Math.max(worker.busy, worker.running.size);
     if (decision === "expire") expired.push(expiryOfClaim(record, now));
-    else if (decision === "start" && !worker.isStopped && used < worker.concurrency) {
+    else if (decision === "start" && isAdmitted(state) && hasSlot()) {
       startAttempt(worker, job, { since: since ?? clock.elapsed(), isRecorded: true });
     } else released.push(job);
     if (decision === "release") late += 1;
   }
-  if (expired.length + released.length === 0) return 0;
+  try {
+    if (expired.length + released.length > 0) await undoClaims(worker, expired, released);
+  } finally {
+    // Not awaited: it may wait for results that only the next exchange stores.
+    if (suspect !== undefined) worker.track(startOrRelease(worker, suspect));
+  }
+  return late;
+}
+
+async function startOrRelease(worker: WorkerState, suspect: ClaimedJob): Promise<void> {
+  if (!(await startSuspect(worker, suspect))) await undoClaims(worker, [], [suspect]);
+}
+
+async function undoClaims(
+  worker: WorkerState,
+  expired: readonly PendingEvent[],
+  released: readonly { readonly record: JobRecord }[],
+): Promise<void> {
+  const { runtime } = worker;
   const [sent, isReleased] = await Promise.all([
     sendEvents(runtime, expired),
     releaseClaims(worker, released),
@@ -62,7 +97,6 @@ export async function startLeased(
     );
   }
   for (const { record } of [...expired, ...released]) worker.wakeQueue(record.work, true);
-  return late;
 }
 
 /** A Job that was cancelled or timed out since its claim keeps its lease until its attempt ends. */
@@ -79,46 +113,4 @@ async function endStopping(runtime: Runtime, claimed: readonly JobRecord[]): Pro
     runtime,
     stopping.map((record) => endOf({ record }, { status: "removed" }, at)),
   );
-}
-
-const MIN_DELAY_MS = 500;
-const MAX_DELAY_MS = 30_000;
-
-/**
- * The claimed Jobs that may start. A process runs one suspect of a crash at a time, so that a Job
- * that kills its process does not take the same neighbours with it on every retry. Other suspects
- * are released before anything starts, and are charged nothing.
- */
-async function deferSuspects(
-  worker: WorkerState,
-  claimed: readonly ClaimedJob[],
-): Promise<readonly ClaimedJob[]> {
-  const { store } = worker.runtime;
-  const suspects = claimed.filter(({ state }) => crashIsolationMs(state) > 0);
-  if (suspects.length === 0) return claimed;
-  const now = worker.clock.elapsed();
-  const isolated = [...worker.running].find(({ isolatedUntil }) => isolatedUntil > now);
-  const deferred = new Set(isolated === undefined ? suspects.slice(1) : suspects);
-  if (deferred.size === 0) return claimed;
-  // The longer the current suspect has run, the less often the others are claimed in vain.
-  const elapsedMs = now - (isolated?.startedAt ?? now);
-  if (isolated !== undefined && elapsedMs > worker.leaseMs) reportDelay(worker, isolated);
-  const delayMs = Math.min(Math.max(elapsedMs, MIN_DELAY_MS), MAX_DELAY_MS);
-  const writes = Array.from(deferred, ({ record }) => ({
-    before: record,
-    // Spread out, so that one is due soon after the current suspect ends.
-    next: withoutClaim(record, store.now() + Math.round(delayMs * (0.5 + worker.clock.random()))),
-  }));
-  await store.saveJobs(writes);
-  return claimed.filter((job) => !deferred.has(job));
-}
-
-const reported = new WeakSet<Running>();
-
-function reportDelay({ runtime }: WorkerState, isolated: Running): void {
-  if (reported.has(isolated)) return;
-  reported.add(isolated);
-  const { id } = isolated.record;
-  const message = `Jobs that may have crashed a worker run one at a time, and wait for ${id}`;
-  runtime.emit(jobEvent("worker.stalled", isolated.record, { at: runtime.store.now(), message }));
 }

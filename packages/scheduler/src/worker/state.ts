@@ -65,6 +65,8 @@ export interface Running {
   isRecorded: boolean;
   cancelDeadline: Cancel | undefined;
   cancelGrace: Cancel | undefined;
+  /** Set while it runs alone. Lets other Jobs start again. */
+  endIsolation?: (() => void) | undefined;
   /** Why the handler is abandoned if it outlasts the grace period. */
   abandonFor: "cancelled" | "deadline" | "takenOver" | undefined;
   /** The lease was lost or the process stops, so a failure of the handler does not count. */
@@ -125,6 +127,10 @@ export interface WorkerState extends WorkerOptions {
   progressAt: number;
   /** Since when claims have found due Jobs without starting one. */
   starvation: { readonly since: number; readonly isLate: boolean; isReported: boolean } | undefined;
+  /** A suspect runs alone or is about to, so nothing else is claimed or started. */
+  isExclusive?: boolean;
+  /** When the suspects that this worker has put back are all due again. */
+  suspectsDueAt?: number;
   /** When the event loop was last seen running. */
   tickAt: number;
   /** Added to leases after the event loop was blocked. */

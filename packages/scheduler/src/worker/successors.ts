@@ -61,6 +61,7 @@ export function takeSuccessor(worker: WorkerState, queue: Queue): StartingJob | 
     job !== undefined &&
     now <= first.startBy &&
     !worker.isStopped &&
+    !worker.isExclusive &&
     worker.prefetches &&
     worker.busy < worker.concurrency &&
     !hasTooManyUnstored(worker) &&

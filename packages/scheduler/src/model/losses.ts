@@ -1,0 +1,55 @@
+import type { Instant } from "@mesh/input";
+import {
+  currentTask,
+  explainJobReason,
+  type FailureReason,
+  type JobReason,
+  type TaskEnding,
+} from "@mesh/jobs";
+import { attemptDeadlineOf, attemptLimits, isLossTimeout } from "@mesh/jobs/deadlines";
+import { readJob, type WorkState } from "./job-state.ts";
+import type { JobRecord } from "./records.ts";
+
+/** The end of an attempt whose process died or released it. It is not counted. */
+export const LOST = {
+  status: "failed",
+  reason: "nodeLost",
+  message: "its lease expired: the process died, blocked its event loop or lost the database",
+} as const satisfies TaskEnding;
+
+const TIMED_OUT = {
+  status: "failed",
+  reason: "deadlineExceeded",
+  message: "timed out: its worker was lost again, so the handler may block the event loop",
+} as const satisfies TaskEnding;
+
+/**
+ * The claimed Job with its timeout as its wake time, so that other processes enforce it. Only the
+ * worker that isolates a suspect stores this: one that was merely claimed is not blamed for a loss.
+ */
+export function withStoredTimeout(record: JobRecord): JobRecord {
+  const state = readJob(record);
+  const { endsAt } = attemptLimits(state.job, currentTask(state).startedAt as Instant);
+  return { ...record, wakeAt: endsAt };
+}
+
+/** How an attempt ends whose lease has expired. */
+export function lossOf(record: JobRecord, at: Instant): TaskEnding {
+  const state = readJob(record);
+  // An attempt that was already asked to stop has no deadline left.
+  const isEnforced = (attemptDeadlineOf(state) ?? record.wakeAt) === record.wakeAt;
+  return state.job.status === "running" && isEnforced && isLossTimeout(state, at)
+    ? TIMED_OUT
+    : LOST;
+}
+
+/** Whether an attempt with this message was lost with a worker of the library. */
+export const isLossMessage = (message: string | undefined): boolean =>
+  message === LOST.message || message === TIMED_OUT.message;
+
+/** A reason in words. Only the fleet has nodes: its Jobs count their losses, and have no leases. */
+export function explainCause(reason: JobReason | FailureReason, { job, tasks }: WorkState): string {
+  if (reason !== "nodeLost") return explainJobReason(reason);
+  const isOnNode = job.spec.countsLost && !tasks.some(({ message }) => isLossMessage(message));
+  return isOnNode ? explainJobReason(reason) : "the worker was lost";
+}

@@ -1,0 +1,141 @@
+import { crashIsolationMs } from "@mesh/jobs";
+import { freezeSuspicion } from "@mesh/jobs/deadlines";
+import { jobEvent } from "../model/events.ts";
+import { NO_GROUP } from "../model/flow-keys.ts";
+import { flowOf } from "../model/job-state.ts";
+import { withStoredTimeout } from "../model/losses.ts";
+import type { JobRecord } from "../model/records.ts";
+import { withoutClaim } from "../model/writes.ts";
+import { sleep } from "../runtime/clock.ts";
+import { partsOf } from "../stores/optional.ts";
+import { queueDirectory } from "../stores/queue-directory.ts";
+import { startAttempt } from "./active-jobs.ts";
+import { currentLeaseMs } from "./leases.ts";
+import { releaseClaims } from "./report.ts";
+import { checkStart } from "./reserved-jobs.ts";
+import type { ClaimedJob, Running, WorkerState } from "./state.ts";
+
+// Jobs that may have crashed or frozen a worker run apart, so that only the culprit fails.
+
+const MIN_DELAY_MS = 500;
+const MAX_DELAY_MS = 30_000;
+
+/**
+ * The claimed Jobs that may start. A process runs one suspect of a crash at a time, so that a Job
+ * that kills its process does not take the same neighbours with it on every retry. Other suspects
+ * are released before anything starts, and are charged nothing.
+ */
+export async function deferSuspects(
+  worker: WorkerState,
+  claimed: readonly ClaimedJob[],
+): Promise<readonly ClaimedJob[]> {
+  const { store } = worker.runtime;
+  const suspects = claimed.filter(({ state }) => crashIsolationMs(state) > 0);
+  if (suspects.length === 0 || worker.isExclusive) return claimed;
+  const now = worker.clock.elapsed();
+  const isolated = isolatedAttempt(worker);
+  const deferred = new Set(isolated === undefined ? suspects.slice(1) : suspects);
+  if (deferred.size === 0) return claimed;
+  // The longer the current suspect has run, the less often the others are claimed in vain.
+  const elapsedMs = now - (isolated?.startedAt ?? now);
+  if (isolated !== undefined && elapsedMs > worker.leaseMs) reportDelay(worker, isolated);
+  const delayMs = Math.min(Math.max(elapsedMs, MIN_DELAY_MS), MAX_DELAY_MS);
+  const writes = Array.from(deferred, ({ record }) => ({
+    before: record,
+    // Spread out, so that one is due soon after the current suspect ends.
+    next: withoutClaim(record, store.now() + Math.round(delayMs * (0.5 + worker.clock.random()))),
+  }));
+  worker.suspectsDueAt = now + 2 * delayMs;
+  await store.saveJobs(writes);
+  return claimed.filter((job) => !deferred.has(job));
+}
+
+/** The suspect that keeps other suspects from starting here. */
+export function isolatedAttempt({ running, clock }: WorkerState): Running | undefined {
+  return [...running].find(({ isolatedUntil }) => isolatedUntil > clock.elapsed());
+}
+
+/**
+ * Starts a Job that may freeze its worker, after storing its timeout. The caller has made the worker
+ * exclusive, which ends here or, if the Job runs alone, when its result is stored. Returns false if
+ * the Job must be released instead.
+ */
+export async function startSuspect(worker: WorkerState, job: ClaimedJob): Promise<boolean> {
+  const { runtime, clock, leaseMs } = worker;
+  const { runsAlone, isRepeated, isolationMs = 0 } = freezeSuspicion(job.state) ?? {};
+  const reopen = (): void => {
+    worker.isExclusive = false;
+    worker.onFreeSlot();
+  };
+  let attempt: Running | undefined;
+  try {
+    if (runsAlone && !isIdle(worker) && !(await drainFor(worker, job.record))) return false;
+    const isAccountable = !runsAlone || isRepeated || isIdle(worker);
+    const { record: before } = job;
+    const now = runtime.store.now();
+    // The wait uses up neither its timeout nor its lease.
+    const dueAt = now + currentLeaseMs(worker);
+    const renewed = { ...before, version: before.version + 1, claimedAt: now, dueAt };
+    const record = isAccountable ? withStoredTimeout(renewed) : renewed;
+    if ((await runtime.store.saveJobs([{ before, next: record }])).length === 0) return false;
+    const starting = { record, spec: job.state.job.spec };
+    if (worker.isStopped || checkStart(starting, leaseMs, runtime.store.now()) !== "start") {
+      return await releaseClaims(worker, [{ record: { ...record, wakeAt: before.wakeAt } }]);
+    }
+    attempt = startAttempt(worker, starting, { since: clock.elapsed(), isRecorded: true });
+    if (runsAlone && isAccountable) endIsolationAfter(worker, attempt, isolationMs, reopen);
+    return true;
+  } finally {
+    if (attempt?.endIsolation === undefined) reopen();
+  }
+}
+
+function endIsolationAfter(
+  { clock }: WorkerState,
+  attempt: Running,
+  ms: number,
+  reopen: () => void,
+): void {
+  const end = (): void => {
+    attempt.endIsolation = undefined;
+    cancel();
+    reopen();
+  };
+  const cancel = clock.after(ms, end);
+  attempt.endIsolation = end;
+}
+
+const DRAIN_POLL_MS = 20;
+
+const isIdle = ({ running, busy }: WorkerState): boolean => running.size + busy === 0;
+
+/**
+ * Waits for claims under way and for attempts that began less than a third of a lease ago, which is
+ * as long as any claim may take. Returns false if the Job was paused meanwhile.
+ */
+async function drainFor(worker: WorkerState, record: JobRecord): Promise<boolean> {
+  const { runtime, clock, running, leaseMs } = worker;
+  const { flow } = partsOf(runtime.store);
+  const queue = queueDirectory(await flow.handlers()).find(record.work);
+  // A rate limit has counted this start at the claim.
+  if (JSON.parse(queue.limits ?? "{}").rateLimit !== undefined) return true;
+  const beganAt = clock.elapsed();
+  const isRecent = (at: number): boolean => clock.elapsed() - at < leaseMs / 3;
+  const mayEndSoon = (): boolean =>
+    worker.busy > running.size || [...running].some(({ startedAt }) => isRecent(startedAt));
+  while (!worker.isStopped && isRecent(beganAt) && mayEndSoon()) await sleep(clock, DRAIN_POLL_MS);
+  const names = [queue.name, ...queue.handlers];
+  const groups = [NO_GROUP, flowOf(record).groupKey];
+  const pauses = await flow.pauses();
+  return !pauses.some(({ work, groupKey }) => names.includes(work) && groups.includes(groupKey));
+}
+
+const reported = new WeakSet<Running>();
+
+function reportDelay({ runtime }: WorkerState, isolated: Running): void {
+  if (reported.has(isolated)) return;
+  reported.add(isolated);
+  const { id } = isolated.record;
+  const message = `Jobs that may have crashed a worker run one at a time, and wait for ${id}`;
+  runtime.emit(jobEvent("worker.stalled", isolated.record, { at: runtime.store.now(), message }));
+}
