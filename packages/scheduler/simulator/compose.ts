@@ -253,8 +253,31 @@ function lifeOf({ first, edit, gapsMs, maxSteps }: (typeof LIVES)[number]): fc.A
   });
 }
 
+/** A few Jobs that keep failing, so that their backoffs meet their deadlines. */
+const failing: fc.Arbitrary<Scenario> = fc.record({
+  seed: fc.noShrink(fc.nat()),
+  machines: fc.integer({ min: 1, max: MACHINES }),
+  release: one<Release[]>({ work: { a: { onError: true, onFailed: true } } }),
+  steps: fc.array(
+    fc.record({
+      ...timing,
+      action: fc
+        .record({
+          work: one("a"),
+          backoffLimit: fc.nat(4),
+          backoff: jobFields.backoff,
+          activeDeadlineSeconds: jobFields.activeDeadlineSeconds,
+          input: fc.record({ calls: fc.array(fc.oneof(one({ end: "throw" }), behaviour)) }),
+        })
+        .map((job) => callOf("enqueue", job, {})),
+    }),
+    { minLength: 1, maxLength: 6 },
+  ),
+});
+
 export const scenarios: fc.Arbitrary<Scenario> = fc.oneof(
   { weight: 12, arbitrary: mixed },
   { weight: 16, arbitrary: repetitive },
+  { weight: 4, arbitrary: failing },
   ...LIVES.map((life) => ({ weight: life.weight, arbitrary: lifeOf(life) })),
 );

@@ -19,6 +19,15 @@ const inScheduleState = (fixed: string, broken: string): Defect => ({
 });
 
 export const DEFECTS: Readonly<Record<string, Defect>> = {
+  "will-retry-ignores-deadline": inScheduler(
+    "worker/attempt-hooks",
+    "startWindowMs(readJob(stored)) > 0",
+    'stored.status !== "failed"',
+  ),
+  "last-attempt-ignores-backoff": {
+    file: "jobs/src/policy/retry.ts",
+    edit: ["at + Math.round(seconds * 1000) >=", "at >="],
+  },
   "sibling-step-repeats": inScheduler("handlers/context", "await steps.close()", "false"),
   "wrapped-snooze-fails": inScheduler("handlers/context", " && !steps.hasSnoozed()"),
   "run-due-holds-dependents": inScheduler(

@@ -38,8 +38,13 @@ export function serviceOf({ work, queues, middleware, zones, keepDays }: Release
   const noteSuccess = ({ namespace, id }: EndedAttempt): void => {
     host.journal.successCalls.push(runIdOf(namespace, id));
   };
-  const noteError = ({ namespace, id, willRetry }: FailedAttempt): void => {
-    host.journal.errorCalls.push({ runId: runIdOf(namespace, id), willRetry });
+  const noteError = ({ namespace, id, attempt, willRetry }: FailedAttempt): void => {
+    const runId = runIdOf(namespace, id);
+    host.journal.errorCalls.push({ runId, willRetry });
+    const failed = host.journal.attempts.findLast(
+      (one) => one.runId === runId && one.number === attempt,
+    );
+    if (failed !== undefined) failed.willRetry = willRetry;
   };
   const entries = Object.entries(work).map(
     ([name, { input, middleware, onSucceeded, onError, onFailed, ...limits }]) => [
@@ -82,6 +87,7 @@ async function attempt(context: JobContext<Input>, host: Host): Promise<unknown>
     from: now(),
     to: Infinity,
     process: host.id,
+    number: context.attempt,
     work,
     runId,
     job,
@@ -103,6 +109,7 @@ async function attempt(context: JobContext<Input>, host: Host): Promise<unknown>
     return result;
   } catch (error) {
     entry.outcome = behaviour.end === "snoozeInStep" || entry.isDelayed ? "snoozed" : "threw";
+    if (behaviour.end === "throw" && !entry.isDelayed) entry.isLastAttempt = context.isLastAttempt;
     throw error;
   } finally {
     entry.to = Math.min(entry.to, now());

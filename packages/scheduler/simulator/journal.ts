@@ -24,11 +24,16 @@ export interface Attempt extends Span {
   readonly runId: string;
   /** The Job's `idempotencyKey`. */
   readonly job: string;
+  readonly number?: number;
   readonly tag: string;
   readonly scheduledAt: number | undefined;
   outcome?: "returned" | "threw" | "snoozed" | "crashed";
   abortedAt: number;
   abortCode?: string;
+  /** What its context said when it threw an ordinary error. */
+  isLastAttempt?: boolean | undefined;
+  /** What `onError` was told about it. */
+  willRetry?: boolean;
   /** When the function of its step began and returned, if it ran. */
   step?: Span;
   /** A step with a delay has snoozed it. */

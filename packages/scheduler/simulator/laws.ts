@@ -26,7 +26,7 @@ import {
 } from "./facts.ts";
 import { type Attempt, type Call, type Journal, type Request, runIdOf } from "./journal.ts";
 import { KEY_LAWS } from "./key-laws.ts";
-import { START } from "./scenario.ts";
+import { type Method, START } from "./scenario.ts";
 import { SCHEDULE_LAWS } from "./schedule-laws.ts";
 
 // The manual's guarantees, as checks of a journal.
@@ -46,6 +46,7 @@ export const LAWS: Readonly<Record<string, Law>> = {
   steps,
   snoozes,
   hooks,
+  promises,
   concurrency,
   rates,
   order,
@@ -168,7 +169,9 @@ function* hooks(journal: Journal): Iterable<string> {
     );
     if (!hasReturned) yield `onSucceeded was called for ${runId}, whose handler has not returned`;
   }
-  const finalCalls = [...hookCalls, ...errorCalls.filter(({ willRetry }) => !willRetry)];
+  // An operator can still reach a Job that only waits for its deadline.
+  const lastErrors = wasCalled(journal, ...REVIVALS, ...REMOVALS) ? [] : errorCalls;
+  const finalCalls = [...hookCalls, ...lastErrors.filter(({ willRetry }) => !willRetry)];
   for (const { runId } of faults.length > 0 ? [] : finalCalls) {
     const hasFailed = events.some(
       (one) => one.type === "job.failed" && runIdOf(one.namespace ?? "", one.jobId ?? "") === runId,
@@ -181,6 +184,48 @@ function* hooks(journal: Journal): Iterable<string> {
     const { length } = hookCalls.filter(({ runId }) => runId === runIdOf(namespace, id));
     if (status === "failed" && hasHook && length < 2) yield `onFailed of ${id} ran ${length} times`;
   }
+}
+
+const REVIVALS = ["retry", "retryMany", "promote", "promoteMany"] as const;
+const REMOVALS = ["cancel", "cancelMany", "delete", "deleteMany", "apply", "sync"] as const;
+
+/** `willRetry` and `isLastAttempt` agree with what follows, unless something later interferes. */
+function* promises(journal: Journal): Iterable<string> {
+  const { attempts, calls, end } = journal;
+  if (end === undefined || !isUndisturbed(journal)) return;
+  for (const [i, attempt] of attempts.entries()) {
+    const { runId, job, to, abortedAt, willRetry, isLastAttempt } = attempt;
+    const wasRetried = attempts.slice(i + 1).some((one) => one.job === job);
+    const methods: readonly string[] = wasRetried ? REVIVALS : REMOVALS;
+    const endedAt = Math.min(to, abortedAt);
+    if (calls.some((call) => methods.includes(call.method) && call.to >= endedAt)) continue;
+    if (!wasRetried && mayMissRetry(journal, attempt)) continue;
+    if (willRetry === !wasRetried) yield `willRetry of ${runId} was ${willRetry}`;
+    // A handler cannot know of a cancellation that is on its way, or how long its steps will take.
+    const isKnown =
+      !wasCalled(journal, ...(methods as Method[])) &&
+      (attempt.step?.to ?? 0) <= to &&
+      abortedAt > to;
+    if (isKnown && isLastAttempt === wasRetried)
+      yield `isLastAttempt of ${runId} was ${isLastAttempt}`;
+  }
+}
+
+/** Whether a retry that was due in time may have waited for a pause, a limit or a slot. */
+function mayMissRetry(journal: Journal, attempt: Attempt): boolean {
+  const job = journal.requests.get(attempt.tag)?.job;
+  // A schedule can replace its run.
+  if (job === undefined || wasCalled(journal, "pauseWork")) return true;
+  const deadlineMs =
+    1_000 * Math.max(...valuesOf(journal, job, "activeDeadlineSeconds").map((one) => one ?? 0));
+  if (deadlineMs === 0) return false;
+  const limits = limitsOf(journal, attempt.work);
+  const isLimited = job.debounce || limits.some((one) => one.concurrency || one.ordered);
+  const slots = isLimited ? 1 : (journal.releases[0]?.concurrency ?? 10);
+  const rivals = journal.attempts.filter(
+    (one) => one !== attempt && one.to >= attempt.from && one.from <= attempt.to + deadlineMs,
+  );
+  return rivals.length >= slots || limits.some((one) => one.rateLimit);
 }
 
 function* concurrency(journal: Journal): Iterable<string> {

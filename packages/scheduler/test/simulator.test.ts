@@ -76,9 +76,13 @@ describe("the fixes that --undo reverts", () => {
   const named = { id: "x", ttlSecondsAfterFinished: 0 };
   const debounce = { key: "k", seconds: 0 };
   const wait = (ms: number) => call(ms, "workers");
+  const backoff = { kind: "Constant", delaySeconds: 9 };
+  const doomed = enqueue({ backoffLimit: 1, backoff, activeDeadlineSeconds: 5 }, { end: "throw" });
   const failing = enqueue({ debounce }, { end: "throw" });
 
   it.each<[string, string, Step[], Partial<Release>?]>([
+    ["will-retry-ignores-deadline", "promises", [doomed], { work: { a: { onError: true } } }],
+    ["last-attempt-ignores-backoff", "promises", [doomed]],
     ["expired-id-is-taken", "ids", [enqueue(named), wait(200), enqueue(named)]],
     [
       "retry-runs-older-input",
