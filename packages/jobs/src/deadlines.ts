@@ -11,4 +11,5 @@ export {
   startWindowMs,
   ttlSecondsOf,
 } from "./policy/deadlines.ts";
+export { mergeDefaults } from "./policy/defaults.ts";
 export { freezeSuspicion, isLossTimeout } from "./queries/lost-attempts.ts";

@@ -73,7 +73,11 @@ function* ids(journal: Journal): Iterable<string> {
     );
     const ttlSeconds = Math.max(
       ...valuesOf(journal, owner.job, "ttlSecondsAfterSucceeded").map(
-        (ttl) => ttl ?? owner.job.ttlSecondsAfterFinished ?? Infinity,
+        (ttl) =>
+          owner.job.ttlSecondsAfterSucceeded ??
+          owner.job.ttlSecondsAfterFinished ??
+          ttl ??
+          Infinity,
       ),
     );
     const isExpired = (end?.at ?? Infinity) - START + ttlSeconds * 1_000 < call.from - 1;

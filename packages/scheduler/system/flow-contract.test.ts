@@ -1,5 +1,6 @@
 import { postgresStore } from "../src/postgres.ts";
 import { combinationContract } from "../test/contracts/combinations.ts";
+import { defaultsContract } from "../test/contracts/defaults.ts";
 import { flowContract, type StoreAt } from "../test/contracts/flow.ts";
 import { flowLaws } from "../test/contracts/flow-laws.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
@@ -11,4 +12,5 @@ const postgres: StoreAt = (now) => {
 
 flowContract("PostgreSQL", postgres);
 combinationContract("PostgreSQL", postgres);
+defaultsContract("PostgreSQL", postgres);
 flowLaws("PostgreSQL", postgres, 25);

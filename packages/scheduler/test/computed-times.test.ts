@@ -39,6 +39,14 @@ it.each([Number.NaN, Infinity, -Infinity, "-5", null, new Date(0), START / 1000]
   },
 );
 
+it.each(["work/a/pause", "suspend-all"])("refuses an operator's past time in %s", async (path) => {
+  const { scheduler } = hostOf(memoryStore, undefined, {}, { authorize: () => true });
+  const init = { method: "POST", headers: { "content-type": "application/json" } };
+  const url = `http://localhost/api/${path}?until=2020-01-01T00:00Z`;
+  const response = await scheduler.handler(new Request(url, init));
+  expect(await response.text()).toContain("in the future");
+});
+
 it("refuses a deadline that would fail every run of a schedule", async () => {
   const jobTemplate = { work: "a", activeDeadlineSeconds: -0.5 };
   const applied = hostOf(memoryStore).scheduler.apply({ name: "s", everySeconds: 5, jobTemplate });

@@ -2,6 +2,7 @@ import type { FlowLimits } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { JobDefaults, WorkDefinition } from "../model/handler.ts";
 import type { HandlerRecord, WorkerRecord } from "../stores/flow.ts";
+import { storablePolicy } from "../validation/durations.ts";
 
 // What a worker stores about its handlers and queues, and which of several workers gets its way.
 
@@ -41,7 +42,7 @@ export function ownRecords(
     records.set(work, {
       work,
       limits: limitsText(definition) ?? limitsOf(work),
-      defaults: json({ ...defaults, hasOnFailed: onFailed && true }),
+      defaults: json({ ...storablePolicy(defaults ?? {}), hasOnFailed: onFailed && true }),
       queue: shared.has(queue) ? queue : undefined,
     });
   }

@@ -1,4 +1,5 @@
 import { performance } from "node:perf_hooks";
+import { mergeDefaults } from "@mesh/jobs/deadlines";
 import { groupBy } from "../model/collections.ts";
 import { typeError } from "../model/errors.ts";
 import type {
@@ -138,11 +139,7 @@ export function definitionsOf(
     },
     withDefaults(job) {
       const defaults = (handlers.has(job.work) ? own.defaults : stored).get(job.work);
-      if (defaults === undefined) return job;
-      const missing = Object.entries(defaults).filter(
-        ([field]) => Reflect.get(job, field) === undefined,
-      );
-      return Object.assign({}, job, Object.fromEntries(missing));
+      return defaults === undefined ? job : mergeDefaults(job, defaults);
     },
     defaultsOf: (name) => own.defaults.get(name),
     awaitsDefaults({ work, backoffLimit }) {

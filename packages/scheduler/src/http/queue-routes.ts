@@ -22,7 +22,7 @@ import { readOverview } from "../monitor/overview.ts";
 import { readRetryGroups } from "../monitor/retries.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { anyValue, check, namespaceOf, workName } from "../validation/input.ts";
-import { optionalInstantOf } from "../validation/instants.ts";
+import { checkPauseEnd, optionalInstantOf } from "../validation/instants.ts";
 import type { Query } from "./messages.ts";
 import {
   type ApiParts,
@@ -165,9 +165,10 @@ export function queueRoutes(
     post(/^cancel-many$/, Object.keys(FILTER_FIELDS.cancelMany), (_, __, query) =>
       calls.cancelMany(bulkFilterOf(query)),
     ),
-    post(/^work\/([^/]+)\/pause$/, [...SCOPE, "until", "reason"], (_, name, query) =>
-      calls.pauseWork(name, query).then(empty),
-    ),
+    post(/^work\/([^/]+)\/pause$/, [...SCOPE, "until", "reason"], async (parts, name, query) => {
+      checkPauseEnd(query.until, (await parts.ready()).store.now());
+      return calls.pauseWork(name, query).then(empty);
+    }),
     post(/^work\/([^/]+)\/resume$/, SCOPE, (_, name, query) =>
       calls.resumeWork(name, query).then(empty),
     ),

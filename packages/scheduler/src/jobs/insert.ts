@@ -291,7 +291,9 @@ function isOverdue(waiting: JobRecord, request: JobRecord): boolean {
 function merge(waiting: JobRecord, request: JobRecord): JobRecord {
   const times = { firstAt: waiting.createdAt, lastAt: request.createdAt };
   const dueAt = debouncedDueAt(factsOf(request).debounce as Debounce, times);
-  const next = { ...waiting, version: waiting.version + 1, flow: request.flow, dueAt };
+  const { awaitsDefaults } = factsOf(request);
+  const run = JSON.stringify({ ...factsOf(waiting), awaitsDefaults });
+  const next = { ...waiting, version: waiting.version + 1, flow: request.flow, run, dueAt };
   if (request.wakeAt === undefined) return { ...next, spec: request.spec, wakeAt: undefined };
   const activeDeadlineSeconds = postponedDeadline(request.wakeAt - (dueAtOf(request) as Instant), {
     createdAt: times.firstAt,

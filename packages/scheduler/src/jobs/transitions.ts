@@ -238,8 +238,6 @@ export type AttemptEnding = TaskEnding & {
   readonly completion?: JobWrite | undefined;
 };
 
-export { LOST } from "../model/losses.ts";
-
 /** The end of the current attempt, as an event of its Job. */
 export function endOf(
   { record }: { readonly record: JobRecord },

@@ -71,7 +71,9 @@ const CODES: Readonly<Record<string, string>> = {
   nodeLost: "leaseLost",
 };
 
-/** What the handler threw, or else an error in the same format with the last message as its cause. */
+/**
+ * What the handler threw, or else an error in the same format with the last message as its cause.
+ */
 function errorTextOf(state: WorkState): string {
   const cause = failureReasonOf(state);
   const { message } = currentTask(state);

@@ -31,7 +31,7 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
   readonly idempotencyKey: string;
   /** The name of the handler. */
   readonly work: string;
-  /** Whether an ordinary error now fails the Job. Optional only in a context built by a test. */
+  /** Whether an ordinary error now gets no retry. Optional only in a context built by a test. */
   readonly isLastAttempt?: boolean;
   /** When the Job was created. Optional only in a context built by a test. */
   readonly enqueuedAt?: Date;
@@ -133,8 +133,9 @@ export interface SucceededAttempt<Input = unknown> extends EndedAttempt<Input> {
 /** The argument of `onError`. */
 export interface FailedAttempt<Input = unknown> extends EndedAttempt<Input> {
   /** What the handler threw, or the reason of its signal after a deadline. */
-  readonly error: Error;
-  /** False if this attempt fails the Job. */
+  // biome-ignore lint/suspicious/noExplicitAny: stays assignable to errors with a typed code
+  readonly error: Error & { readonly code?: any };
+  /** False if this attempt fails the Job, or its deadline comes before the backoff ends. */
   readonly willRetry: boolean;
 }
 
@@ -145,8 +146,9 @@ export interface FailedJob<Input = unknown> {
   readonly work: string;
   /** As it was enqueued: the schema may have refused it. */
   readonly input: Input;
-  /** The name and message of the last error, with all that was stored of it as its `stack`. */
-  readonly error: Error;
+  /** A copy of the last error with its stored fields, and the stored text as its `stack`. */
+  // biome-ignore lint/suspicious/noExplicitAny: stays assignable to errors with a typed code
+  readonly error: Error & { readonly code?: any; readonly [field: string]: any };
   readonly reason: JobReason;
   /** How many attempts have started. */
   readonly attempts: number;

@@ -8,11 +8,12 @@ import {
   unblockRuns,
 } from "../jobs/blocked-runs.ts";
 import { withFollowUp } from "../jobs/follow-up.ts";
-import { endOf, LOST } from "../jobs/transitions.ts";
+import { endOf } from "../jobs/transitions.ts";
 import type { RecordedOutcome, SchedulerEvent } from "../model/events.ts";
 import { jobEvents, outcomesOf } from "../model/events.ts";
 import type { WorkSpec, WorkState } from "../model/job-state.ts";
 import { factsOf, historyOf, newRecord, readJob } from "../model/job-state.ts";
+import { lossOf } from "../model/losses.ts";
 import { isActive, isBlocked, isQueued, leaseEndOf } from "../model/phase.ts";
 import {
   type JobRecord,
@@ -124,7 +125,7 @@ function reclaimIfExpired(runtime: Runtime, before: JobRecord, now: Instant): Ru
   if ((leaseEndOf(before) ?? Infinity) > now) return run;
   // Its worker may be alive, and about to renew the lease or store a result.
   if (isRecovering(runtime)) return run;
-  return advance(runtime, run, endOf({ record: before }, LOST, now).event);
+  return advance(runtime, run, endOf({ record: before }, lossOf(before, now), now).event);
 }
 
 function advance(

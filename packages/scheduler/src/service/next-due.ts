@@ -34,7 +34,9 @@ export async function nextWorkAt(
   return at === undefined || at >= FOREVER ? undefined : Math.max(Math.ceil(at), store.now());
 }
 
-/** When a Job can next start, given each handler's report of a claim that began at `at` or later. */
+/**
+ * When a Job can next start, given each handler's report of a claim that began at `at` or later.
+ */
 export async function nextStartAt(
   store: Store,
   reports: ReadonlyMap<string, QueueReport | undefined>,

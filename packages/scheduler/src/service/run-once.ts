@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { runHandler } from "../handlers/execute.ts";
 import { resolveDependencies } from "../jobs/dependencies.ts";
+import { storeLateDefaults } from "../jobs/late-defaults.ts";
 import { passTime } from "../jobs/maintenance.ts";
 import { type AttemptEnding, endOf, sendEvents } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
@@ -38,7 +39,7 @@ export async function passOnce(
     startsAtOnce: true,
     leaseMs: LEASE_MS,
   });
-  for (const record of claimed) {
+  for (const record of await storeLateDefaults(runtime, claimed)) {
     const { spec } = readJob(record).job;
     if (checkStart({ record, spec }, LEASE_MS, store.now()) === "expire") {
       await sendEvents(runtime, [expiryOfClaim(record, store.now())]);

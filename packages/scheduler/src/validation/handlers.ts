@@ -5,6 +5,7 @@ import { isPlainMap, listOf, mapOf, problem } from "@mesh/input";
 import { createJob, type JobSpecError } from "@mesh/jobs";
 import { ownerOfHook } from "../model/failure-hook.ts";
 import type { JobHandlers, RegisterOptions, WorkDefinition } from "../model/handler.ts";
+import { storablePolicy } from "./durations.ts";
 import { anyValue, check, satisfying, TEMPLATE, workName } from "./input.ts";
 import { queueLimits, queueMembers } from "./queues.ts";
 
@@ -85,7 +86,8 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
   problems.push(...checkFlowLimits({ concurrency, rateLimit, ordered }, pointer));
   if (problems.length > before) return;
   try {
-    createJob({ ...defaults, name: "defaults" }, { jobId: "check", namespace: "check", now: 0 });
+    const spec = storablePolicy({ ...defaults, name: "defaults" });
+    createJob(spec, { jobId: "check", namespace: "check", now: 0 });
   } catch (error) {
     for (const found of (error as JobSpecError).diagnostics) {
       problems.push({ ...found, pointer: `${pointer}/defaults${found.pointer}` });

@@ -56,9 +56,9 @@ export function isolatedAttempt({ running, clock }: WorkerState): Running | unde
 }
 
 /**
- * Starts a Job that may freeze its worker, after storing its timeout. The caller has made the worker
- * exclusive, which ends here or, if the Job runs alone, when its result is stored. Returns false if
- * the Job must be released instead.
+ * Starts a Job that may freeze its worker, after storing its timeout. The caller has made the
+ * worker exclusive, which ends here or, if the Job runs alone, when its result is stored. Returns
+ * false if the Job must be released instead.
  */
 export async function startSuspect(worker: WorkerState, job: ClaimedJob): Promise<boolean> {
   const { runtime, clock, leaseMs } = worker;

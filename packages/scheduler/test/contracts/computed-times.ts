@@ -185,6 +185,13 @@ function deadlines(make: StoreAt): void {
     ttlSecondsAfterFailed: 1,
   };
 
+  it("is declared in whole seconds as a handler's default", async () => {
+    const { scheduler, store } = hostOf(make, undefined, { defaults: policy });
+    await scheduler.runDue();
+    const [declared] = (await store.flow?.handlers()) ?? [];
+    expect(JSON.parse(declared?.defaults ?? "{}")).toEqual(stored);
+  });
+
   it("is stored in whole seconds, which every release reads", async () => {
     const { scheduler, store, drain } = hostOf(make);
     const job = { work: "a", ...policy } as const;

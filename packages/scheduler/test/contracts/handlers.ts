@@ -12,7 +12,8 @@ import {
   type Store,
 } from "../../src/index.ts";
 import { passTime } from "../../src/jobs/maintenance.ts";
-import { endOf, LOST, sendEvents } from "../../src/jobs/transitions.ts";
+import { endOf, sendEvents } from "../../src/jobs/transitions.ts";
+import { LOST } from "../../src/model/losses.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import { gate, started } from "../support/started.ts";
 import { eventually, waitUntil } from "../support/time.ts";

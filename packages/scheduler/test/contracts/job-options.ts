@@ -357,7 +357,7 @@ function hooks(make: MakeStore): void {
     await store.claimJobs({ works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
     await pass(120);
     await pass(120);
-    expect(calls.map(({ error }) => error.message)).toEqual(["the node was lost"]);
+    expect(calls.map(({ error }) => error.message)).toEqual(["the worker was lost"]);
   });
 
   it("runs when a decision of its schedule finds the run lost", async () => {
