@@ -21,18 +21,26 @@ interface Cluster {
   readonly folder: string;
   readonly port: number;
   readonly user: string | undefined;
-  readonly isDurable: boolean;
+  readonly settings: readonly string[];
 }
 
 /**
  * Makes a cluster in a temporary folder and serves it on loopback. It refuses to run as root. Only
  * a durable one waits for the disk: tests need not, and measurements must.
  */
-export async function startPostgres({ isDurable = false } = {}): Promise<Postgres> {
+export async function startPostgres({
+  isDurable = false,
+  maxPreparedTransactions = 0,
+} = {}): Promise<Postgres> {
+  const settings = [
+    ...(isDurable ? [] : ["fsync=off", "full_page_writes=off"]),
+    "max_connections=200",
+    `max_prepared_transactions=${maxPreparedTransactions}`,
+  ];
   const programs = await findPrograms();
   const folder = await temporaryFolder("postgres");
   const user = await unprivilegedUser();
-  const cluster = { programs, folder, port: await freePort(), user, isDurable };
+  const cluster = { programs, folder, port: await freePort(), user, settings };
   let server: ServiceProcess;
   try {
     await initialize(cluster);
@@ -95,15 +103,7 @@ async function idOf(flag: "-u" | "-g", user: string): Promise<number> {
   return Number((await execute("id", [flag, user])).stdout);
 }
 
-async function serve({
-  programs,
-  folder,
-  port,
-  user,
-  isDurable,
-}: Cluster): Promise<ServiceProcess> {
-  const quick = isDurable ? [] : ["fsync=off", "full_page_writes=off"];
-  const settings = [...quick, "max_connections=200"];
+async function serve({ programs, folder, port, user, settings }: Cluster): Promise<ServiceProcess> {
   const server = await startService({
     command: join(programs, "postgres"),
     arguments: [

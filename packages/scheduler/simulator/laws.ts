@@ -90,10 +90,7 @@ function* lostJobs(journal: Journal): Iterable<string> {
         [stored.id, originalIdOf(stored.id)].includes(one.stored?.id ?? stored.id) &&
         mayBeDeleted(journal, one.job),
     );
-    const hasEnded =
-      events.some(({ type, jobId }) => jobId === stored.id && ENDS.test(type)) ||
-      // A cancellation in a transaction emits no event.
-      journal.calls.some(({ args, transaction }) => transaction && args[0] === stored.id);
+    const hasEnded = events.some(({ type, jobId }) => jobId === stored.id && ENDS.test(type));
     if (!mayExpire || (!hasEnded && faults.length === 0)) yield `${job.work} ${stored.id} is gone`;
   }
   for (const { namespace, id, status } of end.jobs.filter(({ work }) => !isHook(work))) {

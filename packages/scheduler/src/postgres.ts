@@ -4,7 +4,8 @@ import type { StoreWarning } from "./stores/notifications.ts";
 import { batchWrites } from "./stores/postgres/batch-writes.ts";
 import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
 import { pooledCalls } from "./stores/postgres/calls.ts";
-import { withConfirmedExpiry } from "./stores/postgres/clock.ts";
+import { withDatabaseClock } from "./stores/postgres/clock.ts";
+import { readStatuses } from "./stores/postgres/commit-watcher.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
 import { withAnyStepName } from "./stores/postgres/encoding.ts";
 import {
@@ -21,10 +22,10 @@ import { grantStatements, migrationStatement } from "./stores/postgres/migration
 import { lockTable } from "./stores/postgres/migrations/table-lock.ts";
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
-import { checkOpen } from "./stores/postgres/transaction.ts";
+import { type CallerRun, checkOpen, guardCall, within } from "./stores/postgres/transaction.ts";
 import { quoteName } from "./stores/sql/builder.ts";
 import { sqlStore } from "./stores/sql/store.ts";
-import type { Store } from "./stores/store.ts";
+import type { Store, TransactionTracker } from "./stores/store.ts";
 import { checkNames } from "./validation/input.ts";
 
 /**
@@ -53,34 +54,42 @@ export function postgresStore(
   adoptPool("pool", pool);
   adoptPool("listen", listen);
   const { database, calls, clock } = postgresDatabase(pool, schema, listen, mayMigrate);
-  const caller = callerEnqueue(database);
   const clocked = { ...database, now: now ?? database.now };
   const lockPrefix = `mesh:${schema}:`;
   const isClockReal = now === undefined;
-  const store = sqlStore(
-    { ...clocked, close: () => database.close().then(caller.close) },
-    {
-      deleteExpired: postgresExpiry(database, isClockReal),
-      exchange: postgresExchange(clocked, {
-        calls,
-        lockPrefix,
-        isClockReal,
-        watchClock: clock.watch,
-      }),
-      wakeGroups: postgresGroupWaker(database),
-      insertWithin: caller.insertWithin,
-      notifyAfter: caller.notifyAfter,
-      checkOpen: (transaction) => checkOpen(database.within(transaction)),
-      checkHoldsLocks: checkOpen,
-      tryLock: async (run, work) =>
-        (await run(LOCK_QUEUE, [lockPrefix + work]))[0]?.is_locked === true,
-      lock: (run, works) =>
-        run(AWAIT_QUEUES, [JSON.stringify(works.map((work) => lockPrefix + work))]),
-      ...batchWrites(database),
-    },
-  );
+  const store = sqlStore(clocked, {
+    deleteExpired: postgresExpiry(database, isClockReal),
+    exchange: postgresExchange(clocked, {
+      calls,
+      lockPrefix,
+      isClockReal,
+      watchClock: clock.watch,
+    }),
+    wakeGroups: postgresGroupWaker(database),
+    ...callerEnqueue(database),
+    checkOpen: (transaction) => checkOpen(database.within(transaction)),
+    checkHoldsLocks: checkOpen,
+    tryLock: async (run, work) =>
+      (await run(LOCK_QUEUE, [lockPrefix + work]))[0]?.is_locked === true,
+    lock: (run, works) =>
+      run(AWAIT_QUEUES, [JSON.stringify(works.map((work) => lockPrefix + work))]),
+    ...batchWrites(database),
+  });
   const jobData = store.jobData && withAnyStepName(store.jobData);
-  return { ...(isClockReal ? withConfirmedExpiry(store, clock) : store), jobData };
+  const transactions: TransactionTracker<CallerRun> = {
+    track: (transaction) => within(transaction),
+    statuses: (runs) =>
+      readStatuses(
+        database.run,
+        runs.map(({ call }) => call.xid),
+      ),
+  };
+  return {
+    ...(isClockReal ? withDatabaseClock(store, clock) : store),
+    jobData,
+    guardCall,
+    transactions,
+  };
 }
 
 /**

@@ -7,6 +7,7 @@ import { jobStatements } from "./stores/sql/job-statements.ts";
 import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import { sqliteInsertNew } from "./stores/sqlite/batch-writes.ts";
+import { commitMarks } from "./stores/sqlite/commit-marks.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
 import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
 import { sqliteExchange, sqliteGroupWaker } from "./stores/sqlite/exchange.ts";
@@ -66,7 +67,6 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
     sendWithin: database.sendWithin,
     freeIdsWithin,
-    notifyAfter: async (_, works) => database.notifyLater("jobs", works),
     async insertWithin(transaction, jobs, { kept } = {}) {
       if (kept !== undefined) freeIdsWithin(transaction, jobs, kept);
       const added = database.sendWithin(transaction, insert, [insertRows(jobs)]);
@@ -75,7 +75,7 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
       return added;
     },
   });
-  return { ...store, bindCall: database.bindCall };
+  return { ...store, bindCall: database.bindCall, transactions: commitMarks };
 }
 
 /**

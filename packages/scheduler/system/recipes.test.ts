@@ -10,7 +10,8 @@ import { freshDatabase } from "./fresh-database.ts";
 const { Transactions: shared = "", ...others } = recipesOf("docs/library/transactions.md");
 // stacks.test.ts runs the recipes of the libraries that the workspace does not install.
 const libraries = Object.entries(others).filter(
-  ([name, code]) => code.includes("placeOrder") && !/Prisma|postgres\.js|TypeORM/.test(name),
+  ([name, code]) =>
+    code.includes("placeOrder") && !/Prisma|postgres\.js|TypeORM|Sequelize/.test(name),
 );
 
 interface Recipe {

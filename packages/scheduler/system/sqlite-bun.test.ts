@@ -95,6 +95,26 @@ describe.runIf(BUN)("bun:sqlite", () => {
     expect(keys).toEqual([expect.stringMatching(/commit$/)]);
   });
 
+  it("does not commit the transaction of a wrapper that hides its state", async () => {
+    const file = newFile();
+    const body = `await scheduler.counts();
+      const own = new Database(file);
+      own.exec("begin immediate");
+      await enqueue("a", { prepare: (text) => own.prepare(text), exec: (text) => own.exec(text) });
+      own.exec("rollback");`;
+    await inBun(file, body);
+    expect(inOtherProcess(file)).toEqual([]);
+  });
+
+  it("refuses Drizzle's tx after an await, and a closed connection", async () => {
+    const body = `const { drizzle } = await import("drizzle-orm/bun-sqlite");
+      const own = new Database(file);
+      const late = await codeOf(drizzle(own).transaction(async (tx) => enqueue(await "a", tx)));
+      own.close();
+      return [late, await codeOf(enqueue("b", own))];`;
+    expect(await inBun(newFile(), body)).toEqual(["invalidTransaction", "invalidTransaction"]);
+  });
+
   it("keeps strings that begin with a byte order mark", async () => {
     const names = ["k", "\ufeffk", "\ufffek"];
     const file = newFile();

@@ -1,65 +1,33 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { join } from "node:path";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { Scheduler } from "../src/index.ts";
 import { recipesOf, typeErrors } from "../test/support/examples.ts";
 import { freshDatabase } from "./fresh-database.ts";
-import { type Consumer, installPacked } from "./packed.ts";
+import { installLibraries, type LibraryConsumer } from "./install-libraries.ts";
 import { libraries } from "./stacks/libraries.ts";
 
 const hasPostgres = process.env.MESH_TEST_POSTGRES_URL !== undefined;
 const NODE_24 = process.env.MESH_TEST_NODE_24;
-const DEPENDENCIES = [
-  "@photostructure/sqlite",
-  "@prisma/adapter-pg",
-  "@prisma/client",
-  "better-sqlite3",
-  "drizzle-orm",
-  "esbuild",
-  "jest",
-  "knex",
-  "kysely",
-  "pg",
-  "pg-8.11",
-  "postgres",
-  "prisma",
-  "typeorm",
-];
 const POLL = { timeout: 30_000 };
 const nightly = { name: "nightly", schedule: "0 2 1 1 *", jobTemplate: { work: "mail" } };
 const changed = { ...nightly, schedule: "0 3 1 1 *" };
 
-let consumer: Consumer;
+let consumer: LibraryConsumer;
 let load: NodeJS.Require;
 const at = (file: string) => join(consumer.folder, file);
 
 beforeAll(async () => {
   if (!hasPostgres) return;
-  consumer = await installPacked(DEPENDENCIES);
-  load = createRequire(at("package.json"));
-  for (const file of ["schema.prisma", "fake-timers.ts", "better-sqlite3.ts"]) {
+  consumer = await installLibraries(["@photostructure/sqlite", "better-sqlite3", "jest"]);
+  ({ load } = consumer);
+  for (const file of ["fake-timers.ts", "better-sqlite3.ts"]) {
     cpSync(new URL(`stacks/${file}`, import.meta.url), at(file));
   }
-  // Keeps Prisma offline: it would check for updates, and download an engine that is not used here.
-  const offline = { CHECKPOINT_DISABLE: "1", PRISMA_SCHEMA_ENGINE_BINARY: process.execPath };
-  await consumer.node(["node_modules/.bin/prisma", "generate", "--no-hints"], offline);
-  await compile("generated/client.ts", "generated/client.js");
 }, 600_000);
 afterAll(() => consumer?.remove());
-
-function compile(from: string, to: string): Promise<void> {
-  return load("esbuild").build({
-    entryPoints: [at(from)],
-    outfile: at(to),
-    format: to.endsWith(".cjs") ? "cjs" : "esm",
-    bundle: true,
-    platform: "node",
-    packages: "external",
-  });
-}
 
 function poolOn(connectionString: string): pg.Pool {
   const pool = new pg.Pool({ connectionString });
@@ -139,7 +107,7 @@ describe.runIf(hasPostgres).each(Object.entries(libraries))("a transaction of %s
   });
 });
 
-it.runIf(hasPostgres).each(["Prisma", "postgres.js", "TypeORM"])(
+it.runIf(hasPostgres).each(["Prisma 7", "postgres.js", "TypeORM", "Sequelize"])(
   "the recipe for %s compiles and runs",
   async (name) => {
     const recipes = recipesOf("docs/library/transactions.md");
@@ -147,7 +115,7 @@ it.runIf(hasPostgres).each(["Prisma", "postgres.js", "TypeORM"])(
     writeFileSync(at("scheduler.ts"), String(recipes.Transactions));
     writeFileSync(at("recipe.ts"), `${recipes[name]}\n${orders}`);
     expect(typeErrors([at("recipe.ts")])).toEqual([]);
-    await compile("recipe.ts", "recipe.js");
+    await consumer.compile("recipe.ts", "recipe.js");
     const url = await freshDatabase();
     const pool = poolOn(url);
     await pool.query(
@@ -160,7 +128,7 @@ it.runIf(hasPostgres).each(["Prisma", "postgres.js", "TypeORM"])(
 
 // Only the versions of better-sqlite3 that need Node.js 22 contain their binaries.
 it.runIf(hasPostgres && NODE_24)("better-sqlite3 commits and rolls back Jobs", async () => {
-  await compile("better-sqlite3.ts", "better-sqlite3.js");
+  await consumer.compile("better-sqlite3.ts", "better-sqlite3.js");
   const options = { cwd: consumer.folder, encoding: "utf8", timeout: 100_000 } as const;
   expect(JSON.parse(execFileSync(String(NODE_24), ["better-sqlite3.js"], options))).toEqual({
     ids: ["better", "drizzle", "knex", "kysely"].flatMap((library) =>
@@ -171,7 +139,7 @@ it.runIf(hasPostgres && NODE_24)("better-sqlite3 commits and rolls back Jobs", a
 });
 
 it.runIf(hasPostgres)("a Jest suite with fake timers passes on every store", async () => {
-  await compile("fake-timers.ts", "fake-timers.test.cjs");
+  await consumer.compile("fake-timers.ts", "fake-timers.test.cjs");
   const config = {
     transform: {},
     testTimeout: 20_000,

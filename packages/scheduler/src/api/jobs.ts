@@ -13,7 +13,7 @@ import {
   promoteMatching,
   retryMatching,
 } from "../manage/bulk.ts";
-import { writeWithin } from "../manage/in-transaction.ts";
+import { type Canceller, createCanceller, writeWithin } from "../manage/in-transaction.ts";
 import { retryJobs } from "../manage/retry.ts";
 import { deletion, rewriteJobs } from "../manage/rewrite.ts";
 import { rangeError, unknownJob } from "../model/errors.ts";
@@ -22,7 +22,7 @@ import type { Handler, InputSchema, JobHandlers, Snoozed } from "../model/handle
 import { readJob } from "../model/job-state.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import type { Stored } from "../model/values.ts";
-import { advanceJob, promotion } from "../model/writes.ts";
+import { promotion } from "../model/writes.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { checkPart } from "../stores/optional.ts";
@@ -108,6 +108,7 @@ export function jobCalls<W extends JobHandlers>(
   ready: (transaction?: unknown) => Promise<Runtime>,
   worker: () => Worker | undefined,
   readyNow?: (transaction: unknown) => Runtime | undefined,
+  canceller: Canceller = createCanceller(),
 ): JobCalls<W> & BatchCalls<W> {
   let insertShared: ((record: JobRecord) => Promise<Enqueued | Promise<Enqueued>>) | undefined;
   return {
@@ -161,17 +162,14 @@ export function jobCalls<W extends JobHandlers>(
       const { namespace } = jobKey("cancel", id, options);
       const transaction = options?.transaction;
       const runtime = await ready(transaction);
-      const { store, retention } = runtime;
-      const request = () => ({ type: "cancelRequested", at: store.now() }) as const;
       if (transaction !== undefined) {
-        const writeOf = (job: JobRecord) =>
-          advanceJob(job, readJob(job), request(), retention).write;
-        return writeWithin(store, { key: { namespace, id }, transaction }, writeOf);
+        return canceller.cancel(runtime, { key: { namespace, id }, transaction });
       }
+      const { store } = runtime;
       const [record] = await loadUnreserved(store, [{ namespace, id }]);
       if (record === undefined) throw unknownJob({ namespace, id });
       const [sent] = await sendEvents(runtime, [
-        { record, state: readJob(record), event: request() },
+        { record, state: readJob(record), event: { type: "cancelRequested", at: store.now() } },
       ]);
       worker()?.renewSoon();
       return sent !== undefined && !sent.wasIgnored;

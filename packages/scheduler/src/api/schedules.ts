@@ -17,6 +17,7 @@ import {
   suspendAll,
 } from "../schedules/edit.ts";
 import { backfill, rerunJob, trigger, withoutRun } from "../schedules/manual-runs.ts";
+import { ignoreEnded } from "../stores/database.ts";
 import type { RunFilter, Trouble } from "../stores/listing.ts";
 import { checkLimit, checkOnly, namespaceOf } from "../validation/input.ts";
 import { checkOrder, instantOf, optionalInstantOf, type When } from "../validation/instants.ts";
@@ -133,7 +134,7 @@ export function scheduleCalls(
       const edited = await applySchedule(runtime, cronJob, namespaceOf(options), mode);
       const applied = appliedOf(edited as Edited);
       const { work } = cronJob.jobTemplate;
-      await runtime.definitions?.refresh([work], transaction);
+      await runtime.definitions?.refresh([work], transaction)?.catch(ignoreEnded);
       const unknown = unknownHandler(work, runtime.definitions?.names() ?? []);
       return { ...applied, warnings: [...applied.warnings, ...unknown] };
     },

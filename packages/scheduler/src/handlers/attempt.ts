@@ -40,15 +40,18 @@ export async function completeWithin(
     "complete received invalid options",
   );
   const { store, retention } = runtime;
-  const state = readJob(record);
-  const success = { type: "taskReported", status: "stopped", exitCode: 0 } as const;
-  const event = { ...success, taskId: currentTask(state).id, at: store.now() };
   const result = options.result === undefined ? undefined : encodeOutcome(options.result);
-  const write = withResult(advanceJob(record, state, event, retention).write, result);
-  if (write?.next?.status === "succeeded") {
-    const { transaction } = options;
-    const save = (own: unknown): Promise<boolean> => partsOf(store).jobData.saveWithin(own, write);
-    if (await (store.bindCall?.(transaction, save) ?? save(transaction))) return write;
-  }
-  throw leaseLost(`${record.id} was not completed`);
+  const complete = async (transaction: unknown): Promise<JobWrite> => {
+    if (store.remoteClock?.isStale()) await store.remoteClock.refresh(transaction);
+    const state = readJob(record);
+    const success = { type: "taskReported", status: "stopped", exitCode: 0 } as const;
+    const event = { ...success, taskId: currentTask(state).id, at: store.now() };
+    const write = withResult(advanceJob(record, state, event, retention).write, result);
+    if (write?.next?.status === "succeeded") {
+      if (await partsOf(store).jobData.saveWithin(transaction, write)) return write;
+    }
+    throw leaseLost(`${record.id} was not completed`);
+  };
+  const bind = store.bindCall ?? store.guardCall;
+  return bind === undefined ? complete(options.transaction) : bind(options.transaction, complete);
 }

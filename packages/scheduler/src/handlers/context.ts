@@ -7,7 +7,7 @@ import { decodeInput } from "../model/input.ts";
 import { factsOf, readJob, type WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE, type JobRecord, type JobWrite } from "../model/records.ts";
 import { checkPart } from "../stores/optional.ts";
-import { duration, startAtOf } from "../validation/durations.ts";
+import { duration, durationMs } from "../validation/durations.ts";
 import { check } from "../validation/input.ts";
 import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt.ts";
 import { reporterOf } from "./progress.ts";
@@ -152,6 +152,8 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
   checkPart(handle.runtime.store, "jobData");
   const reporter = reporterOf(handle, attemptNumber);
   let snoozeUntil: Instant | undefined;
+  /** Set if `snooze` was called while the clock was stale. */
+  let repeatSnooze: (() => void) | undefined;
   let completing: Promise<JobWrite | undefined> | undefined;
   const steps = stepsOf(handle, {
     isCompleting: () => completing !== undefined,
@@ -165,8 +167,13 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
     log: reporter.log,
     snooze(options) {
       check(options, snoozeShape, "snooze received invalid options");
-      const now = handle.runtime.store.now();
-      snoozeUntil = startAtOf({ delaySeconds: options.seconds }, now) ?? now;
+      const { store } = handle.runtime;
+      const delayMs = durationMs(options.seconds);
+      const snooze = (): void => {
+        snoozeUntil = store.now() + delayMs;
+      };
+      snooze();
+      repeatSnooze = store.remoteClock?.isStale() ? snooze : undefined;
       return SNOOZE as Snoozed;
     },
     async complete(options) {
@@ -176,6 +183,7 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
       return options.result as never;
     },
     async finish(ending, failureOf) {
+      repeatSnooze?.();
       // A middleware or the handler may have wrapped the error that a snoozed step threw.
       const hasFailed =
         ending.status !== "stopped" && ending.error !== SNOOZE && !steps.hasSnoozed();

@@ -34,8 +34,14 @@ export function runHandler(
       return Promise.reject(error);
     }
   });
-  const end = (ending: AttemptEnding): unknown =>
+  const finish = (ending: AttemptEnding): unknown =>
     source.tools === undefined ? onEnd(ending) : source.tools.finish(ending, failureOf).then(onEnd);
+  const { remoteClock } = source.runtime.store;
+  // A backoff, a snooze and a TTL count from this moment.
+  const end = (ending: AttemptEnding): unknown =>
+    remoteClock?.isStale()
+      ? Promise.allSettled([remoteClock.refresh()]).then(() => finish(ending))
+      : finish(ending);
   void result.then(
     (value) => end(isOfDefinition ? successOf(value) : SUCCESS),
     (error: unknown) => end(failureOf(error)),

@@ -86,8 +86,8 @@ export function stepsOf(handle: AttemptHandle, host: StepHost): Steps {
 }
 
 /** Builds keys and delays from plain steps. A delay stores its due time as a step of its own. */
-function withOptions(runStep: PlainStep, { runtime }: AttemptHandle, host: StepHost): Step {
-  const { now } = runtime.store;
+function withOptions(runStep: PlainStep, handle: AttemptHandle, host: StepHost): Step {
+  const { now, remoteClock } = handle.runtime.store;
   const shared = new Map<string, Promise<unknown>>();
   const runShared = (name: string, run: Body): Promise<unknown> => {
     const earlier = shared.get(name);
@@ -102,6 +102,7 @@ function withOptions(runStep: PlainStep, { runtime }: AttemptHandle, host: StepH
     const { key } = options;
     const stored = key === undefined ? name : storedName("key", name, key);
     const body: Body = async (isStored) => {
+      if (remoteClock?.isStale()) await duringOutage(handle, () => remoteClock.refresh());
       const dueName = storedName("due", stored);
       // A stored due time holds, whatever the handler has computed this time.
       const wantedAt = isStored(dueName) ? undefined : requestedStart(name, options, now());

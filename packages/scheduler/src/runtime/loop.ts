@@ -23,7 +23,7 @@ export function startLoop(
   pass: () => Promise<Instant | undefined>,
   clock: Clock = systemClock,
 ): Loop {
-  const { now } = runtime.store;
+  const { now, remoteClock } = runtime.store;
   let isWanted = false;
   let isStopped = false;
   let running: Promise<void> | undefined;
@@ -31,6 +31,7 @@ export function startLoop(
 
   const once = async (): Promise<Instant | undefined> => {
     try {
+      if (remoteClock?.isStale()) await remoteClock.refresh();
       const next = await pass();
       noteSuccess(runtime, pass);
       return next;

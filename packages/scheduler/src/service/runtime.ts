@@ -19,7 +19,9 @@ export function runtimeOf(
   definitions?: Definitions,
 ): Runtime {
   const { store, onEvent, keepDays = {}, zones, work = {} } = options;
-  const { jobs = 7, succeeded = jobs, failed = jobs, ledger = 90, evidence = 30 } = keepDays;
+  const { jobs = 7, succeeded = jobs, failed = jobs, evidence = 30 } = keepDays;
+  // Evidence is found through its ledger row.
+  const { ledger = Math.max(90, evidence) } = keepDays;
   const handlers = definitions?.handlers ?? new Set(Object.keys(work));
   const setsRetention = (keepDays.jobs ?? keepDays.succeeded ?? keepDays.failed) !== undefined;
   const watchers = new Set<(event: SchedulerEvent) => void>();
@@ -65,7 +67,7 @@ export function withRecorder(runtime: Runtime): Runtime {
 }
 
 const PROBLEMS =
-  /^(job\.(failed|problem|notStopping)|schedule\.problem|work\.unknown|worker\.|store\.)/;
+  /^(job\.(failed|problem|notStopping|suspected)|schedule\.problem|work\.unknown|worker\.|store\.)/;
 
 /** Without `onEvent`, problems become process warnings. */
 function warn({ type, message }: SchedulerEvent): void {
@@ -77,7 +79,7 @@ const SLOW_OPENING_MS = 1_000;
 /** Opens the store on first use, and again after `close`. */
 export function storeOpener(runtime: Runtime): {
   open(transaction?: unknown): Promise<Runtime>;
-  /** For a call that the store has bound to its transaction, which has made the tables. */
+  /** For a call with a transaction, if it has nothing to wait for. */
   openNow(transaction: unknown): Runtime | undefined;
   /** Tells a store that is slow to open, as in a migration, that nobody waits for it any more. */
   abandonOpening(): Promise<void>;
@@ -86,12 +88,16 @@ export function storeOpener(runtime: Runtime): {
   const { store } = runtime;
   let observed: Promise<Runtime> | undefined;
   let current = runtime;
+  let isObserved = false;
   let opened: Promise<void> | undefined;
+  /** The last opening that succeeded. */
+  let finished: Promise<void> | undefined;
   let endWarnings: (() => void) | undefined;
   /** The tables are made at the first use. A failure is tried again at the next. */
   const begin = (): Promise<Runtime> => {
     observed ??= withTelemetry(runtime).then((loaded) => {
       current = loaded;
+      isObserved = true;
       return loaded;
     });
     if (opened !== undefined) return observed;
@@ -100,9 +106,14 @@ export function storeOpener(runtime: Runtime): {
       void observed?.then(({ emit }) => emit(event));
     });
     const opening = inNeutralContext(() => store.open());
-    opening.catch(() => {
-      if (opened === opening) opened = undefined;
-    });
+    opening.then(
+      () => {
+        finished = opening;
+      },
+      () => {
+        if (opened === opening) opened = undefined;
+      },
+    );
     opened = opening;
     return observed;
   };
@@ -110,10 +121,14 @@ export function storeOpener(runtime: Runtime): {
   const open = async (transaction?: unknown): Promise<Runtime> => {
     const ready = begin();
     await (transaction === undefined ? opened : store.openWithin(transaction));
+    if (store.remoteClock?.isStale()) await store.remoteClock.refresh(transaction);
     return ready;
   };
   const openNow = (transaction: unknown): Runtime | undefined => {
-    if (transaction === undefined || store.bindCall === undefined) return undefined;
+    if (transaction === undefined || store.remoteClock?.isStale()) return undefined;
+    const isOpen = opened !== undefined && opened === finished && isObserved;
+    // `bindCall` has made the tables.
+    if (store.bindCall === undefined && !(isOpen && store.guardCall)) return undefined;
     void begin();
     return current;
   };
@@ -143,7 +158,7 @@ export function storeOpener(runtime: Runtime): {
 
 /** The same method, bound to the transaction that is open when it is called. */
 export function boundToTransaction<Method extends (subject: never, options?: never) => unknown>(
-  { bindCall }: Store,
+  { guardCall, bindCall = guardCall }: Store,
   method: Method,
 ): Method {
   if (bindCall === undefined) return method;

@@ -14,6 +14,7 @@ import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
 import { type SyncCalls, syncCalls } from "../api/sync.ts";
 import { jobWaiter, type WaitCalls } from "../api/wait-for.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
+import { createCanceller } from "../manage/in-transaction.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { systemClock } from "../runtime/clock.ts";
@@ -95,7 +96,8 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
   const works = (): readonly string[] => [...handlers.keys()];
   const onCancelled = (): void => running?.worker.renewSoon();
   const schedules = scheduleCalls(open, works);
-  const jobs = jobCalls<W>(open, () => running?.worker, openNow);
+  const canceller = createCanceller();
+  const jobs = jobCalls<W>(open, () => running?.worker, openNow, canceller);
   const manage = manageCalls(open, onCancelled);
   const calls = {
     waitFor: waiter.waitFor,
@@ -131,7 +133,7 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
         // A `stop` may time out while this call waits for the store.
         const isWanted = (): boolean => stops === before && running === undefined;
         if (!isWanted()) return;
-        const worker = workerOptions(ready, handlers, { concurrency, prefetch, ...options });
+        const worker = workerOptions(ready, handlers, { ...options, concurrency, prefetch });
         const leave = await enlist(ready, worker);
         try {
           if (isWanted()) running = inNeutralContext(() => startBackground(ready, worker));
@@ -145,7 +147,7 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
       checkRunDue(settings);
       const { concurrency = 10, maxSeconds } = settings;
       const ready = await open();
-      const own = workerOptions(ready, handlers, { concurrency, ...options });
+      const own = workerOptions(ready, handlers, { ...options, concurrency });
       await enlist(ready, own);
       const worker = inNeutralContext(() => startEnlisted(ready, own));
       temporary.add(worker);
@@ -177,6 +179,7 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
           stops += 1;
           handler.close();
           await Promise.all([stopping, running?.stop(drainMs)]);
+          await withinGrace(canceller.close(), options.graceSeconds);
           running = undefined;
           const usedMs = Math.max(0, systemClock.elapsed() - drainEndsAt);
           // Before the store closes, because a listener may use the scheduler.

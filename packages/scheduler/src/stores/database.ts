@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import { isCallError, typeError } from "../model/errors.ts";
 import type { News, NewsListener, StoreWarning } from "./notifications.ts";
 
 /** Sends one statement; within a transaction, or by itself. */
@@ -73,3 +74,16 @@ export interface Dialect {
 }
 
 export type Row = Readonly<Record<string, unknown>>;
+
+/** The error of a statement whose caller has committed or rolled back in the meantime. */
+export function transactionEnded(cause?: unknown): Error {
+  const message =
+    "transaction has ended before the call finished, and nothing was written outside it\n" +
+    "help: await the call before you commit, roll back or release the connection";
+  return Object.assign(typeError("invalidTransaction", message), cause ? { cause } : {});
+}
+
+/** Catches that error after a call's write, which then shares the outcome of the transaction. */
+export function ignoreEnded(error: unknown): undefined {
+  if (!isCallError(error) || error.code !== "invalidTransaction") throw error;
+}

@@ -32,6 +32,22 @@ import type {
 import type { MonitorStore } from "./monitor.ts";
 import type { NewsListener, StoreWarning } from "./notifications.ts";
 
+export type TransactionStatus = "open" | "committed" | "rolledBack" | "unknown";
+
+/** Finds out how the transactions of callers have ended. */
+export interface TransactionTracker<Handle = unknown> {
+  /** Called inside the transaction, before a write. */
+  track(transaction: unknown): Handle;
+  statuses(handles: readonly Handle[]): Promise<readonly TransactionStatus[]>;
+}
+
+export interface RemoteClock {
+  /** Whether `now` may be behind, because this process was suspended. */
+  isStale(): boolean;
+  /** Reads the clock again if it is stale, on the caller's connection if there is one. */
+  refresh(transaction?: unknown): Promise<void>;
+}
+
 /**
  * Durable state. Calls about Jobs take many at once, and need a constant number of statements. A
  * call that rejects has changed nothing, or everything if the connection broke after the commit.
@@ -61,6 +77,14 @@ export interface Store {
    * at once, with the tables ready and a `transaction` that refuses writes after the current one.
    */
   bindCall?<T>(transaction: unknown, call: (transaction: unknown) => Promise<T>): Promise<T>;
+  /** The same for an asynchronous connection. `call` has to wait for `openWithin` itself. */
+  guardCall?<T>(transaction: unknown, call: (transaction: unknown) => Promise<T>): Promise<T>;
+  /** Needed for the event of a cancellation in a caller's transaction. */
+  readonly transactions?: TransactionTracker | undefined;
+  /** Whether writes take effect at once, even if a call is given a transaction. */
+  readonly ignoresTransactions?: boolean | undefined;
+  /** Present if `now` extrapolates the clock of another machine. */
+  readonly remoteClock?: RemoteClock | undefined;
   close(): Promise<void>;
   /** The clock that decides: that of the database, where it has one. */
   now(): Instant;

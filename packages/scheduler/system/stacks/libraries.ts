@@ -9,6 +9,59 @@ export interface Library {
 /** `load` resolves packages in the consumer project. */
 type Connect = (load: NodeJS.Require, url: string) => Promise<Library>;
 
+const pg =
+  (name: string, options = {}): Connect =>
+  async (load, connectionString) => {
+    const pool = new (load(name).Pool)({ connectionString, ...options });
+    return {
+      roots: [pool],
+      async transact(work) {
+        const client = await pool.connect();
+        try {
+          await client.query("begin");
+          const result = await work(client);
+          await client.query("commit");
+          return result;
+        } catch (error) {
+          await client.query("rollback");
+          throw error;
+        } finally {
+          client.release();
+        }
+      },
+      close: () => pool.end(),
+    };
+  };
+
+const prisma8: Connect = async (load, url) => {
+  const { defineContract, postgres15, postgresDriver } = load(
+    "@prisma/orm-postgres/contract-builder",
+  );
+  const requiredCapabilities = [...postgres15, ...postgresDriver];
+  const contract = defineContract({ requiredCapabilities }, () => ({ models: {} }));
+  const db = load("@prisma/orm-postgres/runtime").default({ contract, url });
+  return { roots: [db], transact: (work) => db.transaction(work), close: () => db.close() };
+};
+
+const mikroOrm: Connect = async (load, clientUrl) => {
+  const { MikroORM } = load("@mikro-orm/postgresql");
+  const orm = await MikroORM.init({
+    clientUrl,
+    entities: [],
+    discovery: { warnWhenNoEntities: false },
+  });
+  return {
+    roots: [orm, orm.em, orm.em.fork()],
+    transact: (work) => orm.em.transactional(work),
+    close: () => orm.close(),
+  };
+};
+
+const sequelize: Connect = async (load, url) => {
+  const db = new (load("sequelize").Sequelize)(url, { logging: false });
+  return { roots: [db], transact: (work) => db.transaction(work), close: () => db.close() };
+};
+
 const prisma: Connect = async (load, connectionString) => {
   const { PrismaPg } = load("@prisma/adapter-pg");
   const { PrismaClient } = load("./generated/client.js");
@@ -84,8 +137,12 @@ const adapted =
   };
 
 export const libraries: Readonly<Record<string, Connect>> = {
-  Prisma: prisma,
-  "Prisma in a wrapper": adapted(prisma, (tx) => ({
+  pg: pg("pg"),
+  "pg in pipeline mode": pg("pg", { pipeline: true }),
+  "pg 8.11": pg("pg-8.11"),
+  "Prisma 8": prisma8,
+  "Prisma 7": prisma,
+  "Prisma 7 in a wrapper": adapted(prisma, (tx) => ({
     query: (text: string, values: unknown[]) => tx.$queryRawUnsafe(text, ...values),
   })),
   "postgres.js": postgresJs(),
@@ -97,6 +154,8 @@ export const libraries: Readonly<Record<string, Connect>> = {
   "Drizzle on postgres.js": drizzle("postgres-js"),
   "Kysely with plugins": kysely,
   Knex: knex,
+  MikroORM: mikroOrm,
+  Sequelize: sequelize,
   TypeORM: typeOrm,
   "TypeORM's QueryRunner": adapted(typeOrm, (tx) => tx.queryRunner),
 };

@@ -53,6 +53,47 @@ export function cancelInTransactionContract(name: string, connect: Connect): voi
       await eventually(() => aborts).toEqual(["cancelled"]);
     });
 
+    it("emits one event for each committed cancellation, at the latest when it stops", async () => {
+      const { scheduler, transaction, send, cancel, events, eventOf } = await setUp();
+      const ids = ["committed", "undone", "repeated", "plain", "nested", "deleted"];
+      await scheduler.enqueueMany(ids.map((id) => ({ work: "other", id })));
+      await cancel("committed", "commit");
+      expect(await eventOf("job.cancelled")).toMatchObject({ jobId: "committed", work: "other" });
+      for (const id of ["undone", "repeated", "plain"]) await cancel(id, "rollback");
+      await scheduler.cancel("plain");
+      await cancel("repeated", "commit");
+      await send("begin");
+      await scheduler.enqueue({ work: "other", id: "unborn" }, { transaction });
+      await scheduler.cancel("unborn", { transaction });
+      await send("rollback; begin; savepoint nested");
+      await scheduler.cancel("nested", { transaction });
+      await send("rollback to nested");
+      await scheduler.cancel("deleted", { transaction });
+      await scheduler.delete("deleted", { transaction });
+      await send("commit");
+      await scheduler.stop();
+      const cancelled = events.flatMap((event) =>
+        event.type === "job.cancelled" ? event.jobId : [],
+      );
+      expect(cancelled.sort()).toEqual(["committed", "deleted", "plain", "repeated"]);
+    });
+
+    it("lets a dependent wait for the Job that stands for a request of its list", async () => {
+      const { scheduler, store, transaction, send } = await setUp();
+      await scheduler.enqueue({ work: "other", id: "first", unique: "key" });
+      await send("begin");
+      await scheduler.enqueueMany(
+        [
+          { work: "other", id: "second", unique: "key" },
+          { work: "other", id: "last", after: ["second"] },
+        ],
+        { transaction },
+      );
+      await send("commit");
+      const edges = await store.jobData?.dependencies([{ namespace: "default", id: "last" }]);
+      expect(edges).toMatchObject([{ afterId: "first", status: "pending" }]);
+    });
+
     it("has a counterpart in delete", async () => {
       const { scheduler, transaction, send } = await setUp();
       await scheduler.enqueue({ work: "other", id: "a" });

@@ -46,6 +46,7 @@ export function memoryStore(now: () => Instant): Store {
     now,
     writers: 1,
     storesFollowUps: true,
+    ignoresTransactions: true,
     onNews: listen,
     ...ofJobs,
     jobData: memoryJobData(tables, ofJobs.saveJobs),

@@ -1,11 +1,15 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
+import { inNeutralContext } from "../../model/neutral-context.ts";
 import { leaseEndOf } from "../../model/phase.ts";
 import type { Run } from "../database.ts";
 import type { Store } from "../store.ts";
 import type { Calls } from "./calls.ts";
+import { within } from "./transaction.ts";
 
 const READ_MS = 10_000;
+/** How often an idle process checks, without a query, whether it was suspended. */
+const CHECK_MS = 1_000;
 /** A reading that took longer only bounds the time. */
 const LATE_MS = 100;
 const TRIES = 5;
@@ -14,14 +18,26 @@ const STEP_MS = 500;
 /** By then every process has read the clock again, and has renewed its leases. */
 const SETTLE_MS = 60_000;
 
+/** How far the wall clock is ahead of the monotonic one, which stands still in a suspension. */
+const wallLead = (): number => Date.now() - performance.now();
+
+interface ClockUser {
+  /** Whether a scheduler of this process is started. */
+  isWorker(): boolean;
+  /** Called when the time has jumped. */
+  onStep(): void;
+}
+
 export type DatabaseClock = ReturnType<typeof databaseClock>;
 
 /**
  * The database's clock, read now and then and carried on by the time that passes here, so that a
- * wrong or changed clock of this process decides nothing. `onStep` is called when it was set.
+ * wrong or changed clock of this process decides nothing.
  */
-export function databaseClock(calls: Calls, onStep: () => void = () => undefined) {
-  let offset = Date.now() - performance.now();
+export function databaseClock(calls: Calls, { isWorker, onStep }: ClockUser) {
+  let offset = wallLead();
+  let leadAtReading = offset;
+  let refreshing: Promise<void> | undefined;
   let isKnown = false;
   let isStarted = false;
   /** The offset that other processes may still have after a step. */
@@ -32,6 +48,8 @@ export function databaseClock(calls: Calls, onStep: () => void = () => undefined
     const before = offset;
     offset = next;
     if (!isStarted || Math.abs(next - before) <= STEP_MS) return;
+    // A resumed function or script is like a new process. Workers may have slept together.
+    if (isStale() && !isWorker()) return;
     previous = { offset: before, until: performance.now() + SETTLE_MS };
     onStep();
   };
@@ -39,17 +57,33 @@ export function databaseClock(calls: Calls, onStep: () => void = () => undefined
   const nearest = (at: number, sentAt: number): number =>
     Math.min(Math.max(offset, at - performance.now()), at - sentAt);
   const read = async (run: Run): Promise<void> => {
-    const sentAt = performance.now();
+    const [sentAt, lead] = [performance.now(), wallLead()];
     const rows = await run("select extract(epoch from clock_timestamp())::float8 as at", []);
     const took = performance.now() - sentAt;
     const at = Number((rows[0] as { at: unknown }).at) * 1000;
     correct(took > LATE_MS && isKnown ? nearest(at, sentAt) : at - sentAt - took / 2);
     isKnown ||= took <= LATE_MS;
+    leadAtReading = lead;
   };
   // The client is checked out first, so that a wait for the pool does not skew the reading.
   const readAgain = () => calls.withSession(({ run }) => read(run));
+  // A wall clock that was set forward looks the same, so only the database can tell the time.
+  const isStale = (): boolean => isStarted && wallLead() - leadAtReading > LATE_MS;
+  const readShared = (): Promise<void> => {
+    refreshing ??= inNeutralContext(readAgain).finally(() => {
+      refreshing = undefined;
+    });
+    return refreshing;
+  };
   return {
     now,
+    isStale,
+    async refresh(transaction?: unknown): Promise<void> {
+      // The process may also have been suspended during a reading.
+      for (let tries = 0; isStale() && tries < TRIES; tries += 1) {
+        await (transaction === undefined ? readShared() : read(within(transaction)));
+      }
+    },
     /** The same, or the time before a recent step forward, which others may not have noticed. */
     earliest: (): Instant =>
       performance.now() < previous.until
@@ -69,7 +103,11 @@ export function databaseClock(calls: Calls, onStep: () => void = () => undefined
       for (let tries = 0; !isKnown && tries < TRIES; tries += 1) await readAgain();
       isKnown = true;
       isStarted = true;
-      reading = setInterval(() => void readAgain().catch(() => {}), READ_MS);
+      let checks = 0;
+      reading = setInterval(() => {
+        checks += 1;
+        if (isStale() || checks % (READ_MS / CHECK_MS) === 0) readShared().catch(() => {});
+      }, CHECK_MS);
       reading.unref();
     },
     stop() {
@@ -84,7 +122,7 @@ export function databaseClock(calls: Calls, onStep: () => void = () => undefined
  * Reads the clock again before a lease or a deadline is taken for expired. Another process may have
  * set it after a step of the clock that this one has not noticed.
  */
-export function withConfirmedExpiry(store: Store, clock: DatabaseClock): Store {
+export function withDatabaseClock(store: Store, clock: DatabaseClock): Store {
   const confirmed = async <T>(reading: Promise<readonly T[]>): Promise<readonly T[]> => {
     const found = await reading;
     if (found.length > 0) await clock.readAgain();
@@ -92,6 +130,7 @@ export function withConfirmedExpiry(store: Store, clock: DatabaseClock): Store {
   };
   return {
     ...store,
+    remoteClock: { isStale: clock.isStale, refresh: clock.refresh },
     lapsedJobs: async (...query) =>
       (await confirmed(store.lapsedJobs(...query))).filter(
         (job) => (leaseEndOf(job) ?? job.reservedUntil ?? -Infinity) <= clock.earliest(),

@@ -1,21 +1,24 @@
 import { performance } from "node:perf_hooks";
-import type { Database, Run, Statement } from "../database.ts";
-import { emitter, type StoreWarning } from "../notifications.ts";
+import { type Database, ignoreEnded, type Run, type Statement } from "../database.ts";
+import { emitter, type StoreWarning, type Topic } from "../notifications.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
 import { type Calls, lockRetryMs, pooledCalls } from "./calls.ts";
 import { type DatabaseClock, databaseClock } from "./clock.ts";
+import { commitWatcher } from "./commit-watcher.ts";
 import { postgresDialect } from "./dialect.ts";
 import { inAscii } from "./encoding.ts";
 import { LOCK_TIMEOUT, lockError, noResponse, sqlStateOf } from "./errors.ts";
-import { checkHealth } from "./health.ts";
+import { checkHealth, type ServerSettings } from "./health.ts";
 import { type Listener, listenerOf } from "./listener.ts";
 import { checkMigrated, migrateWithin, migrateWithRetries, runMigration } from "./migrate.ts";
 import { quoteIfReserved } from "./names.ts";
 import { notifications } from "./notifications.ts";
 import { type PostgresPool, timeoutsOf } from "./pool.ts";
 import { statistics } from "./statistics.ts";
-import { within } from "./transaction.ts";
+import { type CallerRun, isCallerRun, MAIN_QUERY, within } from "./transaction.ts";
 import { limiter } from "./waiting.ts";
+
+const QUIET_MS = 250;
 
 /** The tables of `schema`. Notifications and heartbeats use one client of `listen`. */
 export function postgresDatabase(
@@ -29,13 +32,37 @@ export function postgresDatabase(
   const calls = pooledCalls(pool, schema, listenerOf(listen).suspect);
   const { run } = calls;
   const notifier = notifications({ pool, listen, schema, run, warn });
-  // The pass over schedules also wakes the Jobs that a clock that was ahead has postponed.
-  const clock = databaseClock(calls, () => void notifier.notify("schedules", undefined));
+  const clock = databaseClock(calls, {
+    isWorker: notifier.hasListeners,
+    // Timers are now wrong. The pass over schedules also wakes the Jobs that a step back postponed.
+    onStep() {
+      for (const topic of ["schedules", "jobs"] as const) void notifier.notify(topic, undefined);
+    },
+  });
   const prefix = quoteIfReserved(schema);
   const planner = statistics(run, prefix);
   /** Counts closes, and departures of the last scheduler: both end a migration's retries. */
   let cancellations = 0;
-  let isUtf8 = true;
+  let settings: ServerSettings = { isUtf8: true, allowsPrepared: false };
+  const watcher = commitWatcher(run, notifier.notify);
+  let enqueuedAt = -Infinity;
+  /**
+   * Commits that contain a NOTIFY pass one server-wide lock in turn, and cannot be prepared. So
+   * only the first enqueue after a quiet period sends one, which lets a script enqueue and exit.
+   */
+  const notifyForCaller = async (
+    own: CallerRun,
+    topic: Topic,
+    works?: readonly string[],
+  ): Promise<void> => {
+    const isBusy = topic === "jobs" && Math.abs(clock.now() - enqueuedAt) <= QUIET_MS;
+    if (topic === "jobs") enqueuedAt = clock.now();
+    const { xid } = own.call;
+    if (xid === undefined || !(isBusy || settings.allowsPrepared)) {
+      if (await own(...notifier.statement(topic, works)).catch(ignoreEnded)) return;
+    }
+    if (xid !== undefined) watcher.add(xid, topic, works);
+  };
   const database: SqlDatabase = {
     ...postgresDialect((name) => `${prefix}.${name}`),
     async open() {
@@ -43,7 +70,7 @@ export function postgresDatabase(
       const isCancelled = () => cancellations > before && !warnings.hasListeners();
       if (mayMigrate) await migrateWithRetries(calls, schema, { warn, isCancelled });
       else await checkMigrated(run, schema);
-      ({ isUtf8 } = await checkHealth(run, schema, warn));
+      settings = await checkHealth(run, schema, warn);
       await clock.start();
     },
     async openWithin(transaction) {
@@ -51,13 +78,15 @@ export function postgresDatabase(
       if (mayMigrate) await migrateWithin(own, schema);
       else await checkMigrated(own, schema);
       // `open` runs as well, and warns.
-      ({ isUtf8 } = await checkHealth(own, schema, () => undefined));
+      settings = await checkHealth(own, schema, () => undefined);
       await clock.read(own);
     },
     async close() {
       cancellations += 1;
       clock.stop();
       planner.stop();
+      const topics = watcher.close();
+      if (topics.length > 0) await database.sendAll(run, [], topics).catch(() => undefined);
     },
     now: clock.now,
     writers: 2,
@@ -72,17 +101,12 @@ export function postgresDatabase(
       };
     },
     async sendAll(run, statements, topics) {
-      const [text, values] = together([
-        ...statements,
-        ...topics.map((one) => notifier.statement(one)),
-      ]);
-      await run(text, values);
+      const included = isCallerRun(run) ? [] : topics.map((topic) => notifier.statement(topic));
+      await run(...together([...statements, ...included]));
+      if (isCallerRun(run)) for (const topic of topics) await notifyForCaller(run, topic);
     },
-    within(transaction) {
-      const own = within(transaction);
-      // A refused statement would end the caller's transaction.
-      return isUtf8 ? own : (text, values) => own(text, values.map(inAscii));
-    },
+    // A refused statement would end the caller's transaction.
+    within: (transaction) => within(transaction, settings.isUtf8 ? undefined : inAscii),
     onNews: notifier.onNews,
     onWarning(listener) {
       const unsubscribe = warnings.listen(listener);
@@ -94,6 +118,7 @@ export function postgresDatabase(
     grew: planner.grew,
     async notify(topic, own, works) {
       if (own === undefined) await notifier.notify(topic, works);
+      else if (isCallerRun(own)) await notifyForCaller(own, topic, works);
       else await own(...notifier.statement(topic, works));
     },
   };
@@ -146,6 +171,6 @@ function together(statements: readonly Statement[]): Statement {
     if (text.startsWith("select")) queries.push(`(${renumbered})`);
     else parts.push(`w${parts.length} as (${renumbered})`);
   }
-  const writes = parts.length === 0 ? "" : `with ${parts.join(", ")} `;
+  const writes = parts.length === 0 ? "" : `with ${parts.join(", ")} ${MAIN_QUERY} `;
   return [`${writes}select ${queries.join(", ")}`, values];
 }

@@ -2,6 +2,7 @@ import type { Columns } from "../database.ts";
 import type { CensusSql, Listing, OutcomeHold, SqlDialect } from "../sql/dialect.ts";
 import { JOB_INSERT, WORK } from "../sql/job-rows.ts";
 import { where } from "../sql/lists.ts";
+import { GUARD } from "./transaction.ts";
 
 export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
   const jobs = table("jobs");
@@ -54,7 +55,7 @@ function rows(columns: Columns): string {
   const types = columns.map(([field, , type]) => `"${field}" ${type}`).join(", ");
   const [key] = columns.flatMap(([field, , type]) => (type === "text" ? `r."${field}"` : []));
   const all = `select * from json_to_recordset($1::text::json) as r(${types})`;
-  return `(${all} where ${fewRows(key as string)})`;
+  return `(${all} where ${fewRows(key as string)} ${GUARD})`;
 }
 
 /**

@@ -10,12 +10,18 @@ import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "
 import { isUnfinished } from "./migrations/deferred.ts";
 import { advanceSequences } from "./migrations/maintenance-routines.ts";
 
+export interface ServerSettings {
+  readonly isUtf8: boolean;
+  /** Whether `PREPARE TRANSACTION` is enabled. */
+  readonly allowsPrepared: boolean;
+}
+
 /** Rejects if a guarantee cannot hold, warns of what is only slow, and repairs derived data. */
 export async function checkHealth(
   run: Run,
   schema: string,
   warn: (warning: StoreWarning) => void,
-): Promise<{ readonly isUtf8: boolean }> {
+): Promise<ServerSettings> {
   const indexes = expectedIndexes(schema);
   const [facts = {}] = await run(inspection(quoteName(schema), indexes), []);
   const names = String(facts.missing).split(" ");
@@ -30,7 +36,10 @@ export async function checkHealth(
     warn({ code: "clientEncoding", message });
   }
   if (facts.may_repair) await repair(run, schema);
-  return { isUtf8: client === "UTF8" && server === "UTF8" };
+  return {
+    isUtf8: client === "UTF8" && server === "UTF8",
+    allowsPrepared: facts.allows_prepared === true,
+  };
 }
 
 /** The catalog's tables may be older than a migration that this transaction has waited for. */
@@ -46,6 +55,7 @@ function inspection(schema: string, indexes: readonly Index[]): string {
           to_regclass('${schema}.' || name) is not null)) as missing,
       current_setting('client_encoding') as client,
       current_setting('server_encoding') as server,
+      current_setting('max_prepared_transactions') <> '0' as allows_prepared,
       has_table_privilege('${schema}.jobs', 'insert') and not ${isUnfinished(schema)}
         and current_setting('transaction_read_only') = 'off'
         and current_setting('transaction_isolation') = 'read committed' as may_repair`;

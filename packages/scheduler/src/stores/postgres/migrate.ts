@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { isStoreError, migrationError, StoreError } from "../../model/errors.ts";
+import { isCallError, isStoreError, migrationError, StoreError } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { migrate, needsMigration } from "../sql/migrate.ts";
@@ -194,6 +194,7 @@ function explainDenial(schema: string, error: Error): never {
 
 /** Whatever the server refuses while a store opens has the code `failed`. */
 function failure(schema: string, error: unknown): unknown {
+  if (isCallError(error) && error.code === "invalidTransaction") return error;
   if (!isStoreError(error)) return migrationError(`the schema ${schema}`, error);
   if (["newer", "unreachable", "poolExhausted"].includes(error.code)) return error;
   return new StoreError("failed", error.reason, error.help, error.cause);

@@ -75,6 +75,7 @@ export function notifications({ pool, listen, schema, run, warn }: NotificationO
         if (listeners.delete(listener) && listeners.size === 0) unsubscribe();
       };
     },
+    hasListeners: (): boolean => listeners.size > 0,
     /** After a commit: notifies this process at once, and the others soon. */
     async notify(topic: Topic, works: Works): Promise<void> {
       callListeners(topic, works);

@@ -88,7 +88,17 @@ export function adoptPool(name: string, pool: PostgresPool): void {
     throw typeError("invalidArgument", `${name} uses pg-native, which is not supported: ${fix}`);
   }
   sharedOn(pool, "errorListener", () => pool.on("error", ignore));
+  sharedOn(pool, "releaseListener", () => {
+    const events = pool as unknown as NodeJS.EventEmitter;
+    events.on("acquire", (client) => Reflect.set(Object(client), IS_RELEASED, false));
+    events.on("release", (_, client) => Reflect.set(Object(client), IS_RELEASED, true));
+  });
 }
+
+const IS_RELEASED = Symbol.for("@mesh/scheduler/postgres/isReleased");
+
+/** Whether a client is back in its pool. This is known only for the pools of stores. */
+export const isReleased = (client: object): boolean => Reflect.get(client, IS_RELEASED) === true;
 
 /**
  * One value per pool and key. It is kept on the pool, where a reloaded module or another copy of

@@ -1,141 +1,198 @@
+// Runs the statements of one call in the caller's transaction, or not at all.
+//
+// The caller can commit or roll back at any await of the call, and the connection can then begin
+// another transaction. Only the server knows in which one a statement arrives. So a call's first
+// statement is sent before its first await, and stores a random mark in a transaction-local
+// setting. The mark disappears when the transaction ends or an enclosing savepoint is rolled back.
+// Without it, later statements do nothing. They raise no SQL error, because that would abort a
+// transaction that may be someone else's.
+
+import { randomInt } from "node:crypto";
 import { typeError } from "../../model/errors.ts";
-import type { Row, Run } from "../database.ts";
+import { type Row, type Run, type Statement, transactionEnded } from "../database.ts";
 import { isRows, storable } from "../sql/builder.ts";
+import { type Connection, connectionOf } from "./libraries.ts";
 
-type Result = readonly Row[] | { readonly rows: readonly Row[] };
-type Query = (text: string, values: readonly unknown[]) => PromiseLike<Result>;
+/** Ends a `where` clause. In a caller's transaction, the test for the mark takes its place. */
+export const GUARD = "/* guard */";
+/** Precedes the query of a statement that has a `with` clause. */
+export const MAIN_QUERY = "/* main query */";
 
-/** The methods and fields by which the supported libraries are recognized. */
-interface Client {
-  /** pg, TypeORM, or a wrapper around another library. */
-  readonly query?: Query;
-  /** postgres.js. */
-  readonly unsafe?: Query;
-  /** Prisma. */
-  readonly $queryRawUnsafe?: (text: string, ...values: unknown[]) => PromiseLike<Result>;
-  /** Kysely. */
-  readonly withoutPlugins?: () => { executeQuery(query: object): PromiseLike<Result> };
-  /** Drizzle. */
-  readonly session?: { readonly client?: unknown };
-  /** Knex. */
-  readonly client?: { readonly acquireConnection?: () => Promise<unknown> };
-  readonly isCompleted?: () => boolean;
-  readonly [field: string]: unknown;
+/** Sends statements for one call. */
+export interface CallerRun extends Run {
+  readonly call: Call;
 }
 
-/** Statements that return rows and are allowed inside a `with` clause. */
-const RETURNS_ROWS = /^\s*(select\b|(insert|update|delete)\b.*\breturning\b)/s;
-
-/**
- * Runs statements in the caller's transaction. Libraries rename columns and decode `bigint` as a
- * string or a BigInt, so each row is fetched as one JSON string, which all of them leave alone.
- */
-export function within(transaction: unknown): Run {
-  const query = queryOf(Object(transaction) as Client);
-  return async (text, values) => {
-    const parameters = values.map(asParameter);
-    if (!RETURNS_ROWS.test(text)) return rowsOf((await query(text, parameters)) ?? []);
-    const asJson = `with mesh_row as (${text}) select row_to_json(mesh_row)::text from mesh_row`;
-    const rows = rowsOf(await query(asJson, parameters));
-    return rows.map((row) => JSON.parse(String(Object.values(row)[0])) as Row);
-  };
+interface Call {
+  readonly connection: Connection;
+  /** The setting and the mark. Absent if a wrapper of the store has left out `guardCall`. */
+  readonly mark?: readonly [setting: string, mark: string];
+  /** Settles once the mark is set. False if the connection commits each statement. */
+  isInTransaction?: Promise<boolean>;
+  /** The transaction's id, which is known once the call has written. */
+  xid?: string | undefined;
 }
 
-/** Runs a statement that returns at most one value of type `text`, in the caller's transaction. */
-export async function selectText(
+// A setting keeps its newest 1 000 marks, so that a long transaction does not slow down. With 64
+// settings, about 60 000 calls can overlap in one transaction.
+const SETTINGS = 64;
+const SETTING_LENGTH = 11_000;
+
+/** An SQL condition on a setting and a mark. */
+type Condition = (setting: string, mark: string) => string;
+
+const setsMark: Condition = (setting, mark) => `set_config(${setting},
+  left(concat(${mark}, ' ', current_setting(${setting}, true)), ${SETTING_LENGTH}), true) <> ''`;
+const hasMark: Condition = (setting, mark) =>
+  `strpos(current_setting(${setting}, true), ${mark}) > 0`;
+
+const NO_ROWS: Statement = ["select where false", []];
+
+const calls = /* @__PURE__ */ new WeakMap<object, Call>();
+
+/** Runs `work` at once, with a `transaction` whose statements stay in the one that is open now. */
+export async function guardCall<T>(
   transaction: unknown,
-  text: string,
-  values: readonly unknown[],
-): Promise<string | undefined> {
-  const [row] = rowsOf(await queryOf(Object(transaction) as Client)(text, values.map(storable)));
-  return row && String(Object.values(row)[0]);
+  work: (transaction: unknown) => Promise<T>,
+): Promise<T> {
+  let connection: Connection;
+  try {
+    connection = connectionOf(transaction);
+  } catch {
+    // Its first statement is refused, unless a wrapper of the store knows this kind of object.
+    return work(transaction);
+  }
+  const random = randomInt(2 ** 47, 2 ** 48);
+  const mark = [`mesh.calls_${random % SETTINGS}`, random.toString(36)] as const;
+  const call: Call = { connection, mark };
+  const guarded = aliasOf(transaction as object);
+  calls.set(guarded, call);
+  const result = work(guarded);
+  // A call that fails early must not leave a statement running.
+  await Promise.allSettled([isInTransaction(call), result]);
+  return result;
 }
+
+/** `encode` is applied to each parameter. */
+export function within(transaction: unknown, encode = (value: unknown) => value): CallerRun {
+  const call = calls.get(transaction as object) ?? { connection: connectionOf(transaction) };
+  const run: Run = (text, values) =>
+    runGuarded(call, [text, values.map((value) => asParameter(encode(value)))]);
+  return Object.assign(run, { call });
+}
+
+export const isCallerRun = (run: Run): run is CallerRun => "call" in run;
 
 /** Refuses a connection that commits each statement by itself, and so cannot hold a row lock. */
 export async function checkOpen(run: Run): Promise<void> {
-  const text = "select txid_current()::text as id";
-  const [first] = await run(text, []);
-  const [second] = await run(text, []);
-  if (first?.id === second?.id) return;
+  const isMarked = isCallerRun(run) && run.call.mark !== undefined;
+  if (await (isMarked ? isInTransaction(run.call) : keepsXid(run))) return;
   const help = "begin one first, and send every query on its connection";
   throw typeError("invalidTransaction", `transaction is not an open transaction: ${help}`);
 }
 
-function queryOf(client: Client): Query {
-  const pool = describePool(client);
-  if (pool !== undefined) {
-    const message = `transaction must be the client on which you began, found ${pool}`;
-    throw typeError("invalidTransaction", message);
+async function keepsXid(run: Run): Promise<boolean> {
+  const text = "select pg_current_xact_id() as xid";
+  const [first] = await run(text, []);
+  const [second] = await run(text, []);
+  return first?.xid === second?.xid;
+}
+
+/**
+ * Another identity for the same object, which a wrapper of the store may use for its own writes.
+ */
+function aliasOf(transaction: object): object {
+  return new Proxy(transaction, {
+    get(target, name) {
+      const value: unknown = Reflect.get(target, name);
+      const isMethod =
+        typeof value === "function" && name !== "constructor" && !Object.hasOwn(target, name);
+      // Private fields are not visible through a proxy.
+      return isMethod ? value.bind(target) : value;
+    },
+  });
+}
+
+async function runGuarded(call: Call, statement: Statement): Promise<readonly Row[]> {
+  const { connection, mark } = call;
+  const [text] = statement;
+  const canBeGuarded = text.includes(GUARD) || IS_QUERY.test(text);
+  if (mark && call.isInTransaction === undefined && connection.state === "open" && canBeGuarded) {
+    // The usual enqueue needs no other statement.
+    call.isInTransaction = Promise.resolve(true);
+    return send(call, statement, setsMark);
   }
-  const { query, unsafe, $queryRawUnsafe } = client;
-  if (typeof query === "function") return query.bind(client);
-  if (typeof unsafe === "function") return unsafe.bind(client);
-  if (typeof $queryRawUnsafe === "function") {
-    return (text, values) => $queryRawUnsafe.call(client, text, ...values);
-  }
-  const kysely = client.withoutPlugins?.();
-  if (kysely !== undefined) return (text, values) => kysely.executeQuery(rawQuery(text, values));
-  // Drizzle and Knex number parameters themselves, so statements go to their driver's connection.
-  if (isDrizzle(client)) return queryOf(Object(client.session?.client));
-  if (isKnex(client)) {
-    return async (text, values) => {
-      const connection = await client.client?.acquireConnection?.();
-      if (!client.isCompleted?.()) return queryOf(Object(connection))(text, values);
-      const message = "transaction has ended: await the call before you commit";
-      throw typeError("invalidTransaction", message);
-    };
-  }
-  throw typeError(
-    "invalidTransaction",
-    "transaction must have query(text, values), as a client of pg has, " +
-      "or be a transaction of Drizzle, Knex, Kysely, postgres.js, Prisma or TypeORM",
+  const guard = mark && (await isInTransaction(call)) ? hasMark : undefined;
+  if (canBeGuarded) return send(call, statement, guard);
+  // Migrations and repairs can only be checked beforehand. They are harmless in any transaction.
+  if (guard) await send(call, NO_ROWS, guard);
+  return IS_RETURNING.test(text) ? send(call, statement) : connection.query(...statement);
+}
+
+/** Sets the mark, unless a statement of the call has done so. */
+function isInTransaction(call: Call): Promise<boolean> {
+  call.isInTransaction ??=
+    call.connection.state === "unknown"
+      ? probe(call)
+      : send(call, NO_ROWS, setsMark).then(() => true);
+  return call.isInTransaction;
+}
+
+/**
+ * Sets the mark, and asks the server whether a transaction is open. Drivers send a statement
+ * without parameters as one message, and outside a transaction both timestamps are its arrival.
+ */
+async function probe(call: Call): Promise<boolean> {
+  const [setting, mark] = call.mark ?? [];
+  const text = `select pg_current_xact_id() as xid,
+      statement_timestamp() <> transaction_timestamp() as began_earlier,
+      not exists (select from pg_cursors where name = '') as is_one_message
+    where ${setsMark(`'${setting}'`, `'${mark}'`)}`;
+  const [first = {}] = await send(call, [text, []]);
+  if (first.is_one_message) return first.began_earlier === true;
+  // A driver that always uses the extended protocol needs a second statement.
+  const status = "select pg_xact_status($1::text::xid8) as status";
+  return (await send(call, [status, [first.xid]]))[0]?.status !== "committed";
+}
+
+/**
+ * Libraries rename columns and decode `bigint` as a string or a BigInt, so the result is fetched as
+ * one JSON string, which all of them leave alone. It is empty unless `condition` holds.
+ */
+async function send(
+  call: Call,
+  [text, values]: Statement,
+  condition?: Condition,
+): Promise<readonly Row[]> {
+  const holds = condition?.(`$${values.length + 1}::text`, `$${values.length + 2}::text`) ?? "true";
+  // PostgreSQL runs a query in `with` only if its result is used, but a write always.
+  const guarded = condition === hasMark ? text.replaceAll(GUARD, () => `and ${holds}`) : text;
+  const [row] = await call.connection.query(
+    `${asWithClause(guarded)}
+    select case when ${holds} then json_build_array(
+      (select json_agg(mesh_row) from mesh_row), pg_current_xact_id_if_assigned())::text
+      else '' end as mesh_result`,
+    condition ? [...values, ...(call.mark ?? [])] : values,
   );
+  const [result] = Object.values(row ?? {});
+  if (typeof result !== "string") {
+    throw typeError("invalidTransaction", "transaction.query must return the rows of its query");
+  }
+  if (result === "") throw transactionEnded();
+  const [rows, xid] = JSON.parse(result) as [readonly Row[] | null, string | null];
+  call.xid = xid ?? call.xid;
+  return rows ?? [];
 }
 
-const isDrizzle = (client: Client): boolean =>
-  typeof client.execute === "function" && client.session?.client !== undefined;
+const IS_QUERY = /^\s*select\b/;
+const IS_RETURNING = /^\s*(insert|update|delete)\b.*\breturning\b/s;
 
-const isKnex = (client: Client): boolean =>
-  typeof client.raw === "function" && client.client?.acquireConnection !== undefined;
-
-/** What Kysely's `CompiledQuery.raw` returns. */
-const rawQuery = (sql: string, parameters: readonly unknown[]): object => ({
-  sql,
-  parameters,
-  query: { kind: "RawNode", sqlFragments: [sql], parameters: [] },
-  queryId: { queryId: "mesh" },
-});
-
-/** Names an object that picks a connection for each statement, and what to pass instead. */
-function describePool(client: Client): string | undefined {
-  const has = (method: string): boolean => typeof client[method] === "function";
-  if ("waitingCount" in client) return "a pool: pass the client from pool.connect()";
-  if (has("$queryRawUnsafe") && has("$connect")) {
-    return "the Prisma client: pass the tx of prisma.$transaction(async (tx) => ...)";
-  }
-  if (has("unsafe") && has("reserve")) {
-    return "a postgres.js pool: pass the tx of sql.begin(async (tx) => ...)";
-  }
-  if (has("getRepository") && has("createQueryBuilder") && client.queryRunner === undefined) {
-    return "a TypeORM pool: pass the tx of dataSource.transaction(async (tx) => ...)";
-  }
-  // A caller may have added a `query` method to one of the following.
-  if (has("query")) return undefined;
-  if (has("withoutPlugins") && !client.isTransaction) {
-    return "the Kysely instance: pass the tx of db.transaction().execute(async (tx) => ...)";
-  }
-  if ((isDrizzle(client) && !has("rollback")) || (isKnex(client) && !client.isTransaction)) {
-    const library = isKnex(client) ? "Knex" : "Drizzle";
-    return `the ${library} instance: pass the tx of db.transaction(async (tx) => ...)`;
-  }
-  return undefined;
-}
-
-function rowsOf(result: Result | undefined): readonly Row[] {
-  const rows = (result as { readonly rows?: unknown } | undefined)?.rows ?? result;
-  if (Array.isArray(rows)) return rows;
-  const message = "transaction.query must return an array of rows, or an object with rows";
-  throw typeError("invalidTransaction", message);
+/** A `with` clause that runs the statement, and names its rows `mesh_row`. */
+function asWithClause(text: string): string {
+  const [clause, query] = text.split(MAIN_QUERY);
+  if (query !== undefined) return `${clause}, mesh_row as (${query})`;
+  if (IS_QUERY.test(text) || IS_RETURNING.test(text)) return `with mesh_row as (${text})`;
+  return `with mesh_write as (${text}), mesh_row as (${NO_ROWS[0]})`;
 }
 
 /** A batch of rows is fastest as one JSON string, here and in the database. */

@@ -5,6 +5,7 @@ import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Columns, Database, Dialect, Row, Run } from "../database.ts";
 import type { Exchange, QueueStore } from "../exchange.ts";
+import type { NewEdge } from "../job-data.ts";
 import type { JobScan } from "../listing.ts";
 import type { InsertOptions, Store } from "../store.ts";
 
@@ -119,8 +120,12 @@ export interface JobDriver {
   sendWithin?(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
   /** Where the driver is synchronous, deletes those of the Jobs that have expired at once. */
   freeIdsWithin?(transaction: unknown, keys: readonly JobKey[], kept: KeptJobs): void;
-  /** Wakes workers once a caller's transaction has committed. */
-  notifyAfter(transaction: unknown, works: readonly string[]): Promise<void>;
+  /** Inserts Jobs, and the edges of those that are new, in one statement. */
+  insertWithEdges?(
+    run: Run,
+    jobs: readonly JobRecord[],
+    edges: readonly NewEdge[],
+  ): Promise<readonly Row[]>;
   /** Excludes other transactions that claim for a handler; absent where only one runs at a time. */
   tryLock?(run: Run, work: string): Promise<boolean>;
   /** Waits for the locks of `tryLock`, and holds them until commit. */

@@ -2,7 +2,7 @@ import { carryStarts } from "@mesh/concurrency";
 import { groupBy } from "../../model/collections.ts";
 import { factsOf } from "../../model/job-state.ts";
 import { type JobKey, type JobRecord, type KeptJobs, keyText } from "../../model/records.ts";
-import type { Columns, Row, Run } from "../database.ts";
+import { type Columns, ignoreEnded, type Row, type Rows, type Run } from "../database.ts";
 import type {
   FlowStore,
   FlowTransaction,
@@ -13,6 +13,7 @@ import type {
   WorkerRecord,
   WorkPause,
 } from "../flow.ts";
+import type { NewEdge } from "../job-data.ts";
 import {
   keepingOverrides,
   queueDirectory,
@@ -56,12 +57,10 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
           ...enqueueOperations(send, { database, driver, sql, ofJobs, works, transaction, kept }),
           tryLock: async (name) => (await driver.tryLock?.(send, name)) ?? true,
         });
-      const isOwn = transaction === undefined;
+      const caller = transaction === undefined ? undefined : database.within(transaction);
       const own = (insert && database.forEnqueue?.(insert.isOneCall)) ?? database;
-      const result = await (isOwn ? own.transact(on) : on(database.within(transaction)));
-      if (works.size === 0) return result;
-      if (isOwn) await database.notify("jobs", undefined, [...works]);
-      else await driver.notifyAfter(transaction, [...works]);
+      const result = await (caller === undefined ? own.transact(on) : on(caller));
+      if (works.size > 0) await database.notify("jobs", caller, [...works]);
       return result;
     },
     findByKey: async (items) =>
@@ -140,22 +139,50 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
   const queueBehindStopping = async (jobs: readonly JobRecord[], written: readonly JobKey[]) => {
     const known = new Set(written.map(keyText));
     const unique = jobs.filter((job) => factsOf(job).unique && known.has(keyText(job)));
-    if (unique.length > 0) await send(sql.queueBehindStopping, [keyRows(unique)]);
+    if (unique.length > 0)
+      await send(sql.queueBehindStopping, [keyRows(unique)]).catch(ignoreEnded);
     return written;
+  };
+  /** The edges that were stored with their Jobs, because the caller can commit at any moment. */
+  let storedEdges: readonly NewEdge[] = [];
+  const noteEdges = (edges: readonly NewEdge[], added: readonly Row[]): readonly NewEdge[] => {
+    const keys = new Set((added as unknown as readonly JobKey[]).map(keyText));
+    const stored = edges.filter((edge) => keys.has(keyText(edge)));
+    storedEdges = storedEdges.concat(stored);
+    return stored;
+  };
+  const insertSynchronously = (jobs: readonly JobRecord[]): readonly Row[] | undefined => {
+    if (transaction === undefined || driver.sendWithin === undefined) return undefined;
+    if (kept) driver.freeIdsWithin?.(transaction, jobs, kept);
+    const added = driver.sendWithin(transaction, ofJobs.insert, [insertRows(jobs)]);
+    const edges = noteEdges(namedEdges(jobs), added);
+    if (edges.length > 0) driver.sendWithin(transaction, ofJobs.data.addEdges, edgeRows(edges));
+    return added;
+  };
+  const insertAsynchronously = async (jobs: readonly JobRecord[]): Promise<readonly Row[]> => {
+    const edges = transaction === undefined ? [] : namedEdges(jobs);
+    if (edges.length === 0 || !driver.insertWithEdges)
+      return send(ofJobs.insert, [insertRows(jobs)]);
+    const added = await driver.insertWithEdges(send, jobs, edges);
+    noteEdges(edges, added);
+    return added;
   };
   return {
     async insert(jobs) {
-      if (transaction !== undefined && kept) driver.freeIdsWithin?.(transaction, jobs, kept);
-      const statement = [ofJobs.insert, [insertRows(jobs)]] as const;
-      // A synchronous transaction would be over before the second statement.
-      const rows =
-        transaction === undefined ? undefined : driver.sendWithin?.(transaction, ...statement);
-      const added = rows === undefined ? await send(...statement) : rows;
+      // A synchronous transaction would be over after an await.
+      const rows = insertSynchronously(jobs);
+      const added = rows === undefined ? await insertAsynchronously(jobs) : rows;
       return queueBehindStopping(jobs, noteWritten(jobs, added));
     },
     replace: async (jobs) => noteWritten(jobs, await send(sql.replace, [insertRows(jobs)])),
-    addEdges: async (items) =>
-      void (await send(ofJobs.data.addEdges, [{ columns: NEW_EDGE, items }])),
+    async addEdges(edges) {
+      const add = [ofJobs.data.addEdges, edgeRows(edges)] as const;
+      // An edge may name a request of the same list for which an existing Job now stands.
+      const wanted = new Set(edges.map(edgeText));
+      const replaced = storedEdges.filter((edge) => !wanted.has(edgeText(edge)));
+      if (replaced.length === 0) await send(...add).catch(ignoreEnded);
+      else await database.sendAll(send, [add, [ofJobs.data.deleteEdges, edgeRows(replaced)]], []);
+    },
     load: (keys) => loadJobs(send, ofJobs, keys),
     async save(writes) {
       const reopened = writes.flatMap(({ next }) => next ?? []);
@@ -185,6 +212,21 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
     }),
   } satisfies Partial<FlowTransaction>;
 }
+
+/** The edges to the ids in each Job's `after`. */
+const namedEdges = (jobs: readonly JobRecord[]): readonly NewEdge[] =>
+  jobs.flatMap((job) => {
+    const { namespace, id } = job;
+    return (factsOf(job).after ?? []).map((afterId) => ({
+      namespace,
+      id,
+      afterId,
+      hasSucceeded: false,
+    }));
+  });
+
+const edgeRows = (items: readonly NewEdge[]): readonly Rows[] => [{ columns: NEW_EDGE, items }];
+const edgeText = (edge: NewEdge): string => `${keyText(edge)}\n${edge.afterId}`;
 
 /** No handler has a line break in its name, so this lock is free for writes of their records. */
 const HANDLERS_LOCK = "\nhandlers";

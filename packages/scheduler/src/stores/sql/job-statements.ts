@@ -100,6 +100,13 @@ export function jobStatements(dialect: SqlDialect) {
         and coalesce(${job}.worker = i."holder", true)
       returning ${job}.namespace, ${job}.id`,
 
+    /** Locks the Jobs that `remove` would delete. */
+    lockUnchanged: `select j.id
+      from ${rows(JOB_UPDATE)} i
+      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"
+      where j.created_at + 0 = i."createdAt" and j.version = i."version"
+      ${rowLock("for update of j")}`,
+
     remove: `delete from ${jobs}
       where (namespace, id, version, created_at + 0) in (
         select i."namespace", i."id", i."version", i."createdAt" from ${rows(JOB_UPDATE)} i)

@@ -3,7 +3,7 @@ import { isQueued } from "../../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite, WaitingWork } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
 import { claimMethods } from "../claims.ts";
-import type { Row, Rows, Run } from "../database.ts";
+import { ignoreEnded, type Row, type Rows, type Run, type Statement } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import { statusAfterRemoval } from "../job-data.ts";
 import { notificationsOf, worksOf } from "../notifications.ts";
@@ -144,8 +144,8 @@ export async function writeAndWake(
   const schedules = { columns: SCHEDULE_KEY, items: uids.sort().map((uid) => ({ uid })) };
   await run(sql.lockSchedules, [schedules]);
   const written = await writeJobs(run, sql, writes);
-  const woken = await run(sql.wakeSchedules, [schedules, database.now()]);
-  if (woken.length > 0) await database.notify("schedules", run);
+  const woken = await run(sql.wakeSchedules, [schedules, database.now()]).catch(ignoreEnded);
+  if (woken?.length) await database.notify("schedules", run);
   return written;
 }
 
@@ -159,26 +159,35 @@ export async function writeJobs(
   const removed = writes.flatMap(({ before, next }) => (next === undefined ? before : []));
   const updated = changed.length === 0 ? [] : await run(sql.update, [writeRows(changed)]);
   const deleted = removed.length === 0 ? [] : await run(sql.remove, [updateRows(removed)]);
-  if (deleted.length > 0) {
-    const gone = new Set(deleted.map((row) => keyText(keyOf(row))));
-    const items = removed
-      .filter((job) => gone.has(keyText(job)))
-      .map((job) => ({ ...keyOf(job), status: statusAfterRemoval(job) }));
-    for (const text of [sql.data.removeData, sql.data.removeEdges, sql.data.setState]) {
-      await run(text, [{ columns: JOB_STATUS, items }]);
-    }
-  }
   const written = updated.concat(deleted).map(keyOf);
-  if (writes.some(({ final, followUp }) => final ?? followUp)) {
+  if (writes.some(({ next, final, followUp }) => !next || final || followUp)) {
     const known = new Set(written.map(keyText));
     const stored = writes.filter(({ before }) => known.has(keyText(before)));
-    const items = stored.flatMap(({ final }) => final ?? []);
-    const columns = [...RUN_KEY, ...RUN_RESULT];
-    if (items.length > 0) await run(sql.recordFinalResults, [{ columns, items }]);
-    const followUps = stored.flatMap(({ followUp }) => followUp ?? []);
-    if (followUps.length > 0) await run(sql.insert, [insertRows(followUps)]);
+    for (const statement of relatedWrites(sql, stored)) await run(...statement);
   }
   return written;
+}
+
+/** The statements that change other rows along with these Jobs. */
+export function relatedWrites(
+  sql: JobStatements,
+  writes: readonly JobWrite[],
+): readonly Statement[] {
+  const items = writes
+    .filter(({ next }) => next === undefined)
+    .map(({ before }) => ({ ...keyOf(before), status: statusAfterRemoval(before) }));
+  const removed = { columns: JOB_STATUS, items };
+  const finals = writes.flatMap(({ final }) => final ?? []);
+  const statements: readonly (readonly [string, Rows])[] = [
+    [sql.data.removeData, removed],
+    [sql.data.removeEdges, removed],
+    [sql.data.setState, removed],
+    [sql.recordFinalResults, { columns: [...RUN_KEY, ...RUN_RESULT], items: finals }],
+    [sql.insert, insertRows(writes.flatMap(({ followUp }) => followUp ?? []))],
+  ];
+  return statements
+    .filter(([, rows]) => rows.items.length > 0)
+    .map(([text, rows]) => [text, [rows]]);
 }
 
 /** Sorts `jobs` by key: rows are locked in that order, which prevents deadlocks. */

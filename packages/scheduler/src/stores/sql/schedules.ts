@@ -13,7 +13,7 @@ import type {
 } from "../../model/records.ts";
 import { byKeyText, KEPT_RUNS, keyText } from "../../model/records.ts";
 import { withNames } from "../../model/schedule.ts";
-import type { Columns, Row, Run, Statement } from "../database.ts";
+import { type Columns, ignoreEnded, type Row, type Run, type Statement } from "../database.ts";
 import { notificationsOf, type Topic } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import {
@@ -168,12 +168,14 @@ async function editLocked<T>(
     }
     // Other processes may be sleeping past its new wake time.
     const notifications = change.record.wakeAt === undefined ? [] : (["schedules"] as const);
-    await writeChanges(database, run, sql, {
+    const writing = writeChanges(database, run, sql, {
       changes: [change],
       update: sql.updateEditedSchedules,
       cleanup: [],
       notifications,
     });
+    // The insert has stored all of a new schedule.
+    await (facts === undefined ? writing.catch(ignoreEnded) : writing);
     return result;
   }
   throw new LostRaceError();

@@ -123,7 +123,9 @@ export function query(
   }
 }
 
-/** Stops at the first error. Given a script, `bun:sqlite` reports only that of its last statement. */
+/**
+ * Stops at the first error. Given a script, `bun:sqlite` reports only that of its last statement.
+ */
 export function execEach(database: SqliteDatabase, statements: readonly string[]): void {
   for (const statement of statements) database.exec(statement);
 }

@@ -6,13 +6,14 @@ import { randomUUID } from "node:crypto";
 import { typeError } from "../../model/errors.ts";
 import { isSameCopy, type SqliteDriver } from "./driver.ts";
 import { realPath } from "./inodes.ts";
-import { query, type SqliteDatabase } from "./statement.ts";
+import { execEach, query, type SqliteDatabase } from "./statement.ts";
 
 /** The fields by which the transactions of query builders are recognized. */
 interface Builder {
   readonly prepare?: unknown;
   /** Drizzle. */
   readonly session?: { readonly client?: unknown };
+  readonly rollback?: unknown;
   /** Knex. */
   readonly client?: { readonly acquireConnection?: () => Promise<unknown> };
   readonly isCompleted?: () => boolean;
@@ -31,6 +32,13 @@ export function underlying(transaction: unknown): unknown {
         "new SqliteDialect({ database }): the call still commits or rolls back with Kysely",
     );
   }
+  const drizzleClient = builder.rollback === undefined ? undefined : builder.session?.client;
+  if (drizzleClient !== undefined && !isInTransaction(connectionOf(drizzleClient))) {
+    throw refusal(
+      "of Drizzle has ended: on SQLite, an async callback commits at its first await\n" +
+        "help: enqueue in a synchronous callback, and await the result after it",
+    );
+  }
   if (builder.client?.acquireConnection === undefined)
     return builder.session?.client ?? transaction;
   if (builder.isCompleted?.() === false) return builder.client.acquireConnection();
@@ -41,14 +49,28 @@ export function underlying(transaction: unknown): unknown {
 
 /** Returns a caller's transaction as a connection; throws if it is something else. */
 function connectionOf(transaction: unknown): SqliteDatabase {
-  const own = transaction as (SqliteDatabase & { isOpen?: unknown; open?: unknown }) | null;
-  if (typeof own?.prepare !== "function") {
-    throw refusal("must be the connection that your transaction runs on");
+  const own = transaction as SqliteDatabase | null;
+  if (typeof own?.prepare !== "function" || typeof own.exec !== "function") {
+    throw refusal(
+      "must be the connection that your transaction runs on, or the tx of Drizzle or Knex\n" +
+        "help: if your library hides its SQLite connection, enqueue after the commit, with an id",
+    );
   }
-  if (own.isOpen === false || own.open === false) {
+  if (isClosed(own)) {
     throw refusal("is a closed connection: await the call before you commit and close");
   }
   return own;
+}
+
+function isClosed(own: SqliteDatabase): boolean {
+  const state = own as unknown as Record<string, unknown>;
+  try {
+    // `bun:sqlite` has no flag, but this getter throws.
+    Reflect.get(own, "inTransaction");
+    return state.isOpen === false || state.open === false;
+  } catch {
+    return true;
+  }
 }
 
 /** Throws unless the connection writes to the tables at `path` with the driver's copy of SQLite. */
@@ -84,7 +106,7 @@ export function isInTransaction(own: SqliteDatabase): boolean {
   if (typeof reported === "boolean") return reported;
   // Wrappers, and `node:sqlite` before Node.js 22.16, do not report it.
   try {
-    own.exec("begin; commit");
+    execEach(own, ["begin", "commit"]);
     return false;
   } catch {
     return true;
@@ -100,7 +122,7 @@ export function atomically<T>(own: SqliteDatabase, work: () => T): T {
     return result;
   } catch (error) {
     try {
-      own.exec("rollback to mesh_batch; release mesh_batch");
+      execEach(own, ["rollback to mesh_batch", "release mesh_batch"]);
     } catch {
       // SQLite has rolled back the whole transaction, as it does when the disk is full.
     }

@@ -54,7 +54,7 @@ it("a connection that fails as it is checked out does not crash the process", as
 
 it("the database clock is followed, without the time spent waiting for a client", async () => {
   const busyPool = poolOf((_, checkOut) => setTimeout(checkOut, 300));
-  const clock = databaseClock(pooledCalls(busyPool, "mesh"));
+  const clock = databaseClock(pooledCalls(busyPool, "mesh"), { isWorker: () => true, onStep() {} });
   onTestFinished(clock.stop);
   expect(clock.now()).toBe(Date.now());
   await clock.start();

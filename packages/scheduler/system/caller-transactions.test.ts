@@ -1,0 +1,162 @@
+import { once } from "node:events";
+import { drizzle } from "drizzle-orm/node-postgres";
+import pg from "pg";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { startPostgres } from "../../../apps/lab/src/postgres.ts";
+import { createScheduler, type JobContext, type Scheduler, type Store } from "../src/index.ts";
+import { postgresStore } from "../src/postgres.ts";
+import { TRANSACTION_CALLS, workWithSchema } from "../test/contracts/transaction-calls.ts";
+import { started } from "../test/support/started.ts";
+import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
+
+const ENDED = {
+  code: "invalidTransaction",
+  message: expect.stringMatching(/has ended.*\nhelp: await/),
+};
+
+async function setUp(wrap = (store: Store) => store) {
+  const { newPool, schema } = postgresFixture();
+  const pool = newPool();
+  const store = wrap(postgresStore(pool, { schema }));
+  const work = { ...workWithSchema(() => Promise.resolve()), plain() {} };
+  const scheduler = createScheduler({ store, work }) as Scheduler;
+  onTestFinished(() => scheduler.stop());
+  const client = await pool.connect();
+  onTestFinished(() => client.release(true));
+  const enqueue = (id: string, transaction: unknown = client) =>
+    scheduler.enqueue({ work: "plain", id }, { transaction });
+  const ids = async () => (await scheduler.jobs()).items.map(({ id }) => id).sort();
+  return { scheduler, store, pool, client, enqueue, ids };
+}
+
+const CONNECTIONS: Record<string, (client: pg.PoolClient) => unknown> = {
+  "a client": (client) => client,
+  "a wrapper": (client) => Object.freeze({ query: client.query.bind(client) }),
+  "a driver that uses only the extended protocol": (client) => ({
+    query: (text: string, values: unknown[]) =>
+      client.query({ text, values, queryMode: "extended" } as pg.QueryConfig),
+  }),
+};
+
+describe.runIf(serverUrl).each(Object.entries(CONNECTIONS))("%s", (_, connectionOf) => {
+  it("stores Jobs at once without a transaction", async () => {
+    const { scheduler, client, enqueue, ids } = await setUp();
+    const transaction = connectionOf(client);
+    await enqueue("a", transaction);
+    await scheduler.enqueue({ work: "mail", id: "b", after: ["a"] }, { transaction });
+    expect(await ids()).toEqual(["a", "b"]);
+    await expect(scheduler.cancel("a", { transaction })).rejects.toThrow(/begin one first/);
+  });
+
+  it("keeps no Job that stood beside a rejection, from an empty database on", async () => {
+    const { client, enqueue, ids } = await setUp();
+    for (let queries = 0; queries < 10; queries += 1) {
+      const check = async () => {
+        for (let i = 0; i < queries; i += 1) await client.query("select 1");
+        throw new Error("out of stock");
+      };
+      await client.query("begin");
+      const enqueued = enqueue(`undone-${queries}`, connectionOf(client));
+      await Promise.all([enqueued, check()]).catch(() => client.query("rollback"));
+      await enqueued.catch(() => undefined);
+    }
+    await client.query("begin");
+    await enqueue("kept", connectionOf(client));
+    await client.query("commit");
+    expect(await ids()).toEqual(["kept"]);
+  });
+});
+
+describe.runIf(serverUrl)("a call with a transaction", () => {
+  it("is refused if it starts behind a rollback, or after the release", async () => {
+    const { pool, client, enqueue, ids } = await setUp();
+    await ids();
+    await client.query("begin");
+    const branch = client.query("select 1").then(() => enqueue("behind"));
+    await client.query("rollback");
+    await expect(branch).rejects.toMatchObject(ENDED);
+    const released = await pool.connect();
+    released.release();
+    await expect(enqueue("released", released)).rejects.toMatchObject(ENDED);
+    const ended = await drizzle(client).transaction(async (tx) => tx);
+    await expect(enqueue("ended", ended)).rejects.toMatchObject(ENDED);
+    expect(await ids()).toEqual([]);
+  });
+
+  it("sends a plain enqueue at once, as one statement", async () => {
+    const { client, enqueue, ids } = await setUp();
+    await ids();
+    await client.query("begin");
+    const query = vi.spyOn(client, "query");
+    await Promise.all([enqueue("a"), client.query("commit")]);
+    const texts = query.mock.calls.map(([text]) => text).filter((text) => !/pg_notify/.test(text));
+    expect(texts).toEqual([expect.stringContaining("insert into"), "commit"]);
+    expect(await ids()).toEqual(["a"]);
+  });
+
+  it("can overlap with thousands of others", async () => {
+    const { scheduler, client, enqueue, ids } = await setUp();
+    await ids();
+    await client.query("begin");
+    await Promise.all(Array.from({ length: 3_000 }, (_, i) => enqueue(`job-${i}`)));
+    await client.query("commit");
+    expect((await scheduler.counts()).plain?.pending).toBe(3_000);
+  });
+
+  it("gives a wrapper of the store an object that works like the caller's", async () => {
+    const seen: unknown[] = [];
+    const { client, enqueue, ids } = await setUp((store) => ({
+      ...store,
+      async insertJobs(jobs, transaction, options) {
+        if (transaction instanceof pg.Client)
+          seen.push((await transaction.query("select 1 as one")).rows);
+        return store.insertJobs(jobs, transaction, options);
+      },
+    }));
+    await client.query("begin");
+    await enqueue("a");
+    await client.query("commit");
+    expect([seen, await ids()]).toEqual([[[{ one: 1 }]], ["a"]]);
+  });
+
+  it.each([0, 1, 2, 3, 4])(
+    "completes no Job after a rollback %i queries later",
+    async (queries) => {
+      const { store, client } = await setUp();
+      async function charge({ complete }: JobContext) {
+        await client.query("begin");
+        const completed = complete({ transaction: client }).catch(() => undefined);
+        for (let i = 0; i < queries; i += 1) await client.query("select 1");
+        await client.query("rollback; begin");
+        await completed;
+        await client.query("commit");
+      }
+      const { scheduler } = await started({ charge }, { store });
+      const { id } = await scheduler.enqueue({ work: "charge" });
+      expect(await scheduler.waitFor(id)).toMatchObject({ status: "failed" });
+    },
+  );
+
+  it("can be prepared, and notifies workers after the second phase", async () => {
+    const server = await startPostgres({ maxPreparedTransactions: 1 });
+    onTestFinished(server.stop);
+    const pool = new pg.Pool({ connectionString: server.url });
+    onTestFinished(() => pool.end());
+    const scheduler = createScheduler({ store: postgresStore(pool) }) as Scheduler;
+    onTestFinished(() => scheduler.stop());
+    const transaction = await pool.connect();
+    onTestFinished(() => transaction.release());
+    await transaction.query("listen mesh_news");
+    for (const [i, call] of Object.values(TRANSACTION_CALLS).entries()) {
+      await call.prepare?.(scheduler, `id-${i}`);
+      await transaction.query("begin");
+      await call.run(scheduler, `id-${i}`, { transaction });
+      await transaction.query("prepare transaction 'order'");
+      const notified = i === 0 && once(transaction, "notification");
+      await pool.query("commit prepared 'order'");
+      if (notified)
+        expect(await notified).toMatchObject([{ payload: expect.stringMatching(/^jobs/) }]);
+    }
+    expect(await scheduler.schedules()).toHaveLength(2);
+  }, 120_000);
+});
