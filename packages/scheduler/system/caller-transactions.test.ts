@@ -94,6 +94,25 @@ describe.runIf(serverUrl)("a call with a transaction", () => {
     expect(await ids()).toEqual(["a"]);
   });
 
+  it("never stores a dependency on a request that became no Job", async () => {
+    const { scheduler, store, client } = await setUp();
+    const seen = new Set<string>();
+    const transaction = {
+      async query(text: string, values: unknown[]) {
+        const result = await client.query(text, values);
+        const edges = await store.jobData?.dependencies([{ namespace: "default", id: "last" }]);
+        for (const { afterId } of edges ?? []) seen.add(afterId);
+        return result;
+      },
+    };
+    const keyed = [{ unique: "key" }, { debounce: { key: "key", seconds: 60 } }];
+    const jobs = (name: string) => keyed.map((key, i) => ({ work: "plain", id: name + i, ...key }));
+    await scheduler.enqueueMany(jobs("old"));
+    const last = { work: "plain", id: "last", after: ["new0", "new1"] };
+    await scheduler.enqueueMany([...jobs("new"), last], { transaction });
+    expect([...seen].sort()).toEqual(["old0", "old1"]);
+  });
+
   it("can overlap with thousands of others", async () => {
     const { scheduler, client, enqueue, ids } = await setUp();
     await ids();

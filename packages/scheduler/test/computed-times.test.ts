@@ -76,3 +76,14 @@ it("the result of runDue equals that of earlier releases, and has nextDueAt as J
   assert.deepEqual(result, { count: 0, timedOut: false });
   expect(JSON.parse(JSON.stringify(result)).nextDueAt).toBe("2027-01-04T00:00:01.000Z");
 });
+
+it("a timeout of 0 is refused, because it is often meant as none", async () => {
+  const test = createTestScheduler({ now: "2027-03-01T00:00Z", work: { a() {} } });
+  await expect(test.enqueue({ work: "a", attemptDeadlineSeconds: 0 })).rejects.toThrow(/left out/);
+});
+
+it("a Job that is enqueued past its deadline holds no unique key", async () => {
+  const test = createTestScheduler({ now: "2027-03-01T00:00Z", work: { a() {} } });
+  await test.enqueue({ work: "a", unique: "key", activeDeadlineSeconds: -5 });
+  expect(await test.enqueue({ work: "a", unique: "key" })).toMatchObject({ isNew: true });
+});

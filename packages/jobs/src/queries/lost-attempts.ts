@@ -48,7 +48,7 @@ export function crashIsolationMs(state: JobState<JobPolicy>): number {
   return Math.max(leastMs, 2 * Math.max(1, ...lost.map(durationOf)));
 }
 
-/** Bounds what long Jobs cost that were only found lost after hours of downtime. */
+/** How long a suspect runs alone at most, so that a long Job does not block its worker. */
 const FREEZE_ISOLATION_MS = 60_000;
 
 /** How to run the attempt of a Job that may block its worker's event loop for good. */

@@ -61,7 +61,7 @@ export function flowCalls<W extends JobHandlers>(ready: () => Promise<Runtime>):
       const runtime = await ready();
       const now = runtime.store.now();
       const until = optionalInstantOf(options.until, "until", now) ?? FOREVER;
-      // Storing a pause that has already ended would lift the one in force.
+      // A pause that has already ended must not emit `work.paused`.
       if (until <= now) return;
       await partsOf(runtime.store).flow.setPause(scope, { until, reason: options.reason });
       announce(runtime, "paused", name, options);

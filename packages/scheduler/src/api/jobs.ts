@@ -13,7 +13,8 @@ import {
   promoteMatching,
   retryMatching,
 } from "../manage/bulk.ts";
-import { type Canceller, createCanceller, writeWithin } from "../manage/in-transaction.ts";
+import { type Canceller, createCanceller } from "../manage/canceller.ts";
+import { writeWithin } from "../manage/in-transaction.ts";
 import { retryJobs } from "../manage/retry.ts";
 import { deletion, rewriteJobs } from "../manage/rewrite.ts";
 import { rangeError, unknownJob } from "../model/errors.ts";

@@ -90,7 +90,10 @@ export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown):
     throw typeError("invalidArgument", `${call} needs a filter: pass {} to select all Jobs`);
   }
   if (extra !== undefined) {
-    throw typeError("invalidArgument", `${call} takes one argument: put dryRun in the filter`);
+    const problem = Object(extra).transaction
+      ? "does not support a transaction: call it after the commit"
+      : "takes one argument: put dryRun in the filter";
+    throw typeError("invalidArgument", `${call} ${problem}`);
   }
   check(filter, mapOf({}, FILTER_FIELDS[call]), `${call} received an invalid filter`);
   if (call !== "jobs" && call !== "counts") refuseUndefinedFields(call, filter as JobsFilter);

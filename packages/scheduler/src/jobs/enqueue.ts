@@ -79,6 +79,7 @@ export function recordOfJob(
     startAt: debounce
       ? debouncedDueAt(debounce, { firstAt: now, lastAt: now })
       : startAtOf({ startAt, delaySeconds }, now),
+    unique,
     debounce,
     after: givenAfter?.length ? [...new Set(givenAfter)] : undefined,
   };
@@ -88,7 +89,7 @@ export function recordOfJob(
   const record = newRecord(created, {
     startAt: start.waits.startAt,
     uid,
-    unique,
+    unique: start.waits.unique,
     debounce: start.waits.debounce,
     after: start.waits.after,
     awaitsDefaults: runtime.definitions?.awaitsDefaults(job),
@@ -100,7 +101,7 @@ export function recordOfJob(
 
 /** What a new Job waits for, and its spec with a deadline that counts from `createdAt`. */
 interface Start {
-  readonly waits: Pick<RunFacts, "startAt" | "debounce" | "after">;
+  readonly waits: Pick<RunFacts, "startAt" | "unique" | "debounce" | "after">;
   readonly spec: WorkSpec;
   readonly createdAt: Instant;
 }
@@ -114,7 +115,8 @@ function startAfter(waits: Start["waits"], spec: WorkSpec, createdAt: Instant): 
 
 /**
  * A stored deadline is at least a second, so a Job that has already expired is dated a second back.
- * It waits for nothing, because each kind of wait would postpone its deadline.
+ * It waits for nothing, because each kind of wait would postpone its deadline, and it holds no
+ * key, which would make it stand for a later request that can still run.
  */
 function expiredStart(spec: WorkSpec, now: Instant): Start {
   return { waits: { startAt: now }, spec: withShortestDeadline(spec), createdAt: now - 1000 };

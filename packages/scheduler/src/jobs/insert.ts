@@ -156,14 +156,25 @@ async function insertWithKeys(
   }
   // A merge cannot be synchronous, so a debounced request is refused there even if it needs none.
   if (requests.some((job) => factsOf(job).debounce)) await Promise.resolve();
-  const results = await insertInRounds(tx, requests, finders, repeated);
+  const isInterruptible = hasDependencies && context.transaction !== undefined;
+  // A dependency on a request whose key is taken means the Job that has it.
+  if (isInterruptible && requests.length > 1) {
+    await findExisting(withoutRepeats(requests), finders.slice(1, 2), new Set(), repeated);
+  }
+  const insertWithEdges: Writer["insert"] = (offered) => {
+    if (repeated.size + offered.length < requests.length) return tx.insert(offered);
+    const expected = requests.map((record) => repeated.get(record) ?? { record, isNew: true });
+    return tx.insert(offered, edgesOf(requests, expected, dependencies));
+  };
+  const writer = isInterruptible ? { insert: insertWithEdges } : tx;
+  const results = await insertInRounds(writer, requests, finders, repeated);
   const edges = edgesOf(requests, results, dependencies);
   if (edges.length > 0) await tx.addEdges(edges);
   return results;
 }
 
 async function insertInRounds(
-  writer: Writer,
+  writer: Pick<Writer, "insert">,
   requests: readonly JobRecord[],
   finders: readonly Finder[],
   results = new Map<JobRecord, Enqueued>(),

@@ -10,6 +10,8 @@ import { attemptDeadlineOf, attemptLimits, isLossTimeout } from "@mesh/jobs/dead
 import { readJob, type WorkState } from "./job-state.ts";
 import type { JobRecord } from "./records.ts";
 
+// Both messages are stored, and `isLossMessage` recognizes them, so their wording must not change.
+
 /** The end of an attempt whose process died or released it. It is not counted. */
 export const LOST = {
   status: "failed",

@@ -1,6 +1,8 @@
 // Reads the text of `messageOf`, which is all that is stored of an error. What that text omits or
 // truncates is left out, and no text makes these functions throw.
 
+import { unescapeLines } from "./thrown.ts";
+
 /** Where an error's message ends. */
 const DETAILS = /\n +(?:at |code: |\{ |errors: |\.\.\. \d)/;
 const NAME_AND_MESSAGE = /^([\w$.]+): (.*)$/s;
@@ -31,7 +33,8 @@ export function errorFrom(text: string): Error {
 
 function ownError(text: string): Error & Fields {
   const [head = ""] = text.split(DETAILS, 1);
-  const [, name = "Error", message = head] = NAME_AND_MESSAGE.exec(head) ?? [];
+  const [, name = "Error", escaped = head] = NAME_AND_MESSAGE.exec(head) ?? [];
+  const message = unescapeLines(escaped);
   const detail = (line: RegExp): string | undefined => line.exec(text.slice(head.length))?.[1];
   // A thrown object without a message is stored as its fields.
   const list = (detail(/\n +(\{ [^\n]*)/) ?? head).replace(/\.\.\.$/, "... }");

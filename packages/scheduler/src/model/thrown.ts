@@ -64,7 +64,7 @@ function nestedLines(error: unknown, indent: string, seen: Set<unknown>): string
 
 /** Each detail has its own line, so that it survives when the message is truncated. */
 function describe(value: unknown, label: string, indent: string): readonly string[] {
-  const lines = [`${indent}${label}${headOf(value)}`];
+  const lines = [`${indent}${label}${escapeLines(headOf(value).slice(0, MESSAGE_BYTES + 1))}`];
   const code = fieldOf(value, "code");
   if (typeof code === "string" || typeof code === "number") {
     // Quotes tell the SQLSTATE "23505" from the number, for `errorFrom`.
@@ -77,6 +77,15 @@ function describe(value: unknown, label: string, indent: string): readonly strin
   }
   return lines;
 }
+
+/** A line of a message that looks like one of our details, such as a stack that it quotes. */
+const AMBIGUOUS = String.raw`\|*( +(at |code: |\{ |errors: |\.\.\. \d)| *(Caused by: |errors\[))`;
+const UNESCAPED = /* @__PURE__ */ new RegExp(`\n(?=${AMBIGUOUS})`, "g");
+const ESCAPED = /* @__PURE__ */ new RegExp(`\n\\|(?=${AMBIGUOUS})`, "g");
+
+/** Puts a bar before each such line. */
+const escapeLines = (message: string): string => message.replace(UNESCAPED, "\n|");
+export const unescapeLines = (stored: string): string => stored.replace(ESCAPED, "\n");
 
 const DESCRIBED = ["name", "message", "stack", "code", "exitCode", "cause", "errors"];
 const MAX_FIELD_LENGTH = 200;
@@ -171,7 +180,7 @@ function safely<T>(read: () => T): T | undefined {
 
 const isObject = (value: unknown): value is object => Object(value) === value;
 const isArray = (value: unknown): boolean => safely(() => Array.isArray(value)) ?? false;
-const fieldOf = (value: unknown, key: string): unknown =>
+export const fieldOf = (value: unknown, key: string): unknown =>
   safely(() => (value as Record<string, unknown> | undefined)?.[key]);
 const keysOf = (value: unknown): readonly string[] =>
   safely(() => (isObject(value) ? Object.keys(value) : [])) ?? [];

@@ -14,7 +14,7 @@ import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
 import { type SyncCalls, syncCalls } from "../api/sync.ts";
 import { jobWaiter, type WaitCalls } from "../api/wait-for.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
-import { createCanceller } from "../manage/in-transaction.ts";
+import { createCanceller } from "../manage/canceller.ts";
 import type { JobHandlers } from "../model/handler.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { systemClock } from "../runtime/clock.ts";

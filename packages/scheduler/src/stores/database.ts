@@ -85,5 +85,5 @@ export function transactionEnded(cause?: unknown): Error {
 
 /** Catches that error after a call's write, which then shares the outcome of the transaction. */
 export function ignoreEnded(error: unknown): undefined {
-  if (!isCallError(error) || error.code !== "invalidTransaction") throw error;
+  if (!isCallError(error) || !/^transaction (has )?ended/.test(error.message)) throw error;
 }

@@ -128,8 +128,11 @@ export interface FlowTransaction {
   holdOutcomes?(): Promise<void>;
   /** Like `Store.saveJobs`, for finished Jobs of no schedule. */
   save?(writes: readonly JobWrite[]): Promise<readonly JobKey[]>;
-  /** Returns the Jobs that were stored: those whose id and unique key were both free. */
-  insert(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
+  /**
+   * Returns the Jobs that were stored: those whose id and unique key were both free. If all were,
+   * the store may write `edges` in the same statement, and then skips them in `addEdges`.
+   */
+  insert(jobs: readonly JobRecord[], edges?: readonly NewEdge[]): Promise<readonly JobKey[]>;
   addEdges(edges: readonly NewEdge[]): Promise<void>;
   load(keys: readonly JobKey[]): Promise<readonly JobRecord[]>;
   /** The unfinished Jobs that hold these keys. With `locks`, no worker claims them until commit. */

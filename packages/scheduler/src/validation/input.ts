@@ -64,7 +64,7 @@ export const TEMPLATE = {
   backoffLimit: anyValue,
   backoff: anyValue,
   activeDeadlineSeconds: anyValue,
-  attemptDeadlineSeconds: anyValue,
+  attemptDeadlineSeconds: satisfying((value) => value !== 0, "above 0, or left out for no timeout"),
   ttlSecondsAfterFinished: anyValue,
   ttlSecondsAfterSucceeded: anyValue,
   ttlSecondsAfterFailed: anyValue,

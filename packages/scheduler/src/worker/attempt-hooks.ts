@@ -7,7 +7,7 @@ import { decodeInput } from "../model/input.ts";
 import { readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { JobRecord } from "../model/records.ts";
-import { headlineOf } from "../model/thrown.ts";
+import { fieldOf, headlineOf } from "../model/thrown.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { advanceJob } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -38,9 +38,15 @@ export function callOnError(
     if (latest?.status === "cancelled" || (ending.completion && latest?.status === "succeeded"))
       return;
     const cause = abortReason ?? ending.error;
-    const error = cause instanceof Error ? cause : new Error(result.error?.message, { cause });
+    const error = cause instanceof Error ? cause : wrap(cause, result.error?.message);
     await definition.onError?.({ ...describe(record), error, willRetry });
   });
+}
+
+/** An error for any other thrown value, with its `code` as in `onFailed`. */
+function wrap(cause: unknown, message: string | undefined): Error {
+  const code = fieldOf(cause, "code");
+  return Object.assign(new Error(message, { cause }), code === undefined ? {} : { code });
 }
 
 /** The Job as it would be if this ending were stored now. */

@@ -164,7 +164,7 @@ function deadlines(make: StoreAt): void {
     for (const fields of [{}, { delaySeconds: 0.5 }, { after: [id] }, { debounce }]) {
       await scheduler.enqueue({ work: "a", activeDeadlineSeconds: seconds, ...fields });
     }
-    await scheduler.enqueue({ work: "a", attemptDeadlineSeconds: seconds, backoffLimit: 3 });
+    await scheduler.enqueue({ work: "a", attemptDeadlineSeconds: seconds || -1, backoffLimit: 3 });
     await drain();
     expect(reasons).toEqual(Array(5).fill("deadlineExceeded"));
     expect(ran).toEqual([1500]);

@@ -48,6 +48,18 @@ export const TRANSACTION_CALLS: Readonly<Record<string, TransactionCall>> = {
       ),
     tables: ["dependencies", "jobs"],
   },
+  "enqueueMany that depends on a request whose key is taken": {
+    prepare: (s, unique) => s.enqueue({ work, unique }),
+    run: (s, id, options) =>
+      s.enqueueMany(
+        [
+          { work, id, unique: id },
+          { work, after: [id] },
+        ],
+        options,
+      ),
+    tables: ["dependencies", "jobs"],
+  },
   cancel: { prepare, run: (s, id, options) => s.cancel(id, options), tables: ["jobs"] },
   "delete of a Job that another waits for": {
     async prepare(s, id) {

@@ -17,7 +17,7 @@ const { Transactions: shared = "", ...others } = recipes;
 // The system tests install the other libraries and compile their recipes.
 // readme.test.ts covers SQLite.
 const installed = Object.entries(others).filter(
-  ([name]) => !/Prisma|postgres\.js|TypeORM|SQLite/.test(name),
+  ([name]) => !/Prisma|postgres\.js|TypeORM|Sequelize|SQLite/.test(name),
 );
 
 const externalTasks = "External tasks";

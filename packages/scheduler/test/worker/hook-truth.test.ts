@@ -176,3 +176,18 @@ it("a lost worker is never called a node", async () => {
   const seen = [events, await scheduler.job(id), await scheduler.jobs()];
   expect(JSON.stringify(seen)).not.toMatch(/\bnode\b/);
 });
+
+it.each([
+  Object.assign(new Error("query failed\nCaused by: java.io.IOException: z"), { code: "UP" }),
+  new Error("the child failed\n    at main (child.js:1)\n  code: 'ENOENT',\n|  at the bar"),
+  { code: "23505", message: "a plain object" },
+])("both hooks get the code of $message", async (thrown) => {
+  const seen: (Error & { code?: unknown })[] = [];
+  const note = ({ error }: { error: Error }) => seen.push(error);
+  const a = { handler: () => Promise.reject(thrown), onError: note, onFailed: note };
+  const test = createTestScheduler({ now: "2027-03-01T00:00Z", work: { a } });
+  await test.enqueue({ work: "a" });
+  await test.runDue();
+  expect(seen.map(({ code }) => code)).toEqual(Array(2).fill(Reflect.get(thrown, "code")));
+  expect([seen[1]?.message, seen[1]?.cause]).toEqual([thrown.message, undefined]);
+});

@@ -21,13 +21,14 @@ export function callerEnqueue(
     where true ${GUARD}
     on conflict do nothing
     returning namespace, id`;
-  /** $1 is the Jobs, $2 their edges. */
+  /** $1 is the Jobs, $2 their edges, $3 their number. */
   const insertWithEdges = `with added as (${insertMany}),
     edges as (
       insert into ${table("dependencies")} (namespace, id, after_id, state)
-      select e."namespace", e."id", e."afterId", 'new'
+      select e."namespace", e."id", e."afterId",
+        case when e."hasSucceeded" then 'succeeded' else 'new' end
       from ${rows(NEW_EDGE).replace("$1", () => "$2")} e
-      where ((e."namespace", e."id") in (select namespace, id from added)) is true
+      where (select count(*) from added) = $3::int
       on conflict (namespace, id, after_id) do update set state = excluded.state)
     ${MAIN_QUERY} select namespace, id from added`;
   const insert = (run: Run, jobs: readonly JobRecord[]): Promise<readonly Row[]> => {
@@ -47,6 +48,6 @@ export function callerEnqueue(
       return added;
     },
     insertWithEdges: (run, jobs, items) =>
-      run(insertWithEdges, [insertRows(jobs), { columns: NEW_EDGE, items }]),
+      run(insertWithEdges, [insertRows(jobs), { columns: NEW_EDGE, items }, jobs.length]),
   };
 }

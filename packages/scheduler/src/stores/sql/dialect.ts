@@ -120,7 +120,7 @@ export interface JobDriver {
   sendWithin?(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
   /** Where the driver is synchronous, deletes those of the Jobs that have expired at once. */
   freeIdsWithin?(transaction: unknown, keys: readonly JobKey[], kept: KeptJobs): void;
-  /** Inserts Jobs, and the edges of those that are new, in one statement. */
+  /** Inserts Jobs and, if all of them are new, their edges, in one statement. */
   insertWithEdges?(
     run: Run,
     jobs: readonly JobRecord[],

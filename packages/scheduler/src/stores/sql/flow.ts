@@ -29,7 +29,7 @@ import { flowStatements, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements
 import { NEW_EDGE } from "./job-data-statements.ts";
 import { jobOf, keyRows, WORK } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
-import { insertRows, loadJobs, writeJobs } from "./jobs.ts";
+import { insertRows, loadJobs, removeWithin, writeJobs } from "./jobs.ts";
 
 type FlowStatements = ReturnType<typeof flowStatements>;
 
@@ -143,49 +143,47 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
       await send(sql.queueBehindStopping, [keyRows(unique)]).catch(ignoreEnded);
     return written;
   };
-  /** The edges that were stored with their Jobs, because the caller can commit at any moment. */
-  let storedEdges: readonly NewEdge[] = [];
-  const noteEdges = (edges: readonly NewEdge[], added: readonly Row[]): readonly NewEdge[] => {
-    const keys = new Set((added as unknown as readonly JobKey[]).map(keyText));
-    const stored = edges.filter((edge) => keys.has(keyText(edge)));
-    storedEdges = storedEdges.concat(stored);
-    return stored;
-  };
-  const insertSynchronously = (jobs: readonly JobRecord[]): readonly Row[] | undefined => {
+  /** Edges are stored with their Jobs, because a caller can commit between two statements. */
+  let hasStoredEdges = false;
+  /** A synchronous transaction would be over after an await. */
+  const insertNow = (
+    jobs: readonly JobRecord[],
+    edges: readonly NewEdge[],
+  ): readonly Row[] | undefined => {
     if (transaction === undefined || driver.sendWithin === undefined) return undefined;
     if (kept) driver.freeIdsWithin?.(transaction, jobs, kept);
     const added = driver.sendWithin(transaction, ofJobs.insert, [insertRows(jobs)]);
-    const edges = noteEdges(namedEdges(jobs), added);
-    if (edges.length > 0) driver.sendWithin(transaction, ofJobs.data.addEdges, edgeRows(edges));
+    hasStoredEdges = edges.length > 0 && added.length === jobs.length;
+    if (hasStoredEdges) driver.sendWithin(transaction, ofJobs.data.addEdges, edgeRows(edges));
     return added;
   };
-  const insertAsynchronously = async (jobs: readonly JobRecord[]): Promise<readonly Row[]> => {
-    const edges = transaction === undefined ? [] : namedEdges(jobs);
-    if (edges.length === 0 || !driver.insertWithEdges)
+  const insertRemotely = async (
+    jobs: readonly JobRecord[],
+    edges: readonly NewEdge[],
+  ): Promise<readonly Row[]> => {
+    if (edges.length === 0 || !driver.insertWithEdges) {
       return send(ofJobs.insert, [insertRows(jobs)]);
+    }
     const added = await driver.insertWithEdges(send, jobs, edges);
-    noteEdges(edges, added);
+    hasStoredEdges = added.length === jobs.length;
     return added;
   };
   return {
-    async insert(jobs) {
-      // A synchronous transaction would be over after an await.
-      const rows = insertSynchronously(jobs);
-      const added = rows === undefined ? await insertAsynchronously(jobs) : rows;
+    async insert(jobs, edges = []) {
+      const rows = insertNow(jobs, edges);
+      const added = rows === undefined ? await insertRemotely(jobs, edges) : rows;
       return queueBehindStopping(jobs, noteWritten(jobs, added));
     },
     replace: async (jobs) => noteWritten(jobs, await send(sql.replace, [insertRows(jobs)])),
     async addEdges(edges) {
-      const add = [ofJobs.data.addEdges, edgeRows(edges)] as const;
-      // An edge may name a request of the same list for which an existing Job now stands.
-      const wanted = new Set(edges.map(edgeText));
-      const replaced = storedEdges.filter((edge) => !wanted.has(edgeText(edge)));
-      if (replaced.length === 0) await send(...add).catch(ignoreEnded);
-      else await database.sendAll(send, [add, [ofJobs.data.deleteEdges, edgeRows(replaced)]], []);
+      if (!hasStoredEdges) await send(ofJobs.data.addEdges, edgeRows(edges));
     },
     load: (keys) => loadJobs(send, ofJobs, keys),
     async save(writes) {
       const reopened = writes.flatMap(({ next }) => next ?? []);
+      if (transaction !== undefined && reopened.length === 0) {
+        return removeWithin({ database, driver, sql: ofJobs, transaction }, writes);
+      }
       for (const { work } of reopened) works.add(work);
       return queueBehindStopping(reopened, await writeJobs(send, ofJobs, writes));
     },
@@ -213,20 +211,7 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
   } satisfies Partial<FlowTransaction>;
 }
 
-/** The edges to the ids in each Job's `after`. */
-const namedEdges = (jobs: readonly JobRecord[]): readonly NewEdge[] =>
-  jobs.flatMap((job) => {
-    const { namespace, id } = job;
-    return (factsOf(job).after ?? []).map((afterId) => ({
-      namespace,
-      id,
-      afterId,
-      hasSucceeded: false,
-    }));
-  });
-
 const edgeRows = (items: readonly NewEdge[]): readonly Rows[] => [{ columns: NEW_EDGE, items }];
-const edgeText = (edge: NewEdge): string => `${keyText(edge)}\n${edge.afterId}`;
 
 /** No handler has a line break in its name, so this lock is free for writes of their records. */
 const HANDLERS_LOCK = "\nhandlers";

@@ -49,9 +49,6 @@ export function jobDataStatements(dialect: SqlDialect) {
       from ${rows(NEW_EDGE)} i where true
       on conflict (namespace, id, after_id) do update set state = excluded.state`,
 
-    deleteEdges: `delete from ${edges} where (namespace, id, after_id) in (
-      select i."namespace", i."id", i."afterId" from ${rows(NEW_EDGE)} i)`,
-
     dependencies: `select e.namespace, e.id, e.after_id as "afterId",
         case when e.state in ('new', 'watched') then coalesce(j.status, 'expired') else e.state end
           as status

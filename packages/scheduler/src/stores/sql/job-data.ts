@@ -8,7 +8,7 @@ import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { EDGE } from "./job-data-statements.ts";
 import { JOB_KEY, keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
-import { relatedWrites, updateRows, writeAndWake } from "./jobs.ts";
+import { removeWithin, writeAndWake } from "./jobs.ts";
 
 /** No handler has an empty name, so this lock is free for the pass over dependencies. */
 const DEPENDENCY_LOCK = "";
@@ -38,14 +38,10 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     async saveWithin(transaction, change) {
       const own = database.within(transaction);
       await driver.checkOpen(transaction);
-      if (change.next === undefined) {
-        // The caller can commit between any two statements, so a removal is sent as one.
-        const values = [updateRows([change.before])];
-        if ((await own(ofJobs.lockUnchanged, values)).length === 0) return false;
-        const statements = [[ofJobs.remove, values] as const, ...relatedWrites(ofJobs, [change])];
-        if (driver.sendWithin === undefined) await database.sendAll(own, statements, []);
-        else for (const statement of statements) driver.sendWithin(transaction, ...statement);
-      } else if ((await writeAndWake(database, own, ofJobs, [change])).length === 0) return false;
+      const written = await (change.next === undefined
+        ? removeWithin({ database, driver, sql: ofJobs, transaction }, [change])
+        : writeAndWake(database, own, ofJobs, [change]));
+      if (written.length === 0) return false;
       for (const topic of notificationsOf([change])) {
         await database.notify(topic, own, [change.before.work]);
       }

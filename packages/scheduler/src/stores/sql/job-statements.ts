@@ -101,7 +101,7 @@ export function jobStatements(dialect: SqlDialect) {
       returning ${job}.namespace, ${job}.id`,
 
     /** Locks the Jobs that `remove` would delete. */
-    lockUnchanged: `select j.id
+    lockUnchanged: `select j.namespace, j.id
       from ${rows(JOB_UPDATE)} i
       join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"
       where j.created_at + 0 = i."createdAt" and j.version = i."version"

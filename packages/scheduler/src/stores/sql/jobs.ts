@@ -168,11 +168,32 @@ export async function writeJobs(
   return written;
 }
 
+interface CallerContext {
+  readonly database: SqlDatabase;
+  readonly driver: JobDriver;
+  readonly sql: JobStatements;
+  readonly transaction: unknown;
+}
+
+/** Removes Jobs and their rows at once, because a caller can commit between two statements. */
+export async function removeWithin(
+  { database, driver, sql, transaction }: CallerContext,
+  removals: readonly JobWrite[],
+): Promise<readonly JobKey[]> {
+  const run = database.within(transaction);
+  const values = [updateRows(removals.map(({ before }) => before))];
+  const keys = (await run(sql.lockUnchanged, values)).map(keyOf);
+  if (keys.length === 0) return [];
+  const locked = new Set(keys.map(keyText));
+  const stored = removals.filter(({ before }) => locked.has(keyText(before)));
+  const statements = [[sql.remove, values] as const, ...relatedWrites(sql, stored)];
+  if (driver.sendWithin === undefined) await database.sendAll(run, statements, []);
+  else for (const statement of statements) driver.sendWithin(transaction, ...statement);
+  return keys;
+}
+
 /** The statements that change other rows along with these Jobs. */
-export function relatedWrites(
-  sql: JobStatements,
-  writes: readonly JobWrite[],
-): readonly Statement[] {
+function relatedWrites(sql: JobStatements, writes: readonly JobWrite[]): readonly Statement[] {
   const items = writes
     .filter(({ next }) => next === undefined)
     .map(({ before }) => ({ ...keyOf(before), status: statusAfterRemoval(before) }));
