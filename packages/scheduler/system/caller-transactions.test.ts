@@ -105,11 +105,10 @@ describe.runIf(serverUrl)("a call with a transaction", () => {
         return result;
       },
     };
-    const keyed = [{ unique: "key" }, { debounce: { key: "key", seconds: 60 } }];
-    const jobs = (name: string) => keyed.map((key, i) => ({ work: "plain", id: name + i, ...key }));
-    await scheduler.enqueueMany(jobs("old"));
+    const keyed = (id: string) => ({ work: "plain", id, unique: id.slice(-1) });
+    await scheduler.enqueue(keyed("old0"));
     const last = { work: "plain", id: "last", after: ["new0", "new1"] };
-    await scheduler.enqueueMany([...jobs("new"), last], { transaction });
+    await scheduler.enqueueMany([...["new0", "old1", "new1"].map(keyed), last], { transaction });
     expect([...seen].sort()).toEqual(["old0", "old1"]);
   });
 

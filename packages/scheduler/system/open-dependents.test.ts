@@ -48,9 +48,8 @@ describe.skipIf(!serverUrl)("a dependency that ends while its dependent is uncom
     Object.assign(transaction, {
       async query(query: string | { text: string }, ...rest: unknown[]) {
         const text = typeof query === "string" ? query : query.text;
-        if (text.includes("pg_advisory_xact_lock_shared")) return send("select 1");
         if (text.includes("after_id, state")) await expire();
-        return send(query, ...rest);
+        return send(text.replace("pg_advisory_xact_lock_shared", "concat"), ...rest);
       },
     });
     await scheduler.enqueue({ work: "mail", id: "second", after: ["first"] }, { transaction });
