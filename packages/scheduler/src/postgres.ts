@@ -21,6 +21,7 @@ import { schedulerMigrations } from "./stores/postgres/migrations/list.ts";
 import { grantStatements, migrationStatement } from "./stores/postgres/migrations/script.ts";
 import { lockTable } from "./stores/postgres/migrations/table-lock.ts";
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
+import { operationCaller } from "./stores/postgres/operations.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
 import { type CallerRun, checkOpen, guardCall, within } from "./stores/postgres/transaction.ts";
 import { quoteName } from "./stores/sql/builder.ts";
@@ -53,7 +54,8 @@ export function postgresStore(
   const schema = checkSchema(options.schema);
   adoptPool("pool", pool);
   adoptPool("listen", listen);
-  const { database, calls, clock } = postgresDatabase(pool, schema, listen, mayMigrate);
+  const { database, calls, clock, peers } = postgresDatabase(pool, schema, listen, mayMigrate);
+  const call = operationCaller(calls, schema);
   const clocked = { ...database, now: now ?? database.now };
   const lockPrefix = `mesh:${schema}:`;
   const isClockReal = now === undefined;
@@ -61,10 +63,12 @@ export function postgresStore(
     deleteExpired: postgresExpiry(database, isClockReal),
     exchange: postgresExchange(clocked, {
       calls,
+      call,
       lockPrefix,
       isClockReal,
       watchClock: clock.watch,
     }),
+    peers,
     wakeGroups: postgresGroupWaker(database),
     ...callerEnqueue(database),
     checkOpen: (transaction) => checkOpen(database.within(transaction)),
@@ -73,7 +77,7 @@ export function postgresStore(
       (await run(LOCK_QUEUE, [lockPrefix + work]))[0]?.is_locked === true,
     lock: (run, works) =>
       run(AWAIT_QUEUES, [JSON.stringify(works.map((work) => lockPrefix + work))]),
-    ...batchWrites(database),
+    ...batchWrites(calls, call),
   });
   const jobData = store.jobData && withAnyStepName(store.jobData);
   const transactions: TransactionTracker<CallerRun> = {

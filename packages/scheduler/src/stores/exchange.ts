@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import type { Scope } from "./flow.ts";
+import type { PeerChannel } from "./notifications.ts";
 
 // The part of a store that a worker's cycle runs on: "these attempts ended, and there is room for
 // so many more" goes in, and Jobs come back. Limits belong to a queue: one handler, or
@@ -10,6 +11,8 @@ export interface QueueStore {
   readonly exchange: Exchange;
   /** The methods whose work `exchange` does. A store that overrides one is called through them. */
   readonly replaces: Readonly<Partial<Record<"claimJobs" | "reserveJobs" | "saveJobs", unknown>>>;
+  /** Without it, each notification wakes every worker. */
+  readonly peers?: PeerChannel | undefined;
   /** Gives a turn to the next groups with due Jobs, in case one has lost it, and returns them. */
   wakeGroups?(after: Scope, limit: number): Promise<readonly Scope[]>;
 }

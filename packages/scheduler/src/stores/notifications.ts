@@ -4,8 +4,23 @@ import type { JobRecord, JobWrite } from "../model/records.ts";
 /** The released name of `Topic`. `changes` concerns claimed Jobs and the definitions of workers. */
 export type News = "jobs" | "schedules" | "changes" | "events" | "output";
 
-/** `works` are the handlers whose Jobs are concerned, if the sender knows them. */
-export type NewsListener = (news: News, works?: readonly string[]) => void;
+/**
+ * `works` are the handlers whose Jobs are concerned, if the sender knows them. All listeners get
+ * the same `ticket`, from which workers compute whose turn it is.
+ */
+export type NewsListener = (news: News, works?: readonly string[], ticket?: number) => void;
+
+/** Among the handlers of a notification, this says that one of the Jobs has dependencies. */
+export const HAS_DEPENDENCIES = "";
+
+/** Messages between workers. They arrive in one order everywhere, also at their sender. */
+export interface PeerChannel {
+  /** Whether messages arrive at the moment. That needs a listener of `onNews`. */
+  isConnected(): boolean;
+  /** Never rejects: a message can be lost. */
+  send(message: readonly string[]): Promise<void>;
+  listen(listener: (message: readonly string[]) => void): () => void;
+}
 
 /** The handlers of these Jobs, each once. */
 export const worksOf = (jobs: readonly JobRecord[]): readonly string[] => [

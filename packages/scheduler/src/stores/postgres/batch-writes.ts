@@ -1,49 +1,43 @@
 import type { JobKey, JobRecord } from "../../model/records.ts";
-import type { Database, Row, Statement } from "../database.ts";
-import { INDEX_ORDER } from "../sql/builder.ts";
+import type { Row } from "../database.ts";
 import type { JobDriver } from "../sql/dialect.ts";
 import { isFirstSuccess, isFresh } from "../sql/job-rows.ts";
+import { insertRows } from "../sql/jobs.ts";
+import type { Calls } from "./calls.ts";
+import { ENQUEUE, ENQUEUE_NEW, EXCHANGE } from "./migrations/operations.ts";
+import type { CallOperation } from "./operations.ts";
 
 // The two writes that every Job makes. Their parameters are one list per column, separated by
 // newlines, which costs both sides a fraction of JSON. No valid name contains a newline, and JSON
 // escapes it; batches with other values take the general statements.
 
-const strings = (parameter: string): string => `string_to_array(${parameter}, e'\\n', '-')`;
-const numbers = (parameter: string): string => `${strings(parameter)}::bigint[]`;
-
-/** PostgreSQL's statements for the usual batches. */
-export function batchWrites(database: Database): Pick<JobDriver, "insertNew" | "complete"> {
-  const { run, table } = database;
-  const insert = `insert into ${table("jobs")} (
-      namespace, id, work, spec, run, created_at, due_at, wake_at, version, status)
-    select *, 1, 'pending'
-    from unnest(${strings("$1")}, ${strings("$2")}, ${strings("$3")}, ${strings("$4")},
-      ${strings("$5")}, ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")})`;
-
+/** PostgreSQL's writes for the usual batches. */
+export function batchWrites(
+  calls: Calls,
+  call: CallOperation,
+): Pick<JobDriver, "insertNew" | "insert" | "complete"> {
   return {
     insertNew(jobs) {
       if (!jobs.every((job) => isFresh(job) && hasPlainKey(job) && isPlain(job.work)))
         return undefined;
-      const fields = [
-        "namespace",
-        "id",
-        "work",
-        "spec",
-        "run",
-        "createdAt",
-        "dueAt",
-        "wakeAt",
-      ] as const;
-      return run(insert, columnsOf(jobs, fields));
+      return calls.withSession((session) => call(session, ENQUEUE_NEW, columnsOf(jobs, NEW)));
     },
+    insert: (jobs, isOneCall) =>
+      calls.withSession((session) => call(session, ENQUEUE, [insertRows(jobs)]), {
+        onLock: isOneCall ? "waitOrPoll" : "split",
+      }),
     complete(jobs) {
       if (!jobs.every((job) => isUsualSuccess(job, jobs[0]?.worker))) return undefined;
-      return run(...completeStatement(database, jobs)).then((rows) => completedOf(jobs, rows));
+      return calls
+        .withSession((session) => call(session, EXCHANGE, successValues(jobs)))
+        .then((rows) => writtenBy(rows).completed.map((i) => jobs[i] as JobRecord));
     },
   };
 }
 
-/** Whether `completeStatement` can store this state of a Job. */
+const NEW = ["namespace", "id", "work", "spec", "run", "createdAt", "dueAt", "wakeAt"] as const;
+
+/** Whether `successValues` can describe this state of a Job. */
 export const isUsualSuccess = (job: JobRecord, worker: string | undefined): boolean =>
   isFirstSuccess(job) && job.worker === worker && hasPlainKey(job);
 
@@ -58,48 +52,22 @@ const COMPLETED = [
   "result",
 ] as const;
 
-const completeTexts = new WeakMap<Database, string>();
+/** The first arguments of the function `exchange`: first-attempt successes of one worker. */
+export const successValues = (jobs: readonly JobRecord[]): readonly unknown[] => [
+  jobs[0]?.worker ?? null,
+  ...columnsOf(jobs, COMPLETED),
+];
 
-/** Stores the first-attempt successes of one worker. */
-export function completeStatement(database: Database, jobs: readonly JobRecord[]): Statement {
-  const text = completeTexts.get(database) ?? completeText(database);
-  completeTexts.set(database, text);
-  return [text, [jobs[0]?.worker, ...columnsOf(jobs, COMPLETED)]];
+/** The writes that had no conflict. */
+export interface Written {
+  /** Positions in the list of successes. */
+  readonly completed: readonly number[];
+  readonly updated: readonly JobKey[];
+  readonly leased: readonly JobKey[];
 }
 
-/** The Jobs that had no conflict, given the rows of their `completeStatement`. */
-export function completedOf(
-  jobs: readonly JobRecord[],
-  [row]: readonly Row[],
-): readonly JobRecord[] {
-  const positions = JSON.parse((row?.positions ?? "[]") as string) as readonly number[];
-  return positions.map((i) => jobs[i] as JobRecord);
-}
-
-/** Returns the positions of the updated Jobs. */
-const completeText = ({ table }: Database): string => `with completed as (
-      update ${table("jobs")} j
-      set version = i.version,
-        status = 'succeeded',
-        worker = $1,
-        claimed_at = i.claimed_at,
-        ended_at = i.ended_at,
-        wake_at = i.wake_at,
-        result = i.result,
-        due_at = null,
-        lease_expires_at = null,
-        remote_state = null,
-        reserved_until = null
-      from unnest(${strings("$2")}, ${strings("$3")}, ${numbers("$4")}, ${numbers("$5")},
-          ${numbers("$6")}, ${numbers("$7")}, ${numbers("$8")}, ${strings("$9")})
-        with ordinality as i(
-          namespace, id, created_at, version, claimed_at, ended_at, wake_at, result, n)
-      where j.namespace = i.namespace and j.id = i.id
-        and j.created_at + 0 = i.created_at and j.version = i.version - 1
-        and coalesce(j.worker, $1) = $1
-      returning i.n - 1 as position)
-    select coalesce(json_agg(position), '[]') as positions from completed
-    ${INDEX_ORDER}`;
+/** Reads the first row of the function `exchange`. */
+export const writtenBy = ([row]: readonly Row[]): Written => JSON.parse(row?.report as string);
 
 const isPlain = (name: string): boolean => name !== "-" && name !== "" && !name.includes("\n");
 const hasPlainKey = ({ namespace, id }: JobKey): boolean => isPlain(namespace) && isPlain(id);

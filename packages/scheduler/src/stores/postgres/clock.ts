@@ -66,7 +66,7 @@ export function databaseClock(calls: Calls, { isWorker, onStep }: ClockUser) {
     leadAtReading = lead;
   };
   // The client is checked out first, so that a wait for the pool does not skew the reading.
-  const readAgain = () => calls.withSession(({ run }) => read(run));
+  const readAgain = () => calls.withSession(({ runBare }) => read(runBare));
   // A wall clock that was set forward looks the same, so only the database can tell the time.
   const isStale = (): boolean => isStarted && wallLead() - leadAtReading > LATE_MS;
   const readShared = (): Promise<void> => {

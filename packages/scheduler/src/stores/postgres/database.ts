@@ -1,11 +1,11 @@
 import { performance } from "node:perf_hooks";
 import { type Database, ignoreEnded, type Run, type Statement } from "../database.ts";
-import { emitter, type StoreWarning, type Topic } from "../notifications.ts";
+import { emitter, type PeerChannel, type StoreWarning, type Topic } from "../notifications.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
 import { type Calls, lockRetryMs, pooledCalls } from "./calls.ts";
 import { type DatabaseClock, databaseClock } from "./clock.ts";
 import { commitWatcher } from "./commit-watcher.ts";
-import { postgresDialect } from "./dialect.ts";
+import { MAIN_QUERY, postgresDialect } from "./dialect.ts";
 import { inAscii } from "./encoding.ts";
 import { LOCK_TIMEOUT, lockError, noResponse, sqlStateOf } from "./errors.ts";
 import { checkHealth, type ServerSettings } from "./health.ts";
@@ -15,7 +15,7 @@ import { quoteIfReserved } from "./names.ts";
 import { notifications } from "./notifications.ts";
 import { type PostgresPool, timeoutsOf } from "./pool.ts";
 import { statistics } from "./statistics.ts";
-import { type CallerRun, isCallerRun, MAIN_QUERY, within } from "./transaction.ts";
+import { type CallerRun, isCallerRun, within } from "./transaction.ts";
 import { limiter } from "./waiting.ts";
 
 const QUIET_MS = 250;
@@ -26,12 +26,17 @@ export function postgresDatabase(
   schema: string,
   listen: PostgresPool,
   mayMigrate = true,
-): { readonly database: SqlDatabase; readonly calls: Calls; readonly clock: DatabaseClock } {
+): {
+  readonly database: SqlDatabase;
+  readonly calls: Calls;
+  readonly clock: DatabaseClock;
+  readonly peers: PeerChannel;
+} {
   const warnings = emitter<[StoreWarning]>();
   const warn = warnings.emit;
   const calls = pooledCalls(pool, schema, listenerOf(listen).suspect);
   const { run } = calls;
-  const notifier = notifications({ pool, listen, schema, run, warn });
+  const notifier = notifications({ pool, listen, schema, calls, warn });
   const clock = databaseClock(calls, {
     isWorker: notifier.hasListeners,
     // Timers are now wrong. The pass over schedules also wakes the Jobs that a step back postponed.
@@ -122,7 +127,7 @@ export function postgresDatabase(
       else await own(...notifier.statement(topic, works));
     },
   };
-  return { database, calls, clock };
+  return { database, calls, clock, peers: notifier.peers };
 }
 
 function transactions(calls: Calls, warn: (warning: StoreWarning) => void): Database["transact"] {

@@ -2,7 +2,23 @@ import type { Columns } from "../database.ts";
 import type { CensusSql, Listing, OutcomeHold, SqlDialect } from "../sql/dialect.ts";
 import { JOB_INSERT, WORK } from "../sql/job-rows.ts";
 import { where } from "../sql/lists.ts";
-import { GUARD } from "./transaction.ts";
+
+/** Ends a `where` clause. In a caller's transaction, the test for the mark takes its place. */
+export const GUARD = "/* guard */";
+/** Precedes the query of a statement that has a `with` clause. */
+export const MAIN_QUERY = "/* main query */";
+
+/** Planner settings under which a statement reads the one index that fits it: see `INDEX_ORDER`. */
+export const PINNED_PLAN: Readonly<Record<string, string>> = {
+  enable_seqscan: "off",
+  enable_bitmapscan: "off",
+  enable_sort: "off",
+  enable_incremental_sort: "off",
+  enable_mergejoin: "off",
+  enable_hashjoin: "off",
+  jit: "off",
+  plan_cache_mode: "force_generic_plan",
+};
 
 export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
   const jobs = table("jobs");

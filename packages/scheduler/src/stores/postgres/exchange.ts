@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { groupBy, interleave } from "../../model/collections.ts";
-import type { JobRecord, JobWrite } from "../../model/records.ts";
-import type { Row, Statement } from "../database.ts";
+import type { JobKey, JobRecord, JobWrite } from "../../model/records.ts";
+import type { Row } from "../database.ts";
 import {
   type Exchange,
   type ExchangeRequest,
@@ -15,12 +15,13 @@ import type { Scope } from "../flow.ts";
 import { INDEX_ORDER, select } from "../sql/builder.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { takenJob } from "../sql/job-rows.ts";
-import { jobStatements } from "../sql/job-statements.ts";
 import { byKey, updateRows, writeRows } from "../sql/jobs.ts";
-import { completedOf, completeStatement, isUsualSuccess } from "./batch-writes.ts";
+import { isUsualSuccess, successValues, writtenBy } from "./batch-writes.ts";
 import type { Calls } from "./calls.ts";
 import { type Cursor, isRescanDue, positionAt, type Report, readReport, START } from "./cursors.ts";
 import { LOCK_TIMEOUT, sqlStateOf } from "./errors.ts";
+import { EXCHANGE } from "./migrations/operations.ts";
+import type { CallOperation } from "./operations.ts";
 import type { Session } from "./session.ts";
 
 /** A result whose row is locked, as by its handler's open transaction, delays claims this long. */
@@ -30,6 +31,7 @@ const ROLLED_BACK = /^(2|4|55|57014)/;
 
 interface ExchangeOptions {
   readonly calls: Calls;
+  readonly call: CallOperation;
   /** With the name of a queue, the name of its lock. All releases must use the same. */
   readonly lockPrefix: string;
   /** False if the store's clock is a test's, which does not advance during a claim. */
@@ -46,10 +48,8 @@ interface Memory {
   readonly limits: Map<string, string | undefined>;
 }
 
-/** Sends the results and the call of the function `claim` together, as one transaction. */
+/** Stores the results and claims with one call of the function `exchange`. */
 export function postgresExchange(database: SqlDatabase, options: ExchangeOptions): Exchange {
-  const { update, leaseStarted } = jobStatements(database);
-  const claimText = `select * from ${database.table("claim")}($1) ${INDEX_ORDER}`;
   const memory: Memory = { abandonedUntil: START, limits: new Map() };
 
   async function send(session: Session, request: ExchangeRequest): Promise<ExchangeResult> {
@@ -62,32 +62,27 @@ export function postgresExchange(database: SqlDatabase, options: ExchangeOptions
       else others.push(write);
     }
     const claim = request.queues.length > 0 ? newClaim(request, now, options, memory) : undefined;
-    const statements: readonly (Statement | undefined)[] = [
-      successes.length > 0 ? completeStatement(database, successes.sort(byKey)) : undefined,
-      others.length > 0 ? [update, [writeRows(others)]] : undefined,
-      started.length > 0
-        ? [leaseStarted, [updateRows([...started]), now + request.leaseMs]]
-        : undefined,
-      claim && [claimText, [claim.argument]],
+    const values = [
+      ...successValues(successes.sort(byKey)),
+      others.length > 0 ? writeRows(others) : null,
+      started.length > 0 ? updateRows([...started]) : null,
+      now + request.leaseMs,
+      claim?.argument ?? null,
     ];
-    const results = await session
-      .runAll(
-        statements.filter((statement) => statement !== undefined),
-        writes.length > 0 ? RESULT_LOCK_MS : undefined,
-      )
+    const rows = await options
+      .call(session, EXCHANGE, values, writes.length > 0 ? RESULT_LOCK_MS : undefined)
       .catch((error: unknown) => {
         claim?.fail(error);
         throw error;
       });
-    const [completed = [], updated = [], renewed = [], claimed = []] = statements.map(
-      (statement) => statement && results.shift(),
-    );
-    const stored = storedOf(writes, completedOf(successes, completed), others, updated);
+    const written = writtenBy(rows);
+    const completed = written.completed.map((i) => successes[i] as JobRecord);
+    const stored = storedOf(writes, completed, others, written.updated);
     const leased = storedFlags(
       started.map((before) => ({ before })),
-      renewed,
+      written.leased,
     );
-    return { stored, leased, ...(claim?.read(claimed) ?? { jobs: [], queues: [] }) };
+    return { stored, leased, ...(claim?.read(rows.slice(1)) ?? { jobs: [], queues: [] }) };
   }
 
   return (request) =>
@@ -106,7 +101,7 @@ function storedOf(
   writes: readonly JobWrite[],
   completed: readonly JobRecord[],
   others: readonly JobWrite[],
-  updated: readonly Row[],
+  updated: readonly JobKey[],
 ): readonly boolean[] {
   if (completed.length + updated.length === writes.length) return writes.map(() => true);
   const isUpdated = storedFlags(others, updated);

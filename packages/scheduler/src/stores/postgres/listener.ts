@@ -24,6 +24,8 @@ export interface Listener {
   subscribe(subscriber: Subscriber): () => void;
   /** The connection, if it is known to lead to the database of `pool`. */
   reservedFor(pool: PostgresPool): Run | undefined;
+  /** Absent if an earlier copy of this package has created the listener. */
+  isListening?(channel: string): boolean;
   /** Has the connection checked soon, because a failover is suspected. */
   suspect(): void;
 }
@@ -75,6 +77,7 @@ function createListener(pool: PostgresPool): Listener {
       };
     },
     reservedFor: (other) => (other === pool || state.delivers ? state.connection?.run : undefined),
+    isListening: (channel) => channels.has(channel),
     suspect() {
       state.ticksSinceCheck = TICKS_PER_CHECK;
     },
@@ -200,14 +203,15 @@ function reserve(pool: PostgresPool, client: PostgresClient, events: ReservedEve
     release(pool, client, true);
     events.onClose();
   };
-  const send: Run = (text, values) =>
-    session.run(text, values).finally(() => session.isBroken() && discard());
-  const run: Run = (text, values) =>
-    inTurn(
-      () => send(text, values),
-      waitMs,
-      () => noResponse(waitMs),
-    );
+  const serialized =
+    (send: Run): Run =>
+    (text, values) =>
+      inTurn(
+        () => send(text, values).finally(() => session.isBroken() && discard()),
+        waitMs,
+        () => noResponse(waitMs),
+      );
+  const run = serialized(session.run);
   client.on("error", discard);
   client.on("notification", (message) => {
     const { channel = "", payload = "" } = message as { channel?: string; payload?: string };
@@ -220,7 +224,7 @@ function reserve(pool: PostgresPool, client: PostgresClient, events: ReservedEve
     isOpen: () => isOpen,
     async check() {
       const text = "select current_setting('transaction_read_only') = 'on' as read_only";
-      const [row] = await run(text, []).catch(() => []);
+      const [row] = await serialized(session.runBare)(text, []).catch(() => []);
       if (row?.read_only) discard();
     },
     async receivesFrom(sender, isSamePool) {

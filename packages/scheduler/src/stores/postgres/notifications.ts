@@ -1,6 +1,13 @@
 import { rangeError } from "../../model/errors.ts";
-import type { Run, Statement } from "../database.ts";
-import type { NewsListener, StoreWarning, Topic } from "../notifications.ts";
+import type { Statement } from "../database.ts";
+import {
+  emitter,
+  type NewsListener,
+  type PeerChannel,
+  type StoreWarning,
+  type Topic,
+} from "../notifications.ts";
+import type { Calls } from "./calls.ts";
 import { listenerOf } from "./listener.ts";
 import { ignore, type PostgresPool, sizeOf } from "./pool.ts";
 import { nextTick, setTimer } from "./waiting.ts";
@@ -12,18 +19,21 @@ const ALL_TOPICS: readonly Topic[] = ["jobs", "schedules", "changes", "events", 
 /** PostgreSQL allows 8000 bytes, and a character takes up to three. */
 const MAX_PAYLOAD = 2_500;
 
+/** The topic of messages between workers, which earlier releases ignore. */
+const PEERS = "peers";
+
 type Works = readonly string[] | undefined;
 
 interface NotificationOptions {
   readonly pool: PostgresPool;
   readonly listen: PostgresPool;
   readonly schema: string;
-  readonly run: Run;
+  readonly calls: Calls;
   readonly warn: (warning: StoreWarning) => void;
 }
 
 /** Notifies listeners in this process directly, and in the others through the database. */
-export function notifications({ pool, listen, schema, run, warn }: NotificationOptions) {
+export function notifications({ pool, listen, schema, calls, warn }: NotificationOptions) {
   const channel = `${schema}_news`;
   const self = Math.random().toString(36).slice(2);
   const listeners = new Set<NewsListener>();
@@ -31,17 +41,29 @@ export function notifications({ pool, listen, schema, run, warn }: NotificationO
   /** What was sent just now, and the handlers of each notification that has arrived since. */
   const justSent = new Map<Topic, Works[]>();
   let unsubscribe = ignore;
-  const callListeners = (topic: Topic, works?: Works): void => {
-    for (const listener of listeners) listener(topic, works);
+  const messages = emitter<[readonly string[]]>();
+  /** The ticket of the next notification about Jobs that is sent after a commit. */
+  let ticket = randomTicket();
+  const callListeners: NewsListener = (...news) => {
+    for (const listener of listeners) listener(...news);
   };
+  /** A lost notification delays a Job until the next poll, and never loses it. */
+  const send = (payload: string): Promise<void> =>
+    calls
+      .withSession(({ runBare }) => runBare(...statement(channel, payload)))
+      .then(ignore, ignore);
   const subscribe = (): (() => void) =>
     listenerOf(listen).subscribe({
       channel,
       pool,
-      run,
+      run: calls.run,
       onNotification(payload) {
-        const [topic, sender, ...works] = payload.split(" ");
-        if (sender !== self) callListeners(topic as Topic, worksIn(works.join(" ")));
+        const [topic, origin = "", ...rest] = payload.split(" ");
+        const [, sender, digits] = /^(.*)\.(\d{1,15})$/.exec(origin) ?? [];
+        const list = listIn(rest.join(" "));
+        if (topic === PEERS) messages.emit(list ?? []);
+        else if (sender !== self)
+          callListeners(topic as Topic, list, digits ? Number(digits) : undefined);
       },
       poll: () => ALL_TOPICS.forEach((topic) => void callListeners(topic)),
       warn(warning) {
@@ -52,8 +74,8 @@ export function notifications({ pool, listen, schema, run, warn }: NotificationO
   const notifyOthers = (topic: Topic, works: Works): void => {
     const later: Works[] = [];
     justSent.set(topic, later);
-    // A lost notification delays a Job until the next poll, and never loses it.
-    run(...statement(channel, payloadOf(topic, self, works))).catch(ignore);
+    void send(payloadOf(topic, `${self}.${ticket}`, works));
+    if (topic === "jobs") ticket += 1;
     setTimer(() => {
       justSent.delete(topic);
       if (later.length === 0) return;
@@ -75,10 +97,15 @@ export function notifications({ pool, listen, schema, run, warn }: NotificationO
         if (listeners.delete(listener) && listeners.size === 0) unsubscribe();
       };
     },
+    peers: {
+      isConnected: () => listenerOf(listen).isListening?.(channel) ?? false,
+      send: (message) => send(payloadOf(PEERS, self, message)),
+      listen: messages.listen,
+    } satisfies PeerChannel,
     hasListeners: (): boolean => listeners.size > 0,
     /** After a commit: notifies this process at once, and the others soon. */
     async notify(topic: Topic, works: Works): Promise<void> {
-      callListeners(topic, works);
+      callListeners(topic, works, ticket);
       const later = justSent.get(topic);
       if (later !== undefined) return void later.push(works);
       notifyOthers(topic, works);
@@ -86,18 +113,21 @@ export function notifications({ pool, listen, schema, run, warn }: NotificationO
       await nextTick();
     },
     /** Within a transaction, the database sends it when that is committed. */
-    statement: (topic: Topic, works?: Works) => statement(channel, payloadOf(topic, "-", works)),
+    statement: (topic: Topic, works?: Works) =>
+      statement(channel, payloadOf(topic, `-.${randomTicket()}`, works)),
   };
 }
 
-/** The kind, the sender and the handlers as JSON. Earlier releases read only the first two. */
-function payloadOf(topic: Topic, sender: string, works: Works): string {
+const randomTicket = (): number => Math.floor(Math.random() * 1_000_000);
+
+/** The topic, the sender with its ticket, and a list as JSON. */
+function payloadOf(topic: string, sender: string, works: Works): string {
   const names = JSON.stringify(works) ?? "";
   return `${topic} ${sender} ${names.length > MAX_PAYLOAD ? "" : names}`.trim();
 }
 
 /** Anyone can send on a channel, so anything but a list stands for all handlers. */
-function worksIn(text: string): Works {
+function listIn(text: string): Works {
   try {
     const works: unknown = text === "" ? undefined : JSON.parse(text);
     return Array.isArray(works) ? works : undefined;

@@ -3,19 +3,17 @@ import type { Row, Statement } from "../database.ts";
 import type { PostgresClient } from "./pool.ts";
 import { UNLIMITED_MS } from "./waiting.ts";
 
-/** Statements, between commands that take no parameters and return no rows. */
+/** A statement, between commands that take no parameters and return no rows. */
 export interface Pipeline {
   readonly before: readonly string[];
-  /** If there are several, each must be one that returns rows. */
-  readonly statements: readonly Statement[];
+  readonly statement: Statement;
   readonly after: readonly string[];
   readonly isPrepared: boolean;
 }
 
 export interface Result {
-  /** The rows of each statement. */
-  readonly results: readonly (readonly Row[])[];
-  /** The command tag of the last statement, if no commands follow it. */
+  readonly rows: readonly Row[];
+  /** The command tag of the statement, if no commands follow it. */
   readonly command?: string | undefined;
 }
 
@@ -49,7 +47,7 @@ interface Field {
  * Clients that take no custom queries, as in pg's pipeline mode, need a round trip for each part.
  */
 export function sendPipeline(client: PostgresClient, pipeline: Pipeline): Promise<Result> {
-  const hasOnlyScalars = pipeline.statements.every(([, values]) => values.every(isScalar));
+  const hasOnlyScalars = pipeline.statement[1].every(isScalar);
   if (!takesCustomQueries(client) || !hasOnlyScalars) return sendInTurn(client, pipeline);
   return new Promise((resolve, reject) => {
     const query = customQuery(preparedOn(client), pipeline, (error, result) =>
@@ -69,7 +67,7 @@ export function takesCustomQueries(client: PostgresClient): boolean {
 
 /** One statement without parameters, after the commands in `before`. */
 export function pipelineOf(text: string, before: readonly string[] = []): Pipeline {
-  return { before, statements: [[text, []]], after: [], isPrepared: false };
+  return { before, statement: [text, []], after: [], isPrepared: false };
 }
 
 /**
@@ -80,20 +78,15 @@ const mayTimeOut = ({ connectionParameters }: Driver): boolean =>
   connectionParameters === undefined || Boolean(connectionParameters.query_timeout);
 
 async function sendInTurn(client: PostgresClient, pipeline: Pipeline): Promise<Result> {
-  const { before, statements, after, isPrepared } = pipeline;
+  const { before, after, isPrepared } = pipeline;
+  const [text, values] = pipeline.statement;
   const query = (config: object) => client.query({ ...config, query_timeout: UNLIMITED_MS });
   if (before.length > 0) await query({ text: before.join("; ") });
-  const results: (readonly Row[])[] = [];
-  let command: string | undefined;
-  for (const [text, values] of statements) {
-    // pg keeps its own list of prepared statements, so these need names of their own.
-    const name = isPrepared ? `${nameOf(text)}_pg` : undefined;
-    const result = await query({ name, text, values, types: TYPES });
-    results.push(result.rows as readonly Row[]);
-    command = result.command;
-  }
+  // pg keeps its own list of prepared statements, so this needs a name of its own.
+  const name = isPrepared ? `${nameOf(text)}_pg` : undefined;
+  const { rows, command } = await query({ name, text, values, types: TYPES });
   if (after.length > 0) await query({ text: after.join("; ") });
-  return { results, command };
+  return { rows: rows as readonly Row[], command };
 }
 
 /** A `Submittable` of pg. The driver and tracing libraries may replace its `callback`. */
@@ -102,24 +95,19 @@ function customQuery(
   pipeline: Pipeline,
   callback: (error: unknown, result?: Result) => void,
 ) {
-  const texts = [
-    ...pipeline.before.filter(isPlanned),
-    ...pipeline.statements.map(([text]) => text),
-  ];
+  const [text] = pipeline.statement;
+  const texts = [...pipeline.before.filter(isPlanned), text];
   const names = pipeline.isPrepared ? texts.map(nameOf) : [];
-  const results: Row[][] = [];
-  let rows: Row[] = [];
+  const rows: Row[] = [];
   let fields: readonly Field[] = [];
   let emptyRow: Row = {};
   let command: string | undefined;
   return {
-    text: pipeline.statements.at(-1)?.[0],
+    text,
     callback,
     submit: (wire: Wire): void => write(wire, pipeline, prepared),
     handleRowDescription(message: { fields: readonly Field[] }): void {
       fields = message.fields;
-      rows = [];
-      results.push(rows);
       emptyRow = Object.fromEntries(fields.map(({ name }) => [name, null]));
     },
     handleDataRow(message: { fields: readonly (string | null)[] }): void {
@@ -141,7 +129,7 @@ function customQuery(
     },
     handleReadyForQuery(): void {
       for (const name of names) prepared.add(name);
-      this.callback(null, { results, command });
+      this.callback(null, { rows, command });
     },
   };
 }
@@ -162,11 +150,9 @@ function write(wire: Wire, pipeline: Pipeline, prepared: ReadonlySet<string>): v
   };
   wire.stream.cork?.();
   pipeline.before.forEach(command);
-  for (const [text, values] of pipeline.statements) {
-    bind(text, values, pipeline.isPrepared);
-    wire.describe({ type: "P" });
-    wire.execute({});
-  }
+  bind(...pipeline.statement, pipeline.isPrepared);
+  wire.describe({ type: "P" });
+  wire.execute({});
   pipeline.after.forEach(command);
   wire.sync();
   wire.stream.uncork?.();

@@ -1,6 +1,7 @@
 import { StoreError } from "../../model/errors.ts";
 import type { Row, Run, Statement } from "../database.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
+import { PINNED_PLAN } from "./dialect.ts";
 import { type Encode, withAsciiFallback } from "./encoding.ts";
 import { noResponse, READ_ONLY, sqlStateOf } from "./errors.ts";
 import { type Pipeline, pipelineOf, type Result, sendPipeline } from "./pipeline.ts";
@@ -13,8 +14,9 @@ import { withTimeout } from "./waiting.ts";
 export interface Session {
   /** Commits one statement. */
   readonly run: Run;
-  /** Commits statements that return rows in one round trip, optionally with a shorter lock wait. */
-  runAll(statements: readonly Statement[], lockMs?: number): Promise<(readonly Row[])[]>;
+  /** The same without a transaction block or settings, for a statement that needs neither. */
+  readonly runBare: Run;
+  readonly timeouts: Timeouts;
   /** Commits everything that `work` sends, or nothing. `work` may be called again. */
   transact<T>(work: (run: Run) => Promise<T>): Promise<T>;
   /** Runs a command that allows no transaction, without the session's timeouts if possible. */
@@ -24,25 +26,25 @@ export interface Session {
 }
 
 /** A process that freezes or loses its network must not keep its locks. */
-const IDLE_TIMEOUT = "set local idle_in_transaction_session_timeout = 10000";
+const IDLE_TIMEOUT = { idle_in_transaction_session_timeout: 10_000 };
+/** The SQLSTATEs of errors that end only their statement. */
+const KEEPS_CONNECTION = /^([2-4]....|55...|57014|MSH..)$/;
 const ROLLBACK_MS = 1_000;
-const PIN_PLAN = `select where concat(
-  set_config('enable_seqscan', 'off', true),
-  set_config('enable_bitmapscan', 'off', true),
-  set_config('enable_sort', 'off', true),
-  set_config('enable_incremental_sort', 'off', true),
-  set_config('enable_mergejoin', 'off', true),
-  set_config('enable_hashjoin', 'off', true),
-  set_config('jit', 'off', true),
-  set_config('plan_cache_mode', 'force_generic_plan', true)) is null`;
+/** Our statements rely on row locks and on seeing what was committed while they waited. */
+const BEGIN = "begin isolation level read committed";
+
+/** One statement without rows that makes all these settings, until the end of the transaction. */
+function setLocal(settings: Readonly<Record<string, string | number>>): string {
+  const calls = Object.entries(settings).map(
+    ([name, value]) => `set_config('${name}', '${value}', true)`,
+  );
+  return `select where concat(${calls.join(", ")}) is null`;
+}
+
+const planOf = (text: string) => (text.endsWith(INDEX_ORDER) ? PINNED_PLAN : undefined);
 
 export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared = false): Session {
-  const begin = (lockMs = timeouts.lockMs): readonly string[] => [
-    // Our statements rely on row locks and on seeing what was committed while they waited.
-    "begin isolation level read committed",
-    `set local lock_timeout = ${Math.min(lockMs, timeouts.lockMs)}`,
-    `set local statement_timeout = ${timeouts.statementMs}`,
-  ];
+  const limits = { lock_timeout: timeouts.lockMs, statement_timeout: timeouts.statementMs };
   let isBroken = false;
   const send = (pipeline: Pipeline, timeoutMs = timeouts.responseMs): Promise<Result> =>
     withTimeout(sendPipeline(client, pipeline), timeoutMs, () => {
@@ -50,18 +52,13 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
       return noResponse(timeoutMs);
     });
   const sendBetween = async (
-    first: readonly string[],
-    given: readonly Statement[],
+    before: readonly string[],
+    [text, values]: Statement,
     after: readonly string[],
     encode: Encode,
-  ): Promise<(readonly Row[])[]> => {
-    const before = given.some(([text]) => text.endsWith(INDEX_ORDER))
-      ? [...first, PIN_PLAN]
-      : first;
-    const statements = given.map(
-      ([text, values]): Statement => [text, values.map((value) => asParameter(encode(value)))],
-    );
-    return [...(await send({ before, statements, after, isPrepared })).results];
+  ): Promise<readonly Row[]> => {
+    const statement = [text, values.map((value) => asParameter(encode(value)))] as const;
+    return (await send({ before, statement, after, isPrepared })).rows;
   };
   const rollBack = async (error: unknown): Promise<never> => {
     // Closing a client in mid-transaction makes a pooler discard its server connection, too.
@@ -73,15 +70,23 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     }
     throw error;
   };
-  const runAll: Session["runAll"] = (statements, lockMs) =>
-    withAsciiFallback((encode) =>
-      sendBetween(begin(lockMs), statements, ["commit"], encode).catch(rollBack),
+  const run: Run = (text, values) => {
+    const before = [BEGIN, setLocal({ ...limits, ...planOf(text) })];
+    return withAsciiFallback((encode) =>
+      sendBetween(before, [text, values], ["commit"], encode).catch(rollBack),
     );
+  };
+  const runBare: Run = (...statement) =>
+    withAsciiFallback((encode) => sendBetween([], statement, [], encode)).catch((error) => {
+      isBroken ||= sqlStateOf(error) === READ_ONLY || !KEEPS_CONNECTION.test(sqlStateOf(error));
+      throw error;
+    });
   const transact = async <T>(work: (run: Run) => Promise<T>, encode: Encode): Promise<T> => {
-    await send(pipelineOf(IDLE_TIMEOUT, begin()));
-    const result = await work((...statement) =>
-      sendBetween([], [statement], [], encode).then(firstOf),
-    );
+    await send(pipelineOf(setLocal({ ...limits, ...IDLE_TIMEOUT }), [BEGIN]));
+    const result = await work((text, values) => {
+      const plan = planOf(text);
+      return sendBetween(plan ? [setLocal(plan)] : [], [text, values], [], encode);
+    });
     // This is the response to a commit after `work` has swallowed an error.
     if ((await send(pipelineOf("commit"))).command === "ROLLBACK") {
       const help = "look for the failed statement in the server's log";
@@ -96,12 +101,11 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     isBroken = false;
   };
   return {
-    run: (...statement) => runAll([statement]).then(firstOf),
-    runAll,
+    run,
+    runBare,
+    timeouts,
     transact: (work) => withAsciiFallback((encode) => transact(work, encode).catch(rollBack)),
     runOutsideTransaction,
     isBroken: () => isBroken,
   };
 }
-
-const firstOf = ([rows = []]: readonly (readonly Row[])[]): readonly Row[] => rows;

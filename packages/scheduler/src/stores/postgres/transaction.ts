@@ -11,12 +11,8 @@ import { randomInt } from "node:crypto";
 import { typeError } from "../../model/errors.ts";
 import { type Row, type Run, type Statement, transactionEnded } from "../database.ts";
 import { isRows, storable } from "../sql/builder.ts";
+import { GUARD, MAIN_QUERY } from "./dialect.ts";
 import { type Connection, connectionOf } from "./libraries.ts";
-
-/** Ends a `where` clause. In a caller's transaction, the test for the mark takes its place. */
-export const GUARD = "/* guard */";
-/** Precedes the query of a statement that has a `with` clause. */
-export const MAIN_QUERY = "/* main query */";
 
 /** Sends statements for one call. */
 export interface CallerRun extends Run {

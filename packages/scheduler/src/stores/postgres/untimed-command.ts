@@ -36,7 +36,7 @@ export async function runUntimed(client: PostgresClient, text: string): Promise<
   // In pipeline mode, pg refuses custom queries. No other query is pending on this client.
   const restoreMode = leavePipelineMode(client);
   const send = (sql: string) => sendPipeline(client, pipelineOf(sql));
-  const hasTimeouts = (await send(LIST_ACTIVE)).results.flat().length > 0;
+  const hasTimeouts = (await send(LIST_ACTIVE)).rows.length > 0;
   // An ordinary round trip works with every pooler, so it is used wherever it is enough.
   if (!hasTimeouts) await send(text);
   else if (takesCustomQueries(client)) await sendWithDeferredSync(client, text);

@@ -103,6 +103,7 @@ export interface CensusSql {
 export interface JobDriver {
   readonly exchange: Exchange;
   readonly wakeGroups: NonNullable<QueueStore["wakeGroups"]>;
+  readonly peers?: QueueStore["peers"];
   readonly deleteExpired: ExpiryDriver;
   /** The limits that claims last read for each handler, where this process remembers them. */
   readonly lastLimits?: Map<string, unknown>;
@@ -130,6 +131,8 @@ export interface JobDriver {
   tryLock?(run: Run, work: string): Promise<boolean>;
   /** Waits for the locks of `tryLock`, and holds them until commit. */
   lock?(run: Run, works: readonly string[]): Promise<unknown>;
+  /** Replaces the statement `insert` outside a transaction. See `Database.forEnqueue`. */
+  insert?(jobs: readonly JobRecord[], isOneCall: boolean): Promise<readonly Row[]>;
   /** A faster insert for Jobs whose ids cannot exist yet. Undefined if it does not apply. */
   insertNew?(jobs: readonly JobRecord[]): Promise<unknown> | undefined;
   /** A faster update for first-attempt successes. Undefined if it does not apply. */

@@ -14,6 +14,7 @@ import type {
   WorkPause,
 } from "../flow.ts";
 import type { NewEdge } from "../job-data.ts";
+import { HAS_DEPENDENCIES } from "../notifications.ts";
 import {
   keepingOverrides,
   queueDirectory,
@@ -176,6 +177,7 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
     },
     replace: async (jobs) => noteWritten(jobs, await send(sql.replace, [insertRows(jobs)])),
     async addEdges(edges) {
+      works.add(HAS_DEPENDENCIES);
       if (!hasStoredEdges) await send(ofJobs.data.addEdges, edgeRows(edges));
     },
     load: (keys) => loadJobs(send, ofJobs, keys),

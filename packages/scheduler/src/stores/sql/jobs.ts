@@ -66,12 +66,13 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
       exchange,
       replaces: replaced,
       wakeGroups: driver.wakeGroups,
+      peers: driver.peers,
     },
     async insertJobs(jobs, transaction, options) {
       const isOneCall = jobs.length === 1 || options?.isOneCall === true;
       const added = await (transaction === undefined
         ? (options?.hasNewIds && driver.insertNew?.(jobs)?.then(() => jobs)) ||
-          (database.forEnqueue?.(isOneCall) ?? database).run(sql.insert, [insertRows(jobs)])
+          (driver.insert?.(jobs, isOneCall) ?? run(sql.insert, [insertRows(jobs)]))
         : driver.insertWithin(transaction, jobs, options));
       database.grew(added.length);
       if (transaction === undefined && added.length > 0 && jobs.some(isQueued)) {

@@ -1,5 +1,4 @@
-import { CLAIM_FUNCTIONS } from "./claim-routines.ts";
-import { backfills, routines } from "./routines.ts";
+import { backfills, FUNCTIONS, routines } from "./routines.ts";
 import type { PostgresMigration } from "./script.ts";
 
 /** Lets handlers share a queue, and an operator override a queue's limits. It touches no Job. */
@@ -7,7 +6,7 @@ export const sharedQueues = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "claim_handlers",
   locks: ["jobs", "handlers", "work_pauses", "job_counts"],
-  functions: CLAIM_FUNCTIONS,
+  functions: FUNCTIONS,
   statements: [
     `alter table ${schema}.handlers
       add column queue text,

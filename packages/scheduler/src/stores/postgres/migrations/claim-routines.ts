@@ -1,4 +1,4 @@
-// Part of migration 11: the claim as functions of the database, so that it takes one round trip and
+// The claim as functions of the database, so that it takes one round trip and
 // holds no lock across the network. `local-claim.ts` is its counterpart for the other stores,
 // and a property shows that both take the Jobs that `@mesh/concurrency` allows.
 //
@@ -7,8 +7,8 @@
 // Each round writes the leases and reservations of all queues together.
 //
 // Every scan starts at a cursor that the caller got from the previous claim, so that it skips dead
-// rows. `../cursors.ts` decides when to read from the start again. The caller pins the plans with
-// `INDEX_ORDER`.
+// rows. `../cursors.ts` decides when to read from the start again. The function `exchange` pins
+// the plans.
 //
 // The functions that read one queue have a second form for shared queues: see `queue-scans.ts`.
 
@@ -23,6 +23,7 @@ import {
   singleHandlerScans,
   UNRESERVED,
 } from "./queue-scans.ts";
+import { versioned } from "./routine-version.ts";
 
 const QUEUE_FUNCTIONS = ["claim_queue", "pick_groups", "pick_successors", "pick_ungrouped"];
 
@@ -30,7 +31,10 @@ export const CLAIM_FUNCTIONS = [
   "claim",
   "await_queue",
   ...QUEUE_FUNCTIONS.flatMap((name) => [name, name + SHARED_SUFFIX]),
-];
+].map(versioned);
+
+export const CLAIM = versioned("claim");
+const AWAIT_QUEUE = versioned("await_queue");
 
 /** A setting that tells triggers when an update is the `lease` or `reserve` step of a claim. */
 export const CLAIM_STEP = "mesh.claim_step";
@@ -147,11 +151,16 @@ const MAX_ROUNDS = 8;
 const CLOCK_TOLERANCE_MS = 100;
 const IS_OPEN = "queue.may_lease and queue.state in ('skipped', 'backlog', 'locked')";
 
-const claim = (schema: string): string => `create or replace function ${schema}.claim(request jsonb)
-  returns table (
+/** A row for each Job, and a last one with only the report. */
+export const CLAIMED_ROWS = `table (
     namespace text, id text, version int, work text, spec text, run text, history text,
     schedule_uid text, created_at bigint, wake_at bigint, due_at bigint, was_abandoned boolean,
-    group_key text, report text)
+    group_key text, report text)`;
+
+const claim = (
+  schema: string,
+): string => `create or replace function ${schema}.${CLAIM}(request jsonb)
+  returns ${CLAIMED_ROWS}
   language plpgsql as $$
   #variable_conflict use_column
   declare
@@ -309,8 +318,8 @@ const claim = (schema: string): string => `create or replace function ${schema}.
 
 /** Replaces `queue` by the result of the function for its kind. */
 const callForQueue = (schema: string, name: string, values: string): string =>
-  `if queue.works is null then queue := ${schema}.${name}(${values});
-          else queue := ${schema}.${name}${SHARED_SUFFIX}(${values}); end if`;
+  `if queue.works is null then queue := ${schema}.${versioned(name)}(${values});
+          else queue := ${schema}.${versioned(name + SHARED_SUFFIX)}(${values}); end if`;
 
 /** The queues of one kind in the request. A shared one keeps the handlers that are still in it. */
 function requested({ schema, isShared }: QueueScans): string {
@@ -459,7 +468,7 @@ const outlook = (scans: QueueScans, { readsUngrouped }: { readsUngrouped: boolea
 /** Waits briefly for a claim of another process. One of an earlier release can take much longer. */
 const awaitQueue = (
   schema: string,
-): string => `create or replace function ${schema}.await_queue(key bigint)
+): string => `create or replace function ${schema}.${AWAIT_QUEUE}(key bigint)
   returns boolean language plpgsql set lock_timeout = 20 as $$
   begin
     perform pg_advisory_xact_lock(key);
@@ -518,7 +527,8 @@ function claimQueue(scans: QueueScans): string {
       or q.has_debounce or q.has_turns or q.timer_at <= r.now)
     then
       lock_key := hashtextextended(r.lock_prefix || q.name, 0);
-      if not (pg_try_advisory_xact_lock(lock_key) or may_wait and ${schema}.await_queue(lock_key))
+      if not (pg_try_advisory_xact_lock(lock_key)
+        or may_wait and ${schema}.${AWAIT_QUEUE}(lock_key))
       then
         q.state := 'locked';
         return;

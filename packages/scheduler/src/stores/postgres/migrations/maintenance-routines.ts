@@ -1,8 +1,9 @@
-// Part of migration 11: what keeps the tables consistent when an operator renames their schema,
+// What keeps the tables consistent when an operator renames their schema,
 // empties some of them, or copies them without their sequences.
 
 import { jobCounts } from "./006-job-counts.ts";
 import { isUnfinished } from "./deferred.ts";
+import { VERSION_COMMENT } from "./routine-version.ts";
 
 /** The SQLSTATE of a function that was called in a schema other than the one that it names. */
 export const RENAMED = "MSH01";
@@ -16,13 +17,14 @@ export const refuseOtherSchema = (schema: string, actual: string): string =>
       end if`;
 
 /** An SQL condition: the function exists, and has the check for the schema that it is in. */
-export const namesOwnSchema = (schema: string, signature: string): string =>
-  `coalesce(strpos(pg_get_functiondef(to_regprocedure('${schema}.${signature}')),
+export const namesOwnSchema = (schema: string, name: string): string =>
+  `coalesce(strpos(pg_get_functiondef(to_regproc('${schema}.${name}')),
     '<> ''${schema}''') > 0, false)`;
 
 /** A function for `after` triggers, which never writes to a schema other than its table's. */
 export const triggerFunction = (schema: string, name: string, body: string): string =>
   `create or replace function ${schema}.${name}() returns trigger language plpgsql as $$
+    ${VERSION_COMMENT}
     begin
       ${refuseOtherSchema(schema, "tg_table_schema")};
       ${body};

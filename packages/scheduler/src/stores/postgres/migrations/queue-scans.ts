@@ -1,8 +1,10 @@
-// Part of migration 12: how a claim reads the Jobs of the queue `q`.
+// How a claim reads the Jobs of the queue `q`.
 //
 // Every index of Jobs begins with the handler. A queue that is one handler is read directly. A
 // shared queue is read once for each of its handlers, and the results are merged. So no Job names
 // its queue, and moving a handler to another queue rewrites none of them.
+
+import { versioned } from "./routine-version.ts";
 
 /** `members` are all handlers of the queue, and `works` those that the claiming worker has. */
 type Handlers = "members" | "works";
@@ -49,7 +51,7 @@ export function singleHandlerScans(schema: string): QueueScans {
   return {
     schema,
     isShared: false,
-    functionName: (name) => `${schema}.${name}`,
+    functionName: (name) => `${schema}.${versioned(name)}`,
     has: () => isOfHandler,
     each: (_, query) => query(isOfHandler),
     first: (scan) => scanOf(schema, scan, isOfHandler),
@@ -74,7 +76,7 @@ export function sharedQueueScans(schema: string): QueueScans {
   return {
     schema,
     isShared: true,
-    functionName: (name) => `${schema}.${name}${SHARED_SUFFIX}`,
+    functionName: (name) => `${schema}.${versioned(name + SHARED_SUFFIX)}`,
     has: (handlers) => `work = any(q.${handlers})`,
     each,
     first,

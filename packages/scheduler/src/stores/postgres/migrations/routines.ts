@@ -1,4 +1,4 @@
-import { CLAIM_FUNCTIONS, CLAIM_STEP, claimFunctions } from "./claim-routines.ts";
+import { CLAIM, CLAIM_FUNCTIONS, CLAIM_STEP, claimFunctions } from "./claim-routines.ts";
 import {
   countFunction,
   FIRST_SEQS,
@@ -9,7 +9,9 @@ import {
   trigger,
   triggerFunction,
 } from "./maintenance-routines.ts";
+import { OPERATIONS, operationFunctions } from "./operations.ts";
 import { queueOf } from "./queue-scans.ts";
+import { isUpToDate } from "./routine-version.ts";
 import type { PostgresMigration } from "./script.ts";
 
 // A claim reads only the groups that may start a Job. They are the ready rows of `turns`, in the
@@ -27,20 +29,30 @@ export const WAITING = "due_at is not null and worker is null";
 const START = Number.MIN_SAFE_INTEGER;
 const STEP = `coalesce(current_setting('${CLAIM_STEP}', true), '')`;
 
+/** The functions that a restricted role must be able to call. */
+export const FUNCTIONS = [...CLAIM_FUNCTIONS, ...OPERATIONS];
+
 /** The functions and triggers of the latest migration. They need its columns. */
-export const routines = (schema: string): NonNullable<PostgresMigration["routines"]> => ({
-  areCurrent: ["claim(jsonb)", "count_jobs()", "wake_moved_groups()"]
-    .map((signature) => namesOwnSchema(schema, signature))
-    .join(" and "),
-  statements: [
-    ...triggers(schema),
-    ...skipCountOfReservations(schema),
-    ...olderWorkers(schema),
-    ...maintenanceTriggers(schema),
-    ...claimFunctions(schema),
-    grantToWriters(schema),
-  ],
-});
+export function routines(schema: string): NonNullable<PostgresMigration["routines"]> {
+  const hasTriggers = ["count_jobs", "wake_moved_groups"]
+    .flatMap((name) => [namesOwnSchema(schema, name), isUpToDate(schema, name)])
+    .join(" and ");
+  const allTriggers = [
+    triggers,
+    skipCountOfReservations,
+    olderWorkers,
+    maintenanceTriggers,
+  ].flatMap((statements) => statements(schema));
+  return {
+    areCurrent: `${hasTriggers} and ${namesOwnSchema(schema, CLAIM)}`,
+    statements: [
+      `if not (${hasTriggers}) then\n${allTriggers.join(";\n")};\nend if`,
+      ...claimFunctions(schema),
+      ...operationFunctions(schema),
+      grantToWriters(schema),
+    ],
+  };
+}
 
 /** What the triggers would have written for the Jobs that are older than they are. */
 export const backfills = (schema: string): readonly string[] => [
@@ -272,6 +284,6 @@ const grantToWriters = (schema: string): string => `declare
         execute 'grant update, usage on sequence ${schema}.jobs_seq_seq,
           ${schema}.job_data_seq_seq, ${schema}.turns_seq_seq to ' || writer;
         execute 'grant execute on function
-          ${CLAIM_FUNCTIONS.map((name) => `${schema}.${name}`).join(", ")} to ' || writer;
+          ${FUNCTIONS.map((name) => `${schema}.${name}`).join(", ")} to ' || writer;
       end loop;
     end`;

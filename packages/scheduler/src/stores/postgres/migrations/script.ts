@@ -19,9 +19,9 @@ export type PostgresMigration = Deferrable & {
   readonly functions?: readonly string[];
   /** A relation that it creates. It proves that this and all earlier migrations were applied. */
   readonly marker?: string;
-  /** Functions and triggers that name their schema, and so are created again after a rename. */
+  /** Functions and triggers. They are created again for a new version, and after a rename. */
   readonly routines?: {
-    /** An SQL condition: they exist, and name the schema that they are in. */
+    /** An SQL condition: they have this version, and name the schema that they are in. */
     readonly areCurrent: string;
     /** Safe to repeat. */
     readonly statements: readonly string[];

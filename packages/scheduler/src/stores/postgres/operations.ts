@@ -1,0 +1,46 @@
+import { randomInt } from "node:crypto";
+import type { Row } from "../database.ts";
+import type { Calls } from "./calls.ts";
+import { sqlStateOf } from "./errors.ts";
+import { NEEDS_BLOCK } from "./migrations/operations.ts";
+import { quoteIfReserved } from "./names.ts";
+import { ignore } from "./pool.ts";
+import type { Session } from "./session.ts";
+import { clearTimer, setTimer } from "./waiting.ts";
+
+/** Calls a function of `migrations/operations.ts`, optionally with a shorter wait for locks. */
+export type CallOperation = (
+  session: Session,
+  name: string,
+  values: readonly unknown[],
+  lockMs?: number,
+) => Promise<readonly Row[]>;
+
+/** $1 is the id of a call. Its lock finds the backend also behind a pooler. */
+const CANCEL = `select pg_cancel_backend(pid) from pg_locks
+  where locktype = 'advisory' and objsubid = 1 and mode = 'ShareLock'
+    and (classid::bigint << 32) + objid::bigint = $1`;
+
+/** A call is one statement, unless the defaults of the database or role need to be overridden. */
+export function operationCaller(calls: Calls, schema: string): CallOperation {
+  const prefix = quoteIfReserved(schema);
+  let needsBlock = false;
+  return async (session, name, given, lockMs = Infinity) => {
+    const { timeouts } = session;
+    const id = randomInt(2 ** 47, 2 ** 48);
+    const values = [schema, Math.min(lockMs, timeouts.lockMs), timeouts.statementMs, id, ...given];
+    const text = `select * from ${prefix}.${name}(${values.map((_, i) => `$${i + 1}`)})`;
+    if (!needsBlock) {
+      const timer = setTimer(() => calls.run(CANCEL, [id]).catch(ignore), timeouts.statementMs);
+      try {
+        return await session.runBare(text, values);
+      } catch (error) {
+        if (sqlStateOf(error) !== NEEDS_BLOCK) throw error;
+        needsBlock = true;
+      } finally {
+        clearTimer(timer);
+      }
+    }
+    return session.run(text, values);
+  };
+}

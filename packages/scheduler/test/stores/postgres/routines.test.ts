@@ -1,0 +1,10 @@
+import { createHash } from "node:crypto";
+import { expect, it } from "vitest";
+import { ROUTINES_VERSION } from "../../../src/stores/postgres/migrations/routine-version.ts";
+import { routines } from "../../../src/stores/postgres/migrations/routines.ts";
+
+it("a change of a routine has a new version, without which no existing schema would get it", () => {
+  const text = routines('"mesh"').statements.join(";").replace(/--.*/g, "").replace(/\s+/g, " ");
+  const hash = createHash("sha256").update(text).digest("hex").slice(0, 12);
+  expect({ [ROUTINES_VERSION]: hash }, "raise ROUTINES_VERSION").toEqual({ 5: "0edd8e67ec30" });
+});
