@@ -6,7 +6,8 @@ import { isBlocked } from "../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { type Loop, startLoop } from "../runtime/loop.ts";
+import type { Loop } from "../runtime/loop.ts";
+import type { Rotation } from "../runtime/rotation.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { EdgeState, NewEdge } from "../stores/job-data.ts";
 import { partsOf } from "../stores/optional.ts";
@@ -129,18 +130,28 @@ const PAUSE_MS = { more: 10, waiting: 25, none: 250 };
 /** A Job can end in a process that runs no such pass. */
 const POLL_MS = 1_000;
 
+export interface Resolver extends Loop {
+  /** Whether no Job has a dependency, and a notification will announce the next one. */
+  isIdle(): boolean;
+}
+
 /**
  * Runs `resolveDependencies` when woken, and after each event in this process. `onProgress` is for
  * a worker that gets no notifications.
  */
-export function startResolver(runtime: Runtime, onProgress?: () => void): Loop {
+export function startResolver(
+  runtime: Runtime,
+  { rotation, onProgress }: { readonly rotation: Rotation; readonly onProgress?: () => void },
+): Resolver {
   const { now } = runtime.store;
   let notBefore = 0;
   let isWanted = false;
-  const loop = startLoop(runtime, async () => {
+  let isIdle = false;
+  const loop = rotation.startUpkeep(async () => {
     if (performance.now() < notBefore) return now() + Math.ceil(notBefore - performance.now());
     isWanted = false;
     const state = await resolveDependencies(runtime);
+    isIdle = state === "none" && rotation.isShared;
     if (state === "more") onProgress?.();
     notBefore = performance.now() + PAUSE_MS[state];
     return state === "none" ? undefined : now() + (state === "more" ? 0 : POLL_MS);
@@ -148,12 +159,15 @@ export function startResolver(runtime: Runtime, onProgress?: () => void): Loop {
   const wake = (): void => {
     if (!isWanted) loop.wake();
     isWanted = true;
+    isIdle = false;
   };
-  runtime.watchers.add(wake);
+  const onEvent = (): void => void (isIdle || wake());
+  runtime.watchers.add(onEvent);
   return {
     wake,
+    isIdle: () => isIdle,
     stop() {
-      runtime.watchers.delete(wake);
+      runtime.watchers.delete(onEvent);
       return loop.stop();
     },
   };

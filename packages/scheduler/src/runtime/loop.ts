@@ -22,6 +22,7 @@ export function startLoop(
   runtime: Pick<Runtime, "store" | "emit" | "failing">,
   pass: () => Promise<Instant | undefined>,
   clock: Clock = systemClock,
+  idleMs = IDLE_MS,
 ): Loop {
   const { now, remoteClock } = runtime.store;
   let isWanted = false;
@@ -49,7 +50,7 @@ export function startLoop(
       const next = await once();
       if (isStopped) break;
       // Jitter keeps processes that started together from polling together.
-      const idle = IDLE_MS * (1 - clock.random() / 4);
+      const idle = idleMs * (1 - clock.random() / 4);
       const wait = next === undefined ? idle : Math.min(Math.max(0, next - now()), idle);
       if (wait === 0) isWanted = true;
       else cancelTimer = clock.after(wait, wake);

@@ -5,6 +5,7 @@ import { systemClock, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { scheduleDecider } from "../schedules/tick.ts";
+import { HAS_DEPENDENCIES } from "../stores/notifications.ts";
 import type { WorkerOptions } from "../worker/state.ts";
 import { startWorker, type Worker } from "../worker/worker.ts";
 import type { SchedulerOptions } from "./options.ts";
@@ -69,20 +70,28 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
   const { handlers, graceMs } = options;
   const { store } = runtime;
   // First, for a pool may be too small for it.
-  let unsubscribe: (() => void) | undefined = store.onNews((topic, works) => {
-    if (topic === "jobs") for (const listener of [worker, resolver]) listener.wake(works);
+  let unsubscribe: (() => void) | undefined = store.onNews((topic, works, ticket) => {
+    if (topic === "jobs") {
+      worker.wake(works, ticket);
+      // An earlier release sends no ticket, and does not say which Jobs have dependencies.
+      const mayHaveNew = ticket === undefined || (works?.includes(HAS_DEPENDENCIES) ?? true);
+      if (mayHaveNew || !resolver.isIdle()) resolver.wake();
+    }
     if (topic === "changes") worker.renewSoon();
     if (topic === "changes") worker.reconcileSoon();
     if (topic === "schedules") for (const decider of deciders) decider.wake();
   });
-  const worker = startEnlisted(runtime, options);
+  const worker = startEnlisted(runtime, { ...options, isNotified: true });
+  const { rotation } = worker;
   const deciders = Array.from({ length: store.writers }, () =>
-    startLoop(runtime, scheduleDecider(runtime)),
+    rotation.startUpkeep(scheduleDecider(runtime)),
   );
-  const resolver = startResolver(runtime);
-  const deadlines = startLoop(runtime, () => applyDeadlines(runtime));
-  const retention = startLoop(runtime, () => applyRetention(runtime, EXPIRY_LAG_MS));
-  const unknown = startLoop(runtime, unknownWork(runtime, handlers));
+  const resolver = startResolver(runtime, { rotation });
+  const deadlines = rotation.startUpkeep(() => applyDeadlines(runtime));
+  const retention = rotation.startUpkeep(() => applyRetention(runtime, EXPIRY_LAG_MS), {
+    isOnlyInTurn: true,
+  });
+  const unknown = rotation.startUpkeep(unknownWork(runtime, handlers), { isOnlyInTurn: true });
   const endGauges = runtime.telemetry?.observe?.(runtime);
   return {
     worker,

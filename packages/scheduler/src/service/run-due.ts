@@ -100,7 +100,10 @@ export async function runUntilIdle(
       worker.wake();
     }
   };
-  const resolver = startResolver(runtime, () => worker.wake());
+  const resolver = startResolver(runtime, {
+    rotation: worker.rotation,
+    onProgress: () => worker.wake(),
+  });
   runtime.watchers.add(countEnding);
   try {
     await waitAtMost(work(), durationMs(maxSeconds));

@@ -10,7 +10,15 @@ import { currentLeaseMs, followsOutage } from "./leases.ts";
 import { recordExchange } from "./pace.ts";
 import { LONE_RESULTS_MS, nextPlan, type Plan } from "./plan.ts";
 import type { Prefetch } from "./prefetch.ts";
-import { beginClaim, endClaim, hasQueues, nextDueAt, queueOf, replaceQueues } from "./queues.ts";
+import {
+  beginClaim,
+  endClaim,
+  hasQueues,
+  isBehind,
+  nextDueAt,
+  queueOf,
+  replaceQueues,
+} from "./queues.ts";
 import { noteClaim } from "./stalls.ts";
 import { startLeased } from "./start.ts";
 import type { PendingWrite, Running, WorkerState } from "./state.ts";
@@ -81,6 +89,13 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
       launch(plan);
     }
     prefetch.fillSlots();
+    if (queues.rotation.isShared) {
+      const promised = Array.from(inFlight).reduce((sum, { plan }) => sum + plan.slots, 0);
+      const hasRoom =
+        mayClaim && !worker.isExclusive && worker.busy - promised < worker.concurrency;
+      if (isBehind(queues, { hasRoom, now })) queues.rotation.setAvailable(false);
+      else if (hasRoom) queues.rotation.setAvailable(true);
+    }
     if (inFlight.size === 0) for (const { resolve } of waiters.splice(0)) resolve();
     const flushAt = pending.length > 0 ? now + LONE_RESULTS_MS : Infinity;
     const dueAt = Math.min(flushAt, mayClaim ? nextDueAt(queues, now) : retryAt);

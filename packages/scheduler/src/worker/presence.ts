@@ -16,7 +16,7 @@ const RECONCILE_MS = 250;
 /** Keeps a worker in the list of `workers()`. */
 export interface Presence {
   /** Stores a heartbeat that lasts as long as a lease, and returns when the next one is due. */
-  beat(leaseMs?: number): Promise<Instant>;
+  beat(leaseMs?: number, prunes?: boolean): Promise<Instant>;
   /** Never rejects: after an error the entry expires by itself. */
   leave(): Promise<void>;
 }
@@ -25,12 +25,13 @@ type Listed = Pick<WorkerState, "id" | "startedAt" | "works" | "concurrency" | "
 
 export function presenceOf(store: Store, worker: Listed): Presence {
   const { now } = store;
-  const save = async (validMs: number): Promise<void> => {
+  const save = async (validMs: number, prunes = true): Promise<void> => {
     await saveListing(store, worker, now(), validMs);
-    await partsOf(store).flow.prune();
+    if (prunes) await partsOf(store).flow.prune();
   };
   return {
-    beat: (leaseMs = worker.leaseMs) => save(leaseMs).then(() => now() + worker.leaseMs / 3),
+    beat: (leaseMs = worker.leaseMs, prunes = true) =>
+      save(leaseMs, prunes).then(() => now() + worker.leaseMs / 3),
     leave: () => save(-worker.leaseMs).catch(() => undefined),
   };
 }

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { Clock } from "../runtime/clock.ts";
+import { POLL_TURN_MS, type Rotation } from "../runtime/rotation.ts";
 import type { QueueReport, QueueState, ReservedJob, ServedQueue } from "../stores/exchange.ts";
 
 // An exchange asks only for the queues that may have a Job to start. A queue becomes due by a
@@ -18,6 +19,8 @@ export interface Queue extends ServedQueue {
   asked: number;
   /** When a wake-up or a poll makes it due. With a backlog it is always due. */
   dueAt: number;
+  /** Whether it was notified or polled since its last report, and not only reached its time. */
+  wasNotified: boolean;
   /** Undefined before the first claim. */
   report: QueueReport | undefined;
   reportedAt: number;
@@ -55,8 +58,7 @@ export interface Queues {
   /** By the names of the worker's handlers. */
   readonly ofHandler: Map<string, Queue>;
   readonly clock: Clock;
-  /** When the last notification arrived. */
-  notifiedAt: number;
+  readonly rotation: Rotation;
 }
 
 /** A queue as an exchange left it. */
@@ -73,14 +75,16 @@ const POLL_MS: Partial<Record<QueueState, number>> = { waiting: 250, full: 250, 
 const IDLE_POLL_MS = 10_000;
 /** Queues in one state are together polled at most once in this time. */
 const POLL_SPACING_MS = 25;
-/** One more poll after a notification finds the Jobs of a producer that exited before its next. */
-const FOLLOW_UP_MS = 500;
 /** New Jobs do not unblock a queue, so their notifications wake it at most this often. */
 const BLOCKED_WAKE_MS = 250;
 const MAX_LOCKED_DELAY_MS = 50;
 
-export function newQueues(served: readonly ServedQueue[], clock: Clock): Queues {
-  const queues = { all: new Map(), ofHandler: new Map(), clock, notifiedAt: -Infinity };
+export function newQueues(
+  served: readonly ServedQueue[],
+  clock: Clock,
+  rotation: Rotation,
+): Queues {
+  const queues = { all: new Map(), ofHandler: new Map(), clock, rotation };
   replaceQueues(queues, served);
   return queues;
 }
@@ -118,6 +122,7 @@ function newQueue({ name, works }: ServedQueue): Queue {
     successors: { jobs: [], cursor: undefined, awaiting: undefined, slots: 0, restsUntil: 0 },
     asked: 0,
     dueAt: -Infinity,
+    wasNotified: true,
     report: undefined,
     reportedAt: -Infinity,
     cursor: undefined,
@@ -139,6 +144,17 @@ export function dueQueues({ all }: Queues, now: number): readonly Queue[] {
   return due;
 }
 
+/** Whether Jobs may be waiting that this worker cannot take now. */
+export function isBehind(
+  { all }: Queues,
+  { hasRoom, now }: { readonly hasRoom: boolean; readonly now: number },
+): boolean {
+  for (const { report, dueAt } of all.values()) {
+    if (report?.state === "backlog" || (!hasRoom && dueAt <= now)) return true;
+  }
+  return false;
+}
+
 /** When the first queue that is not due yet will be. */
 export function nextDueAt({ all }: Queues, now: number): number {
   let next = Infinity;
@@ -151,23 +167,30 @@ export const hasLockedJobs = ({ all }: Queues): boolean =>
   [...all.values()].some(({ lockedClaims }) => lockedClaims > 0);
 
 /** Follows a notification about the Jobs of these handlers, or of any. */
-export function notify(queues: Queues, works: readonly string[] | undefined): void {
-  const { all, clock } = queues;
+export function notify(queues: Queues, works?: readonly string[], ticket?: number): void {
+  const { all, clock, rotation } = queues;
   const now = clock.elapsed();
   const isBlocked = ({ report }: Queue): boolean =>
     report?.state === "paused" || report?.state === "full";
-  const woken = works?.flatMap((name) => findQueue(queues, name) ?? []) ?? [...all.values()];
+  const named = works?.flatMap((name) => findQueue(queues, name) ?? []) ?? [...all.values()];
+  // The worker whose turn it is may be at its own limit.
+  const woken = rotation.hasTurn(ticket)
+    ? named
+    : named.filter(({ report }) => report?.hasProcessLimit ?? true);
   const blockedWakeMs = spaced(BLOCKED_WAKE_MS, woken.filter(isBlocked).length);
   for (const queue of woken) {
     queue.dueAt = Math.min(queue.dueAt, isBlocked(queue) ? queue.reportedAt + blockedWakeMs : now);
+    queue.wasNotified = true;
   }
-  const isFollowedUp = now < queues.notifiedAt + FOLLOW_UP_MS;
-  queues.notifiedAt = now;
-  if (isFollowedUp) return;
-  const followUpAt = now + spaced(FOLLOW_UP_MS, all.size);
-  for (const queue of all.values()) {
-    if (queue.report?.state === "drained") queue.dueAt = Math.min(queue.dueAt, followUpAt);
-  }
+}
+
+/** Makes the drained queues due. The others have polls of their own. */
+export function poll(queues: Queues): void {
+  const drained = [...queues.all.values()].filter(({ report }) => report?.state === "drained");
+  notify(
+    queues,
+    drained.map(({ name }) => name),
+  );
 }
 
 /** Lets the next claim read from an earlier cursor, or from the start, to find released Jobs. */
@@ -190,7 +213,7 @@ export function endClaim(
   outcomes: readonly Outcome[],
   { sentAt, receivedAt }: { readonly sentAt: Instant; readonly receivedAt: Instant },
 ): void {
-  const { all, clock } = queues;
+  const { all, clock, rotation } = queues;
   const now = clock.elapsed();
   // The queue that got the remainder of an uneven deal goes last.
   const inTurn = [...outcomes].sort((a, b) => a.count - b.count);
@@ -207,10 +230,7 @@ export function endClaim(
     inState.set(report?.state, (inState.get(report?.state) ?? 0) + 1);
   }
   // Jitter keeps processes that started together from polling together.
-  const idleMs =
-    now < queues.notifiedAt + FOLLOW_UP_MS
-      ? spaced(FOLLOW_UP_MS, all.size)
-      : IDLE_POLL_MS * (1 - clock.random() / 4);
+  const idleMs = rotation.isShared ? Infinity : IDLE_POLL_MS * (1 - clock.random() / 4);
   for (const { report, count } of inTurn) {
     const queue = all.get(report.name) as Queue;
     const { state, nextAt } = report;
@@ -222,6 +242,15 @@ export function endClaim(
     queue.reportedAt = now;
     queue.lockedClaims = isLocked && count === 0 ? queue.lockedClaims + 1 : 0;
     if (state !== "locked") queue.fullClaims = state === "backlog" ? queue.fullClaims + 1 : 0;
+    // One worker is enough to wait for a delayed Job: one that polls shortly before, or that got
+    // the previous one.
+    const leavesTimer =
+      rotation.hasPeers() &&
+      !report.hasProcessLimit &&
+      state === "drained" &&
+      (nextAt - receivedAt > 2 * POLL_TURN_MS || (count === 0 && !queue.wasNotified));
+    queue.wasNotified &&= isLocked || queue.dueAt <= now || queue.asked > 1;
+    if (leavesTimer && !isLocked) continue;
     const pollMs = POLL_MS[state];
     const waitMs = isLocked
       ? Math.min(2 ** queue.lockedClaims - 2, MAX_LOCKED_DELAY_MS)

@@ -24,6 +24,8 @@ export interface WorkerOptions {
   readonly graceMs: number;
   /** False also keeps each slot until its result is stored. */
   readonly prefetches: boolean;
+  /** Whether it gets the store's notifications, and so can take turns with others. */
+  readonly isNotified?: boolean;
   readonly clock: Clock;
 }
 

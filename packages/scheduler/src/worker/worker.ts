@@ -5,7 +5,9 @@ import { batched } from "../runtime/batcher.ts";
 import { every, sleep, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
+import { type Rotation, startRotation } from "../runtime/rotation.ts";
 import { turns } from "../runtime/turns.ts";
+import { ownExchange } from "../stores/claims.ts";
 import type { QueueReport, ServedQueue } from "../stores/exchange.ts";
 import type { Scope } from "../stores/flow.ts";
 import { abortAll, allSettled, allStored } from "./active-jobs.ts";
@@ -20,7 +22,7 @@ import {
 import { newPace } from "./pace.ts";
 import { createPrefetch } from "./prefetch.ts";
 import { declareHandlers, presenceOf, reconciler } from "./presence.ts";
-import { findQueue, hasLockedJobs, newQueues, notify, rewind } from "./queues.ts";
+import { findQueue, hasLockedJobs, newQueues, notify, poll, rewind } from "./queues.ts";
 import { startFlushing } from "./recorder.ts";
 import { stallWatcher } from "./stalls.ts";
 import type { WorkerOptions, WorkerState } from "./state.ts";
@@ -33,7 +35,8 @@ export interface Worker {
     readonly prefetch?: boolean | undefined;
   }): void;
   /** Follows a notification about the Jobs of these handlers, or of any. */
-  wake(works?: readonly string[]): void;
+  wake(works?: readonly string[], ticket?: number): void;
+  readonly rotation: Rotation;
   /** A pass that follows other workers' declarations, and serves newly registered handlers. */
   reconcile(): Promise<Instant>;
   /** Renews the leases now, which also finds cancelled Jobs. */
@@ -57,12 +60,23 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const { clock } = options;
   const servedQueues = (works: readonly string[]): readonly ServedQueue[] =>
     runtime.definitions?.servedQueues(works) ?? works.map((name) => ({ name }));
+  const rotation = startRotation(runtime, {
+    id: options.id,
+    clock,
+    channel:
+      options.isNotified && ownExchange(runtime.store) ? runtime.store.queues?.peers : undefined,
+    works: () => worker.works,
+    poll() {
+      poll(worker.queues);
+      exchanger.wake();
+    },
+  });
   const worker: WorkerState = {
     ...options,
     runtime,
     running: transientSet(),
     successHooks: new Set(),
-    queues: newQueues(servedQueues(options.works), clock),
+    queues: newQueues(servedQueues(options.works), clock, rotation),
     send: batched((events) => sendEvents(runtime, events)),
     write: (pending) => exchanger.add(pending),
     wakeQueue(name, rewinds) {
@@ -107,15 +121,18 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       worker.isListed = true;
       exchanger.wake();
     });
-  const beat = (): Promise<Instant> => presence.beat(currentLeaseMs(worker));
+  const beat = (): Promise<Instant> =>
+    presence.beat(currentLeaseMs(worker), rotation.hasUpkeepTurn());
   const beats = startLoop(runtime, () => listed.then(beat), clock);
   const rollups = startFlushing(runtime);
   // A reclaim skips the rows that another is writing, so `idle` must not overtake the loop's.
   const inTurn = turns();
   const reclaim = reclaimer(worker);
-  const watchers = [() => inTurn(reclaim), stallWatcher(worker), groupWaker(worker)].map((pass) =>
-    startLoop(runtime, pass, clock),
-  );
+  const watchers = [
+    rotation.startUpkeep(() => inTurn(reclaim)),
+    rotation.startUpkeep(groupWaker(worker), { isOnlyInTurn: true }),
+    startLoop(runtime, stallWatcher(worker), clock),
+  ];
   const renewals = startLoop(runtime, () => renewLeases(worker), clock);
   const timers = [
     every(clock, options.leaseMs / 3, renewals.wake),
@@ -174,8 +191,9 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       new Map(Array.from(worker.queues.ofHandler, ([work, { report }]) => [work, report])),
     isStopped: () => worker.isStopped,
     countStarted: () => worker.countStarted,
-    wake(names) {
-      notify(worker.queues, names);
+    rotation,
+    wake(names, ticket) {
+      notify(worker.queues, names, ticket);
       exchanger.wake();
     },
     async reconcile() {
@@ -186,6 +204,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     async stop(drainMs) {
       worker.isStopped = true;
       const idle = Promise.all([
+        rotation.stop(),
         prefetch.stop(),
         exchanger.stop().then(prefetch.stop).then(exchanger.stop),
         ...watchers.map((watcher) => watcher.stop()),

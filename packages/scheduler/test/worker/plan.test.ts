@@ -11,7 +11,7 @@ it.each([
 ])(
   "a large claim carries results only if it needs them: a backlog %s",
   (_, isLimited, wasClaimFilled, expected) => {
-    const queues = newQueues([{ name: "a" }], {} as WorkerState["clock"]);
+    const queues = newQueues([{ name: "a" }], {} as WorkerState["clock"], {} as never);
     const report = { state: "backlog", prefetch: "any", isLimited };
     for (const queue of queues.all.values())
       Object.assign(queue, { report, fullClaims: 1, wasClaimFilled });

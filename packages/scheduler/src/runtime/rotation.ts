@@ -1,0 +1,161 @@
+// Workers with the same handlers take turns, so that the cost to the database follows the Jobs and
+// not the workers. Each announces whether it is available, and all keep the same sorted list of
+// members. A notification's ticket, or the number of a time slot, is an index into that list.
+//
+// A turn is only a hint. A worker that is not a member acts on everything, and the polls find what
+// a dead member or a lost message has left.
+
+import { createHash } from "node:crypto";
+import type { Instant } from "@mesh/input";
+import type { PeerChannel } from "../stores/notifications.ts";
+import type { Cancel, Clock } from "./clock.ts";
+import type { Runtime } from "./context.ts";
+import { type Loop, startLoop } from "./loop.ts";
+
+/** One member polls in each slot. A dead one doubles the gap, which must stay under two seconds. */
+export const POLL_TURN_MS = 900;
+/** One member does the upkeep for so many slots. Members repeat their announcements as often. */
+const UPKEEP_SLOTS = 8;
+const UPKEEP_TURN_MS = UPKEEP_SLOTS * POLL_TURN_MS;
+const MEMBERSHIP_MS = 1.5 * UPKEEP_TURN_MS;
+
+export interface Rotation {
+  /** False if the store has no channel, so that this worker is always alone. */
+  readonly isShared: boolean;
+  /** Whether this worker is one of several members. */
+  hasPeers(): boolean;
+  /** Without a ticket, it is everyone's turn. */
+  hasTurn(ticket: number | undefined): boolean;
+  hasUpkeepTurn(): boolean;
+  /** A worker that cannot keep up leaves the rotation, and the next member polls at once. */
+  setAvailable(isAvailable: boolean): void;
+  /**
+   * Starts a loop that one worker can run for all, and so polls only in this worker's turns. With
+   * `isOnlyInTurn`, a later time that the pass returns is also left to the worker of that turn.
+   */
+  startUpkeep(pass: Pass, options?: { readonly isOnlyInTurn: boolean }): Loop;
+  stop(): Promise<void>;
+}
+
+type Pass = () => Promise<Instant | undefined>;
+
+interface RotationOptions {
+  readonly id: string;
+  readonly clock: Clock;
+  readonly channel: PeerChannel | undefined;
+  works(): readonly string[];
+  /** Looks for Jobs in all queues. */
+  poll(): void;
+}
+
+/** `join` also asks the members to announce themselves. */
+type Announcement = "join" | "available" | "unavailable";
+
+export function startRotation(runtime: Runtime, options: RotationOptions): Rotation {
+  const { id, clock, channel } = options;
+  const { now } = runtime.store;
+  /** When each member was last heard, on the monotonic clock. */
+  const heardAt = new Map<string, number>();
+  const upkeep = new Set<Loop>();
+  let members: readonly string[] = [];
+  /** The handlers with which this worker has joined, and their digest. */
+  let team: { readonly works: readonly string[]; readonly name: string } | undefined;
+  let isAvailable = true;
+  let isAnnounced = false;
+  let isStopped = false;
+  let sending = Promise.resolve();
+  let ticks = 0;
+  /** The ticks of this turn of upkeep. Each loop has just made its first pass. */
+  let upkeepTicks = 1;
+  let cancelTick: Cancel | undefined;
+
+  const hasPeers = (): boolean => members.length > 1 && heardAt.has(id);
+  const hasTurn: Rotation["hasTurn"] = (ticket) =>
+    ticket === undefined || !hasPeers() || members[ticket % members.length] === id;
+  const slot = (): number => Math.round(now() / POLL_TURN_MS);
+  const hasUpkeepTurn = (): boolean => hasTurn(Math.floor(slot() / UPKEEP_SLOTS));
+
+  const announce = (kind: Announcement): void => {
+    if (team === undefined) return;
+    const message = [kind, team.name, id];
+    isAnnounced = kind !== "unavailable";
+    sending = sending.then(() => channel?.send(message));
+  };
+  /** Announces what has changed. */
+  const update = (): void => {
+    const works = channel?.isConnected() && !isStopped ? options.works() : undefined;
+    if (works !== team?.works) {
+      if (isAnnounced) announce("unavailable");
+      heardAt.clear();
+      members = [];
+      team = works && { works, name: digestOf(works) };
+      announce("join");
+    }
+    // The last member has nobody to pass its turn to.
+    if (isAnnounced && !isAvailable && hasPeers()) announce("unavailable");
+    if (!isAnnounced && isAvailable) announce("available");
+  };
+  const receive = ([kind, name, sender]: readonly string[]): void => {
+    if (team === undefined || name !== team.name || typeof sender !== "string") return;
+    if (kind === "unavailable") heardAt.delete(sender);
+    else heardAt.set(sender, clock.elapsed());
+    members = [...heardAt.keys()].sort();
+    const next = members.find((member) => member > sender) ?? members[0] ?? id;
+    if (kind === "unavailable" && next === id) options.poll();
+    if (kind === "join" && sender !== id && isAnnounced) announce("available");
+    update();
+  };
+  const tick = (): void => {
+    scheduleTick();
+    ticks += 1;
+    for (const [member, at] of heardAt) {
+      if (clock.elapsed() - at > MEMBERSHIP_MS) heardAt.delete(member);
+    }
+    members = members.filter((member) => heardAt.has(member));
+    update();
+    if (isAnnounced && ticks % UPKEEP_SLOTS === 0) announce("available");
+    if (hasTurn(slot())) options.poll();
+    // Counting ticks also works on a test's clock that stands still.
+    upkeepTicks = hasUpkeepTurn() ? upkeepTicks + 1 : 0;
+    if (upkeepTicks % UPKEEP_SLOTS === 1) for (const loop of upkeep) loop.wake();
+  };
+  const scheduleTick = (): void => {
+    cancelTick = clock.after((slot() + 1) * POLL_TURN_MS - now(), tick);
+  };
+
+  const unlisten = channel?.listen(receive);
+  if (channel !== undefined) scheduleTick();
+  return {
+    isShared: channel !== undefined,
+    hasPeers,
+    hasTurn,
+    hasUpkeepTurn,
+    setAvailable(value) {
+      isAvailable = value;
+      update();
+    },
+    startUpkeep(pass, { isOnlyInTurn } = { isOnlyInTurn: false }) {
+      if (channel === undefined) return startLoop(runtime, pass, clock);
+      const inTurn: Pass = async () => {
+        const at = (await pass()) ?? Infinity;
+        return at <= now() || (hasUpkeepTurn() && at < now() + UPKEEP_TURN_MS) ? at : undefined;
+      };
+      const loop = startLoop(runtime, isOnlyInTurn ? inTurn : pass, clock, Infinity);
+      upkeep.add(loop);
+      return loop;
+    },
+    stop() {
+      isStopped = true;
+      cancelTick?.();
+      unlisten?.();
+      update();
+      return sending;
+    },
+  };
+}
+
+const digestOf = (works: readonly string[]): string =>
+  createHash("sha256")
+    .update([...works].sort().join("\n"))
+    .digest("base64url")
+    .slice(0, 16);

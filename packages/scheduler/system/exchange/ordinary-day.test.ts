@@ -1,0 +1,134 @@
+// A nearly empty queue with many workers, each on a pool of its own.
+
+import type pg from "pg";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { createScheduler, type EnqueuedJob, type JobContext } from "../../src/index.ts";
+import { postgresStore } from "../../src/postgres.ts";
+import { gate, started } from "../../test/support/started.ts";
+import { waitUntil } from "../../test/support/time.ts";
+import { postgresFixture } from "../postgres-fixture.ts";
+
+const IDLE_STATEMENTS_PER_SECOND = 3;
+
+async function cluster(size: number, { limits = {}, concurrency = 10 } = {}) {
+  const { newPool, schema, admin } = postgresFixture();
+  let statements = 0;
+  const newStore = () => {
+    const pool = newPool({ max: 4 }).on("connect", (client) => {
+      (client as unknown as pg.Client).connection.on("commandComplete", () => statements++);
+    });
+    return postgresStore(pool, { schema });
+  };
+  const ranOn: number[] = [];
+  const held = gate();
+  let onStart = () => {};
+  const observer = await admin.connect();
+  onTestFinished(() => observer.release(true));
+  const messages: string[][] = [];
+  observer.on("notification", ({ payload = "" }) => {
+    if (payload.startsWith("peers")) messages.push(JSON.parse(payload.slice(payload.indexOf("["))));
+  });
+  await observer.query(`listen ${schema}_news`);
+  const senders = (wanted: string) =>
+    new Set(messages.filter(([kind]) => kind === wanted).map(([, , id]) => id));
+  const workers = [];
+  for (let i = 0; i < size; i += 1) {
+    const handler = ({ input }: JobContext) => {
+      ranOn.push(i);
+      onStart();
+      return input === "hold" ? held.opened : undefined;
+    };
+    workers.push(
+      await started({ mail: { ...limits, handler } }, { store: newStore(), concurrency }),
+    );
+  }
+  onTestFinished(held.open);
+  await waitUntil(() => senders("join").size === size, "all workers to join");
+  const producer = createScheduler({ store: newStore(), work: { mail() {} } });
+  onTestFinished(() => producer.stop());
+  /** Enqueues each Job once the one before has started, and returns the statements for each. */
+  const oneByOne = async (count: number, job: (i: number) => Partial<EnqueuedJob> = () => ({})) => {
+    const [before, startedAt] = [statements, performance.now()];
+    for (let i = 0; i < count; i += 1) {
+      const start = gate();
+      onStart = start.open;
+      await Promise.all([producer.enqueue({ ...job(i), work: "mail" }), start.opened]);
+    }
+    // What idle workers may send is left out, so that a slow machine does not change the count.
+    const idle = (IDLE_STATEMENTS_PER_SECOND * size * (performance.now() - startedAt)) / 1000;
+    return (statements - before - idle) / count;
+  };
+  return { producer, workers, ranOn, oneByOne, messages, senders, admin, schema };
+}
+
+const WORKLOADS = {
+  plain: { limits: {}, job: () => ({}) },
+  delayed: { limits: {}, job: () => ({ delaySeconds: 0.02 }) },
+  limited: { limits: { concurrency: { global: 8 } }, job: () => ({}) },
+  tenants: { limits: { concurrency: { perGroup: 2 } }, job: (i: number) => ({ group: `t${i}` }) },
+};
+
+describe.each([1, 16])("with %i workers", (size) => {
+  it.each(Object.entries(WORKLOADS))(
+    "a Job costs at most 8 statements: %s",
+    async (_, workload) => {
+      const { oneByOne, ranOn } = await cluster(size, workload);
+      await oneByOne(2 * size, workload.job);
+      expect(await oneByOne(160, workload.job)).toBeLessThanOrEqual(8);
+      expect(new Set(ranOn).size).toBeGreaterThan(size / 2);
+    },
+  );
+});
+
+it("one notification fills all workers, because each full one passes its turn on", async () => {
+  const { producer, ranOn, senders } = await cluster(4, { concurrency: 2 });
+  await producer.enqueueMany(Array(9).fill({ work: "mail", input: "hold" }));
+  await waitUntil(() => ranOn.length === 8 && senders("unavailable").size >= 3, "full workers");
+  expect([...ranOn].sort()).toEqual([0, 0, 1, 1, 2, 2, 3, 3]);
+});
+
+it("Jobs start although a member is dead, or no notification is sent", async () => {
+  const { producer, oneByOne, ranOn, messages, admin, schema } = await cluster(2);
+  const ghost = JSON.stringify(["available", messages[0]?.[1], "ghost"]);
+  await admin.query(`notify ${schema}_news, 'peers - ${ghost}'`);
+  await oneByOne(6);
+  await producer.enqueue({ work: "other", id: "silent" });
+  await admin.query(`update ${schema}.jobs set work = 'mail' where id = 'silent'`);
+  await waitUntil(() => ranOn.length > 6, "a poll");
+  expect(ranOn).toHaveLength(7);
+});
+
+describe("an operation", () => {
+  async function setUp(body: string, config: pg.PoolConfig) {
+    const { newPool, newScheduler, admin, schema } = postgresFixture();
+    const { scheduler } = newScheduler(newPool(config));
+    await scheduler.counts();
+    await admin.query(`create function ${schema}.probe() returns trigger language plpgsql
+        as $$ begin ${body}; return null; end $$;
+      create trigger probe after insert or update on ${schema}.jobs
+        for each row execute function ${schema}.probe()`);
+    return scheduler;
+  }
+
+  it.each([
+    "default_transaction_isolation=serializable",
+    "statement_timeout=5000",
+    "lock_timeout=1",
+  ])("overrides the default %s", async (setting) => {
+    const check = `assert current_setting('transaction_isolation') = 'read committed'
+        and current_setting('statement_timeout') <> '5s'
+        and current_setting('lock_timeout') not in ('0', '1ms')`;
+    const scheduler = await setUp(check, { options: `-c ${setting}` });
+    await scheduler.enqueue({ work: "mail" });
+    await scheduler.enqueue({ work: "mail", id: "own" });
+    await scheduler.runDue();
+    expect((await scheduler.counts()).mail?.succeeded).toBe(2);
+  });
+
+  it("is cancelled on the server when it takes too long", async () => {
+    const scheduler = await setUp("perform pg_sleep(60)", { query_timeout: 5_000 });
+    const cancelled = { code: "unreachable", cause: { code: "57014" } };
+    await expect(scheduler.enqueue({ work: "mail" })).rejects.toMatchObject(cancelled);
+    expect(await scheduler.counts()).toEqual({});
+  });
+});
