@@ -4,11 +4,14 @@ import { join } from "node:path";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { type Entry, flowViolations } from "../../chaos/flow-laws.ts";
+import { ROUTINES_VERSION } from "../../src/stores/postgres/migrations/routine-version.ts";
 import { freshDatabase } from "../fresh-database.ts";
 import { LIMITS } from "./flow-limits.ts";
 import { buildReleases, type Release } from "./releases.ts";
 
-const { previous, current, scratch } = await buildReleases("9348852", ["flow-service"]);
+const { previous, current, scratch } = await buildReleases("2726143", ["flow-service"]);
+const { previous: older } = await buildReleases("9348852", ["flow-service"]);
+const RELEASES = { "9348852": older, "2726143": previous, "the work tree": current };
 const WAIT = { timeout: 90_000, interval: 50 };
 /** Each process estimates the database clock. */
 const CLOCK_ERROR_MS = 100;
@@ -35,6 +38,20 @@ async function deployment() {
     attempts: () => journal().filter((entry) => entry.type === "attempt.start"),
     count: async (source: string): Promise<number> =>
       (await pool.query(`select count(*)::int from ${source}`)).rows[0].count,
+    /** Replacing a function changes its `xmin`, even if the text is the same. */
+    async routines() {
+      const { rows } = await pool.query(`select proname as name, xmin::text from pg_proc
+        where pronamespace = 'mesh'::regnamespace order by oid`);
+      return rows;
+    },
+    /** The versions of the functions that the triggers call, with null for none. */
+    async triggerVersions() {
+      const { rows } = await pool.query(`
+        select distinct substring(prosrc from 'routines version ([0-9]+)')::int as version
+        from pg_trigger join pg_proc on pg_proc.oid = tgfoid
+        where pronamespace = 'mesh'::regnamespace`);
+      return rows.map(({ version }) => version);
+    },
     clientOf(release: Release) {
       const client = release.createScheduler({ store: release.postgresStore(pool) });
       onTestFinished(() => client.stop());
@@ -49,9 +66,15 @@ async function deployment() {
   };
 }
 
-it("limits, order and pauses hold while 9348852 works and restarts beside the work tree", async () => {
-  const { pool, journal, attempts, count, clientOf, start } = await deployment();
-  const [oldClient, newClient] = [clientOf(previous), clientOf(current)];
+it.each([
+  ["9348852", "9348852"],
+  ["2726143", "2726143"],
+  ["2726143", "the work tree"],
+] as const)("limits, order and pauses hold beside %s, on a schema of %s", async (name, creator) => {
+  const { pool, journal, attempts, count, routines, triggerVersions, clientOf, start } =
+    await deployment();
+  const release = RELEASES[name];
+  const [oldClient, newClient] = [clientOf(release), clientOf(current)];
   const sent: Entry[] = [];
   let sequence = 0;
   /** Both releases add to one ordered group, one debounce key and the paused group. */
@@ -89,14 +112,18 @@ it("limits, order and pauses hold while 9348852 works and restarts beside the wo
   };
   const paused = () => attempts().filter(({ group }) => group === "paused");
 
-  const old = await start(previous, "old");
-  await oldClient.pauseWork("ranked", { group: "paused" });
+  // The first call creates the schema.
+  await clientOf(RELEASES[creator]).pauseWork("ranked", { group: "paused" });
+  const old = await start(release, "old");
   const fresh = await start(current, "new");
   await workTogether("old", "new");
   expect(await old.kill("SIGTERM")).toBe(0);
   await workTogether("new");
-  const restarted = await start(previous, "restarted");
+  const installed = await routines();
+  const restarted = await start(release, "restarted");
   await workTogether("new", "restarted");
+  expect(await routines()).toEqual(installed);
+  expect(await triggerVersions()).toEqual([ROUTINES_VERSION]);
   expect(paused()).toEqual([]);
   await oldClient.resumeWork("ranked", { group: "paused" });
   await expect.poll(paused, WAIT).toHaveLength(sequence);
@@ -123,6 +150,50 @@ it("limits, order and pauses hold while 9348852 works and restarts beside the wo
   expect(Math.max(...claims.map(inWindow))).toBeLessThanOrEqual(starts);
 });
 
+it.each([
+  ["2726143", "2726143"],
+  ["2726143", "the work tree"],
+  ["the work tree", "the work tree"],
+] as const)("workers of %s and %s resolve the dependencies of both releases", async (...names) => {
+  const { journal, attempts, count, clientOf, start } = await deployment();
+  const [oldClient, newClient] = [clientOf(previous), clientOf(current)];
+  // Opening a store upgrades the schema, so every worker meets the new triggers.
+  for (const client of [oldClient, newClient]) await client.queues();
+  await Promise.all(names.map((name, i) => start(RELEASES[name], `worker-${i}`, "idle")));
+  const position = (type: string, id: string) =>
+    journal().findIndex((entry) => entry.type === type && "run" in entry && entry.run === id);
+
+  for (const [producer, other] of [
+    [oldClient, newClient],
+    [newClient, oldClient],
+  ] as const) {
+    // The pause keeps the first Job unfinished until the others depend on it.
+    await other.pauseWork("ranked");
+    const first = await other.enqueue({ work: "ranked", input: {} });
+    const second = await producer.enqueue({
+      work: "limited",
+      group: "tenant",
+      input: {},
+      after: [first.id],
+    });
+    const third = await producer.enqueue({
+      work: "ordered",
+      input: {},
+      after: [first.id, second.id],
+    });
+    await other.resumeWork("ranked");
+    await expect.poll(() => count("mesh.jobs where status <> 'succeeded'"), WAIT).toBe(0);
+    const positions = [first, second, third].flatMap(({ id }) => [
+      position("attempt.start", id),
+      position("attempt.end", id),
+    ]);
+    expect(positions).not.toContain(-1);
+    expect(positions).toEqual(positions.toSorted((a, b) => a - b));
+  }
+  expect(attempts()).toHaveLength(6);
+  expect(journal().filter(({ type }) => type === "problem")).toEqual([]);
+});
+
 it.each(["SIGTERM", "SIGKILL"] as const)(
   "a limit returns after a process of 9348852 without it has ended by %s",
   async (signal) => {
@@ -136,7 +207,7 @@ it.each(["SIGTERM", "SIGKILL"] as const)(
     await worker.start();
     const limited = () => count("mesh.handlers where limits is not null");
     expect(await limited()).toBe(1);
-    const old = await start(previous, "old", "plain");
+    const old = await start(older, "old", "plain");
     expect(await limited()).toBe(0);
     await old.kill(signal);
     await expect.poll(limited, WAIT).toBe(1);

@@ -74,7 +74,7 @@ const workspacesOf = (checkout: string): Plugin => ({
   setup: ({ onResolve }) =>
     onResolve({ filter: /^@/ }, ({ path }) => {
       const [, name, entry = "index"] = path.split("/");
-      if (name === "page") return { external: true };
+      if (name === "page" || name === "dashboard") return { external: true };
       const source = join(checkout, `packages/${name}/src/${entry}.ts`);
       return existsSync(source) ? { path: source } : undefined;
     }),
