@@ -68,7 +68,8 @@ export function postgresStore(
       isClockReal,
       watchClock: clock.watch,
     }),
-    peers,
+    // Turns need a clock that all workers share.
+    peers: isClockReal ? peers : undefined,
     wakeGroups: postgresGroupWaker(database),
     ...callerEnqueue(database),
     checkOpen: (transaction) => checkOpen(database.within(transaction)),

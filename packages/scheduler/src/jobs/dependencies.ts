@@ -131,8 +131,8 @@ const PAUSE_MS = { more: 10, waiting: 25, none: 250 };
 const POLL_MS = 1_000;
 
 export interface Resolver extends Loop {
-  /** Whether no Job has a dependency, and a notification will announce the next one. */
-  isIdle(): boolean;
+  /** Follows a change of Jobs that adds no dependency. */
+  noteChange(): void;
 }
 
 /**
@@ -146,10 +146,13 @@ export function startResolver(
   const { now } = runtime.store;
   let notBefore = 0;
   let isWanted = false;
+  /** No Job has a dependency, and a notification will announce the next one. */
   let isIdle = false;
+  let hasSkipped = false;
   const loop = rotation.startUpkeep(async () => {
     if (performance.now() < notBefore) return now() + Math.ceil(notBefore - performance.now());
     isWanted = false;
+    hasSkipped = false;
     const state = await resolveDependencies(runtime);
     isIdle = state === "none" && rotation.isShared;
     if (state === "more") onProgress?.();
@@ -161,13 +164,18 @@ export function startResolver(
     isWanted = true;
     isIdle = false;
   };
-  const onEvent = (): void => void (isIdle || wake());
-  runtime.watchers.add(onEvent);
+  const noteChange = (): void => {
+    if (isIdle) hasSkipped = true;
+    else wake();
+  };
+  // That notification is lost if its sender exits right after an earlier one.
+  rotation.onPoll(() => hasSkipped && wake());
+  runtime.watchers.add(noteChange);
   return {
     wake,
-    isIdle: () => isIdle,
+    noteChange,
     stop() {
-      runtime.watchers.delete(onEvent);
+      runtime.watchers.delete(noteChange);
       return loop.stop();
     },
   };

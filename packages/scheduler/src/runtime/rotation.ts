@@ -2,12 +2,12 @@
 // not the workers. Each announces whether it is available, and all keep the same sorted list of
 // members. A notification's ticket, or the number of a time slot, is an index into that list.
 //
-// A turn is only a hint. A worker that is not a member acts on everything, and the polls find what
-// a dead member or a lost message has left.
+// A turn is only a hint. A worker that is not a member acts on every notification, and the polls
+// find what a dead member or a lost message has left.
 
 import { createHash } from "node:crypto";
 import type { Instant } from "@mesh/input";
-import type { PeerChannel } from "../stores/notifications.ts";
+import { emitter, type PeerChannel } from "../stores/notifications.ts";
 import type { Cancel, Clock } from "./clock.ts";
 import type { Runtime } from "./context.ts";
 import { type Loop, startLoop } from "./loop.ts";
@@ -27,6 +27,8 @@ export interface Rotation {
   /** Without a ticket, it is everyone's turn. */
   hasTurn(ticket: number | undefined): boolean;
   hasUpkeepTurn(): boolean;
+  /** Calls `poll` in each slot of this worker. */
+  onPoll(poll: () => void): void;
   /** A worker that cannot keep up leaves the rotation, and the next member polls at once. */
   setAvailable(isAvailable: boolean): void;
   /**
@@ -44,8 +46,8 @@ interface RotationOptions {
   readonly clock: Clock;
   readonly channel: PeerChannel | undefined;
   works(): readonly string[];
-  /** Looks for Jobs in all queues. */
-  poll(): void;
+  /** Looks for the Jobs that the previous member has left. */
+  takeOver(): void;
 }
 
 /** `join` also asks the members to announce themselves. */
@@ -56,6 +58,7 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
   const { now } = runtime.store;
   /** When each member was last heard, on the monotonic clock. */
   const heardAt = new Map<string, number>();
+  const polls = emitter<[]>();
   const upkeep = new Set<Loop>();
   let members: readonly string[] = [];
   /** The handlers with which this worker has joined, and their digest. */
@@ -63,23 +66,34 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
   let isAvailable = true;
   let isAnnounced = false;
   let isStopped = false;
-  let sending = Promise.resolve();
+  /** In order, and each only once, so that an outage builds up no backlog. */
+  const unsent = new Set<string>();
+  let sending: Promise<void> | undefined;
   let ticks = 0;
-  /** The ticks of this turn of upkeep. Each loop has just made its first pass. */
-  let upkeepTicks = 1;
+  let upkeepTick = 0;
   let cancelTick: Cancel | undefined;
 
   const hasPeers = (): boolean => members.length > 1 && heardAt.has(id);
   const hasTurn: Rotation["hasTurn"] = (ticket) =>
     ticket === undefined || !hasPeers() || members[ticket % members.length] === id;
   const slot = (): number => Math.round(now() / POLL_TURN_MS);
-  const hasUpkeepTurn = (): boolean => hasTurn(Math.floor(slot() / UPKEEP_SLOTS));
+  const hasUpkeepTurn = (): boolean =>
+    (members[Math.floor(slot() / UPKEEP_SLOTS) % members.length] ?? id) === id;
 
+  const sendAll = async (): Promise<void> => {
+    for (const message of unsent) {
+      unsent.delete(message);
+      await channel?.send([...message.split(" "), id]);
+    }
+    sending = undefined;
+  };
   const announce = (kind: Announcement): void => {
     if (team === undefined) return;
-    const message = [kind, team.name, id];
+    const message = `${kind} ${team.name}`;
     isAnnounced = kind !== "unavailable";
-    sending = sending.then(() => channel?.send(message));
+    unsent.delete(message);
+    unsent.add(message);
+    sending ??= sendAll();
   };
   /** Announces what has changed. */
   const update = (): void => {
@@ -101,7 +115,7 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
     else heardAt.set(sender, clock.elapsed());
     members = [...heardAt.keys()].sort();
     const next = members.find((member) => member > sender) ?? members[0] ?? id;
-    if (kind === "unavailable" && next === id) options.poll();
+    if (kind === "unavailable" && next === id) options.takeOver();
     if (kind === "join" && sender !== id && isAnnounced) announce("available");
     update();
   };
@@ -114,10 +128,10 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
     members = members.filter((member) => heardAt.has(member));
     update();
     if (isAnnounced && ticks % UPKEEP_SLOTS === 0) announce("available");
-    if (hasTurn(slot())) options.poll();
-    // Counting ticks also works on a test's clock that stands still.
-    upkeepTicks = hasUpkeepTurn() ? upkeepTicks + 1 : 0;
-    if (upkeepTicks % UPKEEP_SLOTS === 1) for (const loop of upkeep) loop.wake();
+    if (hasTurn(slot())) polls.emit();
+    if (ticks - upkeepTick < UPKEEP_SLOTS || !hasUpkeepTurn()) return;
+    upkeepTick = ticks;
+    for (const loop of upkeep) loop.wake();
   };
   const scheduleTick = (): void => {
     cancelTick = clock.after((slot() + 1) * POLL_TURN_MS - now(), tick);
@@ -130,6 +144,7 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
     hasPeers,
     hasTurn,
     hasUpkeepTurn,
+    onPoll: polls.listen,
     setAvailable(value) {
       isAvailable = value;
       update();
@@ -144,12 +159,12 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
       upkeep.add(loop);
       return loop;
     },
-    stop() {
+    async stop() {
       isStopped = true;
       cancelTick?.();
       unlisten?.();
       update();
-      return sending;
+      await sending;
     },
   };
 }

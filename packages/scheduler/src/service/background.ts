@@ -75,7 +75,8 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
       worker.wake(works, ticket);
       // An earlier release sends no ticket, and does not say which Jobs have dependencies.
       const mayHaveNew = ticket === undefined || (works?.includes(HAS_DEPENDENCIES) ?? true);
-      if (mayHaveNew || !resolver.isIdle()) resolver.wake();
+      if (mayHaveNew) resolver.wake();
+      else resolver.noteChange();
     }
     if (topic === "changes") worker.renewSoon();
     if (topic === "changes") worker.reconcileSoon();

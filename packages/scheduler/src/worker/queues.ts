@@ -4,9 +4,9 @@ import { POLL_TURN_MS, type Rotation } from "../runtime/rotation.ts";
 import type { QueueReport, QueueState, ReservedJob, ServedQueue } from "../stores/exchange.ts";
 
 // An exchange asks only for the queues that may have a Job to start. A queue becomes due by a
-// notification, by the end of one of its attempts, or at the time that its last report gave. A
-// poll covers lost notifications. The more queues there are, the less often each is polled, so
-// that idle and blocked ones together cost a bounded share of the time.
+// notification in this worker's turn, by the end of one of its attempts, or at the time that its
+// last report gave. A poll covers lost notifications. The more queues are blocked, the less often
+// each of them is polled.
 
 /** What a worker knows about one queue. Its times are on the monotonic clock. */
 export interface Queue extends ServedQueue {
@@ -19,8 +19,8 @@ export interface Queue extends ServedQueue {
   asked: number;
   /** When a wake-up or a poll makes it due. With a backlog it is always due. */
   dueAt: number;
-  /** Whether it was notified or polled since its last report, and not only reached its time. */
-  wasNotified: boolean;
+  /** Claims in a row that came at the time of its last report, and took nothing. */
+  lostRaces: number;
   /** Undefined before the first claim. */
   report: QueueReport | undefined;
   reportedAt: number;
@@ -77,6 +77,8 @@ const IDLE_POLL_MS = 10_000;
 const POLL_SPACING_MS = 25;
 /** New Jobs do not unblock a queue, so their notifications wake it at most this often. */
 const BLOCKED_WAKE_MS = 250;
+/** One empty claim may only have checked behind its cursor. */
+const MAX_LOST_RACES = 2;
 const MAX_LOCKED_DELAY_MS = 50;
 
 export function newQueues(
@@ -122,7 +124,7 @@ function newQueue({ name, works }: ServedQueue): Queue {
     successors: { jobs: [], cursor: undefined, awaiting: undefined, slots: 0, restsUntil: 0 },
     asked: 0,
     dueAt: -Infinity,
-    wasNotified: true,
+    lostRaces: 0,
     report: undefined,
     reportedAt: -Infinity,
     cursor: undefined,
@@ -180,7 +182,7 @@ export function notify(queues: Queues, works?: readonly string[], ticket?: numbe
   const blockedWakeMs = spaced(BLOCKED_WAKE_MS, woken.filter(isBlocked).length);
   for (const queue of woken) {
     queue.dueAt = Math.min(queue.dueAt, isBlocked(queue) ? queue.reportedAt + blockedWakeMs : now);
-    queue.wasNotified = true;
+    queue.lostRaces = 0;
   }
 }
 
@@ -221,6 +223,8 @@ export function endClaim(
     const queue = all.get(report.name) as Queue;
     // A queue that the claim did not reach is as it was, unless its limits have changed.
     const isUnread = report.state === "skipped" && report.prefetch === queue.report?.prefetch;
+    if (count > 0) queue.lostRaces = 0;
+    else if ((queue.report?.nextAt ?? Infinity) <= sentAt) queue.lostRaces += 1;
     if (!isUnread) queue.report = report;
     if (rewinds === queue.rewinds) queue.cursor = report.cursor;
     if (count > 0 && all.delete(queue.name)) all.set(queue.name, queue);
@@ -248,8 +252,7 @@ export function endClaim(
       rotation.hasPeers() &&
       !report.hasProcessLimit &&
       state === "drained" &&
-      (nextAt - receivedAt > 2 * POLL_TURN_MS || (count === 0 && !queue.wasNotified));
-    queue.wasNotified &&= isLocked || queue.dueAt <= now || queue.asked > 1;
+      (nextAt - receivedAt > 2 * POLL_TURN_MS || queue.lostRaces >= MAX_LOST_RACES);
     if (leavesTimer && !isLocked) continue;
     const pollMs = POLL_MS[state];
     const waitMs = isLocked

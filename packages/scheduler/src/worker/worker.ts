@@ -66,10 +66,14 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     channel:
       options.isNotified && ownExchange(runtime.store) ? runtime.store.queues?.peers : undefined,
     works: () => worker.works,
-    poll() {
-      poll(worker.queues);
+    takeOver() {
+      notify(worker.queues);
       exchanger.wake();
     },
+  });
+  rotation.onPoll(() => {
+    poll(worker.queues);
+    exchanger.wake();
   });
   const worker: WorkerState = {
     ...options,
@@ -130,7 +134,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const reclaim = reclaimer(worker);
   const watchers = [
     rotation.startUpkeep(() => inTurn(reclaim)),
-    rotation.startUpkeep(groupWaker(worker), { isOnlyInTurn: true }),
+    rotation.startUpkeep(groupWaker(worker)),
     startLoop(runtime, stallWatcher(worker), clock),
   ];
   const renewals = startLoop(runtime, () => renewLeases(worker), clock);
@@ -257,6 +261,8 @@ function groupWaker(worker: WorkerState): () => Promise<Instant | undefined> {
     for (const { work } of woken) worker.wakeQueue(work);
     const waitMs = Math.max((clock.elapsed() - began) * WAKE_SHARE, MIN_WAKE_INTERVAL_MS);
     notBefore = began + Math.min(waitMs, 60 * MIN_WAKE_INTERVAL_MS);
-    return now() + MIN_WAKE_INTERVAL_MS;
+    // A sweep that has begun is finished, and the next waits for this worker's turn.
+    const waitsForTurn = after === first && worker.queues.rotation.isShared;
+    return waitsForTurn ? undefined : now() + MIN_WAKE_INTERVAL_MS;
   };
 }

@@ -98,6 +98,14 @@ it("Jobs start although a member is dead, or no notification is sent", async () 
   expect(ranOn).toHaveLength(7);
 });
 
+it("idle workers resolve a new dependency", async () => {
+  const { producer, oneByOne } = await cluster(3);
+  await oneByOne(3);
+  const { id } = await producer.enqueue({ work: "mail" });
+  const dependent = await producer.enqueue({ work: "mail", after: [id] });
+  expect(await producer.waitFor(dependent.id)).toMatchObject({ status: "succeeded" });
+});
+
 describe("an operation", () => {
   async function setUp(body: string, config: pg.PoolConfig) {
     const { newPool, newScheduler, admin, schema } = postgresFixture();
@@ -126,7 +134,7 @@ describe("an operation", () => {
   });
 
   it("is cancelled on the server when it takes too long", async () => {
-    const scheduler = await setUp("perform pg_sleep(60)", { query_timeout: 5_000 });
+    const scheduler = await setUp("perform pg_sleep(60)", { max: 2, query_timeout: 5_000 });
     const cancelled = { code: "unreachable", cause: { code: "57014" } };
     await expect(scheduler.enqueue({ work: "mail" })).rejects.toMatchObject(cancelled);
     expect(await scheduler.counts()).toEqual({});

@@ -19,7 +19,7 @@ const ALL_TOPICS: readonly Topic[] = ["jobs", "schedules", "changes", "events", 
 /** PostgreSQL allows 8000 bytes, and a character takes up to three. */
 const MAX_PAYLOAD = 2_500;
 
-/** The topic of messages between workers, which earlier releases ignore. */
+/** The topic of messages between workers. */
 const PEERS = "peers";
 
 type Works = readonly string[] | undefined;

@@ -31,7 +31,9 @@ export function operationCaller(calls: Calls, schema: string): CallOperation {
     const values = [schema, Math.min(lockMs, timeouts.lockMs), timeouts.statementMs, id, ...given];
     const text = `select * from ${prefix}.${name}(${values.map((_, i) => `$${i + 1}`)})`;
     if (!needsBlock) {
-      const timer = setTimer(() => calls.run(CANCEL, [id]).catch(ignore), timeouts.statementMs);
+      // Slow calls may hold all ordinary slots.
+      const cancel = () => calls.withSession(({ run }) => run(CANCEL, [id]), { isUrgent: true });
+      const timer = setTimer(() => cancel().catch(ignore), timeouts.statementMs);
       try {
         return await session.runBare(text, values);
       } catch (error) {

@@ -2,7 +2,7 @@
 // block around it would, so that a call is one statement.
 
 import { jobStatements } from "../../sql/job-statements.ts";
-import { PINNED_PLAN, postgresDialect } from "../dialect.ts";
+import { GUARD, PINNED_PLAN, postgresDialect } from "../dialect.ts";
 import { CLAIM, CLAIMED_ROWS } from "./claim-routines.ts";
 import { refuseOtherSchema } from "./maintenance-routines.ts";
 import { versioned } from "./routine-version.ts";
@@ -27,11 +27,13 @@ const CALL = "called_schema text, lock_ms int, statement_ms int, call_id bigint"
  */
 const protect = (schema: string): string => `${refuseOtherSchema(schema, "called_schema")};
     if current_setting('transaction_isolation') <> 'read committed'
+      -- After SET ROLE, the caller may not cancel its own backends.
+      or current_user <> session_user
       or extract(epoch from current_setting('statement_timeout')::interval) * 1000
         between 1 and statement_ms - 1
     then
       raise sqlstate '${NEEDS_BLOCK}' using message =
-        'the session has a stricter isolation level or timeout: the scheduler will set its own';
+        'the isolation level, timeout or role needs a transaction block: the scheduler retries';
     end if;
     perform set_config('lock_timeout', lock_ms::text, true), pg_advisory_xact_lock_shared(call_id)`;
 
@@ -40,7 +42,7 @@ const statementsOf = (schema: string) =>
 
 /** A statement that SQLite runs too, with names for its parameters. */
 const withArguments = (statement: string, ...names: readonly string[]): string =>
-  statement.replace(/\$(\d+)/g, (_, position) => String(names[position - 1]));
+  statement.replaceAll(GUARD, "").replace(/\$(\d+)/g, (_, position) => String(names[position - 1]));
 
 /** A list with one value on each line, and a hyphen for null: see `../batch-writes.ts`. */
 const strings = (list: string): string => `string_to_array(${list}, e'\\n', '-')`;
