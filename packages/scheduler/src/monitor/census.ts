@@ -1,10 +1,11 @@
 import { groupBy, sumOf } from "../model/collections.ts";
+import { NO_GROUP } from "../model/flow-keys.ts";
 import type { MonitorStore, QueuedCount } from "../stores/monitor.ts";
 
 /** A handler's queued Jobs by group and state. */
 export interface Census {
   readonly rows: readonly QueuedCount[];
-  /** The queued Jobs that are in no row. */
+  /** The queued Jobs that are in no row: due ones filled the read, and the sample has none. */
   readonly unexamined: number;
   /** The counts are scaled up from a sample. */
   readonly isEstimate: boolean;
@@ -43,8 +44,12 @@ export async function takeCensus(
     if (!isSampled(work)) {
       // If all were read, a difference only means that Jobs have started since they were counted.
       const isWhole = isSmall || (totalOf(rows) < limit && !hasManyBlocked);
-      const unexamined = isWhole ? 0 : Math.max(0, sizeOf(work) - totalOf(rows));
-      return { rows, unexamined, isEstimate: false };
+      const unread = isWhole ? 0 : Math.max(0, sizeOf(work) - totalOf(rows));
+      if (unread === 0) return { rows, unexamined: 0, isEstimate: false };
+      const weights = weighUnread({ work, rows, limit, size: sizeOf(work) }, sample.get(work));
+      if (weights.length === 0) return { rows, unexamined: unread, isEstimate: false };
+      const estimated = scaled(weights, unread / totalOf(weights));
+      return { rows: merged([...rows, ...estimated]), unexamined: 0, isEstimate: true };
     }
     const scale = sizeOf(work) / totalOf(rows);
     return { rows: scaled(rows, scale), unexamined: 0, isEstimate: true };
@@ -61,6 +66,47 @@ export function fairShare(sizes: readonly number[], total: number): number {
     left -= size;
   }
   return total;
+}
+
+/** What `countQueued` returned for a handler with `size` queued Jobs. */
+interface PartialRead {
+  readonly work: string;
+  readonly rows: readonly QueuedCount[];
+  readonly limit: number;
+  readonly size: number;
+}
+
+/**
+ * Rows in the proportions of the unread Jobs, or none without evidence. The read cannot simply be
+ * scaled up, because a store returns due Jobs first.
+ */
+function weighUnread(
+  { work, rows, limit, size }: PartialRead,
+  sample: readonly QueuedCount[] = [],
+): readonly QueuedCount[] {
+  // Only the shared bound on blocked Jobs ends a read before its limit.
+  if (totalOf(rows) < limit) return [{ work, groupKey: NO_GROUP, state: "dependency", count: 1 }];
+  const countRead = (state: string): number => totalOf(rows.filter((row) => row.state === state));
+  const hasAllDue = countRead("due") < limit;
+  const fromSample = [...groupBy(sample, ({ state }) => state)].flatMap(([state, own]) => {
+    const missing = (size * totalOf(own)) / totalOf(sample) - countRead(state);
+    if (missing <= 0 || (state === "due" && hasAllDue)) return [];
+    return own.map((row) => ({ ...row, count: (missing * row.count) / totalOf(own) }));
+  });
+  if (fromSample.length > 0 || !hasAllDue) return fromSample;
+  // Blocked Jobs that were read on top of the limit would weigh too much.
+  const unblocked = rows.filter(({ state }) => state !== "dependency" && state !== "ordered");
+  return (totalOf(unblocked) >= limit ? unblocked : rows).filter(({ state }) => state !== "due");
+}
+
+/** One row for each group and state, because a group's limit is applied to each row. */
+function merged(rows: readonly QueuedCount[]): readonly QueuedCount[] {
+  const alike = groupBy(
+    rows.filter(({ count }) => count > 0),
+    ({ state, hasFailedDependency = false, groupKey }) =>
+      `${state} ${hasFailedDependency} ${groupKey}`,
+  );
+  return Array.from(alike.values(), (own) => ({ ...(own[0] as QueuedCount), count: totalOf(own) }));
 }
 
 /** Rounds the running total, so that the counts add up exactly. */

@@ -69,6 +69,7 @@ export async function readQueues(
       for (const work of queue.handlers) {
         const census = censuses.get(work) ?? NOTHING_QUEUED;
         for (const { state, count } of census.rows) counts[COUNTED_AS[state]] += count;
+        // Jobs are unexamined only behind a backlog of due ones.
         counts.ready += census.unexamined;
         counts.running += totals.get(work)?.running ?? 0;
         isEstimate ||= census.isEstimate || census.unexamined > 0;

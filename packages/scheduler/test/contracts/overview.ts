@@ -257,5 +257,30 @@ export function overviewVolumeContract(name: string, make: MakeStore): void {
       expect(handlers.map(({ backlog }) => backlog.isEstimate)).toEqual([true, false]);
       expect(handlers[0]?.groups[0]?.group).toEqual(acme);
     });
+
+    // Reported in cases/faults/core/queues-counts-tomorrow-as-ready.mjs.
+    it("counts no delayed Job as ready when many handlers share the bound", async () => {
+      const { scheduler, enqueue, get, send } = await serviceOn(make);
+      // Of each handler's 44 Jobs none is due, or the first three, or the last three.
+      const DUE = [[], [], [0, 1, 2], [41, 42, 43]];
+      const dueOf = (handler: number): readonly number[] => DUE[handler % DUE.length] ?? [];
+      await enqueue(500 * 44, (i) => {
+        const handler = Math.floor(i / 44);
+        const delay = dueOf(handler).includes(i % 44) ? {} : { startAt: START + 24 * HOUR };
+        return { work: `remind-${1000 + handler}`, priority: handler % 3, ...delay };
+      });
+      const queues = await scheduler.queues();
+      expect(queues.map(({ counts }) => [counts.ready, counts.delayed])).toEqual(
+        Array.from({ length: 500 }, (_, i) => [dueOf(i).length, 44 - dueOf(i).length]),
+      );
+      const { backlog }: Overview = await get("queue/overview");
+      expect(backlog.causes).toMatchObject([
+        { reason: "delayed", count: 21_250 },
+        { reason: "noWorker", count: 750 },
+      ]);
+      expect((await (await send("GET", "metrics")).text()).split("\n")).toContain(
+        'mesh_queue_waiting{mesh_work="remind-1000",mesh_reason="delayed"} 44',
+      );
+    });
   });
 }

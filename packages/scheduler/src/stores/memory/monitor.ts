@@ -45,8 +45,14 @@ export function memoryMonitor(
     return [...counts.values()];
   };
   return {
-    countQueued(works, limit) {
-      const byHandler = groupBy(queued(), ({ work }) => work);
+    async countQueued(works, limit) {
+      const wanted = new Set(works);
+      const due: JobRecord[] = [];
+      const others: JobRecord[] = [];
+      for (const job of queued().filter(({ work }) => wanted.has(work))) {
+        ((await stateOf(job)) === "due" ? due : others).push(job);
+      }
+      const byHandler = groupBy([...due, ...others], ({ work }) => work);
       return count(works.flatMap((work) => byHandler.get(work)?.slice(0, limit) ?? []));
     },
     sampleQueued: () => count(queued()),

@@ -1,4 +1,5 @@
 import { FOREVER } from "@mesh/views";
+import { groupBy, sumOf } from "../../model/collections.ts";
 import type { Columns, Statement } from "../database.ts";
 import {
   type MonitorStore,
@@ -32,6 +33,7 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
     ...rollupStatements(database),
     ...retryStatements(database),
     countQueued: counted(database.census.queued(columns)),
+    countDue: counted(dueJobs(database, columns)),
     sampleQueued: counted(database.census.sample(columns)),
   };
   const count = async (text: string, values: Parameters<typeof run>[1]) =>
@@ -45,9 +47,16 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
       }),
     );
   return {
-    countQueued(works, limit) {
-      const items = works.map((work) => ({ work }));
-      return count(sql.countQueued, [{ columns: WORK, items }, now(), limit]);
+    async countQueued(works, limit) {
+      const at = now();
+      const read = (text: string, names: Iterable<string>) =>
+        count(text, [{ columns: WORK, items: Array.from(names, (work) => ({ work })) }, at, limit]);
+      const rows = await read(sql.countQueued, works);
+      // The census needs the due Jobs first, and no index has that order across lanes.
+      const truncated = handlersWithUnreadDue(rows, limit);
+      if (truncated.size === 0) return rows;
+      const kept = rows.filter(({ work, state }) => state !== "due" || !truncated.has(work));
+      return [...kept, ...(await read(sql.countDue, truncated))];
     },
     sampleQueued: () => count(sql.sampleQueued, [SAMPLE_BLOCKS, now()]),
     countRequeued(works, window) {
@@ -79,6 +88,30 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
         await database.sendAll(send, [[sql.save, [{ columns: ROLLUP, items }]], ...prunes], []);
       }),
   };
+}
+
+/** The handlers whose read reached the limit with other Jobs, which may hide due ones. */
+function handlersWithUnreadDue(rows: readonly QueuedCount[], limit: number): ReadonlySet<string> {
+  const works = new Set<string>();
+  for (const [work, own] of groupBy(rows, ({ work }) => work)) {
+    const due = sumOf(own, ({ state, count }) => (state === "due" ? count : 0));
+    if (due < limit && sumOf(own, ({ count }) => count) >= limit) works.add(work);
+  }
+  return works;
+}
+
+/** Up to $3 of each handler's Jobs that are due at $2. */
+function dueJobs(dialect: SqlDialect, columns: string): string {
+  const { table, forEachRow, indexedBy } = dialect;
+  const lanes = ["fifo", "sorted", "delayed"].map(
+    (lane) => `select * from (
+      select ${columns} from ${table("jobs")} c ${indexedBy("jobs_queue")}
+      where c.work = i."work" and c.lane = '${lane}' and c.due_at <= $2 and c.worker is null
+        and (c.debounce_key is null or (${sameKeyAheadOf(dialect)}) is null)
+      order by c.due_at
+      limit $3) ${lane}`,
+  );
+  return `select due.* from ${forEachRow(WORK, `${lanes.join(" union all ")} limit $3`)} due`;
 }
 
 function rollupStatements({ table, rows }: SqlDialect) {
