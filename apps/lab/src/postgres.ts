@@ -26,14 +26,20 @@ interface Cluster {
 
 /**
  * Makes a cluster in a temporary folder and serves it on loopback. It refuses to run as root. Only
- * a durable one waits for the disk: tests need not, and measurements must.
+ * a durable one waits for the disk: tests need not, and measurements must. With
+ * `hasStatementStatistics`, a database can count its statements by setting
+ * `pg_stat_statements.track`, which is off so that it does not slow the others.
  */
 export async function startPostgres({
   isDurable = false,
   maxPreparedTransactions = 0,
+  hasStatementStatistics = false,
 } = {}): Promise<Postgres> {
   const settings = [
     ...(isDurable ? [] : ["fsync=off", "full_page_writes=off"]),
+    ...(hasStatementStatistics
+      ? ["shared_preload_libraries=pg_stat_statements", "pg_stat_statements.track=none"]
+      : []),
     "max_connections=200",
     `max_prepared_transactions=${maxPreparedTransactions}`,
   ];

@@ -17,8 +17,8 @@ const FLAGS = {
   "peer-runs": { type: "string" },
   "round-trips": { type: "string" },
   processes: { type: "string" },
-  window: { type: "string", default: "3" },
-  "warm-up": { type: "string", default: "1" },
+  window: { type: "string" },
+  "warm-up": { type: "string" },
   "blocked-groups": { type: "string", default: "100000" },
   delayed: { type: "string", default: "1000000" },
   "seed-limit": { type: "string", default: "30" },
@@ -32,6 +32,9 @@ const FLAGS = {
   print: { type: "boolean" },
 } as const;
 
+const TIMING = { window: "3", warmUp: "1" };
+/** At 20 Jobs a second, a p99 needs a longer window. */
+const ORDINARY_TIMING = { window: "30", warmUp: "5" };
 const ROUND_TRIPS = "2,20";
 const PROCESSES = "1,4";
 /** Every process needs one of the 50 slots, and PostgreSQL limits the connections. */
@@ -48,8 +51,8 @@ export const USAGE = `Usage: npm run bench -w @mesh/scheduler -- [flags]
   --peer-runs N         fewer runs for the peers in the realistic section
   --round-trips MS,MS * round trips to the database (${ROUND_TRIPS}); the stress section uses the first
   --processes N,N     * numbers of worker processes that share the slots (${PROCESSES})
-  --window SECONDS      measured time of a run with timed handlers (${FLAGS.window.default})
-  --warm-up SECONDS     time from the first handler to that window (${FLAGS["warm-up"].default})
+  --window SECONDS      measured time of a run with timed handlers (${TIMING.window}; ordinary: ${ORDINARY_TIMING.window})
+  --warm-up SECONDS     time from the first handler to that window (${TIMING.warmUp}; ordinary: ${ORDINARY_TIMING.warmUp})
   --blocked-groups N    groups that cannot run in the stress section (${FLAGS["blocked-groups"].default})
   --delayed N           Jobs in delayed-jobs (${FLAGS.delayed.default})
   --seed-limit SECONDS  time to pause groups or use up their rate limits (${FLAGS["seed-limit"].default})
@@ -75,6 +78,7 @@ export interface Options {
   readonly processCounts: readonly number[];
   readonly windowSeconds: number;
   readonly warmUpSeconds: number;
+  readonly ordinaryTiming: Pick<Options, "windowSeconds" | "warmUpSeconds">;
   readonly blockedGroups: number;
   readonly delayedJobs: number;
   readonly seedSeconds: number;
@@ -111,6 +115,10 @@ export function parseOptions(
   if (processCounts.some((count) => count > MAX_PROCESSES)) {
     throw new Error(`--processes: "${processes}" is out of range; use 1 to ${MAX_PROCESSES}`);
   }
+  const timing = (defaults: typeof TIMING): Options["ordinaryTiming"] => ({
+    windowSeconds: seconds("window", values.window ?? defaults.window),
+    warmUpSeconds: seconds("warm-up", values["warm-up"] ?? defaults.warmUp),
+  });
   const selections = [workloads, libraries, roundTrips, processes, set, mesh, profile, print];
   return {
     workloads: choose("workloads", workloads, available),
@@ -121,8 +129,8 @@ export function parseOptions(
     peerRuns: Math.min(runs, positive("peer-runs", values["peer-runs"] ?? values.runs)),
     roundTripsMs: positives("round-trips", roundTrips ?? ROUND_TRIPS),
     processCounts,
-    windowSeconds: seconds("window", values.window),
-    warmUpSeconds: seconds("warm-up", values["warm-up"]),
+    ...timing(TIMING),
+    ordinaryTiming: timing(ORDINARY_TIMING),
     blockedGroups: positive("blocked-groups", values["blocked-groups"]),
     delayedJobs: positive("delayed", values.delayed),
     seedSeconds: seconds("seed-limit", values["seed-limit"]),

@@ -4,7 +4,7 @@ import type { Sample } from "./tasks/stopwatch.ts";
 const INTRODUCTION = `# Benchmarks of \`@mesh/scheduler\`
 
 \`npm run bench -w @mesh/scheduler\` starts PostgreSQL and Redis on loopback and writes this page.
-Both must be installed; append \`-- --help\` for the flags.
+PostgreSQL must be installed, and Redis only for BullMQ; append \`-- --help\` for the flags.
 The databases, producers and workers share one machine, and every run uses fresh processes.
 A figure is the median of interleaved runs, with their range where one is shown; some figures come from a single run.`;
 

@@ -14,6 +14,7 @@ import { dashboard } from "./sections/dashboard.ts";
 import { flow } from "./sections/flow.ts";
 import { manage } from "./sections/manage.ts";
 import { operations } from "./sections/operations.ts";
+import { ordinary } from "./sections/ordinary.ts";
 import { realistic, sharedQueue } from "./sections/realistic.ts";
 import { scale } from "./sections/scale.ts";
 import { sqlite } from "./sections/sqlite.ts";
@@ -23,6 +24,7 @@ import { transactions } from "./sections/transactions.ts";
 import { checkPostgres } from "./storage.ts";
 
 const SECTIONS: readonly Section[] = [
+  ordinary,
   realistic,
   sharedQueue,
   stress,

@@ -141,7 +141,10 @@ async function createStorage(
       return { location: url.href, remove: () => query(options.databaseUrl, drop) };
     }
     case "redis":
-      return { location: `${options.redisUrl}#${name}`, remove: () => removeQueue(options, name) };
+      return {
+        location: `${redisUrlOf(options)}#${name}`,
+        remove: () => removeQueue(options, name),
+      };
     case "sqlite": {
       const folder = await mkdtemp(join(tmpdir(), name));
       return { location: join(folder, "jobs.db"), remove: () => rm(folder, { recursive: true }) };
@@ -158,10 +161,14 @@ function removeQueue(options: Options, name: string): Promise<void> {
 }
 
 function withRedis<T>(options: Options, use: (redis: Redis) => Promise<T>): Promise<T> {
-  if (!options.redisUrl) {
-    throw new Error("BullMQ needs Redis; use npm run bench, or leave it out of --libraries");
-  }
   const client = peerLoader(options.peersFolder)("ioredis");
-  const redis: Redis = new client.Redis(options.redisUrl, { retryStrategy: () => null });
+  const redis: Redis = new client.Redis(redisUrlOf(options), { retryStrategy: () => null });
   return use(redis).finally(() => redis.disconnect());
+}
+
+function redisUrlOf({ redisUrl }: Options): string {
+  if (redisUrl) return redisUrl;
+  throw new Error(
+    "BullMQ needs Redis; install redis-server and use npm run bench, or leave bullmq out of --libraries",
+  );
 }

@@ -34,5 +34,7 @@ export async function openQueue(target: Target, load: Load, handler?: Handler): 
   // Connect now: a slow first query would see completions stored after the clock was read.
   // A timed load is measured in its handlers and needs no observer.
   if (isPostgres(target.location) && !load.handlerMs) await observer.query("select");
-  return libraryNamed(target.library).open({ ...target, load, handlers, observer });
+  const settings = { ...target.settings };
+  if (load.steadyRole && settings.steadyPoolSize) settings.poolSize = settings.steadyPoolSize;
+  return libraryNamed(target.library).open({ ...target, settings, load, handlers, observer });
 }

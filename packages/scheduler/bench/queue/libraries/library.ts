@@ -13,6 +13,9 @@ export const BLOCKED = { group: "blocked", index: -1 } as const;
 /** The message of the errors that a workload throws on purpose. */
 export const PLANNED_FAILURE = "planned failure";
 
+/** With a listener each, 32 such pools and the producer's fit in the server's 200 connections. */
+export const STEADY_POOL_SIZE = 5;
+
 /** The flow control that a workload uses. */
 export interface FlowLoad {
   /** How many groups there are, and how many Jobs each may run at a time. */
@@ -35,6 +38,8 @@ export interface FlowLoad {
   readonly failEvery?: number | undefined;
   /** How long a handler takes. Peers have other best settings for such Jobs than for no-ops. */
   readonly handlerMs?: number | undefined;
+  /** Set if Jobs arrive one by one in a nearly empty queue, which has its own best settings. */
+  readonly steadyRole?: "producer" | "worker" | undefined;
 }
 
 /** `attempt` counts from 1. */
@@ -89,7 +94,7 @@ export interface Library {
   /** The configuration in words, for the results page. */
   describe(
     settings: Target["settings"],
-    use?: { readonly hasGroups?: boolean; readonly isTimed?: boolean },
+    use?: { readonly hasGroups?: boolean; readonly isTimed?: boolean; readonly isSteady?: boolean },
   ): string;
   open(setup: Setup): Promise<Queue>;
 }

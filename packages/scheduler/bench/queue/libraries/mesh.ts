@@ -18,6 +18,7 @@ import {
   type Library,
   PLANNED_FAILURE,
   type Setup,
+  STEADY_POOL_SIZE,
   type Target,
 } from "./library.ts";
 
@@ -35,9 +36,10 @@ const connections = new Set<pg.PoolClient>();
 export const mesh: Library = {
   title: "Mesh",
   storage: "postgres",
-  settings: { poolSize: 10 },
-  describe: ({ poolSize }) =>
-    `default options, an \`onEvent\` listener and ${poolSize} connections; keeps finished Jobs`,
+  settings: { poolSize: 10, steadyPoolSize: STEADY_POOL_SIZE },
+  describe: ({ poolSize, steadyPoolSize }, use) =>
+    `default options, an \`onEvent\` listener and ` +
+    `${use?.isSteady ? steadyPoolSize : poolSize} connections; keeps finished Jobs`,
   async open(setup) {
     let succeeded = 0;
     const scheduler = await openScheduler(setup, {

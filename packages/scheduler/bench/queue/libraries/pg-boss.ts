@@ -1,6 +1,14 @@
 import { peerLoader, VERSIONS } from "../peers.ts";
 import { forEachIndex } from "../tasks/load.ts";
-import { abort, isEmpty, type Job, type Library, type Queue, type Setup } from "./library.ts";
+import {
+  abort,
+  isEmpty,
+  type Job,
+  type Library,
+  type Queue,
+  type Setup,
+  STEADY_POOL_SIZE,
+} from "./library.ts";
 
 const QUEUE = "bench";
 
@@ -13,8 +21,19 @@ export const pgBoss: Library = {
     localConcurrency: 2,
     poolSize: 10,
     reservedPerSlot: 10,
+    steadyPoolSize: STEADY_POOL_SIZE,
+    steadyBatchSize: 10,
+    steadyLocalConcurrency: 1,
   },
   describe(settings, load) {
+    if (load?.isSteady) {
+      return (
+        `${VERSIONS["pg-boss"]}; a queue per handler with \`notify\`, \`useListenNotify\`, ` +
+        `\`batchSize: ${settings.steadyBatchSize}\`, \`burstWhenBatchFull\`, ` +
+        `\`localConcurrency: ${settings.steadyLocalConcurrency}\`, \`schedule: false\`, ` +
+        `${settings.steadyPoolSize} connections; for limits, \`groupConcurrency\`; keeps finished Jobs`
+      );
+    }
     if (load?.isTimed) {
       return (
         `${VERSIONS["pg-boss"]}; one queue, \`perJobResults\`, \`notifyWorker\` after every batch, ` +
@@ -31,6 +50,7 @@ export const pgBoss: Library = {
     );
   },
   async open(setup) {
+    if (setup.load.steadyRole) return openSteady(setup);
     const { location, peersFolder, handlers, settings, observer, load } = setup;
     const { groups } = load;
     const { PgBoss } = peerLoader(peersFolder)("pg-boss");
@@ -80,6 +100,49 @@ interface Boss {
   insert(queue: string, jobs: readonly object[]): Promise<unknown>;
   work(queue: string, options: object, run: (batch: FetchedJob[]) => unknown): Promise<string>;
   notifyWorker(id: string): void;
+}
+
+/**
+ * A notification wakes every fetcher of its queue, and a fetcher waits for its whole batch. With a
+ * queue per handler, a Job wakes few fetchers and never waits for the batch of another handler.
+ */
+async function openSteady(setup: Setup): Promise<Queue> {
+  const { location, peersFolder, handlers, settings, observer, load } = setup;
+  const { PgBoss } = peerLoader(peersFolder)("pg-boss");
+  const isWorker = load.steadyRole === "worker";
+  const boss = new PgBoss({
+    connectionString: location,
+    max: settings.poolSize,
+    useListenNotify: isWorker,
+    supervise: isWorker,
+    schedule: false,
+  });
+  await boss.on("error", abort).start();
+  if (!isWorker) {
+    for (const name of Object.keys(handlers)) await boss.createQueue(name, { notify: true });
+  }
+  const limit = load.globalLimit ?? load.groups?.limit;
+  const options = {
+    batchSize: settings.steadyBatchSize,
+    localConcurrency: settings.steadyLocalConcurrency,
+    burstWhenBatchFull: true,
+    ...(limit && { groupConcurrency: limit }),
+  };
+  const enqueue = ({ work, input, group = work }: Job): Promise<unknown> =>
+    boss.send(work, input, limit ? { group: { id: group } } : {});
+  return {
+    enqueue,
+    enqueueMany: (jobs) => Promise.all(jobs.map(enqueue)),
+    async start(concurrency) {
+      const inSlot = createSlots(concurrency);
+      for (const [name, handler] of Object.entries(handlers)) {
+        await boss.work(name, options, async (batch: readonly { data: Job["input"] }[]) => {
+          await Promise.all(batch.map(({ data }) => inSlot(() => handler(data))));
+        });
+      }
+    },
+    isDrained: () => isEmpty(observer, "select from pgboss.job where state <> 'completed'"),
+  };
 }
 
 /** A handler's limit becomes the limit of a group with the handler's name. */

@@ -3,6 +3,7 @@ import { enqueueInBulk, produceOnSignal } from "./enqueue.ts";
 import { seedExpired, seedObstacle } from "./obstacles.ts";
 import { timeQueries } from "./queries.ts";
 import { serve } from "./serve.ts";
+import { produceSteadily, serveSteadily } from "./steady.ts";
 import type { Sample } from "./stopwatch.ts";
 import type { Assignment } from "./task.ts";
 import { commitTransactions } from "./transactions.ts";
@@ -26,6 +27,10 @@ function perform({ task, ...rest }: Assignment): Promise<Sample> {
       return work({ ...rest, task });
     case "serve":
       return serve({ ...rest, task });
+    case "steady":
+      return produceSteadily({ ...rest, task });
+    case "steady-serve":
+      return serveSteadily({ ...rest, task });
     case "obstacle":
       return seedObstacle(rest.target, task, task.obstacle);
     case "expired":

@@ -2,6 +2,7 @@ import type { Target } from "../libraries/library.ts";
 import type { Load } from "./load.ts";
 import type { Obstacle } from "./obstacles.ts";
 import type { Serve } from "./serve.ts";
+import type { Steady } from "./steady.ts";
 
 export interface Work extends Load {
   readonly concurrency: number;
@@ -25,6 +26,7 @@ export type Task =
   | { readonly kind: "views"; readonly redact: readonly string[] }
   | ({ readonly kind: "work" } & Work)
   | ({ readonly kind: "serve" } & Serve)
+  | ({ readonly kind: "steady" | "steady-serve" } & Steady)
   | ({ readonly kind: "transactions" } & Transactions);
 
 export interface Assignment<T = Task> {

@@ -1,0 +1,120 @@
+// The two processes of a run on a nearly empty queue: a producer that measures, and its workers.
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { openQueue } from "../libraries/catalog.ts";
+import { abort, type Handler, type Job } from "../libraries/library.ts";
+import { type Arrival, planArrivals, summarizeWaits, type Traffic } from "./arrivals.ts";
+import { openCostMeter } from "./database-cost.ts";
+import { createTally } from "./load.ts";
+import { type Sample, startStopwatch } from "./stopwatch.ts";
+import { type Assignment, TASK_PROGRAM } from "./task.ts";
+
+/** Outlasts the slowest fallback poll, which is that of pg-boss at 30 s. */
+const START_TIMEOUT_MS = 35_000;
+
+export interface Steady extends Traffic {
+  readonly workers: number;
+  readonly slotsPerWorker: number;
+}
+
+interface Start {
+  readonly input: Job["input"];
+  readonly startedAt: number;
+}
+
+/** Returns the waits and the cost per Job, or per second if idle. Every Job must start once. */
+export async function produceSteadily(assignment: Assignment<Steady>): Promise<Sample> {
+  const { target, task } = assignment;
+  const { warmUp, window } = planArrivals(task);
+  const jobs = warmUp.length + window.length;
+  const measureCost = await openCostMeter(target.location);
+  const queue = await openQueue(target, { ...task, jobs, steadyRole: "producer" });
+  const tally = createTally(jobs);
+  const enqueuedAt: number[] = [];
+  const waitsMs: number[] = [];
+  const stopWorkers = await forkWorkers(assignment, ({ input, startedAt }) => {
+    waitsMs[input.index] = startedAt - (enqueuedAt[input.index] ?? Number.NaN);
+    void tally.handler(input);
+  });
+  const produce = async (arrivals: readonly Arrival[], seconds: number): Promise<void> => {
+    const beganAt = monotonicMs();
+    for (const { job, offsetMs } of arrivals) {
+      await sleepUntil(beganAt + offsetMs);
+      enqueuedAt[job.input.index] = monotonicMs();
+      // Awaiting the enqueue would let a slow library lower its own load.
+      queue.enqueue(job).catch(abort);
+    }
+    await sleepUntil(beganAt + seconds * 1000);
+  };
+
+  await produce(warmUp, task.warmUpSeconds);
+  const cost = await measureCost(() => produce(window, task.windowSeconds));
+  const backlog = jobs - tally.count();
+  if (backlog > 0) await Promise.race([tally.finished, sleep(START_TIMEOUT_MS)]);
+  await stopWorkers();
+  tally.verify(false);
+  const units = window.length || task.windowSeconds;
+  return {
+    jobs: window.length,
+    backlog,
+    statements: Number((cost.statements / units).toFixed(1)),
+    databaseCpuMs: Number((cost.databaseCpuMs / units).toFixed(2)),
+    ...summarizeWaits(waitsMs.slice(warmUp.length)),
+  };
+}
+
+/** Runs all workers, each with its own pool, in one process, so that a small machine holds 32. */
+export async function serveSteadily({
+  target,
+  task,
+  profileFile,
+}: Assignment<Steady>): Promise<Sample> {
+  process.on("disconnect", () => process.exit(1));
+  const { warmUp, window } = planArrivals(task);
+  const arrivals = [...warmUp, ...window];
+  const handler: Handler = async (input) => {
+    process.send?.({ input, startedAt: monotonicMs() } satisfies Start);
+    await sleep(arrivals[input.index]?.durationMs);
+  };
+  const load = { ...task, jobs: arrivals.length, steadyRole: "worker" } as const;
+  for (let worker = 0; worker < task.workers; worker += 1) {
+    const queue = await openQueue(target, load, handler);
+    await queue.start(task.slotsPerWorker);
+  }
+  const saveProfile = profileFile ? await startStopwatch(profileFile) : undefined;
+  process.send?.("ready");
+  await once(process, "message");
+  await saveProfile?.(0);
+  return {};
+}
+
+/** Resolves, once every worker has started, with a function that ends their process. */
+async function forkWorkers(
+  assignment: Assignment<Steady>,
+  onStart: (start: Start) => void,
+): Promise<() => Promise<void>> {
+  const forked: Assignment = { ...assignment, task: { ...assignment.task, kind: "steady-serve" } };
+  const child = fork(TASK_PROGRAM, [JSON.stringify(forked)], {
+    stdio: ["ignore", "ignore", "inherit", "ipc"],
+  });
+  child.on("exit", (code, signal) => {
+    if (code !== 0) abort(`the worker process failed: ${signal ?? `exit code ${code}`}`);
+  });
+  await once(child, "message");
+  child.on("message", (start) => onStart(start as Start));
+  return async () => {
+    child.send("stop");
+    await once(child, "exit");
+  };
+}
+
+/** Unlike `performance.now()`, this clock has the same origin in every process. */
+function monotonicMs(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
+}
+
+async function sleepUntil(dueAt: number): Promise<void> {
+  const remainingMs = dueAt - monotonicMs();
+  if (remainingMs > 0) await sleep(remainingMs);
+}
