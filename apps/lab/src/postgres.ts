@@ -40,7 +40,7 @@ export async function startPostgres({
     ...(hasStatementStatistics
       ? ["shared_preload_libraries=pg_stat_statements", "pg_stat_statements.track=none"]
       : []),
-    "max_connections=200",
+    "max_connections=250",
     `max_prepared_transactions=${maxPreparedTransactions}`,
   ];
   const programs = await findPrograms();

@@ -25,6 +25,8 @@ const SCHEMA = `
   union all select concat_ws(' ', conrelid::regclass, pg_get_constraintdef(oid))
     from pg_constraint where connamespace = 'mesh'::regnamespace
   union all select pg_get_functiondef(oid) from pg_proc where pronamespace = 'mesh'::regnamespace
+    -- The claim of release 2726143 stays for its processes.
+    and proname !~ '^(claim|await_queue|(claim_queue|pick_[a-z]+)(_shared)?)$'
   union all select pg_get_triggerdef(oid) from pg_trigger where not tgisinternal
   union all select 'migration ' || step from mesh.steps
   order by 1`;

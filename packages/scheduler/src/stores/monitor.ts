@@ -5,7 +5,7 @@ import type { Scope } from "./flow.ts";
 
 /** The part of a store behind the dashboard's overview and the metrics. */
 export interface MonitorStore {
-  /** Counts up to `limit` of each handler's queued Jobs. */
+  /** Counts each handler's queued Jobs: up to `limit` that are due, and some of the others. */
   countQueued(works: readonly string[], limit: number): Promise<readonly QueuedCount[]>;
   /** Counts the queued Jobs in a bounded, even sample of all Jobs. */
   sampleQueued(): Promise<readonly QueuedCount[]>;

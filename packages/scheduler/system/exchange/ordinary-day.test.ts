@@ -44,7 +44,7 @@ async function cluster(size: number, { limits = {}, concurrency = 10 } = {}) {
   }
   onTestFinished(held.open);
   await waitUntil(() => senders("join").size === size, "all workers to join");
-  const producer = createScheduler({ store: newStore(), work: { mail() {} } });
+  const producer = createScheduler({ store: newStore(), work: { mail() {}, other() {} } });
   onTestFinished(() => producer.stop());
   /** Enqueues each Job once the one before has started, and returns the statements for each. */
   const oneByOne = async (count: number, job: (i: number) => Partial<EnqueuedJob> = () => ({})) => {
