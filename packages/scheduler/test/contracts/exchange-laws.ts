@@ -1,15 +1,16 @@
-import { compareQueued, decideStarts, type FlowUsage } from "@mesh/concurrency";
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
-import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
-import { endOf, prepareEvent } from "../../src/jobs/transitions.ts";
+import type { FlowLimits, Store } from "../../src/index.ts";
 import { groupBy, sumOf } from "../../src/model/collections.ts";
 import { flowOf } from "../../src/model/job-state.ts";
-import type { JobRecord, JobWrite } from "../../src/model/records.ts";
-import { runtimeOf } from "../../src/service/runtime.ts";
-import type { QueueStore } from "../../src/stores/exchange.ts";
-import { declare, driverOf, type NewJob, START } from "../support/exchange.ts";
+import type { JobRecord } from "../../src/model/records.ts";
+import type { ModelQueue, ModelWorker } from "../support/claim-model.ts";
+import { type ClaimWorld, claimWorld, newQueue, type Outcome } from "../support/claim-world.ts";
+import { driverOf, type NewJob, START } from "../support/exchange.ts";
 import type { StoreAt } from "./flow.ts";
+
+const AMPLE_SLOTS = 1_000;
+const POLL_MS = 300;
 
 const optional = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined, freq: 2 });
 const between = (min: number, max: number) => fc.integer({ min, max });
@@ -29,49 +30,136 @@ const limitsArbitrary = fc
     concurrency: { global, perProcess, perGroup: rest.ordered ? undefined : perGroup },
   }));
 
-const stepArbitrary = fc.record({
-  kind: fc.constantFrom(
-    ...(["enqueue", "enqueue", "enqueue", "enqueue", "debounce", "pause", "resume"] as const),
-    ...(["exchange", "exchange", "exchange", "wait"] as const),
+const queueArbitrary = fc.record({
+  limits: fc.oneof(
+    fc.constantFrom<FlowLimits>({}, {}, { ordered: true }, { concurrency: { perGroup: 2 } }),
+    limitsArbitrary,
   ),
-  queue: between(0, 2),
-  group: fc.constantFrom(undefined, undefined, "g", "h", "i"),
-  priority: between(-1, 1),
-  n: between(0, 5),
-  slots: fc.constantFrom(1, 2, 3, 5, 8, 1_000, 1_000),
-  /** The outcome of each running Job in an exchange. */
-  ends: fc.array(fc.constantFrom("runs", "stopped", "stopped", "failed"), { maxLength: 8 }),
+  handlers: fc.constantFrom(1, 1, 2, 3),
 });
 
-type Step = typeof stepArbitrary extends fc.Arbitrary<infer T> ? T : never;
+const stepArbitrary = fc.record({
+  kind: fc.constantFrom(
+    ...(["enqueue", "enqueue", "enqueue", "enqueue", "debounce", "debounce"] as const),
+    ...(["exchange", "exchange", "exchange", "exchange", "wait", "pause", "resume"] as const),
+  ),
+  queue: between(0, 2),
+  /** Selects the handler of a Job, or the worker of an exchange. */
+  actor: between(0, 5),
+  group: fc.constantFrom(undefined, undefined, "g0", "g1", "g2"),
+  priority: between(-1, 1),
+  n: between(0, 5),
+  slots: fc.constantFrom(1, 2, 3, 5, 8, AMPLE_SLOTS, AMPLE_SLOTS),
+  ahead: fc.constantFrom(0, 0, 0, 2, 5, AMPLE_SLOTS),
+  outcomes: fc.array(
+    fc.constantFrom<Outcome>("kept", "stopped", "stopped", "failed", "released", "started"),
+    { maxLength: 5 },
+  ),
+});
+
+/** Hundreds of Jobs in the first queue, each with its own priority. */
+const crowdArbitrary = fc.record({
+  beforeStep: between(0, 10),
+  size: between(100, 320),
+  shape: fc.constantFrom("ungrouped", "groups", "delayed heads", "one handler", "debounced"),
+});
+
+const caseArbitrary = fc.record({
+  queues: fc.array(queueArbitrary, { minLength: 1, maxLength: 3 }),
+  crowd: fc.oneof({ weight: 5, arbitrary: fc.constant(undefined) }, crowdArbitrary),
+  /** Debounce keys keep a queue from being prefetched. */
+  hasDebounce: fc.boolean(),
+  steps: fc.array(stepArbitrary, { minLength: 20, maxLength: 40 }),
+});
+
+/** A shared queue in which one worker has a backlog, and another worker gets one Job. */
+const contestArbitrary = fc.record({
+  limits: fc.oneof(
+    between(1, 4).map((global): FlowLimits => ({ concurrency: { global } })),
+    between(1, 3).map((perGroup) => ({ concurrency: { perGroup } })),
+    fc.record({
+      rateLimit: fc.record({
+        starts: between(2, 4),
+        perSeconds: fc.constant(1),
+        perGroup: fc.boolean(),
+      }),
+    }),
+  ),
+  groups: between(0, 3),
+  earlierJobs: between(4, 10),
+  priority: between(0, 1),
+  slots: between(4, 8),
+});
+
+type ValueOf<A> = A extends fc.Arbitrary<infer T> ? T : never;
 
 /** The exchange of a store, checked against the pure functions of `@mesh/concurrency`. */
 export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): void {
-  it(`on ${name} an exchange picks the Jobs that the limits allow, in order`, async () => {
+  async function openStore() {
     const clock = { now: START };
     const store = storeAt(() => clock.now);
     await store.open();
     onTestFinished(() => store.close());
-    let serial = 0;
-    const queues = fc.array(fc.oneof(fc.constant({}), limitsArbitrary, limitsArbitrary), {
-      minLength: 1,
-      maxLength: 3,
-    });
-    const steps = fc.array(stepArbitrary, { minLength: 20, maxLength: 40 });
+    return { store, clock };
+  }
+
+  it(`on ${name} exchanges pick what the limits allow, in order, then write nothing`, async () => {
+    const { store, clock } = await openStore();
     await fc.assert(
-      fc.asyncProperty(queues, steps, async (limits, commands) => {
-        const named = limits.map((own) => [`q${serial++}`, own] as const);
-        const world = await model(store, new Map(named));
+      fc.asyncProperty(caseArbitrary, async ({ crowd, hasDebounce, steps, ...given }) => {
+        const queues = given.queues.map(({ limits, handlers }) => newQueue(limits, handlers));
+        const first = at(queues, 0);
+        const workers = workersOf(queues);
+        const world = await claimWorld(store, clock, queues);
         try {
-          for (const step of commands) {
-            if (step.kind === "wait") clock.now += step.n * 400;
-            else await world[step.kind](step);
+          for (const [i, step] of steps.entries()) {
+            if (i === crowd?.beforeStep) await addCrowd(world, first, at(workers, 0), crowd);
+            if (step.kind === "debounce" && !hasDebounce) continue;
+            await apply(world, at(queues, step.queue), at(workers, step.actor), step, clock.now);
           }
+          await checkIdle(store, world, first, workers);
         } finally {
           await world.close();
         }
       }),
       { numRuns },
+    );
+  });
+
+  it(`on ${name} a busy worker overtakes another's Job by at most two exchanges`, async () => {
+    const { store, clock } = await openStore();
+    await fc.assert(
+      fc.asyncProperty(contestArbitrary, async (contest) => {
+        const { limits, groups, earlierJobs, priority, slots } = contest;
+        const queue = newQueue(limits, 2);
+        const world = await claimWorld(store, clock, [queue]);
+        onTestFinished(world.close);
+        const busy = await listWorker(store, at(queue.works, 0), slots);
+        const other = await listWorker(store, at(queue.works, 1), slots);
+        const enqueue = ({ works }: ModelWorker, length: number, priority = 0) =>
+          world.enqueue(
+            queue,
+            Array.from({ length }, (_, i) => ({
+              work: at(works, 0),
+              group: groups > 0 ? `g${i % groups}` : undefined,
+              priority,
+            })),
+          );
+        await enqueue(busy, earlierJobs);
+        await world.exchange(busy, { slots });
+        await enqueue(other, 1, priority);
+        await enqueue(busy, 40);
+        let startsLeft = (priority > 0 ? 0 : earlierJobs) + groups + 2 * slots;
+        for (let round = 0; round < 100; round += 1) {
+          await world.wait(200);
+          const { records } = await world.exchange(busy, { slots, outcomes: ["stopped"] });
+          startsLeft -= records.length;
+          expect(startsLeft, "Jobs that may still start first").toBeGreaterThanOrEqual(0);
+          if ((await world.exchange(other, { slots })).records.length > 0) return;
+        }
+        expect.fail("the Job of the other worker does not start");
+      }),
+      { numRuns: Math.ceil(numRuns / 4) },
     );
   });
 
@@ -123,158 +211,103 @@ function leadOf(
   return Math.max(0, ...sizes) - (sizes.length < count ? 0 : Math.min(...sizes));
 }
 
-/** An unfinished Job. */
-interface Job {
-  readonly work: string;
-  readonly group: string | undefined;
-  readonly seq: number;
-  record: JobRecord;
+const at = <T>(items: readonly T[], index: number): T => items[index % items.length] as T;
+
+/** One worker has every handler, and two divide those of each shared queue. None is listed. */
+function workersOf(queues: readonly ModelQueue[]): readonly ModelWorker[] {
+  return [
+    { id: "all", works: queues.flatMap(({ works }) => works) },
+    { id: "first", works: queues.map(({ works }) => at(works, 0)) },
+    { id: "rest", works: queues.flatMap(({ works }) => works.slice(works.length > 1 ? 1 : 0)) },
+  ];
 }
 
-/** What the pure functions allow in a queue: how many Jobs, and each group's in start order. */
-interface Allowed {
-  readonly work: string;
-  readonly count: number;
-  readonly groups: readonly (readonly string[])[];
+async function listWorker(store: Store, work: string, concurrency: number): Promise<ModelWorker> {
+  const worker = { id: `worker-${work}`, works: [work] };
+  const times = { startedAt: store.now(), seenAt: store.now(), expiresAt: store.now() + 30_000 };
+  await store.flow?.saveWorker({ ...worker, ...times, host: "test", pid: 1, concurrency });
+  return worker;
 }
 
-async function model(store: Store, queues: ReadonlyMap<string, FlowLimits>) {
-  const works = [...queues.keys()];
-  const runtime = runtimeOf({ store, onEvent() {} });
-  const scheduler = createScheduler({ store, onEvent() {} });
-  await declare(store, Object.fromEntries(queues));
-  const policy = { backoffLimit: 1, backoff: { kind: "Constant", delaySeconds: 1 } } as const;
-  const jobs = new Map<string, Job>();
-  const starts: (Job & { readonly at: number })[] = [];
-  const pauses = new Map<string, number>();
-  const cursors = new Map<string, unknown>();
-  let seq = 0;
-
-  const workOf = ({ queue }: Step): string => works[queue % works.length] as string;
-  const isRunning = ({ record }: Job): boolean => record.status === "running";
-
-  async function track(step: Step, added: readonly { readonly id: string }[]): Promise<void> {
-    for (const { id } of added) {
-      const [record] = (await store.loadJobs([{ namespace: "default", id }])) as [JobRecord];
-      jobs.set(id, { work: workOf(step), group: step.group, seq: seq++, ...jobs.get(id), record });
+function apply(
+  world: ClaimWorld,
+  queue: ModelQueue,
+  worker: ModelWorker,
+  step: ValueOf<typeof stepArbitrary>,
+  now: number,
+): Promise<void> {
+  const { group, priority, n } = step;
+  const job = { work: at(queue.works, step.actor), group, priority };
+  switch (step.kind) {
+    case "enqueue":
+      return world.enqueue(queue, n === 0 ? [{ ...job, delaySeconds: 1 }] : Array(n).fill(job));
+    case "debounce": {
+      const debounce = { key: n < 4 ? "common" : "rare", seconds: n % 2 };
+      return world.enqueue(queue, [{ ...job, debounce }]);
     }
+    case "pause":
+      return world.pause(queue, group, n === 0 ? undefined : now + n * 300);
+    case "resume":
+      return world.resume(queue, group);
+    case "wait":
+      return world.wait(n * 600);
+    case "exchange":
+      return world.fill(worker, { ...step, dropsCursors: n === 0 });
   }
-
-  function usage(work: string, group?: string): FlowUsage {
-    const isOwn = (job: Job): boolean => job.work === work && (!group || job.group === group);
-    const windowMs = (queues.get(work)?.rateLimit?.perSeconds ?? 0) * 1000;
-    return {
-      running: [...jobs.values()].filter(isOwn).filter(isRunning).length,
-      starts: starts.filter(isOwn).map(({ at }) => ({ count: 1, expiresAt: at + windowMs })),
-      pausedUntil: pauses.get(`${work} ${group}`),
-    };
-  }
-
-  function allowedIn(work: string): Allowed {
-    const facts = { limits: queues.get(work) ?? {}, handler: usage(work), now: store.now() };
-    const own = [...jobs.values()].filter((job) => job.work === work);
-    const keyOf = ({ record }: Job) => flowOf(record).debounceKey;
-    const isBehindKey = (job: Job): boolean =>
-      keyOf(job) !== undefined &&
-      own.some((other) => keyOf(other) === keyOf(job) && other.seq < job.seq);
-    const positionOf = ({ record, seq }: Job) => ({
-      priority: flowOf(record).priority,
-      dueAt: record.dueAt as number,
-      seq,
-    });
-    const groups = Array.from(
-      groupBy(own, ({ group }) => group ?? ""),
-      ([group, queued]) => {
-        const { count } = decideStarts({ ...facts, group: group ? usage(work, group) : undefined });
-        return (group && facts.limits.ordered ? queued.slice(0, 1) : queued)
-          .filter((job) => !isRunning(job) && !isBehindKey(job))
-          .filter((job) => positionOf(job).dueAt <= facts.now)
-          .sort((a, b) => compareQueued(positionOf(a), positionOf(b)))
-          .slice(0, count)
-          .map(({ record }) => record.id);
-      },
-    );
-    const { count } = decideStarts({ ...facts, runningInProcess: facts.handler.running });
-    return { work, groups, count: Math.min(count, groups.flat().length) };
-  }
-
-  /** Applies the ends to the model, and returns their writes. */
-  function end(ends: Step["ends"]): readonly JobWrite[] {
-    return [...jobs.values()].filter(isRunning).flatMap((job, i) => {
-      const status = ends[i] ?? "runs";
-      if (status === "runs") return [];
-      const ending = status === "stopped" ? { status, exitCode: 0 } : { status };
-      const write = prepareEvent(runtime, endOf(job, ending, store.now()))?.write as JobWrite;
-      if (write.next?.status === "pending") job.record = write.next;
-      else jobs.delete(job.record.id);
-      return write;
-    });
-  }
-
-  return {
-    async enqueue(step: Step) {
-      const { group, priority, n } = step;
-      const startAt = n === 0 ? store.now() + 1_000 : undefined;
-      const job = { work: workOf(step), group, priority, startAt, ...policy };
-      await track(step, await scheduler.enqueueMany(Array(Math.max(1, n - 1)).fill(job)));
-    },
-    // A key stays in one group: across groups, a claim finds its next Job only at a later poll.
-    async debounce(step: Step) {
-      const { group, priority, n } = step;
-      const debounce = { key: `key-${group}`, seconds: n % 2 };
-      const job = { work: workOf(step), group, priority, debounce, ...policy };
-      await track(step, [await scheduler.enqueue(job)]);
-    },
-    async pause(step: Step) {
-      const until = step.n === 0 ? undefined : store.now() + step.n * 300;
-      await scheduler.pauseWork(workOf(step), { group: step.group, until });
-      const scope = `${workOf(step)} ${step.group}`;
-      pauses.set(scope, Math.max(pauses.get(scope) ?? 0, until ?? Infinity));
-    },
-    async resume(step: Step) {
-      await scheduler.resumeWork(workOf(step), { group: step.group });
-      pauses.delete(`${workOf(step)} ${step.group}`);
-    },
-    async exchange({ slots, ends, n }: Step) {
-      const writes = end(ends);
-      const allowed = works.map(allowedIn);
-      const result = await (store.queues as QueueStore).exchange({
-        worker: "w",
-        leaseMs: 1e9,
-        startsAtOnce: true,
-        writes,
-        slots,
-        ahead: 0,
-        queues: works.map((name) => ({
-          name,
-          running: usage(name).running,
-          mayReserve: false,
-          cursor: n === 0 ? undefined : cursors.get(name),
-        })),
-      });
-      expect(result.stored).toEqual(writes.map(() => true));
-      const records = result.jobs.map(({ record }) => record);
-      checkPicks(allowed, records, slots);
-      for (const { name, cursor } of result.queues) cursors.set(name, cursor);
-      for (const record of records) {
-        const job = Object.assign(jobs.get(record.id) as Job, { record });
-        starts.push({ ...job, at: store.now() });
-      }
-    },
-    close: () => scheduler.stop(),
-  };
 }
 
-/** With ample room, the count and the prefixes together leave only one set of Jobs. */
-function checkPicks(allowed: readonly Allowed[], picked: readonly JobRecord[], slots: number) {
-  const ids = picked.map(({ id }) => id);
-  const total = sumOf(allowed, ({ count }) => count);
-  expect(ids.length, "Jobs in all").toBe(Math.min(slots, total));
-  expect(allowed.flatMap(({ groups }) => groups.flat())).toEqual(expect.arrayContaining(ids));
-  for (const { count, groups } of allowed) {
-    const taken = groups.map((group) => group.filter((id) => ids.includes(id)));
-    const prefixes = groups.map((group, i) => group.slice(0, taken[i]?.length));
-    expect(taken, "a prefix of each group").toEqual(prefixes);
-    expect(taken.flat().length, "Jobs of a queue").toBeLessThanOrEqual(count);
-  }
+async function addCrowd(
+  world: ClaimWorld,
+  queue: ModelQueue,
+  worker: ModelWorker,
+  { size, shape }: ValueOf<typeof crowdArbitrary>,
+): Promise<void> {
+  const add = (fieldsOf: (index: number) => Partial<NewJob>) =>
+    world.enqueue(
+      queue,
+      Array.from({ length: size }, (_, i) => ({
+        work: at(queue.works, shape === "one handler" ? 0 : i),
+        group: shape === "ungrouped" ? undefined : `crowd${i}`,
+        priority: ((i * 37) % 331) - 165,
+        ...fieldsOf(i),
+      })),
+    );
+  if (shape === "delayed heads") await add(() => ({ delaySeconds: 4 }));
+  if (shape !== "debounced") return add(() => ({}));
+  // Every second Job waits for a key whose running Job is in another group.
+  const keyed = (i: number) => ({ debounce: { key: `key${i}`, seconds: 0 } });
+  await add(keyed);
+  await world.fill(worker, { slots: AMPLE_SLOTS });
+  await add((i) => ({ ...keyed(i), group: `${i % 2 ? "other" : "crowd"}${i}` }));
+}
+
+/** After all that can start and one more pass, neither a poll nor a repair writes a row. */
+async function checkIdle(
+  store: Store,
+  world: ClaimWorld,
+  first: ModelQueue,
+  workers: readonly ModelWorker[],
+): Promise<void> {
+  const poll = async (): Promise<void> => {
+    for (const worker of workers.toReversed()) await world.fill(worker, { slots: AMPLE_SLOTS });
+  };
+  await poll();
+  await poll();
+  if (!world.hasTimerWithin(POLL_MS)) await world.wait(POLL_MS);
+  const before = await writeMarkOf(store, first.name);
+  await poll();
+  expect(await writeMarkOf(store, first.name), "writes of idle polls").toEqual(before);
+  await store.queues?.wakeGroups?.({ work: first.name, groupKey: "" }, 200);
+  expect(await writeMarkOf(store, first.name), "writes of a needless repair").toEqual(before);
+}
+
+/** A value that changes with every row written for this queue or a later one. */
+async function writeMarkOf({ database }: Store, queue: string): Promise<unknown> {
+  if (database === undefined) return undefined;
+  if (!database.isPostgres) return database.run("select total_changes() as writes", []);
+  const marks = ["jobs", "turns", "rate_starts", "handlers"].map(
+    (name) => `select '${name}' as name, count(*), sum(xmin::text::bigint) as versions
+      from ${database.table(name)} where work >= $1`,
+  );
+  return database.run(`${marks.join(" union all ")} order by name`, [queue]);
 }
