@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import type { EnqueuedJob } from "../src/index.ts";
+import { backlogs } from "./backlogs.ts";
 import {
   behaviour,
   CALLS,
@@ -279,5 +280,6 @@ export const scenarios: fc.Arbitrary<Scenario> = fc.oneof(
   { weight: 12, arbitrary: mixed },
   { weight: 16, arbitrary: repetitive },
   { weight: 4, arbitrary: failing },
+  { weight: 8, arbitrary: backlogs },
   ...LIVES.map((life) => ({ weight: life.weight, arbitrary: lifeOf(life) })),
 );

@@ -3,6 +3,7 @@ import { DatabaseSync } from "@photostructure/sqlite";
 import pg from "pg";
 import type { Store } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
+import type { Row } from "../src/stores/database.ts";
 import { type Program, startProcess } from "./process.ts";
 import type { Timeline } from "./timeline.ts";
 
@@ -15,6 +16,11 @@ export interface Database {
   track<T>(request: Promise<T>): Promise<T>;
   /** Absent where callers have no transactions. */
   readonly begin?: () => Promise<Transaction>;
+  /**
+   * Waits, and returns the rows inserted or updated meanwhile, by table. Call it once.
+   * Deletions do not count, because expired rows are deleted at any time, but only once.
+   */
+  countWrites(ms: number): Promise<Record<string, number>>;
   close(): Promise<void>;
 }
 
@@ -32,13 +38,32 @@ export const sqlite: OpenDatabase = (program, timeline, now) => {
   const { library } = startProcess(program, timeline, now);
   const store = library.sqliteStore(":memory:", { now, driver: DatabaseSync });
   const opened = store.open().then(() => store);
-  return { connect: () => opened, track: (request) => request, close: () => store.close() };
+  return {
+    connect: () => opened,
+    track: (request) => request,
+    async countWrites(ms) {
+      const { run } = store.database as NonNullable<Store["database"]>;
+      const tables = `select substr(name, 6) as name from sqlite_schema
+        where type = 'table' and name like 'mesh%'`;
+      await run("create temp table written (name text)", []);
+      for (const { name } of await run(tables, [])) {
+        for (const event of ["insert", "update"]) {
+          const trigger = `create temp trigger count_${event}_${name} after ${event} on mesh_${name}
+            begin insert into written values ('${name}'); end`;
+          await run(trigger, []);
+        }
+      }
+      await timeline.sleep(ms);
+      return byTable(await run("select name, count(*) as count from written group by name", []));
+    },
+    close: () => store.close(),
+  };
 };
 
 /** A new schema on a real server, with a store and a pool for each machine. */
 export const postgres =
   (connectionString: string): OpenDatabase =>
-  (_, { track, transactions }, now) => {
+  (_, { track, transactions, sleep }, now) => {
     const schema = `simulated_${randomUUID().slice(0, 8)}`;
     const callers = new pg.Pool({ connectionString, max: MAX_TRANSACTIONS });
     callers.on("connect", (client) => client.on("error", () => undefined));
@@ -64,6 +89,19 @@ export const postgres =
         const commit = (): Promise<void> => track(client.query("commit")).then(() => end(false));
         return { client, commit, rollBack: () => end(true) };
       },
+      async countWrites(ms) {
+        const run = async (text: string) => (await track(callers.query(text))).rows;
+        const tables = await run(`select tablename from pg_tables where schemaname = '${schema}'`);
+        await run(`create table ${schema}.written (name text);
+          create function ${schema}.count_write() returns trigger language plpgsql
+          as 'begin insert into ${schema}.written values (tg_table_name); return null; end'`);
+        for (const { tablename } of tables) {
+          await run(`create trigger count_write after insert or update
+            on ${schema}.${tablename} for each row execute function ${schema}.count_write()`);
+        }
+        await sleep(ms);
+        return byTable(await run(`select name, count(*) from ${schema}.written group by name`));
+      },
       async close() {
         for (const client of transactions) (client as pg.PoolClient).release(true);
         await Promise.all(stores.map((store) => store.close()));
@@ -74,3 +112,6 @@ export const postgres =
   };
 
 const MAX_TRANSACTIONS = 30;
+
+const byTable = (rows: readonly Row[]): Record<string, number> =>
+  Object.fromEntries(rows.map(({ name, count }) => [name, Number(count)]));

@@ -1,4 +1,4 @@
-import type { EnqueuedJob, FlowLimits } from "../src/index.ts";
+import type { EnqueuedJob, FlowLimits, PauseOptions } from "../src/index.ts";
 import { groupBy } from "../src/model/collections.ts";
 import type { Attempt, Call, Fault, Journal, Request } from "./journal.ts";
 import { type Definition, type Method, START } from "./scenario.ts";
@@ -10,6 +10,10 @@ export type Law = (journal: Journal) => Iterable<string>;
 
 /** The longest lease in a scenario. */
 const LEASE_MS = 30_000;
+/** How long an idle worker can take to learn that a Job may start. */
+export const NOTICE_MS = 2_500;
+/** The types of the events that end a Job. */
+export const ENDS = /^job\.(succeeded|failed|cancelled)$/;
 
 /** Each attempt with the next one that has the same key. */
 export function pairs(attempts: readonly Attempt[], keyOf: (attempt: Attempt) => string) {
@@ -98,6 +102,15 @@ export function valuesOf<K extends keyof NonNullable<Definition["defaults"]>>(
 export function groupOf({ requests }: Journal, { tag }: Attempt): string | undefined {
   const { namespace, job } = requests.get(tag) ?? {};
   return job?.group && `${namespace}/${job.group}`;
+}
+
+export function scopeOfPause({ args }: Call) {
+  const [work, { namespace = "default", group, until }] = args as [string, PauseOptions];
+  return {
+    work,
+    group: group && `${namespace}/${group}`,
+    until: Number(until ?? Infinity) - START,
+  };
 }
 
 /** The unique or debounce key of a request. */

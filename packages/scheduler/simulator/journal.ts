@@ -81,6 +81,8 @@ export interface Journal {
   readonly faults: Fault[];
   /** The code of every process that has started. */
   readonly releases: Release[];
+  /** How many of them ran from the beginning. */
+  readonly machines: number;
   /** When the processes that are scripts were started as workers. */
   scriptsUntil: number;
   /** The longest claim on a real database, whose notifications can be late too. 0 on SQLite. */
@@ -95,10 +97,13 @@ export interface Journal {
     readonly counts: JobCounts;
     /** The handlers of the running processes. */
     readonly handlers: readonly string[];
+    /** The rows that they then wrote, by table. */
+    readonly idleWrites: Readonly<Record<string, number>>;
   };
 }
 
-export const newJournal = (): Journal => ({
+export const newJournal = (machines = 1): Journal => ({
+  machines,
   attempts: [],
   successCalls: [],
   errorCalls: [],

@@ -1,24 +1,22 @@
 import { isDeepStrictEqual } from "node:util";
-import {
-  type FlowLimits,
-  isCallError,
-  isStoreError,
-  type PauseOptions,
-  type RunDueOptions,
-} from "../src/index.ts";
+import { type FlowLimits, isCallError, isStoreError, type RunDueOptions } from "../src/index.ts";
 import { groupBy } from "../src/model/collections.ts";
+import { CLAIM_LAWS } from "./claim-laws.ts";
 import {
   delayOf,
+  ENDS,
   groupOf,
   hasFault,
   isExcused,
   type Law,
   limitsOf,
   mayBeDeleted,
+  NOTICE_MS,
   pairs,
   queuesOf,
   rivalsOf,
   runningAt,
+  scopeOfPause,
   shareQueue,
   startOf,
   valuesOf,
@@ -26,15 +24,13 @@ import {
 } from "./facts.ts";
 import { type Attempt, type Call, type Journal, type Request, runIdOf } from "./journal.ts";
 import { KEY_LAWS } from "./key-laws.ts";
-import { type Method, START } from "./scenario.ts";
+import { type Input, LONG_BACKOFF, LONG_WAIT_SECONDS, type Method, START } from "./scenario.ts";
 import { SCHEDULE_LAWS } from "./schedule-laws.ts";
 
 // The manual's guarantees, as checks of a journal.
 
 /** How long a claimed Job can take to start, beyond the delay of its link. */
 const START_MS = 700;
-/** How long an idle worker can take to learn that a Job may start. */
-const NOTICE_MS = 2_500;
 /** How long a waiting Job can outlive its deadline. */
 const DEADLINE_POLL_MS = 10_000;
 
@@ -53,6 +49,7 @@ export const LAWS: Readonly<Record<string, Law>> = {
   ...KEY_LAWS,
   times,
   starts,
+  ...CLAIM_LAWS,
   dependencies,
   pauses,
   occurrences,
@@ -104,8 +101,6 @@ function* lostJobs(journal: Journal): Iterable<string> {
 const originalIdOf = (id: string): string => id.replace(/-rerun-\d+$/, "");
 
 const isHook = (work: string): boolean => work.endsWith(".onFailed");
-
-const ENDS = /^job\.(succeeded|failed|cancelled)$/;
 
 /** Only a fault or an abort lets a Job start again after a success, or beside itself. */
 function* repeats(journal: Journal): Iterable<string> {
@@ -213,6 +208,7 @@ function mayMissRetry(journal: Journal, attempt: Attempt): boolean {
   const job = journal.requests.get(attempt.tag)?.job;
   // A schedule can replace its run.
   if (job === undefined || wasCalled(journal, "pauseWork")) return true;
+  if (isDeepStrictEqual(job.backoff, LONG_BACKOFF)) return true;
   const deadlineMs =
     1_000 * Math.max(...valuesOf(journal, job, "activeDeadlineSeconds").map((one) => one ?? 0));
   if (deadlineMs === 0) return false;
@@ -417,15 +413,6 @@ function* pauses(journal: Journal): Iterable<string> {
   }
 }
 
-function scopeOfPause({ args }: Call) {
-  const [work, { namespace = "default", group, until }] = args as [string, PauseOptions];
-  return {
-    work,
-    group: group && `${namespace}/${group}`,
-    until: Number(until ?? Infinity) - START,
-  };
-}
-
 /** An occurrence creates at most one run. */
 function* occurrences(journal: Journal): Iterable<string> {
   // A schedule that was removed and created again is another one, with the same ids.
@@ -439,12 +426,13 @@ function* occurrences(journal: Journal): Iterable<string> {
 /** At rest, every Job has ended, or waits for a reason that is true. */
 function* waits(journal: Journal): Iterable<string> {
   const { end, calls } = journal;
-  for (const { namespace, id, work, status, wait } of end?.jobs ?? []) {
+  for (const { namespace, id, work, input, status, wait } of end?.jobs ?? []) {
     if (status !== "pending" && status !== "running") continue;
     const blockers = end?.jobs.filter(
       (job) => job.namespace === namespace && wait?.blockedBy?.includes(job.id),
     );
     const isBlocked = blockers?.some((job) => job.status === "pending");
+    const { job } = journal.requests.get((input as Input | undefined)?.tag ?? "") ?? {};
     const isTrue: Partial<Record<string, boolean | undefined>> = {
       paused: calls.some(
         ({ method, args }) =>
@@ -452,6 +440,8 @@ function* waits(journal: Journal): Iterable<string> {
       ),
       noWorker: !end?.handlers.includes(work),
       dependency: isBlocked || blockers?.some((job) => job.status === "failed"),
+      delayed: job?.delaySeconds === LONG_WAIT_SECONDS,
+      backoff: isDeepStrictEqual(job?.backoff, LONG_BACKOFF),
       debounced: isBlocked,
       // A run that waits for another of its schedule names no blocker.
       ordered: isBlocked || (wait?.blockedBy === undefined && end?.jobs.some(isWaitingRun(id))),

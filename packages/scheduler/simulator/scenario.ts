@@ -11,6 +11,9 @@ import type {
 /** The instant at which every scenario begins. */
 export const START = Date.UTC(2027, 0, 29, 23, 59);
 export const MACHINES = 3;
+/** A delay or backoff that outlasts every scenario. */
+export const LONG_WAIT_SECONDS = 3_600;
+export const LONG_BACKOFF = { kind: "Constant", delaySeconds: LONG_WAIT_SECONDS } as const;
 
 /** What a handler does in one call. */
 export interface Behaviour {
@@ -101,5 +104,7 @@ export interface Scenario {
   readonly release: Release;
   /** How many machines run from the beginning. */
   readonly machines: number;
+  /** For each machine, the handlers of the release that it begins with. All by default. */
+  readonly handlers?: readonly (readonly string[])[];
   readonly steps: readonly Step[];
 }

@@ -14,6 +14,8 @@ import { newTimeline, type Timeline } from "./timeline.ts";
 const REST_MS = 45_000;
 /** No generated instant is later. */
 const LAST_INSTANT_MS = 120_000;
+/** Longer than the time between two heartbeats or repairs. */
+const IDLE_MS = 15_000;
 const MAX_RESTS = 30;
 const RESTART_MS = 1_000;
 /** By then, a handler that its scheduler has abandoned has ended too. */
@@ -58,7 +60,7 @@ export async function simulate(
   open: OpenDatabase = sqlite,
 ): Promise<Journal> {
   const timeline = newTimeline(scenario.seed);
-  const journal = newJournal();
+  const journal = newJournal(scenario.machines);
   const clock = { stepMs: 0 };
   const now = (): number => START + clock.stepMs + Math.floor(timeline.now());
   const database = open(program, timeline, now);
@@ -75,7 +77,7 @@ async function play(world: World, scenario: Scenario): Promise<void> {
   const { timeline, database, journal } = world;
   const machines: Machine[] = [];
   while (machines.length < scenario.machines) {
-    machines.push(newMachine(scenario.release, await database.connect()));
+    machines.push(newMachine(releaseOf(scenario, machines.length), await database.connect()));
   }
   await Promise.all(machines.map((machine) => boot(world, machine)));
   for (const { afterMs, machine, action } of scenario.steps) {
@@ -93,6 +95,13 @@ async function play(world: World, scenario: Scenario): Promise<void> {
   await observeEnd(world, machines);
   await Promise.all(machines.map((machine) => stop(world, machine, 0)));
   await Promise.all(world.checks);
+}
+
+function releaseOf({ release, handlers }: Scenario, machine: number): Release {
+  const own = Object.entries(release.work).filter(
+    ([name]) => handlers?.[machine]?.includes(name) ?? true,
+  );
+  return { ...release, work: Object.fromEntries(own) };
 }
 
 const NO_FAULTS: Conditions = { delayMs: 0, offlineUntil: 0, lostReplies: 0 };
@@ -275,10 +284,11 @@ async function observeEnd(world: World, machines: readonly Machine[]): Promise<v
     if (rests > 0 && timeline.now() - lastEnd >= restMs) break;
     await timeline.sleep(rests === 0 ? restMs : lastEnd + restMs - timeline.now() + 1);
   }
+  const idleWrites = await world.database.countWrites(IDLE_MS);
   const { items } = await scheduler.jobs({ limit: 1_000 });
   const jobs = await Promise.all(
     items.map(async (job) => ({ ...job, wait: await scheduler.whyJob(job.id, job) })),
   );
   const handlers = machines.flatMap(({ release }) => Object.keys(release.work));
-  journal.end = { jobs, counts: await scheduler.counts(), handlers };
+  journal.end = { jobs, counts: await scheduler.counts(), handlers, idleWrites };
 }

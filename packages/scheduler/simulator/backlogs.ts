@@ -1,0 +1,118 @@
+import fc from "fast-check";
+import type { EnqueuedJob, FlowLimits } from "../src/index.ts";
+import { fault, one, some } from "./generators.ts";
+import {
+  type Action,
+  type Behaviour,
+  LONG_BACKOFF,
+  LONG_WAIT_SECONDS,
+  MACHINES,
+  type Release,
+  type Scenario,
+  START,
+} from "./scenario.ts";
+
+// Scenarios for the claim: hundreds of Jobs, groups and priorities, on machines that have different
+// handlers. Most Jobs are short, so that workers reserve them.
+
+/** With the largest batch, this keeps all Jobs on one page of `jobs()`. */
+const MAX_BATCHES = 4;
+
+const limits = one<FlowLimits[]>(
+  {},
+  {},
+  { concurrency: { global: 1 } },
+  { concurrency: { global: 2 } },
+  { concurrency: { global: 3, perGroup: 1 } },
+  { concurrency: { global: 4, perProcess: 2 } },
+  { concurrency: { perGroup: 1 } },
+  { ordered: true },
+  { rateLimit: { starts: 10, perSeconds: 1 } },
+  { rateLimit: { starts: 5, perSeconds: 1, perGroup: true } },
+);
+
+const release = fc
+  .tuple(limits, one(true, true, true, false), one(1, 3, 10, 10))
+  .map(([own, isShared, concurrency]): Release => {
+    if (!isShared) return { concurrency, work: { a: own, b: own } };
+    return { concurrency, work: { a: { queue: "q" }, b: { queue: "q" } }, queues: { q: own } };
+  });
+
+const handlers = one<NonNullable<Scenario["handlers"]>[]>(
+  [["a", "b"]],
+  [["a"], ["b"]],
+  [["a"], ["b"]],
+  [["a"], ["a", "b"]],
+  [["a"], ["a"], ["b"]],
+  [["a", "b"], ["a", "b"], ["b"]],
+);
+
+const batch = fc.record({
+  size: one(1, 10, 120, 240),
+  works: one(["a"], ["b"], ["a", "b"]),
+  groups: one(0, 0, 1, 3, 240, 240),
+  /** Shifts the groups, so that a debounce key comes again in another one. */
+  firstGroup: one(0, 1),
+  priorities: one(1, 1, 3, 241),
+  ms: one(0, 5, 200, 600),
+  wait: one(undefined, undefined, undefined, undefined, "brief", "delay", "backoff", "backoff"),
+});
+
+type Batch = typeof batch extends fc.Arbitrary<infer T> ? T : never;
+
+function jobsOf(batch: Batch, isDebounced: boolean): readonly EnqueuedJob[] {
+  const { size, works, groups, firstGroup, priorities, ms, wait } = batch;
+  const delaySeconds = wait && { brief: 5, delay: LONG_WAIT_SECONDS, backoff: undefined }[wait];
+  return Array.from({ length: size }, (_, i) => {
+    // A slow Job among short ones leaves reservations waiting.
+    const call: Behaviour = { ms: i % 100 === 60 ? 4_000 : ms };
+    return {
+      work: works[i % works.length] as string,
+      input: { calls: [wait === "backoff" ? { ...call, end: "throw" } : call] },
+      priority: (i * 37) % priorities,
+      ...(groups > 0 && { group: `g${firstGroup + (i % groups)}` }),
+      ...(wait === "backoff" && { backoffLimit: 1, backoff: LONG_BACKOFF }),
+      ...(isDebounced ? { debounce: { key: `k${i}`, seconds: 0 } } : { delaySeconds }),
+    };
+  });
+}
+
+const pause = fc
+  .tuple(one("a", "b"), some({ group: one("g0", "g1"), until: one(START + 20_000) }, 0.7))
+  .map((args): Action => ({ kind: "call", method: "pauseWork", args }));
+
+/** A batch, and sometimes a pause or a fault while its Jobs are being claimed. */
+const round = fc.record({
+  afterMs: one(0, 200, 1_500, 10_000),
+  machine: fc.nat(MACHINES - 1),
+  batch,
+  disturbance: fc.oneof({ weight: 10, arbitrary: fc.constant(undefined) }, pause, fault),
+});
+
+/** Long backlogs of both handlers, so that their workers compete for a shared limit. */
+const contestedRound = round.map(({ batch, ...rest }) => ({
+  ...rest,
+  batch: { ...batch, size: 120, works: ["a", "b"], ms: 600, wait: undefined } satisfies Batch,
+}));
+
+export const backlogs: fc.Arbitrary<Scenario> = fc
+  .record({
+    rounds: fc.oneof(
+      { weight: 2, arbitrary: fc.array(round, { minLength: 2, maxLength: MAX_BATCHES }) },
+      fc.tuple(contestedRound, round),
+    ),
+    isDebounced: one(false, false, true),
+    release,
+    handlers,
+    seed: fc.noShrink(fc.nat()),
+  })
+  .map(({ rounds, isDebounced, ...rest }) => ({
+    ...rest,
+    machines: rest.handlers.length,
+    steps: rounds.flatMap(({ afterMs, machine, batch, disturbance }) => {
+      const args = [jobsOf(batch, isDebounced), {}];
+      const action: Action = { kind: "call", method: "enqueueMany", args };
+      const step = { afterMs, machine, action };
+      return disturbance ? [step, { afterMs: 50, machine, action: disturbance }] : [step];
+    }),
+  }));
