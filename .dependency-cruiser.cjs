@@ -76,6 +76,7 @@ const layers = {
     "runtime",
     "stores/postgres stores/sqlite stores/memory",
     "stores/postgres/migrations stores/sqlite/migrations",
+    "stores/postgres/routines",
     "stores/sql",
     "stores",
     "validation",

@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import type { Options } from "tsup";
+import { inlineSql } from "./inline-sql.ts";
 
 /**
  * A published package: ESM, CJS and declarations for each entry. Dependencies stay external; what
@@ -26,6 +27,7 @@ export function packageBuild(entry: string[]): Options {
     target: "es2022",
     platform: "neutral",
     splitting: true,
+    esbuildPlugins: [inlineSql],
     tsconfig: "tsconfig.src.json",
   };
 }
@@ -43,6 +45,7 @@ export function appBuild(entry: string[]): Options {
     target: "node20",
     platform: "node",
     splitting: true,
+    esbuildPlugins: [inlineSql],
     sourcemap: true,
   };
 }

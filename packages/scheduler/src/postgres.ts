@@ -70,7 +70,7 @@ export function postgresStore(
     }),
     // Turns need a clock that all workers share.
     peers: isClockReal ? peers : undefined,
-    wakeGroups: postgresGroupWaker(database),
+    wakeGroups: postgresGroupWaker(clocked),
     ...callerEnqueue(database),
     checkOpen: (transaction) => checkOpen(database.within(transaction)),
     checkHoldsLocks: checkOpen,

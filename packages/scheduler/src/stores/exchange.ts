@@ -13,7 +13,7 @@ export interface QueueStore {
   readonly replaces: Readonly<Partial<Record<"claimJobs" | "reserveJobs" | "saveJobs", unknown>>>;
   /** Without it, each notification wakes every worker. */
   readonly peers?: PeerChannel | undefined;
-  /** Gives a turn to the next groups with due Jobs, in case one has lost it, and returns them. */
+  /** Returns the next groups with due Jobs, and gives a turn to any that has lost its own. */
   wakeGroups?(after: Scope, limit: number): Promise<readonly Scope[]>;
 }
 
@@ -33,8 +33,12 @@ export interface ExchangeRequest {
   readonly queues: readonly QueueRequest[];
   /** The most Jobs to lease. */
   readonly slots: number;
-  /** The most Jobs to reserve. They stay pending, and other workers skip them for `leaseMs`. */
+  /** The most Jobs to reserve. They stay pending, and other workers skip them. */
   readonly ahead: number;
+  /** The Job whose input crosses this bound is the last to be reserved, successors included. */
+  readonly aheadBytes?: number | undefined;
+  /** How long a reservation lasts, by default `leaseMs`. One with a group's slot always does. */
+  readonly reservationMs?: number | undefined;
   /** Skips expired reservations too, because an outage may have kept their holders from writing. */
   readonly keepsReservations?: boolean | undefined;
   /** No time passes between the claim and the start, as on a virtual clock. */
@@ -64,7 +68,7 @@ export interface QueueRequest extends ServedQueue {
   readonly mayLease?: boolean | undefined;
   /** Jobs to reserve after the leases, if its report allows successors. */
   readonly successors?: number | undefined;
-  /** From the last report of this queue. Without it the store reads from the start. */
+  /** From the last report of this queue: see `fairness.ts`. */
   readonly cursor?: unknown;
 }
 
@@ -118,6 +122,8 @@ export interface QueueReport {
   readonly prefetch: "any" | "successors" | "none";
   /** Two requests that are under way at once could together exceed this limit. */
   readonly hasProcessLimit: boolean;
+  /** The handlers whose workers are notified, because the claim has left room for them. */
+  readonly wakes?: readonly string[] | undefined;
   readonly cursor?: unknown;
 }
 

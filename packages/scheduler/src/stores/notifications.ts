@@ -12,6 +12,8 @@ export type NewsListener = (news: News, works?: readonly string[], ticket?: numb
 
 /** Among the handlers of a notification, this says that one of the Jobs has dependencies. */
 export const HAS_DEPENDENCIES = "";
+/** Among the handlers of a notification, this says that it is the turn of every worker. */
+export const EVERY_WORKER = "\n";
 
 /** Messages between workers. They arrive in one order everywhere, also at their sender. */
 export interface PeerChannel {

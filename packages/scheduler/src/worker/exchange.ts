@@ -19,6 +19,7 @@ import {
   queueOf,
   replaceQueues,
 } from "./queues.ts";
+import { hasTooManyUnstored, reservationMs } from "./reserved-jobs.ts";
 import { noteClaim } from "./stalls.ts";
 import { startLeased } from "./start.ts";
 import type { PendingWrite, Running, WorkerState } from "./state.ts";
@@ -92,7 +93,10 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
     if (queues.rotation.isShared) {
       const promised = Array.from(inFlight).reduce((sum, { plan }) => sum + plan.slots, 0);
       const hasRoom =
-        mayClaim && !worker.isExclusive && worker.busy - promised < worker.concurrency;
+        mayClaim &&
+        !worker.isExclusive &&
+        !hasTooManyUnstored(worker) &&
+        worker.busy - promised < worker.concurrency;
       if (isBehind(queues, { hasRoom, now })) queues.rotation.setAvailable(false);
       else if (hasRoom) queues.rotation.setAvailable(true);
     }
@@ -165,10 +169,7 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
   const { asks } = plan;
   const sentAt = runtime.store.now();
   beginClaim(asks.map(({ queue }) => queue));
-  for (const { queue } of asks.filter((ask) => ask.successors > 0)) {
-    Object.assign(queue.successors, { cursor: queue.cursor, awaiting: [] });
-  }
-  const rewinds = new Map(asks.map(({ queue }) => [queue.name, queue.rewinds]));
+  for (const { queue, successors } of asks) if (successors > 0) queue.successors.awaiting = [];
   worker.busy += plan.slots;
   let promised = plan.slots;
   const freePromised = (): void => {
@@ -184,7 +185,6 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
     const outcomes = result.queues.map((report) => ({
       report,
       count: byQueue.get(report.name)?.length ?? 0,
-      rewinds: rewinds.get(report.name),
     }));
     endClaim(worker.queues, outcomes, { sentAt, receivedAt: runtime.store.now() });
     const reserved = result.jobs.filter(({ record }) => record.worker === undefined);
@@ -198,10 +198,7 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
       );
       others.add(queue.name);
     }
-    const prefetched = reserved.filter((job) => !others.has(nameOf(job)));
-    prefetch.add(prefetched);
-    for (const { queue, mayReserve } of asks)
-      queue.wasClaimFilled = mayReserve && prefetched.length === plan.ahead;
+    prefetch.add(reserved.filter((job) => !others.has(nameOf(job))));
     if (reserved.length > 0) prefetch.watch();
     const leased = result.jobs.flatMap(({ record }) => (record.worker === undefined ? [] : record));
     const late = leased.length === 0 ? 0 : await startLeased(worker, leased, freePromised);
@@ -230,27 +227,30 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
   const started: readonly Running[] = worker.startedSuccessors
     .splice(0)
     .filter(({ hasSlot }) => hasSlot);
+  const extendedMs = currentLeaseMs(worker);
   const began = clock.elapsed();
   try {
     const result = await run({
       worker: worker.id,
-      leaseMs: currentLeaseMs(worker),
+      leaseMs: extendedMs,
       writes: writes.map(({ write }) => write),
       handovers: writes.flatMap(({ write, kind }) => (kind === "handover" ? write : [])),
       started: started.map(({ record }) => record),
-      queues: asks.map(({ queue: { name, works, running, cursor }, ...ask }) => ({
+      queues: asks.map(({ queue: { name, works, running, report }, ...ask }) => ({
         name,
         works,
         running,
-        cursor,
+        cursor: report?.cursor,
         ...ask,
       })),
       slots: plan.slots,
       ahead: plan.ahead,
+      aheadBytes: plan.aheadBytes,
+      reservationMs: reservationMs(leaseMs) + extendedMs - leaseMs,
       keepsReservations: followsOutage(worker),
     });
     const tookMs = clock.elapsed() - began;
-    if (tookMs > leaseMs / 3) worker.outageAt = clock.elapsed();
+    if (tookMs > reservationMs(leaseMs) / 3) worker.outageAt = clock.elapsed();
     if (asks.length > 0) recordExchange(worker.pace, tookMs);
     for (const [i, next] of started.entries()) {
       if (!result.leased?.[i]) continue;

@@ -7,7 +7,7 @@ import { lossOf } from "../model/losses.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import { abort, isSameAttempt } from "./active-jobs.ts";
-import { releaseOf } from "./reserved-jobs.ts";
+import { holdMs, releaseOf, reservationMs } from "./reserved-jobs.ts";
 import type { Running, WorkerState } from "./state.ts";
 
 /** A suspended machine looks like a blocked event loop, and must not get leases of hours. */
@@ -30,17 +30,20 @@ function detectBlocking(worker: WorkerState): number {
   const now = worker.clock.elapsed();
   const blockedMs = Math.round(now - worker.tickAt);
   worker.tickAt = now;
-  // Up to a third of a lease has passed when its heartbeat is due.
-  if (blockedMs <= (2 * leaseMs) / 3 || running.size === 0) return now;
+  if (blockedMs <= (2 * reservationMs(leaseMs)) / 3 || running.size === 0) return now;
   worker.outageAt = now;
-  const previousMs = now < extension.until ? extension.ms : 0;
-  const ms = Math.max(previousMs, Math.min(2 * blockedMs, MAX_EXTENSION_MS));
-  worker.extension = { ms, until: now + EXTENSION_LASTS_MS };
-  // An expired lease that nobody has reclaimed can be renewed, so try that before aborting.
+  // Up to a third of a lease has passed when its heartbeat is due.
+  const endangersLeases = blockedMs > (2 * leaseMs) / 3;
+  // What has expired and nobody has taken can be renewed, so try that before aborting.
   for (const attempt of running) {
+    if (attempt.hasLease && !endangersLeases) continue;
     attempt.leaseEndsAt = Math.max(attempt.leaseEndsAt, now + leaseMs / 3);
   }
   worker.renewSoon();
+  if (!endangersLeases) return now;
+  const previousMs = now < extension.until ? extension.ms : 0;
+  const ms = Math.max(previousMs, Math.min(2 * blockedMs, MAX_EXTENSION_MS));
+  worker.extension = { ms, until: now + EXTENSION_LASTS_MS };
   const works = [...new Set(Array.from(running, ({ record }) => record.work))];
   const message =
     `the event loop was blocked for ${blockedMs / 1000} s while running ` +
@@ -119,12 +122,10 @@ function hasCompletedItself(attempt: Running, stored: JobRecord): boolean {
 }
 
 /** A result is normally stored long before the lease of its attempt matters. */
-function needsRenewal(
-  { leaseMs, clock }: WorkerState,
-  { abandonFor, hasSlot, leaseEndsAt }: Running,
-): boolean {
+function needsRenewal(worker: WorkerState, attempt: Running): boolean {
+  const { abandonFor, hasSlot, leaseEndsAt } = attempt;
   if (abandonFor === "takenOver") return false;
-  return hasSlot || leaseEndsAt - clock.elapsed() < leaseMs * 0.9;
+  return hasSlot || leaseEndsAt - worker.clock.elapsed() < holdMs(worker, attempt) * 0.9;
 }
 
 /** Whether workers may not yet have stored what they did during a recent outage. */

@@ -12,7 +12,7 @@ const HOLD_MS = 100;
 const MIN_STREAK = 20;
 export const MAX_PREFETCH = 1_000;
 /** Bounds the memory of prefetched inputs. */
-const MAX_PREFETCH_CHARACTERS = 4_000_000;
+export const MAX_PREFETCH_BYTES = 4_000_000;
 
 /** How fast a worker has recently finished its attempts and exchanges, as moving averages. */
 export interface Pace {
@@ -75,7 +75,7 @@ export function prefetchCount(pace: Pace, slots: number): number {
   const { meanMs, meanCharacters, streak } = pace;
   if (streak < MIN_STREAK || slots <= 0) return 0;
   const withinHorizon = (slots * horizonMs(pace)) / meanMs;
-  const withinMemory = MAX_PREFETCH_CHARACTERS / meanCharacters;
+  const withinMemory = MAX_PREFETCH_BYTES / meanCharacters;
   return Math.ceil(Math.min(withinHorizon, withinMemory, streak, MAX_PREFETCH));
 }
 

@@ -24,21 +24,10 @@ const BACKLOG_CLAIMS = 3;
 export const LONE_RESULTS_MS = 10;
 /** From this number on they always do. */
 const MANY_RESULTS = 400;
-/**
- * A reserved Job blocks its group until its result is stored, so a claim leaves groups for the
- * next one. This is the smallest claim that is sent without results.
- */
-const MAX_AHEAD_IN_GROUPS = MANY_RESULTS;
 /** One exchange serves at most this many backlogs beyond its free slots; the others are next. */
 const MAX_BACKLOGS = 8;
-/**
- * How much of the prefetch target must be missing before more is reserved, and from how many
- * queues. Jobs that are short enough for a large target cost less in fewer, larger claims.
- */
-const REFILL = {
-  usual: { minShare: 0.25, maxQueues: MAX_BACKLOGS },
-  bulk: { minShare: 0.5, maxQueues: 3 },
-};
+/** How much of the prefetch target must be missing before more is reserved. */
+const REFILL_SHARE = 0.25;
 /** How often a queue below its limit is asked whether it still is, while no slot is free. */
 const PROBE_MS = 50;
 
@@ -54,6 +43,7 @@ export interface Plan {
   readonly asks: readonly Ask[];
   readonly slots: number;
   readonly ahead: number;
+  readonly aheadBytes: number;
   readonly plannedAt: number;
 }
 
@@ -82,9 +72,7 @@ export function nextPlan(worker: WorkerState, situation: Situation): Plan | unde
     inFlight.length < Math.max(1, maxInFlight - Number(alone === inFlight.length)) &&
     (pending.length >= MANY_RESULTS || (alone === 0 && sinceLastMs >= LONE_RESULTS_MS));
   if (claim.asks.length === 0 && !maySendAlone) return undefined;
-  // A large batch is stored beside the reservation of the next, instead of delaying it.
-  const isSplit = maxInFlight > 1 && claim.ahead >= MANY_RESULTS && !claim.asks.some(awaitsResults);
-  return { ...claim, writes: isSplit ? [] : pending.splice(0, MAX_WRITES), plannedAt: now };
+  return { ...claim, writes: pending.splice(0, MAX_WRITES), plannedAt: now };
 }
 
 function mayClaim(worker: WorkerState, situation: Situation): boolean {
@@ -107,11 +95,13 @@ function planClaim(
   worker: WorkerState,
   situation: Situation,
   due: readonly Queue[],
-): Pick<Plan, "asks" | "slots" | "ahead"> {
+): Pick<Plan, "asks" | "slots" | "ahead" | "aheadBytes"> {
   const { prefetch, inFlight, now } = situation;
   const reserving = new Set(
     inFlight.flatMap(({ asks }) => asks.filter(reserves).map(({ queue }) => queue)),
   );
+  const aheadBytes = prefetch.freeBytes();
+  const mayReserve = reserving.size === 0 && aheadBytes > 0;
   const free = freeSlots(worker, situation);
   const target = due.length > 0 && !isPrefetchContested(worker) ? prefetch.target() : 0;
   const isPrefetched = (queue: Queue): boolean =>
@@ -132,9 +122,9 @@ function planClaim(
     const isProbeDue =
       isProbed(queue) && (queue.fullClaims === 0 || now - queue.reportedAt >= PROBE_MS);
     if (free > 0 && queue.report?.state === "backlog") releaseSuccessors(worker, queue);
-    const wanted = missingSuccessors(worker, queue, now);
+    const wanted = aheadBytes > 0 ? missingSuccessors(worker, queue, now) : 0;
     const mayLease = free > 0 && queue.successors.jobs.length === 0;
-    const successors = reserving.size === 0 ? wanted : 0;
+    const successors = mayReserve ? wanted : 0;
     const isWorthAsking =
       wanted > 0
         ? queue.asked === 0 && (successors > 0 || (mayLease && queue.running === 0))
@@ -147,21 +137,14 @@ function planClaim(
   );
 
   const missing = target + free - slots - prefetch.size();
-  const { minShare, maxQueues } = target >= MANY_RESULTS ? REFILL.bulk : REFILL.usual;
   const prefetched =
-    reserving.size === 0 && missing >= target * minShare
-      ? open.filter((queue) => isPrefetched(queue) && queue.asked === 0).slice(0, maxQueues)
+    mayReserve && missing >= target * REFILL_SHARE
+      ? open.filter((queue) => isPrefetched(queue) && queue.asked === 0).slice(0, MAX_BACKLOGS)
       : [];
   for (const queue of prefetched)
     asks.push({ queue, mayLease: true, mayReserve: true, successors: 0 });
-  const blocksGroups = prefetched.every(({ report }) => report?.isLimited);
-  const ahead = blocksGroups ? Math.min(missing, MAX_AHEAD_IN_GROUPS) : missing;
-  return { asks, slots, ahead: prefetched.length > 0 ? ahead : 0 };
+  return { asks, slots, ahead: prefetched.length > 0 ? missing : 0, aheadBytes };
 }
-
-/** Whether the claim may need the room under a limit that the pending results will free. */
-const awaitsResults = ({ queue: { report, wasClaimFilled }, mayReserve }: Ask): boolean =>
-  report?.isLimited === true && !(mayReserve && wasClaimFilled && report.state === "backlog");
 
 const reserves = ({ mayReserve, successors }: Ask): boolean => mayReserve || successors > 0;
 

@@ -4,13 +4,15 @@ import type { JobRecord } from "../model/records.ts";
 import type { Cancel } from "../runtime/clock.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import { startAttempt } from "./active-jobs.ts";
-import { prefetchCount, waitLimitMs } from "./pace.ts";
+import { currentLeaseMs } from "./leases.ts";
+import { MAX_PREFETCH_BYTES, prefetchCount, waitLimitMs } from "./pace.ts";
 import { queueOf } from "./queues.ts";
 import {
   checkStart,
   claimedRecord,
   hasTooManyUnstored,
   releaseOf,
+  reservationMs,
   unrecordedStart,
 } from "./reserved-jobs.ts";
 import { startLeased } from "./start.ts";
@@ -36,6 +38,8 @@ interface Batch {
 /** The Jobs that a worker has reserved and not yet started. */
 export interface Prefetch {
   size(): number;
+  /** How much more input may be reserved, counting a byte for each character that is held. */
+  freeBytes(): number;
   /** Whether Jobs are reserved, successors included, are being released, or are deferred. */
   holdsJobs(): boolean;
   readonly track: WorkerState["track"];
@@ -58,12 +62,14 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   const batches: Batch[] = [];
   const writes = new Set<Promise<unknown>>();
   let size = 0;
+  let characters = 0;
   let sliceEndsAt: number | undefined;
   let cancelWatch: Cancel | undefined;
 
   const count = ({ record }: ReservedJob, change: number): void => {
     queueOf(worker.queues, record).reserved += change;
     size += change;
+    characters += change * record.spec.length;
   };
   const warn = (error: Error): void => {
     const message = `prefetched Jobs wait for their lease to end, because ${error.message}`;
@@ -78,10 +84,10 @@ export function createPrefetch(worker: WorkerState): Prefetch {
     for (const job of left) count(job, -1);
     pace.streak = 0;
     if (left.length === 0) return;
-    const rewind = (): void => {
-      for (const { record } of left) worker.wakeQueue(record.work, true);
+    const wake = (): void => {
+      for (const { record } of left) worker.wakeQueue(record.work);
     };
-    track(store.saveJobs(left.map(releaseOf)).then(rewind));
+    track(store.saveJobs(left.map(releaseOf)).then(wake));
   };
   const watch = (): void => {
     const now = clock.elapsed();
@@ -119,7 +125,8 @@ export function createPrefetch(worker: WorkerState): Prefetch {
       const reserved = batch.jobs[batch.next] as ReservedJob;
       const job = unrecordedStart(worker, reserved);
       // After a slow response, too little of the reservation may be left to start under it.
-      if (job && checkStart(job, worker.leaseMs, job.record.claimedAt as Instant) !== "start") {
+      const heldMs = reservationMs(worker.leaseMs);
+      if (job && checkStart(job, heldMs, job.record.claimedAt as Instant) !== "start") {
         releaseAll();
         break;
       }
@@ -137,6 +144,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   return {
     release,
     size: () => size,
+    freeBytes: () => MAX_PREFETCH_BYTES - characters - successorCharacters(worker),
     holdsJobs: () =>
       size + countSuccessors(worker) + writes.size > 0 ||
       clock.elapsed() < (worker.suspectsDueAt ?? -Infinity),
@@ -179,7 +187,8 @@ async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[
     kept = 0;
   };
   const record = async (before: JobRecord): Promise<readonly JobRecord[]> => {
-    const next = claimedRecord(worker, before, before.version + 1);
+    const dueAt = worker.runtime.store.now() + currentLeaseMs(worker);
+    const next = { ...claimedRecord(worker, before, before.version + 1), dueAt };
     const write = { before, next };
     // A lock on another Job's row also keeps an exchange from storing this.
     const isStored =
@@ -210,3 +219,8 @@ function countLongRunning({ running, clock, pace }: WorkerState): number {
 
 const countSuccessors = ({ queues }: WorkerState): number =>
   sumOf([...queues.all.values()], ({ successors }) => successors.jobs.length);
+
+const successorCharacters = ({ queues }: WorkerState): number =>
+  sumOf([...queues.all.values()], ({ successors }) =>
+    sumOf(successors.jobs, ({ job }) => job.record.spec.length),
+  );

@@ -2,11 +2,11 @@ import type { Instant } from "@mesh/input";
 import type { Clock } from "../runtime/clock.ts";
 import { POLL_TURN_MS, type Rotation } from "../runtime/rotation.ts";
 import type { QueueReport, QueueState, ReservedJob, ServedQueue } from "../stores/exchange.ts";
+import { EVERY_WORKER } from "../stores/notifications.ts";
 
 // An exchange asks only for the queues that may have a Job to start. A queue becomes due by a
 // notification in this worker's turn, by the end of one of its attempts, or at the time that its
-// last report gave. A poll covers lost notifications. The more queues are blocked, the less often
-// each of them is polled.
+// last report gave. A poll covers lost notifications, and slots that another process has freed.
 
 /** What a worker knows about one queue. Its times are on the monotonic clock. */
 export interface Queue extends ServedQueue {
@@ -19,33 +19,21 @@ export interface Queue extends ServedQueue {
   asked: number;
   /** When a wake-up or a poll makes it due. With a backlog it is always due. */
   dueAt: number;
-  /** Claims in a row that came at the time of its last report, and took nothing. */
-  lostRaces: number;
+  /** A claim came at the time that its last report gave, and took nothing. */
+  hasLostRace: boolean;
   /** Undefined before the first claim. */
   report: QueueReport | undefined;
   reportedAt: number;
-  cursor: unknown;
-  /** How often the cursor was moved back. An exchange that was sent earlier must not undo that. */
-  rewinds: number;
   /** Claims in a row that filled their share. */
   fullClaims: number;
-  /** Its last claim reserved all that it asked for. A backlog may consist of blocked groups. */
-  wasClaimFilled: boolean;
   /** Claims in a row that took nothing although a Job was due. */
   lockedClaims: number;
 }
 
 /** The reserved Jobs that can only start in a slot that the queue already has. */
 export interface Successors {
-  /** Each with the cursor from which a claim finds it again. */
-  readonly jobs: {
-    readonly job: ReservedJob;
-    readonly startBy: number;
-    readonly cursor: unknown;
-  }[];
-  /** The cursor of the last request for more. */
-  cursor: unknown;
-  /** While that request is under way: the ended attempts whose slots wait for it. */
+  readonly jobs: { readonly job: ReservedJob; readonly startBy: number }[];
+  /** While a request for more is under way: the ended attempts whose slots wait for it. */
   awaiting: (() => void)[] | undefined;
   /** How many slots the queue had when its last attempt ended. */
   slots: number;
@@ -66,19 +54,15 @@ export interface Outcome {
   readonly report: QueueReport;
   /** The Jobs that it gave. */
   readonly count: number;
-  /** The queue's `rewinds` when the exchange was sent. */
-  readonly rewinds: number | undefined;
 }
 
-/** How often a queue in each state is polled. An end in another process sends no notification. */
+/** Without a rotation: how often a queue in each state is polled. An end sends no notification. */
 const POLL_MS: Partial<Record<QueueState, number>> = { waiting: 250, full: 250, paused: 2_000 };
 const IDLE_POLL_MS = 10_000;
 /** Queues in one state are together polled at most once in this time. */
 const POLL_SPACING_MS = 25;
 /** New Jobs do not unblock a queue, so their notifications wake it at most this often. */
 const BLOCKED_WAKE_MS = 250;
-/** One empty claim may only have checked behind its cursor. */
-const MAX_LOST_RACES = 2;
 const MAX_LOCKED_DELAY_MS = 50;
 
 export function newQueues(
@@ -121,16 +105,13 @@ function newQueue({ name, works }: ServedQueue): Queue {
     works,
     running: 0,
     reserved: 0,
-    successors: { jobs: [], cursor: undefined, awaiting: undefined, slots: 0, restsUntil: 0 },
+    successors: { jobs: [], awaiting: undefined, slots: 0, restsUntil: 0 },
     asked: 0,
     dueAt: -Infinity,
-    lostRaces: 0,
+    hasLostRace: false,
     report: undefined,
     reportedAt: -Infinity,
-    cursor: undefined,
-    rewinds: 0,
     fullClaims: 0,
-    wasClaimFilled: false,
     lockedClaims: 0,
   };
 }
@@ -172,33 +153,31 @@ export const hasLockedJobs = ({ all }: Queues): boolean =>
 export function notify(queues: Queues, works?: readonly string[], ticket?: number): void {
   const { all, clock, rotation } = queues;
   const now = clock.elapsed();
-  const isBlocked = ({ report }: Queue): boolean =>
-    report?.state === "paused" || report?.state === "full";
+  const isForAll = works?.includes(EVERY_WORKER) ?? false;
+  // In a shared queue, the notification may say that another worker has left room.
+  const isBlocked = (queue: Queue): boolean =>
+    !isForAll &&
+    queue.works === undefined &&
+    (queue.report?.state === "paused" || (queue.report?.state === "full" && queue.running > 0));
   const named = works?.flatMap((name) => findQueue(queues, name) ?? []) ?? [...all.values()];
   // The worker whose turn it is may be at its own limit.
-  const woken = rotation.hasTurn(ticket)
-    ? named
-    : named.filter(({ report }) => report?.hasProcessLimit ?? true);
+  const woken =
+    isForAll || rotation.hasTurn(ticket)
+      ? named
+      : named.filter(({ report }) => report?.hasProcessLimit ?? true);
   const blockedWakeMs = spaced(BLOCKED_WAKE_MS, woken.filter(isBlocked).length);
   for (const queue of woken) {
     queue.dueAt = Math.min(queue.dueAt, isBlocked(queue) ? queue.reportedAt + blockedWakeMs : now);
-    queue.lostRaces = 0;
+    queue.hasLostRace = false;
   }
 }
 
-/** Makes the drained queues due. The others have polls of their own. */
-export function poll(queues: Queues): void {
-  const drained = [...queues.all.values()].filter(({ report }) => report?.state === "drained");
-  notify(
-    queues,
-    drained.map(({ name }) => name),
-  );
-}
-
-/** Lets the next claim read from an earlier cursor, or from the start, to find released Jobs. */
-export function rewind(queue: Queue, cursor?: unknown): void {
-  queue.cursor = cursor;
-  queue.rewinds += 1;
+/** Makes all queues due, in this worker's turn of the rotation. */
+export function poll({ all, clock }: Queues): void {
+  for (const queue of all.values()) {
+    queue.dueAt = Math.min(queue.dueAt, clock.elapsed());
+    queue.hasLostRace = false;
+  }
 }
 
 /** Marks the queues as asked for. What wakes one from now on counts for the next exchange. */
@@ -219,14 +198,13 @@ export function endClaim(
   const now = clock.elapsed();
   // The queue that got the remainder of an uneven deal goes last.
   const inTurn = [...outcomes].sort((a, b) => a.count - b.count);
-  for (const { report, count, rewinds } of inTurn) {
+  for (const { report, count } of inTurn) {
     const queue = all.get(report.name) as Queue;
     // A queue that the claim did not reach is as it was, unless its limits have changed.
     const isUnread = report.state === "skipped" && report.prefetch === queue.report?.prefetch;
-    if (count > 0) queue.lostRaces = 0;
-    else if ((queue.report?.nextAt ?? Infinity) <= sentAt) queue.lostRaces += 1;
+    if (count > 0) queue.hasLostRace = false;
+    else if ((queue.report?.nextAt ?? Infinity) <= sentAt) queue.hasLostRace = true;
     if (!isUnread) queue.report = report;
-    if (rewinds === queue.rewinds) queue.cursor = report.cursor;
     if (count > 0 && all.delete(queue.name)) all.set(queue.name, queue);
   }
   const inState = new Map<QueueState | undefined, number>();
@@ -251,10 +229,10 @@ export function endClaim(
     const leavesTimer =
       rotation.hasPeers() &&
       !report.hasProcessLimit &&
-      state === "drained" &&
-      (nextAt - receivedAt > 2 * POLL_TURN_MS || queue.lostRaces >= MAX_LOST_RACES);
+      state !== "full" &&
+      (nextAt - receivedAt > 2 * POLL_TURN_MS || queue.hasLostRace);
     if (leavesTimer && !isLocked) continue;
-    const pollMs = POLL_MS[state];
+    const pollMs = rotation.isShared ? undefined : POLL_MS[state];
     const waitMs = isLocked
       ? Math.min(2 ** queue.lockedClaims - 2, MAX_LOCKED_DELAY_MS)
       : Math.min(nextAt - receivedAt, pollMs ? spaced(pollMs, inState.get(state) ?? 0) : idleMs);

@@ -5,12 +5,23 @@ import { readJob, type WorkSpec } from "../model/job-state.ts";
 import { leaseEndOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
-import type { StartingJob, WorkerState } from "./state.ts";
+import type { Running, StartingJob, WorkerState } from "./state.ts";
 
 // What can become of a Job that a worker has reserved or claimed, and has not started.
 
 /** This bounds the finished Jobs that a crash repeats. */
 const MAX_UNSTORED = 1_000;
+
+const MIN_RESERVATION_MS = 5_000;
+const RESERVATIONS_PER_LEASE = 6;
+
+/** A reservation is shorter than a lease, so that the Jobs of a blocked worker go to others soon. */
+export const reservationMs = (leaseMs: number): number =>
+  Math.min(leaseMs, Math.max(MIN_RESERVATION_MS, Math.ceil(leaseMs / RESERVATIONS_PER_LEASE)));
+
+/** The full length of the lease or reservation under which the attempt runs. */
+export const holdMs = ({ leaseMs }: WorkerState, { hasLease }: Running): number =>
+  hasLease ? leaseMs : reservationMs(leaseMs);
 
 /** Whether so many results wait to be stored that no more Jobs start. */
 export const hasTooManyUnstored = ({ running, busy }: WorkerState): boolean =>
@@ -48,7 +59,7 @@ export function unrecordedStart(
   }
 }
 
-/** The first lease ends with the reservation. */
+/** The Job as it runs under its reservation. */
 export function claimedRecord(
   { id, runtime }: WorkerState,
   reserved: JobRecord,

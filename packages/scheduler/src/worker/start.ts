@@ -96,7 +96,7 @@ async function undoClaims(
       [...expired, ...released].map(({ record }) => record),
     );
   }
-  for (const { record } of [...expired, ...released]) worker.wakeQueue(record.work, true);
+  for (const { record } of [...expired, ...released]) worker.wakeQueue(record.work);
 }
 
 /** A Job that was cancelled or timed out since its claim keeps its lease until its attempt ends. */

@@ -97,8 +97,8 @@ export interface WorkerState extends WorkerOptions {
   readonly send: (event: PendingEvent) => Promise<Sent | undefined>;
   /** Stores a write with the next exchange. */
   readonly write: (pending: PendingWrite) => void;
-  /** Asks for the queue again, from its start if Jobs were put back into it. */
-  readonly wakeQueue: (name: string, rewinds?: boolean) => void;
+  /** Asks for the queue again. */
+  readonly wakeQueue: (name: string) => void;
   readonly onFreeSlot: () => void;
   readonly onStored: () => void;
   /** Called once, when no attempt is running or waiting to be stored. */

@@ -2,8 +2,15 @@ import type { Instant } from "@mesh/input";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import { isShort, prefetchCount, waitLimitMs } from "./pace.ts";
-import { type Queue, rewind } from "./queues.ts";
-import { checkStart, hasTooManyUnstored, releaseOf, unrecordedStart } from "./reserved-jobs.ts";
+import type { Queue } from "./queues.ts";
+import {
+  checkStart,
+  hasTooManyUnstored,
+  holdMs,
+  releaseOf,
+  reservationMs,
+  unrecordedStart,
+} from "./reserved-jobs.ts";
 import type { Running, StartingJob, WorkerState } from "./state.ts";
 
 // Under a global limit, a slot would be empty for a round trip after each attempt. So the worker
@@ -37,7 +44,7 @@ export function addSuccessors(
 ): void {
   const { successors } = queue;
   const startBy = worker.clock.elapsed() + waitLimitMs(worker.pace);
-  for (const job of jobs) successors.jobs.push({ job, startBy, cursor: successors.cursor });
+  for (const job of jobs) successors.jobs.push({ job, startBy });
   if (worker.isStopped || queue.report?.prefetch !== "successors") releaseSuccessors(worker, queue);
 }
 
@@ -46,7 +53,7 @@ export function mayHandOver(worker: WorkerState, attempt: Running, ending: Attem
   const { abortReason, record, leaseEndsAt } = attempt;
   return (
     (abortReason ?? ending.completion ?? record.scheduleUid) === undefined &&
-    leaseEndsAt - worker.clock.elapsed() > worker.leaseMs / 3
+    leaseEndsAt - worker.clock.elapsed() > holdMs(worker, attempt) / 3
   );
 }
 
@@ -66,7 +73,7 @@ export function takeSuccessor(worker: WorkerState, queue: Queue): StartingJob | 
     worker.busy < worker.concurrency &&
     !hasTooManyUnstored(worker) &&
     !isSlotWanted(worker, queue) &&
-    checkStart(job, worker.leaseMs, job.record.claimedAt as Instant) === "start";
+    checkStart(job, reservationMs(worker.leaseMs), job.record.claimedAt as Instant) === "start";
   if (!mayStart) return void releaseSuccessors(worker, queue);
   queue.successors.jobs.shift();
   return job;
@@ -75,8 +82,7 @@ export function takeSuccessor(worker: WorkerState, queue: Queue): StartingJob | 
 /** Returns them to the queue with the next exchange, which then finds them in their places. */
 export function releaseSuccessors(worker: WorkerState, queue: Queue): void {
   const released = queue.successors.jobs.splice(0);
-  if (released[0] === undefined) return;
-  rewind(queue, released[0].cursor);
+  if (released.length === 0) return;
   for (const { job } of released) {
     const write = releaseOf(job);
     const settle = (isStored: boolean): void => {

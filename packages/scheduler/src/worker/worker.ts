@@ -22,7 +22,7 @@ import {
 import { newPace } from "./pace.ts";
 import { createPrefetch } from "./prefetch.ts";
 import { declareHandlers, presenceOf, reconciler } from "./presence.ts";
-import { findQueue, hasLockedJobs, newQueues, notify, poll, rewind } from "./queues.ts";
+import { findQueue, hasLockedJobs, newQueues, notify, poll } from "./queues.ts";
 import { startFlushing } from "./recorder.ts";
 import { stallWatcher } from "./stalls.ts";
 import type { WorkerOptions, WorkerState } from "./state.ts";
@@ -60,21 +60,19 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const { clock } = options;
   const servedQueues = (works: readonly string[]): readonly ServedQueue[] =>
     runtime.definitions?.servedQueues(works) ?? works.map((name) => ({ name }));
+  const pollQueues = (): void => {
+    poll(worker.queues);
+    exchanger.wake();
+  };
   const rotation = startRotation(runtime, {
     id: options.id,
     clock,
     channel:
       options.isNotified && ownExchange(runtime.store) ? runtime.store.queues?.peers : undefined,
     works: () => worker.works,
-    takeOver() {
-      notify(worker.queues);
-      exchanger.wake();
-    },
+    takeOver: pollQueues,
   });
-  rotation.onPoll(() => {
-    poll(worker.queues);
-    exchanger.wake();
-  });
+  rotation.onPoll(pollQueues);
   const worker: WorkerState = {
     ...options,
     runtime,
@@ -83,11 +81,10 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     queues: newQueues(servedQueues(options.works), clock, rotation),
     send: batched((events) => sendEvents(runtime, events)),
     write: (pending) => exchanger.add(pending),
-    wakeQueue(name, rewinds) {
+    wakeQueue(name) {
       const queue = findQueue(worker.queues, name);
       if (queue === undefined) return;
       queue.dueAt = -Infinity;
-      if (rewinds) rewind(queue);
       exchanger.wake();
     },
     onFreeSlot() {
@@ -184,7 +181,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
         await Promise.race([allStored(worker), aborted.then(() => stopped)]);
         if (hasUnserved()) await registrations(serveRegistered);
         const before = worker.countStarted;
-        for (const work of worker.works) worker.wakeQueue(work, true);
+        for (const work of worker.works) worker.wakeQueue(work);
         await Promise.race([exchanger.quiet(), aborted]);
         if (worker.countStarted > before || worker.busy > 0) continue;
         if (!hasLockedJobs(worker.queues) && !prefetch.holdsJobs()) return;
@@ -245,7 +242,7 @@ const WOKEN_GROUPS = 200;
 const WAKE_SHARE = 200;
 const MIN_WAKE_INTERVAL_MS = 5_000;
 
-/** A pass that gives a page of groups a turn, in case one has lost its wake-up. */
+/** A pass that checks a page of groups for one that has lost its turn. */
 function groupWaker(worker: WorkerState): () => Promise<Instant | undefined> {
   const { runtime, clock } = worker;
   const first: Scope = { work: "", groupKey: "" };

@@ -4,7 +4,6 @@ import type { JobDriver } from "../sql/dialect.ts";
 import { isFirstSuccess, isFresh } from "../sql/job-rows.ts";
 import { insertRows } from "../sql/jobs.ts";
 import type { Calls } from "./calls.ts";
-import { ENQUEUE, ENQUEUE_NEW, EXCHANGE } from "./migrations/operations.ts";
 import type { CallOperation } from "./operations.ts";
 
 // The two writes that every Job makes. Their parameters are one list per column, separated by
@@ -20,16 +19,16 @@ export function batchWrites(
     insertNew(jobs) {
       if (!jobs.every((job) => isFresh(job) && hasPlainKey(job) && isPlain(job.work)))
         return undefined;
-      return calls.withSession((session) => call(session, ENQUEUE_NEW, columnsOf(jobs, NEW)));
+      return calls.withSession((session) => call(session, "enqueue_new", columnsOf(jobs, NEW)));
     },
     insert: (jobs, isOneCall) =>
-      calls.withSession((session) => call(session, ENQUEUE, [insertRows(jobs)]), {
+      calls.withSession((session) => call(session, "enqueue", [insertRows(jobs)]), {
         onLock: isOneCall ? "waitOrPoll" : "split",
       }),
     complete(jobs) {
       if (!jobs.every((job) => isUsualSuccess(job, jobs[0]?.worker))) return undefined;
       return calls
-        .withSession((session) => call(session, EXCHANGE, successValues(jobs)))
+        .withSession((session) => call(session, "exchange", successValues(jobs)))
         .then((rows) => writtenBy(rows).completed.map((i) => jobs[i] as JobRecord));
     },
   };

@@ -1,4 +1,6 @@
+import type { FlowLimits } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
+import { FOREVER } from "@mesh/views";
 import { groupBy, interleave } from "../../model/collections.ts";
 import type { JobKey, JobRecord, JobWrite } from "../../model/records.ts";
 import type { Row } from "../database.ts";
@@ -6,11 +8,13 @@ import {
   type Exchange,
   type ExchangeRequest,
   type ExchangeResult,
+  type QueueReport,
   type QueueRequest,
   queueNames,
   type ReservedJob,
   storedFlags,
 } from "../exchange.ts";
+import { fairnessOf, type LeftFor, withOffers } from "../fairness.ts";
 import type { Scope } from "../flow.ts";
 import { INDEX_ORDER, select } from "../sql/builder.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
@@ -18,16 +22,13 @@ import { takenJob } from "../sql/job-rows.ts";
 import { byKey, updateRows, writeRows } from "../sql/jobs.ts";
 import { isUsualSuccess, successValues, writtenBy } from "./batch-writes.ts";
 import type { Calls } from "./calls.ts";
-import { type Cursor, isRescanDue, positionAt, type Report, readReport, START } from "./cursors.ts";
 import { LOCK_TIMEOUT, sqlStateOf } from "./errors.ts";
-import { EXCHANGE } from "./migrations/operations.ts";
+import { versioned } from "./migrations/routines.ts";
 import type { CallOperation } from "./operations.ts";
 import type { Session } from "./session.ts";
 
 /** A result whose row is locked, as by its handler's open transaction, delays claims this long. */
 const RESULT_LOCK_MS = 100;
-/** The SQL states of a rejected statement, a conflict, a lock timeout and a statement timeout. */
-const ROLLED_BACK = /^(2|4|55|57014)/;
 
 interface ExchangeOptions {
   readonly calls: Calls;
@@ -40,17 +41,30 @@ interface ExchangeOptions {
   readonly watchClock: () => (at: Instant) => void;
 }
 
-/** What one claim leaves for the next, and a new cursor must not lose. */
-interface Memory {
-  /** When the reservations of vanished workers, and those whose reply was lost, have all ended. */
-  abandonedUntil: Instant;
-  /** The last limits of each queue. */
-  readonly limits: Map<string, string | undefined>;
+/** The last row of the function `claim`. The fields of a queue are those of `queue_claim`. */
+interface Report {
+  /** The server's time. */
+  readonly at: Instant;
+  readonly queues: readonly (Pick<QueueReport, "name" | "state" | "prefetch"> & {
+    readonly next_at: Instant | null;
+    readonly limits: FlowLimits | null;
+    readonly has_debounce: boolean;
+    readonly members: readonly string[] | null;
+    readonly left_for: LeftFor;
+  })[];
+}
+
+/** One call of the function `claim`. */
+interface Claim {
+  readonly request: ExchangeRequest;
+  readonly now: Instant;
+  /** The limits that each queue had at its last claim. */
+  readonly lastLimits: Map<string, FlowLimits | null>;
 }
 
 /** Stores the results and claims with one call of the function `exchange`. */
 export function postgresExchange(database: SqlDatabase, options: ExchangeOptions): Exchange {
-  const memory: Memory = { abandonedUntil: START, limits: new Map() };
+  const lastLimits: Claim["lastLimits"] = new Map();
 
   async function send(session: Session, request: ExchangeRequest): Promise<ExchangeResult> {
     const { writes, worker, started = [] } = request;
@@ -61,20 +75,17 @@ export function postgresExchange(database: SqlDatabase, options: ExchangeOptions
       if (isUsualSuccess(nextOf(write), worker)) successes.push(nextOf(write));
       else others.push(write);
     }
-    const claim = request.queues.length > 0 ? newClaim(request, now, options, memory) : undefined;
+    const claim = request.queues.length > 0 ? { request, now, lastLimits } : undefined;
     const values = [
       ...successValues(successes.sort(byKey)),
       others.length > 0 ? writeRows(others) : null,
       started.length > 0 ? updateRows([...started]) : null,
       now + request.leaseMs,
-      claim?.argument ?? null,
+      claim ? argumentOf(claim, options) : null,
     ];
-    const rows = await options
-      .call(session, EXCHANGE, values, writes.length > 0 ? RESULT_LOCK_MS : undefined)
-      .catch((error: unknown) => {
-        claim?.fail(error);
-        throw error;
-      });
+    const readClock = options.watchClock();
+    const lockMs = writes.length > 0 ? RESULT_LOCK_MS : undefined;
+    const rows = await options.call(session, "exchange", values, lockMs);
     const written = writtenBy(rows);
     const completed = written.completed.map((i) => successes[i] as JobRecord);
     const stored = storedOf(writes, completed, others, written.updated);
@@ -82,7 +93,12 @@ export function postgresExchange(database: SqlDatabase, options: ExchangeOptions
       started.map((before) => ({ before })),
       written.leased,
     );
-    return { stored, leased, ...(claim?.read(rows.slice(1)) ?? { jobs: [], queues: [] }) };
+    if (claim === undefined) return { stored, leased, jobs: [], queues: [] };
+    const report = JSON.parse(rows.at(-1)?.report as string) as Report;
+    readClock(report.at);
+    for (const { name, limits } of report.queues) lastLimits.set(name, limits);
+    const jobs = jobsOf(claim, rows.slice(1, -1));
+    return { stored, leased, jobs, queues: reportsOf(claim, report) };
   }
 
   return (request) =>
@@ -111,156 +127,84 @@ function storedOf(
 
 const nextOf = ({ next }: JobWrite): JobRecord => next as JobRecord;
 
-/** The argument of the function `claim`, and what to do with its rows or its error. */
-function newClaim(
-  request: ExchangeRequest,
-  now: Instant,
-  options: ExchangeOptions,
-  memory: Memory,
-) {
-  const { worker, queues } = request;
-  const heldUntil = now + request.leaseMs;
-  const handovers = new Set(request.handovers);
-  const queueOf = queueNames(queues);
-  const ends = groupBy(request.writes.filter(endsAttempt), ({ before }) => queueOf(before.work));
-  const freedBy = (name: string): readonly JobRecord[] =>
-    (ends.get(name) ?? []).flatMap((write) => (handovers.has(write) ? [] : write.before));
-  // An attempt that started under a reservation may never have had a lease.
-  const knowsRoom = ({ name, cursor }: QueueRequest): boolean =>
-    (cursor as Cursor | undefined)?.full !== undefined &&
-    ends.has(name) &&
-    freedBy(name).every(({ reservedUntil }) => reservedUntil === undefined);
-  const cursors = queues.map(({ cursor }) => cursor as Cursor | undefined);
-  const positions = queues.map((queue, i) => positionAt(cursors[i], now, knowsRoom(queue)));
-  const argument = JSON.stringify({
+/** A `claim_request` with a `queue_claim` for each queue: see `routines/types.sql`. */
+function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOptions): string {
+  const { worker, slots, ahead, leaseMs, reservationMs = leaseMs } = request;
+  const queues = request.queues.map((queue) => {
+    const { name, works, running, mayReserve, mayLease = true, successors = 0 } = queue;
+    const { shareUsed, overtaken } = fairnessOf(queue, now);
+    return {
+      name,
+      is_shared: works !== undefined,
+      works: works ?? [name],
+      running,
+      may_lease: mayLease,
+      may_reserve: mayReserve,
+      successors,
+      share_used: shareUsed,
+      overtaken,
+      limits: lastLimits.get(name),
+      is_open: true,
+      state: "skipped",
+      left_for: {},
+    };
+  });
+  return JSON.stringify({
     worker,
     now,
-    held_until: heldUntil,
-    expired_by: request.keepsReservations ? START : now,
-    slots: request.slots,
-    ahead: request.ahead,
+    slots,
+    ahead,
+    ahead_bytes: request.aheadBytes,
+    lease_until: now + leaseMs,
+    reserve_until: now + reservationMs,
+    expired_by: request.keepsReservations ? Number.MIN_SAFE_INTEGER : now,
     lock_prefix: options.lockPrefix,
     starts_at_once: request.startsAtOnce === true,
     is_clock_real: options.isClockReal,
-    is_rescan: cursors.some((cursor) => isRescanDue(cursor, now)),
-    queues: queues.map(
-      ({ name, works, running, mayReserve, mayLease = true, successors = 0 }, i) => ({
-        name,
-        works,
-        running_here: running,
-        may_reserve: mayReserve,
-        may_lease: mayLease,
-        successors,
-        known_limits: memory.limits.get(name),
-        ended:
-          positions[i]?.full_under && freedBy(name).map(({ namespace, id }) => ({ namespace, id })),
-        ...positions[i],
-      }),
-    ),
+    queues,
   });
-  const [lease, reservation] = [worker, undefined].map((by) => ({
-    worker: by,
-    at: now,
-    until: heldUntil,
-  })) as [Hold, Hold];
-  const abandonUntil = (at: Instant): void => {
-    memory.abandonedUntil = Math.max(memory.abandonedUntil, at);
-  };
-  const readClock = options.watchClock();
-  const read = (rows: readonly Row[]): Omit<ExchangeResult, "stored"> => {
-    const byQueue = groupBy(rows.slice(0, -1), (row) => queueOf(row.work as string));
-    const inTurns = Array.from(byQueue.values(), (own) =>
-      interleave([...groupBy(own, (row) => row.group_key as string).values()]),
-    );
-    const jobs: readonly ReservedJob[] = interleave(inTurns).map((row) =>
-      takenJob(row, row.due_at === null ? lease : reservation),
-    );
-    const report = JSON.parse(rows.at(-1)?.report as string) as Report;
-    readClock(report.at);
-    for (const { name, limits } of report.queues) memory.limits.set(name, limits ?? undefined);
-    abandonUntil(report.abandonedUntil ?? START);
-    // This claim has skipped expired reservations too.
-    if (request.keepsReservations) abandonUntil(now + 1);
-    const reports = report.queues.map((queue, i) =>
-      readReport(report, queue, {
-        cursor: cursors[i],
-        now,
-        jobs: byQueue.get(queue.name)?.length ?? 0,
-        abandonedUntil: memory.abandonedUntil,
-      }),
-    );
-    return { jobs, queues: reports };
-  };
-  const fail = (error: unknown): void => {
-    const reserves = request.ahead > 0 || queues.some(({ successors = 0 }) => successors > 0);
-    if (reserves && !ROLLED_BACK.test(sqlStateOf(error))) abandonUntil(heldUntil);
-  };
-  return { argument, read, fail };
 }
 
-type Hold = Parameters<typeof takenJob>[1];
-
-const endsAttempt = ({ before }: JobWrite): boolean => before.worker !== undefined;
-
-export function postgresGroupWaker(database: SqlDatabase): JobDriver["wakeGroups"] {
-  const text = wakeGroupsStatement(database);
-  return (after, limit) => select<Scope>(database.run, text, [after.work, after.groupKey, limit]);
+/** The claimed Jobs in start order, in which queues and their groups take turns. */
+function jobsOf({ request, now }: Claim, rows: readonly Row[]): readonly ReservedJob[] {
+  const queueOf = queueNames(request.queues);
+  const byQueue = groupBy(rows, (row) => queueOf(row.work as string));
+  const inTurns = Array.from(byQueue.values(), (own) =>
+    interleave([...groupBy(own, (row) => row.group_key as string).values()]),
+  );
+  const lease = { worker: request.worker, at: now, until: now + request.leaseMs };
+  return interleave(inTurns).map((row) => {
+    const until = row.reserved_until as Instant | null;
+    return takenJob(row, until === null ? lease : { worker: undefined, at: now, until });
+  });
 }
 
-/**
- * Gives a turn to each of $3 groups after the handler $1 and group $2, and returns them. It also
- * deletes turns that no claim would, those of handlers without waiting Jobs. Turns that were copied
- * from a cluster with higher transaction ids would always be last, so they get a current one.
- */
-function wakeGroupsStatement({ table }: SqlDatabase): string {
-  const turns = table("turns");
-  const handlers = table("handlers");
-  const lastWork = (condition: string): string =>
-    `select work from ${turns} where ready_at = 0 and ${condition}
-      order by work desc, xid desc, seq desc limit 1`;
-  const next = (work: string, groupKey: string): string => `select work, group_key
-    from ${table("jobs")}
-    where due_at is not null and worker is null and lane = 'sorted'
-      and (work, group_key) > (${work}, ${groupKey})
-    order by work, group_key limit 1`;
-  return `with recursive found(work, group_key, n) as (
-      select *, 1 from (${next("$1", "$2")}) first
-      union all
-      select next.*, n + 1 from found, lateral (${next("found.work", "found.group_key")}) next
-      where n < $3),
-    woken as (
-      insert into ${turns} (work, group_key, first_rank, first_due_at, first_seq)
-      select queue, group_key, ${START}, ${START}, 0
-      from found, lateral (select coalesce(
-        (select h.queue from ${handlers} h where h.work = found.work), work) as queue) named
-      where group_key <> '' and (
-        select first_rank from ${turns} t
-        where t.work = queue and t.group_key = found.group_key and ready_at < 1
-        order by xid desc limit 1) is distinct from ${START}),
-    ready(work) as (
-      (${lastWork("true")})
-      union all
-      select (${lastWork("work < ready.work")}) from ready where work is not null),
-    renumbered as (
-      update ${turns} set xid = default where ctid = any(array(
-        select copied.ctid from ready, lateral (
-          select ctid from ${turns} where work = ready.work and ready_at = 0
-            and xid >= (select pg_snapshot_xmax(pg_current_snapshot())::text::bigint)
-          order by xid, seq limit 5000 for update skip locked) copied))),
-    removed as (
-      delete from ${turns} where ctid = any(array(
-        select unused.ctid from ready, lateral (
-          select ctid from ${turns} where work = ready.work and ready_at = 0
-          order by xid, seq limit 5000 for update skip locked) unused
-        where (select true
-          from (select ready.work union all select work from ${handlers} where queue = ready.work)
-            member,
-          lateral (select from ${table("jobs")}
-            where work = member.work and due_at is not null and worker is null and lane = 'sorted'
-            order by group_key desc, -priority::bigint desc limit 1) waiting
-          limit 1) is null)))
-    select work, group_key as "groupKey" from found
-    ${INDEX_ORDER}`;
+function reportsOf({ request, now }: Claim, { queues }: Report): readonly QueueReport[] {
+  const queueOf = queueNames(request.queues);
+  const ended = new Set(request.writes.map(({ before }) => before.worker && queueOf(before.work)));
+  return queues.map(({ name, state, prefetch, limits, next_at, ...found }, i) => {
+    const report = {
+      name,
+      state,
+      prefetch,
+      nextAt: next_at === null || next_at === FOREVER ? Infinity : next_at,
+      isLimited: limits !== null || found.has_debounce,
+      hasProcessLimit: limits?.concurrency?.perProcess !== undefined,
+    };
+    return withOffers(report, {
+      queue: request.queues[i] as QueueRequest,
+      leftFor: found.left_for,
+      members: found.members ?? [],
+      hasEnds: ended.has(name),
+      now,
+    });
+  });
+}
+
+export function postgresGroupWaker({ run, table, now }: SqlDatabase): JobDriver["wakeGroups"] {
+  const text = `select handler as work, next_group as "groupKey"
+    from ${table(versioned("repair_turns"))}($1, $2, $3, $4)`;
+  return (after, limit) => select<Scope>(run, text, [after.work, after.groupKey, limit, now()]);
 }
 
 /** Takes the lock named $1 until commit. Its pinned plans hold for the rest of the transaction. */

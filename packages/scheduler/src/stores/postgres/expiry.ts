@@ -2,9 +2,10 @@ import type { Database, Dialect } from "../database.ts";
 import { INDEX_ORDER, keptValues } from "../sql/builder.ts";
 import type { ExpiryDriver } from "../sql/dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
-import { START } from "./cursors.ts";
 import { outcomeHoldOf } from "./dialect.ts";
 import { sqlStateOf } from "./errors.ts";
+
+const START = Number.MIN_SAFE_INTEGER;
 
 /** Large Jobs end a page early, so that it stays far below the statement timeout. */
 const PAGE_BYTES = 32_000_000;

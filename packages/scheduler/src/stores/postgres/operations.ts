@@ -2,19 +2,22 @@ import { randomInt } from "node:crypto";
 import type { Row } from "../database.ts";
 import type { Calls } from "./calls.ts";
 import { sqlStateOf } from "./errors.ts";
-import { NEEDS_BLOCK } from "./migrations/operations.ts";
+import { versioned } from "./migrations/routines.ts";
 import { quoteIfReserved } from "./names.ts";
 import { ignore } from "./pool.ts";
 import type { Session } from "./session.ts";
 import { clearTimer, setTimer } from "./waiting.ts";
 
-/** Calls a function of `migrations/operations.ts`, optionally with a shorter wait for locks. */
+/** Calls a function of `routines/operations.sql`, optionally with a shorter wait for locks. */
 export type CallOperation = (
   session: Session,
-  name: string,
+  name: "enqueue" | "enqueue_new" | "exchange",
   values: readonly unknown[],
   lockMs?: number,
 ) => Promise<readonly Row[]>;
+
+/** The SQLSTATE with which a function asks to be called again in a transaction block. */
+const NEEDS_BLOCK = "MSH02";
 
 /** $1 is the id of a call. Its lock finds the backend also behind a pooler. */
 const CANCEL = `select pg_cancel_backend(pid) from pg_locks
@@ -29,7 +32,7 @@ export function operationCaller(calls: Calls, schema: string): CallOperation {
     const { timeouts } = session;
     const id = randomInt(2 ** 47, 2 ** 48);
     const values = [schema, Math.min(lockMs, timeouts.lockMs), timeouts.statementMs, id, ...given];
-    const text = `select * from ${prefix}.${name}(${values.map((_, i) => `$${i + 1}`)})`;
+    const text = `select * from ${prefix}.${versioned(name)}(${values.map((_, i) => `$${i + 1}`)})`;
     if (!needsBlock) {
       // Slow calls may hold all ordinary slots.
       const cancel = () => calls.withSession(({ run }) => run(CANCEL, [id]), { isUrgent: true });

@@ -42,6 +42,8 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
   const exchange: Exchange = async (request) => {
     const result = await driver.exchange(request);
     announce(request.writes);
+    const woken = result.queues.flatMap(({ wakes = [] }) => wakes);
+    if (woken.length > 0) void database.notify("jobs", undefined, woken);
     return result;
   };
   const waitingWorks: Store["waitingWorks"] = (except = []) =>

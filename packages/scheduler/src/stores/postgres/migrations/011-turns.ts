@@ -1,9 +1,9 @@
 import { createJobView } from "./004-job-view.ts";
-import { claimTypes } from "./claim-routines.ts";
-import { WAITING } from "./routines.ts";
 import type { PostgresMigration } from "./script.ts";
 
-/** Adds the turns of groups, and the function that claims for all queues at once. */
+const WAITING = "due_at is not null and worker is null";
+
+/** Adds the turns of groups. */
 export const turns = (schema: string): PostgresMigration => ({
   isCompatible: true,
   // A type, because an operator may drop an index.
@@ -58,3 +58,75 @@ function replaceJobView(schema: string): string {
     .replace(" as attempts", ` + coalesce(${archived("started")}::int, 0) as attempts`)
     .replace(firstStart, `${archived("firstStartedAt")}::numeric, ${firstStart}`);
 }
+
+/** The types that the claim of release 2726143 expects to find. */
+const claimTypes = (schema: string): readonly string[] => [
+  `create type ${schema}.claim_request as (
+    worker text,
+    now bigint,
+    held_until bigint,
+    expired_by bigint,
+    slots int,
+    ahead int,
+    lock_prefix text,
+    starts_at_once boolean,
+    is_clock_real boolean,
+    is_rescan boolean,
+    old_xids bigint[],
+    recent_xid bigint)`,
+
+  `create type ${schema}.claim_state as (
+    name text,
+    running_here int,
+    may_reserve boolean,
+    may_lease boolean,
+    successors int,
+    ended jsonb,
+    full_under text,
+    known_limits text,
+    is_rewind boolean,
+    due_at bigint,
+    seq bigint,
+    levels jsonb,
+    scanned_rank bigint,
+    since bigint,
+    turns_from bigint,
+    old_xids bigint[],
+    leases_from bigint,
+    passed_groups int,
+    last_taken int,
+    flood_end bigint,
+    searched_to bigint[],
+    search_step int,
+    pass_credit int,
+    limits text,
+    may_prefetch boolean,
+    allows_successors boolean,
+    has_debounce boolean,
+    has_sorted boolean,
+    has_ungrouped boolean,
+    has_turns boolean,
+    timer_at bigint,
+    first_due_at bigint,
+    first_seq bigint,
+    state text,
+    next_at bigint,
+    global_room int,
+    was_counted boolean,
+    has_locked boolean,
+    spare_turns int,
+    has_read_front boolean,
+    scan_ms float8,
+    picked tid[])`,
+
+  `create type ${schema}.claim_turn as (
+    group_key text collate "C",
+    turns tid[],
+    first_rank bigint,
+    first_due_at bigint,
+    first_seq bigint,
+    first_leased bigint,
+    slots int,
+    room int,
+    blocked_until bigint)`,
+];

@@ -1,4 +1,4 @@
-import { backfills, FUNCTIONS, routines } from "./routines.ts";
+import { recount } from "./maintenance-routines.ts";
 import type { PostgresMigration } from "./script.ts";
 
 /** Lets handlers share a queue, and an operator override a queue's limits. It touches no Job. */
@@ -6,7 +6,6 @@ export const sharedQueues = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "claim_handlers",
   locks: ["jobs", "handlers", "work_pauses", "job_counts"],
-  functions: FUNCTIONS,
   statements: [
     `alter table ${schema}.handlers
       add column queue text,
@@ -20,6 +19,16 @@ export const sharedQueues = (schema: string): PostgresMigration => ({
     // Only the marker: a type, because an operator may drop an index.
     `create type ${schema}.claim_handlers as ()`,
   ],
-  routines: routines(schema),
-  backfills: backfills(schema),
+  // What the triggers would have written for the Jobs that are older than they are.
+  backfills: [
+    `insert into ${schema}.turns (work, group_key, first_rank, first_due_at, first_seq)
+      select coalesce((select queue from ${schema}.handlers where work = j.work), j.work),
+        group_key, min(-priority::bigint), min(due_at), min(seq)
+      from ${schema}.jobs j
+      where group_key <> '' and lane = 'sorted' and due_at is not null and worker is null
+      group by j.work, group_key
+      order by min(seq)`,
+    // Earlier releases also kept the counts of a renamed schema in the original one.
+    recount(schema),
+  ],
 });

@@ -12,6 +12,7 @@ import { deadlines } from "./010-deadlines.ts";
 import { turns } from "./011-turns.ts";
 import { sharedQueues } from "./012-shared-queues.ts";
 import { requeued } from "./013-requeued.ts";
+import { keys } from "./014-keys.ts";
 import type { WithLargeTable } from "./deferred.ts";
 import type { PostgresMigration, PostgresMigrations } from "./script.ts";
 
@@ -37,6 +38,7 @@ const MIGRATIONS = [
   turns,
   sharedQueues,
   requeued,
+  keys,
 ];
 
 /** The migrations of the scheduler's tables in `schema`. */

@@ -1,9 +1,7 @@
 // What keeps the tables consistent when an operator renames their schema,
 // empties some of them, or copies them without their sequences.
 
-import { jobCounts } from "./006-job-counts.ts";
 import { isUnfinished } from "./deferred.ts";
-import { VERSION_COMMENT } from "./routine-version.ts";
 
 /** The SQLSTATE of a function that was called in a schema other than the one that it names. */
 export const RENAMED = "MSH01";
@@ -21,29 +19,6 @@ export const namesOwnSchema = (schema: string, name: string): string =>
   `coalesce(strpos(pg_get_functiondef(to_regproc('${schema}.${name}')),
     '<> ''${schema}''') > 0, false)`;
 
-/** A function for `after` triggers, which never writes to a schema other than its table's. */
-export const triggerFunction = (schema: string, name: string, body: string): string =>
-  `create or replace function ${schema}.${name}() returns trigger language plpgsql as $$
-    ${VERSION_COMMENT}
-    begin
-      ${refuseOtherSchema(schema, "tg_table_schema")};
-      ${body};
-      return null;
-    end $$`;
-
-/** Creates or replaces a trigger. */
-export const trigger = (name: string, event: string, table: string, action: string): string =>
-  `if exists (select from pg_trigger where tgrelid = '${table}'::regclass and tgname = '${name}')
-    then drop trigger ${name} on ${table}; end if;
-    create trigger ${name} ${event} on ${table}
-    ${action}`;
-
-/** The function of migration 6, with the check of `triggerFunction`. */
-export function countFunction(schema: string): string {
-  const released = jobCounts(schema).statements.find((text) => text.includes("plpgsql"));
-  return triggerFunction(schema, "count_jobs", released?.split("$$")[1]?.trim() as string);
-}
-
 /** PL/pgSQL that adds what the counts lack. It reads one snapshot, so writers may go on. */
 export const recount = (schema: string): string => `perform pg_advisory_xact_lock(
         hashtext('mesh:recount'), '${schema}.job_counts'::regclass::int);
@@ -55,47 +30,6 @@ export const recount = (schema: string): string => `perform pg_advisory_xact_loc
       group by 1, 2, 3
       having sum(count) <> 0`;
 
-/** Makes the order in which tables are emptied irrelevant, and emptying `jobs` enough. */
-export const maintenanceTriggers = (schema: string): readonly string[] => [
-  triggerFunction(schema, "recount_jobs", recount(schema)),
-  // Only triggers delete counts in normal operation.
-  trigger(
-    "recount_on_delete",
-    "after delete or truncate",
-    `${schema}.job_counts`,
-    `for each statement when (pg_trigger_depth() = 0)
-    execute function ${schema}.recount_jobs()`,
-  ),
-
-  // A later Job with the same id must not inherit the dependencies of a deleted one.
-  triggerFunction(
-    schema,
-    "forget_jobs",
-    `if tg_op = 'DELETE' then
-        delete from ${schema}.dependencies where namespace = old.namespace and id = old.id;
-      else
-        delete from ${schema}.dependencies;
-        delete from ${schema}.job_data;
-        delete from ${schema}.turns;
-      end if`,
-  ),
-  trigger(
-    "forget_on_delete",
-    "after delete",
-    `${schema}.jobs`,
-    `for each row when (old.due_at is null and old.worker is null and old.status = 'pending')
-    execute function ${schema}.forget_jobs()`,
-  ),
-  trigger(
-    "forget_on_truncate",
-    "after truncate",
-    `${schema}.jobs`,
-    `for each statement execute function ${schema}.forget_jobs()`,
-  ),
-];
-
-/** An insert that draws one of these numbers checks whether its sequence has restarted. */
-export const FIRST_SEQS = 32;
 /** A sequence is set this far beyond the rows that were read, which covers all others. */
 const SEQ_GAP = 2 ** 32;
 
@@ -103,7 +37,7 @@ const SEQ_GAP = 2 ** 32;
 const RECENT_ROWS = {
   jobs: "order by created_at desc",
   job_data: "order by namespace desc, id desc",
-  turns: "where is_bookmark order by work desc, group_key desc, seq desc",
+  turns: "order by work desc, group_key desc, seq desc",
 };
 
 /**

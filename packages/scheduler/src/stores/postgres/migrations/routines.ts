@@ -1,277 +1,119 @@
-import { CLAIM, CLAIM_FUNCTIONS, CLAIM_STEP, claimFunctions } from "./claim-routines.ts";
+// Installs the functions and triggers in `../routines`. They are code, so each release installs its
+// own. The functions that a release calls have its version in their names, and stay beside those of
+// other releases. A table has only one set of triggers, so there the highest version wins, and must
+// also serve the previous release.
+
+import { jobStatements } from "../../sql/job-statements.ts";
+import { GUARD, PINNED_PLAN, postgresDialect } from "../dialect.ts";
+import { SQL_FILES } from "../routines/sql-files.ts";
 import {
-  countFunction,
-  FIRST_SEQS,
-  maintenanceTriggers,
   namesOwnSchema,
   recount,
+  refuseOtherSchema,
   renumberAfterRestart,
-  trigger,
-  triggerFunction,
 } from "./maintenance-routines.ts";
-import { OPERATIONS, operationFunctions } from "./operations.ts";
-import { queueOf } from "./queue-scans.ts";
-import { isUpToDate } from "./routine-version.ts";
 import type { PostgresMigration } from "./script.ts";
 
-// A claim reads only the groups that may start a Job. They are the ready rows of `turns`, in the
-// order of their turns. Triggers append a row whenever a group may have become able to start one,
-// so no writer locks a group, and writers of earlier releases take part without knowing it.
-//
-// A claim replaces all rows of a group by one bookmark: ready again, ready at a later time, or
-// without a time until a trigger wakes the group. It may keep a bookmark that is still valid.
-// Each row also has a position at or before the Jobs that it stands for, so a claim starts
-// reading there and not at the group's dead rows.
-// A bookmark has the same for the group's leases, in `first_leased`. The column `work` of a turn
-// is the name of the queue.
+/** Raise this with any change of a routine. A test compares it with a hash of their text. */
+export const ROUTINES_VERSION = 5;
 
-export const WAITING = "due_at is not null and worker is null";
-const START = Number.MIN_SAFE_INTEGER;
-const STEP = `coalesce(current_setting('${CLAIM_STEP}', true), '')`;
+/** The installed name of a type, or of a function that is not a trigger's. */
+export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}`;
+
+const read = (...names: readonly string[]): string =>
+  names.map((name) => SQL_FILES[`${name}.sql`]).join("\n");
+const TYPES = read("types");
+const CALLED = read("limits", "picks", "turns", "claim", "operations");
+const TRIGGERS = read("wake-triggers", "maintenance-triggers");
+
+const declaredIn = (text: string): readonly string[] =>
+  Array.from(
+    text.matchAll(/^create (?:or replace function|type) mesh\.(\w+)\b(?!\(\) returns trigger)/gm),
+    ([, name]) => name as string,
+  );
 
 /** The functions that a restricted role must be able to call. */
-export const FUNCTIONS = [...CLAIM_FUNCTIONS, ...OPERATIONS];
+export const FUNCTIONS: readonly string[] = declaredIn(CALLED + TRIGGERS).map(versioned);
 
 /** The functions and triggers of the latest migration. They need its columns. */
 export function routines(schema: string): NonNullable<PostgresMigration["routines"]> {
   const hasTriggers = ["count_jobs", "wake_moved_groups"]
     .flatMap((name) => [namesOwnSchema(schema, name), isUpToDate(schema, name)])
     .join(" and ");
-  const allTriggers = [
-    triggers,
-    skipCountOfReservations,
-    olderWorkers,
-    maintenanceTriggers,
-  ].flatMap((statements) => statements(schema));
+  const hasTypes = `to_regtype('${schema}.${versioned("queue_claim")}') is not null`;
   return {
-    areCurrent: `${hasTriggers} and ${namesOwnSchema(schema, CLAIM)}`,
+    areCurrent: `${hasTriggers} and ${namesOwnSchema(schema, versioned("exchange"))}`,
     statements: [
-      `if not (${hasTriggers}) then\n${allTriggers.join(";\n")};\nend if`,
-      ...claimFunctions(schema),
-      ...operationFunctions(schema),
+      `if not (${hasTypes}) then\n${render(TYPES, schema)}end if`,
+      `if not (${hasTriggers}) then\n${dropTriggers(schema)};\n${render(TRIGGERS, schema)}end if`,
+      `begin\n${render(CALLED, schema)}end`,
       grantToWriters(schema),
     ],
   };
 }
 
-/** What the triggers would have written for the Jobs that are older than they are. */
-export const backfills = (schema: string): readonly string[] => [
-  addTurns(schema, `${schema}.jobs`),
-  // Earlier releases also kept the counts of a renamed schema in the original one.
-  recount(schema),
-];
+/** The text of a file for the quoted schema, with versioned names and its `:variables` replaced. */
+function render(text: string, schema: string): string {
+  const declared = new Set(declaredIn(TYPES + CALLED + TRIGGERS));
+  const variables = variablesOf(schema);
+  return text
+    .replace(/^\s*--.*\r?\n/gm, "")
+    .replace(/(?<!')\bmesh\.(\w+)/g, (_, name: string) => {
+      return `${schema}.${declared.has(name) ? versioned(name) : name}`;
+    })
+    .replace(/(?<=[\s(]):([a-z_]+)/g, (variable, name: string) => variables[name] ?? variable);
+}
 
-/** Delayed Jobs need no turn: they get one when a claim moves them to the sorted lane. */
-const addTurns = (schema: string, jobs: string): string =>
-  `insert into ${schema}.turns (work, group_key, first_rank, first_due_at, first_seq)
-    select ${queueOf(schema, "added.work")}, group_key,
-      min(-priority::bigint), min(due_at), min(seq)
-    from ${jobs} added
-    where group_key <> '' and lane = 'sorted' and ${WAITING}
-    group by work, group_key
-    order by min(seq)`;
+/** The SQL that the files share with each other, or with statements that the store sends. */
+function variablesOf(schema: string): Readonly<Record<string, string>> {
+  const statements = jobStatements(postgresDialect((name) => `${schema}.${name}`));
+  const named = (statement: string, ...names: readonly string[]): string =>
+    statement.replaceAll(GUARD, "").replace(/\$(\d+)/g, (_, n) => String(names[n - 1]));
+  return {
+    check_called_schema: refuseOtherSchema(schema, "called_schema"),
+    check_trigger_schema: `-- routines version ${ROUTINES_VERSION}
+      ${refuseOtherSchema(schema, "tg_table_schema")}`,
+    pinned_plans: Object.entries(PINNED_PLAN)
+      .map(([name, value]) => `set ${name} = ${value}`)
+      .join(" "),
+    insert_batch: named(statements.insert, "batch"),
+    update_writes: named(statements.update, "writes"),
+    lease_started: named(statements.leaseStarted, "started", "lease_end"),
+    recount: recount(schema),
+    renumber_after_restart: renumberAfterRestart(schema),
+  };
+}
 
-const triggers = (schema: string): readonly string[] => [
-  // One read finds both the Jobs with a group and the first numbers of a restarted sequence.
-  triggerFunction(
-    schema,
-    "wake_new_groups",
-    `declare
-        lowest bigint;
-      begin
-        select min(seq) into lowest from new_jobs where group_key <> '' or seq <= ${FIRST_SEQS};
-        if lowest <= ${FIRST_SEQS} then
-          ${renumberAfterRestart(schema)};
-        end if;
-        if lowest is not null then
-          ${addTurns(schema, "new_jobs")};
-        end if;
-      end`,
-  ),
-  trigger(
-    "wake_on_insert",
-    "after insert",
-    `${schema}.jobs`,
-    `referencing new table as new_jobs
-    for each statement execute function ${schema}.wake_new_groups()`,
-  ),
+/** An SQL condition: this release or a later one has installed the trigger function. */
+const isUpToDate = (schema: string, name: string): string =>
+  `coalesce(substring(pg_get_functiondef(to_regproc('${schema}.${name}'))
+    from 'routines version ([0-9]+)')::int >= ${ROUTINES_VERSION}, false)`;
 
-  // An attempt ended, or a Job began or stopped waiting. Claims and heartbeats wake nothing. A
-  // debounced Job can leave its group, where it may have held others back.
-  triggerFunction(
-    schema,
-    "wake_changed_groups",
-    `insert into ${schema}.turns (work, group_key, first_rank, first_due_at, first_seq)
-      select ${queueOf(schema, "changed.work")}, group_key,
-        min(rank), min(due_at), min(seq) filter (where due_at is not null)
-      from (
-        select work, group_key, case when due_at is not null then -priority::bigint end as rank,
-          due_at, seq
-        from new_jobs
-        where group_key <> '' and lease_expires_at is null and reserved_until is null
-        union all
-        select work, group_key, null, null, seq
-        from old_jobs
-        where group_key <> '' and debounce_key is not null and due_at is not null) changed
-      group by work, group_key
-      order by min(seq)`,
-  ),
-  trigger(
-    "wake_on_update",
-    "after update",
-    `${schema}.jobs`,
-    `referencing old table as old_jobs new table as new_jobs
-    for each statement when (${STEP} = '')
-    execute function ${schema}.wake_changed_groups()`,
-  ),
+/** Triggers of release 2726143 that have no successor. */
+const REMOVED_TRIGGERS = {
+  jobs: ["protect_reservation", "notice_other_claim", "keep_unique_key"],
+  handlers: ["wake_on_first_limits", "wake_on_new_queue", "wake_on_first_queue"],
+};
 
-  triggerFunction(
-    schema,
-    "wake_group",
-    `insert into ${schema}.turns (work, group_key)
-      values (${queueOf(schema, "old.work")}, old.group_key)`,
-  ),
-  trigger(
-    "wake_on_delete",
-    "after delete",
-    `${schema}.jobs`,
-    `for each row
-    when (old.group_key <> '' and coalesce(old.due_at, old.lease_expires_at) is not null)
-    execute function ${schema}.wake_group()`,
-  ),
-  trigger(
-    "wake_on_resume",
-    "after update or delete",
-    `${schema}.work_pauses`,
-    `for each row
-    when (old.group_key <> '')
-    execute function ${schema}.wake_group()`,
-  ),
-
-  // A bookmark in priority order can lie behind earlier Jobs, which `ordered` has to start first.
-  triggerFunction(
-    schema,
-    "wake_all_groups",
-    `insert into ${schema}.turns (work, group_key, first_seq)
-      select work, group_key, 0 from ${schema}.turns where work = new.work and is_bookmark`,
-  ),
-  trigger(
-    "wake_on_new_limits",
-    "after update",
-    `${schema}.handlers`,
-    `for each row
-    when ((old.limits, old.override) is distinct from (new.limits, new.override))
-    execute function ${schema}.wake_all_groups()`,
-  ),
-  trigger(
-    "wake_on_first_limits",
-    "after insert",
-    `${schema}.handlers`,
-    `for each row
-    when (coalesce(new.override, new.limits) is not null)
-    execute function ${schema}.wake_all_groups()`,
-  ),
-
-  // A handler brings its Jobs and leases to its new queue, before the positions of the bookmarks
-  // there. In the queue that it leaves, they may have blocked a group.
-  triggerFunction(
-    schema,
-    "wake_moved_groups",
-    `insert into ${schema}.turns (
-        work, group_key, first_rank, first_due_at, first_seq, first_leased)
-      select *, ${START}, ${START}, 0, 0 from (
-        select coalesce(new.queue, new.work), group_key from ${schema}.jobs
-        where work = new.work and group_key <> '' and lane = 'sorted' and ${WAITING}
-        union
-        select work, group_key from ${schema}.turns
-        where work in (old.queue, coalesce(new.queue, new.work)) and is_bookmark) moved`,
-  ),
-  trigger(
-    "wake_on_new_queue",
-    "after update",
-    `${schema}.handlers`,
-    `for each row
-    when (old.queue is distinct from new.queue)
-    execute function ${schema}.wake_moved_groups()`,
-  ),
-  trigger(
-    "wake_on_first_queue",
-    "after insert",
-    `${schema}.handlers`,
-    `for each row
-    when (new.queue is not null)
-    execute function ${schema}.wake_moved_groups()`,
-  ),
-];
-
-/** A reserved Job stays pending, so the counts of migration 6 do not change. */
-const skipCountOfReservations = (schema: string): readonly string[] => [
-  countFunction(schema),
-  trigger(
-    "count_update",
-    "after update",
-    `${schema}.jobs`,
-    `referencing old table as old_jobs new table as new_jobs
-    for each statement when (${STEP} <> 'reserve')
-    execute function ${schema}.count_jobs()`,
-  ),
-];
-
-/**
- * Release 9348852 would claim a reserved Job that has a priority or a group, so none is reserved
- * while one of its workers is listed. For one that has only just started, the trigger fails the
- * claim in a way that it retries. A trigger that skips the row would slow down every update.
- */
-const olderWorkers = (schema: string): readonly string[] => [
-  triggerFunction(
-    schema,
-    "refuse_claim",
-    `raise serialization_failure
-        using message = 'a worker of a newer release has reserved the Job'`,
-  ),
-  trigger(
-    "protect_reservation",
-    "after update of unique_key",
-    `${schema}.jobs`,
-    `for each row
-    when (old.reserved_until > new.claimed_at and old.worker is null)
-    execute function ${schema}.refuse_claim()`,
-  ),
-  // Its claims leave the bookmark as it was, so the group's leases must be counted from the start.
-  triggerFunction(
-    schema,
-    "recount_group",
-    `insert into ${schema}.turns (work, group_key, first_leased)
-      values (${queueOf(schema, "new.work")}, new.group_key, 0)`,
-  ),
-  trigger(
-    "notice_other_claim",
-    "after update of unique_key",
-    `${schema}.jobs`,
-    `for each row
-    when (new.group_key <> '' and new.lease_expires_at is not null and ${STEP} = '')
-    execute function ${schema}.recount_group()`,
-  ),
-  // It takes a unique Job that waited behind a stopping one for a debounced Job, and frees its key.
-  triggerFunction(
-    schema,
-    "restore_key",
-    `update ${schema}.jobs set unique_key = old.unique_key
-      where namespace = new.namespace and id = new.id`,
-  ),
-  trigger(
-    "keep_unique_key",
-    "after update of unique_key",
-    `${schema}.jobs`,
-    `for each row
-    when (new.unique_key is null and old.unique_key like 'unique:%')
-    execute function ${schema}.restore_key()`,
-  ),
-];
+/** Drops the triggers that the files create or replace. `if exists` would print notices. */
+function dropTriggers(schema: string): string {
+  const created = TRIGGERS.matchAll(/^create trigger (\w+) .* on mesh\.(\w+)/gm);
+  const removed = Object.entries(REMOVED_TRIGGERS).flatMap(([table, names]) =>
+    names.map((name) => [name, table]),
+  );
+  return [...Array.from(created, (match) => match.slice(1)), ...removed]
+    .map(
+      ([name, table]) => `if exists (select from pg_trigger
+        where tgrelid = '${schema}.${table}'::regclass and tgname = '${name}')
+      then drop trigger ${name} on ${schema}.${table}; end if`,
+    )
+    .join(";\n");
+}
 
 /** The triggers run as whoever writes Jobs, including a running process of an earlier release. */
 const grantToWriters = (schema: string): string => `declare
       writer text;
+      routine text;
     begin
       for writer in
         select distinct case grantee when 0 then 'public' else grantee::regrole::text end
@@ -283,7 +125,10 @@ const grantToWriters = (schema: string): string => `declare
         execute 'grant select on ${schema}.handlers to ' || writer;
         execute 'grant update, usage on sequence ${schema}.jobs_seq_seq,
           ${schema}.job_data_seq_seq, ${schema}.turns_seq_seq to ' || writer;
-        execute 'grant execute on function
-          ${FUNCTIONS.map((name) => `${schema}.${name}`).join(", ")} to ' || writer;
+        for routine in select oid::regprocedure from pg_proc
+          where pronamespace = '${schema}'::regnamespace and proname = any('{${FUNCTIONS}}')
+        loop
+          execute 'grant execute on function ' || routine || ' to ' || writer;
+        end loop;
       end loop;
     end`;

@@ -1,0 +1,143 @@
+-- Step 3 of the claim: what the limits allow. Its specification is decideStarts in
+-- @mesh/concurrency. No counter exists that could leak a slot: each claim counts the leases and
+-- recent starts again, under the lock of the queue.
+--
+-- A new limit is one more term in count_room or group_room, and a decision in prefetch_of.
+
+-- Sets room and worker_room. If there is none, it also sets the state that says why.
+create or replace function mesh.count_room(inout q mesh.queue_claim, r mesh.claim_request)
+language plpgsql as $$
+declare
+  global int := q.limits #> '{concurrency,global}';
+  per_process int := q.limits #> '{concurrency,perProcess}';
+  global_room int;
+  share_room int;
+  rate record := mesh.rate_room(q, r, '');
+begin
+  if global is not null then
+    global_room := global - (select count(*) from unnest(q.members) member, lateral (
+      select from mesh.jobs where work = member and lease_expires_at is not null
+      order by lease_expires_at) leases);
+    -- Live workers share the limit in proportion to their slots.
+    share_room := (
+      select ceil(global::float8 * sum(concurrency) filter (where id = r.worker)
+        / nullif(sum(concurrency), 0))
+      from mesh.workers
+      where expires_at > r.now and jsonb_exists_any(works::jsonb, q.works)) - q.share_used;
+  end if;
+  if not q.works @> q.members then
+    select array_agg(distinct member), sum(concurrency) into q.other_works, q.other_slots
+    from unnest(q.members) member, mesh.workers
+    where member <> all(q.works || q.overtaken)
+      and id <> r.worker and expires_at > r.now and jsonb_exists(works::jsonb, member);
+  end if;
+  q.room := least(global_room, rate.room);
+  q.worker_room := least(per_process - q.running, share_room);
+
+  if least(global_room, per_process - q.running) <= 0 then
+    q.state := 'full';
+    q.next_at := null;
+  elsif rate.room <= 0 then
+    q.state := 'paused';
+    q.next_at := rate.blocked_until;
+  elsif share_room <= 0 then
+    q.state := 'full';
+    q.next_at := null;
+    q.left_for := q.left_for || '{"": 0}';
+  elsif q.prefetch = 'successors' then
+    q.state := 'backlog';
+  end if;
+  -- Successors would keep slots that the worker has to give up.
+  if q.prefetch = 'successors' and (least(q.room, q.worker_room) < 0 or q.other_slots > 0) then
+    q.prefetch := 'none';
+  end if;
+end $$;
+
+-- How many Jobs of a group may start, or null for any number. Slots is the same for its concurrency
+-- alone. A blocked group without a time waits for a trigger.
+create or replace function mesh.group_room(
+  q mesh.queue_claim, r mesh.claim_request, of_group text,
+  out room int, out slots int, out blocked_until bigint)
+language plpgsql as $$
+declare
+  per_group int := case when q.limits @> '{"ordered": true}' then 1
+    else (q.limits #> '{concurrency,perGroup}')::int end;
+  rate record;
+begin
+  if of_group = '' then
+    return;
+  end if;
+  select max((select until_at from mesh.work_pauses
+      where work = member and group_key = of_group and until_at > r.now)),
+    per_group - sum((select count(*) from (select from mesh.jobs
+      where work = member and group_key = of_group and group_key <> ''
+        and lease_expires_at is not null
+      order by seq + 0 limit coalesce(per_group, 0)) leases))
+  into blocked_until, slots
+  from unnest(q.members) member;
+  rate := mesh.rate_room(q, r, of_group);
+  room := case when blocked_until is null then least(slots, rate.room) else 0 end;
+  blocked_until := greatest(blocked_until, rate.blocked_until);
+end $$;
+
+-- What the rate limit leaves to a group, or with '' to the whole queue. Null if it does not apply.
+create or replace function mesh.rate_room(
+  q mesh.queue_claim, r mesh.claim_request, of_group text, out room int, out blocked_until bigint)
+language plpgsql as $$
+declare
+  clock_skew_ms constant int := 1000;
+  rate jsonb := q.limits -> 'rateLimit';
+begin
+  if (rate @> '{"perGroup": true}') = (of_group <> '') then
+    select (rate -> 'starts')::int - coalesce(sum(count), 0), min(expires_at)
+    into room, blocked_until
+    from mesh.rate_starts
+    -- The row comparison keeps the planner on the primary key.
+    where work = q.name and group_key = of_group and (group_key, expires_at) > (of_group, r.now)
+      -- Starts that expire later were counted by a clock that was ahead.
+      and expires_at <= r.now + mesh.elapsed_ms() + clock_skew_ms
+        + 2 * (rate -> 'perSeconds')::float8 * 1000;
+    blocked_until := case when room <= 0 then blocked_until end;
+  end if;
+end $$;
+
+-- Counts the picked Jobs against the rate limit.
+create or replace function mesh.record_starts(q mesh.queue_claim, r mesh.claim_request)
+returns void language plpgsql as $$
+declare
+  is_per_group boolean := q.limits @> '{"rateLimit": {"perGroup": true}}';
+  window_ms float8 := (q.limits #> '{rateLimit,perSeconds}')::float8 * 1000;
+  -- A handler starts a little after its claim, so a start counts a little longer than its window.
+  margin_ms float8 := case when r.starts_at_once then 0 else least(window_ms * 0.05, 50) end
+    + case when r.is_clock_real then mesh.elapsed_ms() else 0 end;
+  -- Expiries are rounded up, so that a window has at most about 1000 rows.
+  step_ms bigint := case when r.starts_at_once then 1 else ceil(window_ms / 1000) end;
+begin
+  insert into mesh.rate_starts as s (work, group_key, expires_at, count)
+  select q.name, case when is_per_group then group_key else '' end,
+    step_ms * ceil((r.now + window_ms + margin_ms) / step_ms), count(*)
+  from mesh.jobs
+  where ctid = any(q.picked) and (length(group_key) > 0 or not is_per_group)
+    -- The worker fails a Job that is past its deadline, and does not start it.
+    and coalesce(wake_at > r.now, true)
+  group by 2
+  on conflict (work, group_key, expires_at) do update set count = s.count + excluded.count;
+end $$;
+
+-- How long the transaction has taken so far, unless the clock was set back meanwhile.
+create or replace function mesh.elapsed_ms() returns float8 language sql as $$
+  select greatest(0, date_part('epoch', clock_timestamp() - now()) * 1000)
+$$;
+
+-- Where a reserved Job may start without exceeding a limit: in any slot, only as the successor of
+-- an attempt of its queue, or nowhere.
+create or replace function mesh.prefetch_of(limits jsonb, needs_leases boolean)
+returns text language sql as $$
+  select case
+    when needs_leases or limits -> 'rateLimit' is not null then 'none'
+    when coalesce(limits #> '{concurrency,global}', limits #> '{concurrency,perProcess}') is null
+      then 'any'
+    when limits #> '{concurrency,perGroup}' is null and not limits @> '{"ordered": true}'
+      then 'successors'
+    else 'none' end
+$$;

@@ -1,0 +1,112 @@
+-- The functions that the store calls for every Job. Each protects itself as a transaction block
+-- around it would, so that a call is one statement.
+
+-- A function can set neither its isolation level nor its statement timeout. So this refuses
+-- defaults that would harm it, and takes a lock by which the caller can find and cancel it.
+create or replace function mesh.begin_operation(lock_ms int, statement_ms int, call_id bigint)
+returns void language plpgsql as $$
+begin
+  if current_setting('transaction_isolation') <> 'read committed'
+    -- After SET ROLE, the caller may not cancel its own backends.
+    or current_user <> session_user
+    or date_part('epoch', current_setting('statement_timeout')::interval) * 1000
+      between 1 and statement_ms - 1
+  then
+    raise sqlstate 'MSH02' using message =
+      'the isolation level, timeout or role needs a transaction block: the scheduler retries';
+  end if;
+  perform set_config('lock_timeout', lock_ms::text, true), pg_advisory_xact_lock_shared(call_id);
+end $$;
+
+-- A column of a batch has one value on each line, and a hyphen for null: see batch-writes.ts.
+create or replace function mesh.lines(list text) returns text[] language sql immutable as $$
+  select string_to_array(list, chr(10), '-')
+$$;
+
+-- Inserts a batch of Jobs, and returns those whose ids were free.
+create or replace function mesh.enqueue(
+  called_schema text, lock_ms int, statement_ms int, call_id bigint, batch text)
+returns table (namespace text, id text) language plpgsql as $$
+#variable_conflict use_column
+begin
+  :check_called_schema;
+  perform mesh.begin_operation(lock_ms, statement_ms, call_id);
+  return query :insert_batch;
+end $$;
+
+-- The same for Jobs with generated ids and without flow control.
+create or replace function mesh.enqueue_new(
+  called_schema text, lock_ms int, statement_ms int, call_id bigint,
+  namespaces text, ids text, works text, specs text, runs text,
+  created_ats text, due_ats text, wake_ats text)
+returns void language plpgsql as $$
+begin
+  :check_called_schema;
+  perform mesh.begin_operation(lock_ms, statement_ms, call_id);
+  insert into mesh.jobs (
+    namespace, id, work, spec, run, created_at, due_at, wake_at, version, status)
+  select *, 1, 'pending'
+  from unnest(mesh.lines(namespaces), mesh.lines(ids), mesh.lines(works), mesh.lines(specs),
+    mesh.lines(runs), mesh.lines(created_ats)::bigint[], mesh.lines(due_ats)::bigint[],
+    mesh.lines(wake_ats)::bigint[]);
+end $$;
+
+-- Stores the first-attempt successes of the worker succeeded_on and the other writes, gives leases
+-- to the started successors, and claims. Its first row reports what was stored. Each write is
+-- fenced by the version, creation time and worker of its Job.
+create or replace function mesh.exchange(
+  called_schema text, lock_ms int, statement_ms int, call_id bigint,
+  succeeded_on text, namespaces text, ids text, created_ats text, versions text,
+  claimed_ats text, ended_ats text, wake_ats text, results text,
+  writes text = null, started text = null, lease_end bigint = null, request jsonb = null)
+returns setof mesh.exchange_row language plpgsql :pinned_plans as $$
+declare
+  completed json;
+  updated json;
+  leased json;
+begin
+  :check_called_schema;
+  perform mesh.begin_operation(lock_ms, statement_ms, call_id);
+  if succeeded_on is not null then
+    with stored as (
+      update mesh.jobs j
+      set version = i.version,
+        status = 'succeeded',
+        worker = succeeded_on,
+        claimed_at = i.claimed_at,
+        ended_at = i.ended_at,
+        wake_at = i.wake_at,
+        result = i.result,
+        due_at = null,
+        lease_expires_at = null,
+        remote_state = null,
+        reserved_until = null
+      from unnest(mesh.lines(namespaces), mesh.lines(ids), mesh.lines(created_ats)::bigint[],
+          mesh.lines(versions)::bigint[], mesh.lines(claimed_ats)::bigint[],
+          mesh.lines(ended_ats)::bigint[], mesh.lines(wake_ats)::bigint[], mesh.lines(results))
+        with ordinality as i(
+          namespace, id, created_at, version, claimed_at, ended_at, wake_at, result, n)
+      where j.namespace = i.namespace and j.id = i.id
+        and j.created_at + 0 = i.created_at and j.version = i.version - 1
+        and coalesce(j.worker, succeeded_on) = succeeded_on
+      returning i.n)
+    select json_agg(n - 1) into completed from stored;
+  end if;
+  if writes is not null then
+    with stored as (:update_writes) select json_agg(stored) into updated from stored;
+  end if;
+  if started is not null then
+    with stored as (:lease_started) select json_agg(stored) into leased from stored;
+  end if;
+  return next mesh.report_row(json_build_object('completed', coalesce(completed, '[]'),
+    'updated', coalesce(updated, '[]'), 'leased', coalesce(leased, '[]')));
+  if request is not null then
+    return query select * from mesh.claim(request);
+  end if;
+end $$;
+
+create or replace function mesh.report_row(report json, out result mesh.exchange_row)
+language plpgsql as $$
+begin
+  result.report := report;
+end $$;

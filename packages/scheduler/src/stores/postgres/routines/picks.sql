@@ -1,0 +1,200 @@
+-- Step 4 of the claim: which Jobs. The specification of their order is compareQueued in
+-- @mesh/concurrency. The Jobs without a group are the group ''.
+--
+-- A waiting Job is in one of three lanes. Without a group, priority or debounce key it is in fifo,
+-- ordered by due time. Any other is in delayed until it is due, and then in sorted, ordered by
+-- group and priority. So no scan passes the Jobs of tomorrow.
+
+-- Picks up to quota Jobs, and opens the queue for another round if it has made progress.
+create or replace function mesh.pick_queue(
+  inout q mesh.queue_claim, r mesh.claim_request, quota int)
+language plpgsql as $$
+begin
+  if q.timer_at <= r.now then
+    q := mesh.promote_due(q, r);
+  end if;
+  if q.has_turns or q.other_slots > 0 then
+    q := mesh.pick_in_turns(q, r, quota);
+  else
+    q := mesh.pick_jobs(q, r, '', wanted => quota, group_room => null);
+  end if;
+  q.is_open := q.is_open or q.picked <> '{}';
+end $$;
+
+-- Picks Jobs that will start only in slots that their queue already has, so no limit applies.
+-- Without them, 25 ms Jobs at a global limit use 0.81 of their slots across a 2 ms link.
+create or replace function mesh.pick_successors(
+  inout queues mesh.queue_claim[], r mesh.claim_request)
+language plpgsql as $$
+declare
+  q mesh.queue_claim;
+begin
+  for i in 1..cardinality(queues) loop
+    q := queues[i];
+    q.picked := '{}';
+    if q.successors > 0 and q.prefetch = 'successors' and q.state in ('full', 'backlog') then
+      q.limits := null;
+      q.room := null;
+      q.worker_room := null;
+      q.may_reserve := true;
+      q.bytes_left := r.ahead_bytes;
+      q := mesh.claim_queue(q, r, quota => q.successors, may_wait => false);
+      r.ahead_bytes := q.bytes_left;
+    end if;
+    queues[i] := q;
+  end loop;
+end $$;
+
+-- Moves due Jobs to the sorted lane, where a trigger gives their groups a turn, and due turns to
+-- the back of the ready ones.
+create or replace function mesh.promote_due(inout q mesh.queue_claim, r mesh.claim_request)
+language plpgsql as $$
+declare
+  max_rows constant int := 5000;
+begin
+  update mesh.jobs set lane = 'sorted'
+  where ctid = any(array(select due.ctid from unnest(q.members) member, lateral (
+    select ctid from mesh.jobs
+    where work = member and lane = 'delayed' and due_at <= r.now and worker is null
+    order by due_at, seq limit max_rows for update skip locked) due));
+  q.is_open := found;
+  q.has_ungrouped := q.has_ungrouped or found;
+  update mesh.turns set ready_at = 0, seq = default, xid = default
+  where ctid = any(array(select ctid from mesh.turns
+    where work = q.name and ready_at between 1 and r.now
+    order by ready_at, seq limit max_rows));
+  q.is_open := q.is_open or found;
+  q.has_turns := (select true from mesh.turns
+    where work = q.name and ready_at = 0 and group_key <> '' order by seq limit 1) is true;
+end $$;
+
+-- Adds the first Jobs of a group to picked. A Job that only another worker can run uses up room
+-- too, so that a limit does not let one handler overtake another.
+create or replace function mesh.pick_jobs(
+  inout q mesh.queue_claim, r mesh.claim_request, of_group text, wanted int, group_room int)
+language plpgsql as $$
+declare
+  room int := least(q.room, group_room);
+  own tid[] := '{}';
+  left_count int := 0;
+  job record;
+begin
+  for job in select * from mesh.lock_first_jobs(q, r, of_group, own_count => least(wanted, room),
+    other_count => case when room > 0 and q.other_slots > 0 then least(room, q.other_slots)
+      else 0 end)
+  loop
+    if job.handler = any(q.works) then
+      own := own || job.address;
+      q.bytes_left := q.bytes_left - job.bytes;
+    else
+      left_count := left_count + 1;
+      q.left_for := jsonb_build_object(job.handler, job.job_seq) || q.left_for;
+    end if;
+    exit when cardinality(own) = wanted or cardinality(own) + left_count = room
+      or q.bytes_left <= 0;
+  end loop;
+  q.picked := q.picked || own;
+  q.room := q.room - cardinality(own) - left_count;
+  q.other_slots := q.other_slots - left_count;
+end $$;
+
+-- Locks the first startable Jobs that each handler has in a group, and returns them in start order.
+-- It skips the rows that other transactions have locked. An ordered group offers only its head.
+create or replace function mesh.lock_first_jobs(
+  q mesh.queue_claim, r mesh.claim_request, of_group text, own_count int, other_count int)
+returns table (address tid, handler text, job_seq bigint, bytes int) language plpgsql as $$
+declare
+  handlers text[] := q.works || case when other_count > 0 then q.other_works end;
+  head record;
+begin
+  if of_group <> '' and q.limits @> '{"ordered": true}' then
+    head := mesh.ordered_head(q, r, of_group);
+    if head.is_startable and head.handler = any(handlers) then
+      return query select ctid, work, seq, octet_length(spec) from mesh.jobs
+        where ctid = head.address for update skip locked;
+    end if;
+    return;
+  end if;
+  return query select job.ctid, name, job.seq, job.size
+    from unnest(handlers) name,
+      lateral (select case when name = any(q.works) then own_count else other_count end as n) wanted,
+      lateral (
+        select * from (select ctid, priority, due_at, seq, octet_length(spec) as size from mesh.jobs
+          where work = name and lane = 'fifo' and of_group = '' and due_at <= r.now
+            and worker is null and coalesce(reserved_until <= r.expired_by, true)
+          order by due_at, seq limit wanted.n for update skip locked) fifo
+        union all
+        select * from (select ctid, priority, due_at, seq, octet_length(spec) from mesh.jobs
+          where work = name and lane = 'sorted' and group_key = of_group and due_at <= r.now
+            and worker is null and coalesce(reserved_until <= r.expired_by, true)
+            and (debounce_key is null
+              or q.has_debounce and mesh.is_first_of_key(work, debounce_key, seq))
+          order by priority desc, due_at, seq limit wanted.n for update skip locked) sorted) job
+    order by job.priority desc, job.due_at, job.seq;
+end $$;
+
+-- When a Job of these handlers in the group is next due and unreserved, and which of them have a
+-- waiting one. Picked Jobs do not count, nor do those that wait for a debounce key.
+create or replace function mesh.next_start(
+  q mesh.queue_claim, r mesh.claim_request, of_group text, handlers text[],
+  out free_at bigint, out waiting_works text[])
+language plpgsql as $$
+declare
+  head record;
+begin
+  if of_group <> '' and q.limits @> '{"ordered": true}' then
+    head := mesh.ordered_head(q, r, of_group);
+    free_at := head.free_at;
+    waiting_works := array[head.handler];
+    return;
+  end if;
+  -- The first Job is free when its reservation ends, and the first unreserved one may be earlier.
+  select min(job.at), array_agg(name) into free_at, waiting_works
+  from unnest(handlers) name, unnest(array[null, r.expired_by]) expired_by, lateral (
+    (select greatest(due_at, reserved_until) as at from mesh.jobs
+      where work = name and lane = 'fifo' and of_group = '' and due_at is not null
+        and worker is null and coalesce(reserved_until <= expired_by, true)
+        and ctid <> all(q.picked)
+      order by due_at, seq limit 1)
+    union all
+    (select greatest(due_at, reserved_until) from mesh.jobs
+      where work = name and lane = 'sorted' and group_key = of_group and due_at is not null
+        and worker is null and coalesce(reserved_until <= expired_by, true)
+        and ctid <> all(q.picked)
+        and (debounce_key is null or mesh.is_first_of_key(work, debounce_key, seq))
+      order by priority desc, due_at, seq limit 1)) job;
+end $$;
+
+-- The waiting Job of a group that was enqueued first. While it waits for its debounce key, it has
+-- no free_at.
+create or replace function mesh.ordered_head(
+  q mesh.queue_claim, r mesh.claim_request, of_group text,
+  out address tid, out handler text, out free_at bigint, out is_startable boolean)
+language plpgsql as $$
+declare
+  job record;
+begin
+  select first.* into job from unnest(q.members) member, lateral (
+    select ctid, work, seq, due_at, reserved_until, debounce_key from mesh.jobs
+    where work = member and group_key = of_group and group_key <> ''
+      and due_at is not null and worker is null
+    order by seq limit 1) first
+  order by seq limit 1;
+  address := job.ctid;
+  handler := job.work;
+  if job.debounce_key is null or mesh.is_first_of_key(job.work, job.debounce_key, job.seq) then
+    free_at := greatest(job.due_at, job.reserved_until);
+    is_startable := job.due_at <= r.now and coalesce(job.reserved_until <= r.expired_by, true)
+      and (job.debounce_key is null or q.has_debounce);
+  end if;
+end $$;
+
+-- Whether no other Job with this debounce key runs, or is earlier and unfinished.
+create or replace function mesh.is_first_of_key(handler text, job_key text, job_seq bigint)
+returns boolean language plpgsql stable as $$
+begin
+  return not exists (select from mesh.jobs
+    where work = handler collate "default" and debounce_key = job_key and seq <> job_seq
+      and coalesce(due_at, lease_expires_at) is not null
+      and (seq < job_seq or lease_expires_at is not null));
+end $$;

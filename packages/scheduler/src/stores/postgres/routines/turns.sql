@@ -1,0 +1,176 @@
+-- How the groups of a queue take turns. The table turns lists the groups that may have a Job to
+-- start: now (ready_at 0, in the order of seq) or at a later time. Its column work is the queue.
+--
+-- Triggers only append rows, so no writer waits for a group. A claim replaces the rows of a group
+-- by at most one. A blocked group gets a time or no row at all, and then costs nothing.
+
+-- Deals quota to the groups whose turn it is.
+create or replace function mesh.pick_in_turns(
+  inout q mesh.queue_claim, r mesh.claim_request, quota int)
+language plpgsql as $$
+declare
+  -- The rows beyond the quota are for groups that turn out to be blocked.
+  page_size int := quota + 200;
+  groups text[];
+  is_page_full boolean;
+  part int;
+  next_group text;
+begin
+  -- No trigger gives a turn to the Jobs without a group.
+  if q.has_ungrouped and (mesh.next_start(q, r, '', q.works || q.other_works)).free_at <= r.now then
+    insert into mesh.turns (work, group_key)
+    select q.name, '' where (select true from mesh.turns
+      where work = q.name and group_key = '' order by seq limit 1) is null;
+  end if;
+
+  select coalesce(array_agg(group_key order by seq), '{}'), sum(turns) >= page_size
+  into groups, is_page_full
+  from (select group_key, min(seq) as seq, count(*) as turns
+    from ((select group_key, seq from mesh.turns
+        where work = q.name and ready_at = 0 and coalesce(only_for && q.works, true)
+        order by seq limit page_size)
+      union all
+      -- The groups of other workers for which a limit of the whole queue must leave room.
+      (select group_key, seq from mesh.turns
+        where work = q.name and ready_at = 0 and only_for && q.other_works
+          and q.room > 0 and q.other_slots > 0
+        order by seq limit least(q.room, q.other_slots))) page
+    group by group_key) merged;
+  -- A group gets a second Job only if no group beyond this page waits for its first.
+  part := case when is_page_full then 1 else greatest(1, quota / nullif(cardinality(groups), 0)) end;
+
+  foreach next_group in array groups loop
+    q := mesh.take_turn(q, r, next_group, wanted => part, must_move => is_page_full);
+    exit when cardinality(q.picked) >= quota or q.room <= 0 or q.bytes_left <= 0;
+  end loop;
+end $$;
+
+-- Picks the Jobs of one group within its limits, and decides when it has its next turn.
+create or replace function mesh.take_turn(
+  inout q mesh.queue_claim, r mesh.claim_request, of_group text, wanted int, must_move boolean)
+language plpgsql as $$
+declare
+  max_merged constant int := 10000;
+  picked_before int := cardinality(q.picked);
+  taken int;
+  addresses tid[];
+  allowed record;
+  upcoming record;
+  next_turn_at bigint;
+begin
+  -- First, so that a row which commits after the group was read survives and wakes it again.
+  addresses := array(select ctid from mesh.turns
+    where work = q.name and group_key = of_group order by seq limit max_merged);
+
+  allowed := mesh.group_room(q, r, of_group);
+  if coalesce(allowed.room > 0, true) then
+    q := mesh.pick_jobs(q, r, of_group, wanted, allowed.room);
+  end if;
+  taken := cardinality(q.picked) - picked_before;
+
+  if allowed.room <= 0 or allowed.slots = taken then
+    next_turn_at := allowed.blocked_until;
+  elsif taken = wanted then
+    next_turn_at := 0;
+  else
+    upcoming := mesh.next_start(q, r, of_group, q.members);
+    if taken = 0 and upcoming.free_at <= r.now then
+      -- Its first Jobs are locked or for other workers, so the group keeps its place.
+      if of_group <> '' and not upcoming.waiting_works && q.works then
+        q.is_open := mesh.leave_turn(addresses, upcoming.waiting_works) or q.is_open;
+        return;
+      elsif not must_move then
+        return;
+      end if;
+    end if;
+    next_turn_at := case when upcoming.free_at <= r.now then 0
+      when of_group <> '' then least(upcoming.free_at,
+        case when q.may_reserve and taken > 0 then r.reserve_until end) end;
+  end if;
+
+  delete from mesh.turns where ctid = any(addresses);
+  if next_turn_at is not null then
+    insert into mesh.turns (work, group_key, ready_at) values (q.name, of_group, next_turn_at);
+  end if;
+  q.is_open := q.is_open or next_turn_at is distinct from 0 or cardinality(addresses) > 1;
+end $$;
+
+-- Keeps the first of the turns, for the workers with one of these handlers. The others skip it from
+-- now on. Returns whether anything has changed.
+create or replace function mesh.leave_turn(addresses tid[], handlers text[])
+returns boolean language plpgsql as $$
+begin
+  delete from mesh.turns where ctid = any(addresses[2:]);
+  -- The defaults make release 2726143 read the group from its start.
+  update mesh.turns
+  set only_for = handlers, ready_at = 0, xid = default,
+    first_rank = default, first_due_at = default, first_seq = default, first_leased = default
+  where ctid = addresses[1] and (cardinality(addresses) > 1 or only_for is distinct from handlers);
+  return found;
+end $$;
+
+-- Upkeep for the next max_groups groups with due Jobs, which it returns. One that could start a Job
+-- but has no turn gets one, as after a restore without triggers.
+create or replace function mesh.repair_turns(
+  after_work text, after_group text, max_groups int, at bigint)
+returns table (handler text, next_group text) language plpgsql :pinned_plans as $$
+declare
+  r mesh.claim_request;
+  q mesh.queue_claim;
+  upcoming record;
+begin
+  r.now := at;
+  r.expired_by := at;
+  handler := after_work;
+  next_group := after_group;
+  for i in 1..max_groups loop
+    select work, group_key into handler, next_group from mesh.jobs
+    where (work, group_key) > (handler, next_group)
+      and lane = 'sorted' and due_at is not null and worker is null
+    order by work, group_key limit 1;
+    exit when not found;
+    return next;
+    continue when next_group = '';
+    if q.works is distinct from array[handler] then
+      q := null;
+      q.name := (select queue from mesh.handlers where work = handler);
+      q.is_shared := q.name is not null;
+      q.name := coalesce(q.name, handler);
+      q.works := array[handler];
+      q.is_open := true;
+      q := (mesh.inspect_queues(array[q], r))[1];
+    end if;
+    continue when (select true from mesh.turns
+      where work = q.name and group_key = next_group and ready_at + 0 <= at
+        and coalesce(only_for && q.works, true)
+      order by seq limit 1);
+    continue when (mesh.group_room(q, r, next_group)).room <= 0;
+    upcoming := mesh.next_start(q, r, next_group, q.works);
+    if upcoming.free_at <= at and upcoming.waiting_works && q.works then
+      insert into mesh.turns (work, group_key) values (q.name, next_group);
+    end if;
+  end loop;
+  perform mesh.delete_unused_turns();
+end $$;
+
+-- Deletes the turns of queues without due Jobs, because no worker may ever claim from them.
+create or replace function mesh.delete_unused_turns() returns void language plpgsql as $$
+declare
+  max_rows constant int := 5000;
+  queue_name text := '';
+begin
+  loop
+    select work into queue_name from mesh.turns where work > queue_name order by work limit 1;
+    exit when not found;
+    delete from mesh.turns
+    where ctid = any(array(select ctid from mesh.turns
+        where work = queue_name and ready_at = 0 and group_key <> ''
+        order by seq limit max_rows for update skip locked))
+      and not exists (select
+        from (select queue_name union all select work from mesh.handlers where queue = queue_name)
+          member (name),
+        lateral (select from mesh.jobs
+          where work = member.name and lane = 'sorted' and due_at is not null and worker is null
+          order by group_key desc, priority limit 1) waiting);
+  end loop;
+end $$;

@@ -1,0 +1,79 @@
+-- The two values that every step of a claim gets. Times are milliseconds since 1970.
+
+create type mesh.claim_request as (
+  worker text,
+  now bigint,
+  -- The most Jobs to lease, the most to reserve, and the most bytes of input to reserve.
+  slots int,
+  ahead int,
+  ahead_bytes bigint,
+  lease_until bigint,
+  reserve_until bigint,
+  -- A reservation that ends by this time has expired.
+  expired_by bigint,
+  lock_prefix text,
+  -- For tests: no time passes between a claim and its starts, and the clock may be their own.
+  starts_at_once boolean,
+  is_clock_real boolean);
+
+create type mesh.queue_claim as (
+  -- What the worker sends: see QueueRequest in stores/exchange.ts, and stores/fairness.ts.
+  name text,
+  is_shared boolean,
+  -- The handlers of the queue that this worker has.
+  works text[],
+  running int,
+  may_lease boolean,
+  may_reserve boolean,
+  successors int,
+  -- Its attempts that count against its share of a global limit, or null to ignore the share.
+  share_used int,
+  -- Handlers for which no room is left, because their workers did not use it.
+  overtaken text[],
+
+  -- What inspect_queues finds. The members are all handlers of the queue.
+  members text[],
+  limits jsonb,
+  prefetch text,
+  has_debounce boolean,
+  has_ungrouped boolean,
+  has_turns boolean,
+  -- When the next delayed Job or timed turn is due.
+  timer_at bigint,
+
+  -- What count_room finds: how many Jobs may start anywhere, and in this worker. Null is no limit.
+  room int,
+  worker_room int,
+  -- The handlers that only other live workers have, and the slots of those workers.
+  other_works text[],
+  other_slots int,
+
+  -- The progress of the claim. An open queue is read again in the next round.
+  is_open boolean,
+  has_lock boolean,
+  bytes_left bigint,
+  picked tid[],
+
+  -- The report: see QueueReport.
+  state text,
+  next_at bigint,
+  -- By handler, the seq of the first Job for which room was left. The key '' is for the share.
+  left_for jsonb);
+
+-- A row of the function exchange: either a Job, or only a report.
+create type mesh.exchange_row as (
+  namespace text,
+  id text,
+  version int,
+  work text,
+  spec text,
+  run text,
+  history text,
+  schedule_uid text,
+  created_at bigint,
+  wake_at bigint,
+  due_at bigint,
+  reserved_until bigint,
+  was_abandoned boolean,
+  group_key text,
+  report text);

@@ -1,0 +1,128 @@
+-- The triggers that give a group a turn whenever it may have become able to start a Job: see
+-- turns.sql. A turn too many costs one visit. They also serve the claim of release 2726143.
+
+-- A Job was enqueued. A delayed one gets its turn when a claim moves it to the sorted lane.
+create or replace function mesh.wake_new_groups() returns trigger language plpgsql as $$
+declare
+  -- An insert that draws one of the first numbers checks whether the sequence has restarted.
+  first_seqs constant int := 32;
+  lowest bigint;
+begin
+  :check_trigger_schema;
+  select min(seq) into lowest from new_jobs where group_key <> '' or seq <= first_seqs;
+  if lowest <= first_seqs then
+    :renumber_after_restart;
+  end if;
+  if lowest is not null then
+    insert into mesh.turns (work, group_key)
+    select coalesce((select queue from mesh.handlers where work = j.work), j.work), group_key
+    from new_jobs j
+    where group_key <> '' and lane = 'sorted' and due_at is not null and worker is null
+    group by j.work, group_key
+    order by min(seq);
+  end if;
+  return null;
+end $$;
+
+create trigger wake_on_insert after insert on mesh.jobs
+referencing new table as new_jobs
+for each statement execute function mesh.wake_new_groups();
+
+-- An attempt ended, or a Job began or stopped waiting. Claims and heartbeats wake nothing.
+create or replace function mesh.wake_changed_groups() returns trigger language plpgsql as $$
+declare
+  changed record;
+begin
+  :check_trigger_schema;
+  select bool_or(group_key <> '') as has_groups, bool_or(debounce_key is not null) as has_keys
+  into changed from new_jobs where lease_expires_at is null and reserved_until is null;
+  if changed.has_groups then
+    insert into mesh.turns (work, group_key)
+    select coalesce((select queue from mesh.handlers where work = j.work), j.work), group_key
+    from new_jobs j
+    where group_key <> '' and lease_expires_at is null and reserved_until is null
+    group by j.work, group_key
+    order by min(seq);
+  end if;
+  -- A debounced Job can also leave its group, where it may have held others back.
+  if changed.has_keys then
+    perform mesh.wake_behind(work, group_key, debounce_key) from old_jobs
+    where debounce_key is not null;
+  end if;
+  return null;
+end $$;
+
+create trigger wake_on_update after update on mesh.jobs
+referencing old table as old_jobs new table as new_jobs
+for each statement when (coalesce(current_setting('mesh.claim_step', true), '') = '')
+execute function mesh.wake_changed_groups();
+
+-- An unfinished Job was deleted, or the pause of a group was changed or lifted.
+create or replace function mesh.wake_group() returns trigger language plpgsql as $$
+begin
+  :check_trigger_schema;
+  if tg_table_name = 'jobs' then
+    perform mesh.wake_behind(old.work, old.group_key, old.debounce_key);
+  else
+    perform mesh.wake_behind(old.work, old.group_key, job_key => null);
+  end if;
+  return null;
+end $$;
+
+create trigger wake_on_delete after delete on mesh.jobs
+for each row when ((old.group_key <> '' or old.debounce_key is not null)
+  and coalesce(old.due_at, old.lease_expires_at) is not null)
+execute function mesh.wake_group();
+
+create trigger wake_on_resume after update or delete on mesh.work_pauses
+for each row when (old.group_key <> '') execute function mesh.wake_group();
+
+-- Wakes a group, and the groups of the Jobs with a debounce key.
+create or replace function mesh.wake_behind(of_work text, of_group text, job_key text)
+returns void language plpgsql :pinned_plans as $$
+declare
+  handler text collate "default" := of_work;
+  groups text[] := array[of_group];
+begin
+  -- Under serializable isolation this read could fail a transaction of the application, so it is
+  -- left to repair_turns.
+  if job_key is not null and current_setting('transaction_isolation') <> 'serializable' then
+    groups := groups || array(select group_key from mesh.jobs
+      where work = handler and debounce_key = job_key and group_key <> of_group
+        and coalesce(due_at, lease_expires_at) is not null);
+  end if;
+  insert into mesh.turns (work, group_key)
+  select coalesce((select queue from mesh.handlers where work = handler), handler), woken
+  from unnest(groups) woken where woken <> '';
+end $$;
+
+-- A queue has new limits, or a handler has moved to another queue: wakes all their groups.
+-- Release 2726143 looks for a function of this name, and would otherwise reinstall its triggers.
+create or replace function mesh.wake_moved_groups() returns trigger
+language plpgsql :pinned_plans as $$
+begin
+  :check_trigger_schema;
+  if (old.limits, old.override, old.queue) is distinct from (new.limits, new.override, new.queue)
+  then
+    -- One seek for each group, however many Jobs it has.
+    with recursive groups (work, queue, group_key) as (
+      select work, coalesce(queue, work), '' collate "C" from mesh.handlers
+      where work = new.work or queue = new.work
+        or queue = old.queue and old.queue is distinct from new.queue
+      union all
+      select work, queue, (select j.group_key from mesh.jobs j
+        where j.work = groups.work and j.group_key > groups.group_key
+          and lane = 'sorted' and due_at is not null and worker is null
+        order by j.group_key limit 1)
+      from groups where group_key is not null)
+    insert into mesh.turns (work, group_key)
+    select queue, group_key from groups where group_key <> ''
+    union all
+    -- Release 2726143 must count the leases of the new handler in the groups that it knows.
+    select work, group_key from mesh.turns where work = coalesce(new.queue, new.work) and is_bookmark;
+  end if;
+  return null;
+end $$;
+
+create trigger wake_on_new_limits after insert or update on mesh.handlers
+for each row execute function mesh.wake_moved_groups();
