@@ -2,7 +2,7 @@
 -- @mesh/concurrency. No counter exists that could leak a slot: each claim counts the leases and
 -- recent starts again, under the lock of the queue.
 --
--- A new limit is one more term in count_room or group_room, and a decision in prefetch_of.
+-- A new limit is one more term in count_room or count_group_room, and a decision in prefetch_of.
 
 -- Sets room and worker_room. If there is none, it also sets the state that says why.
 create or replace function mesh.count_room(inout q mesh.queue_claim, r mesh.claim_request)
@@ -12,8 +12,11 @@ declare
   per_process int := q.limits #> '{concurrency,perProcess}';
   global_room int;
   share_room int;
-  rate record := mesh.rate_room(q, r, '');
+  rate mesh.group_turn;
 begin
+  if q.limits -> 'rateLimit' is not null then
+    rate := mesh.rate_room(q, r, '');
+  end if;
   if global is not null then
     global_room := global - (select count(*) from unnest(q.members) member, lateral (
       select from mesh.jobs where work = member and lease_expires_at is not null
@@ -53,51 +56,53 @@ begin
   end if;
 end $$;
 
--- How many Jobs of a group may start, or null for any number. Slots is the same for its concurrency
--- alone. A blocked group without a time waits for a trigger.
-create or replace function mesh.group_room(
-  q mesh.queue_claim, r mesh.claim_request, of_group text,
-  out room int, out slots int, out blocked_until bigint)
-language plpgsql as $$
+-- The same for each of these groups. It reads their turns in the same snapshot, and only those rows
+-- are deleted later. So a row that commits meanwhile survives, and wakes its group again.
+create or replace function mesh.count_group_room(
+  q mesh.queue_claim, r mesh.claim_request, groups text[], parts int[])
+returns mesh.group_turn[] language plpgsql stable as $$
 declare
-  per_group int := case when q.limits @> '{"ordered": true}' then 1
-    else (q.limits #> '{concurrency,perGroup}')::int end;
-  rate record;
+  max_merged constant int := 10000;
 begin
-  if of_group = '' then
-    return;
-  end if;
-  select max((select until_at from mesh.work_pauses
-      where work = member and group_key = of_group and until_at > r.now)),
-    per_group - sum((select count(*) from (select from mesh.jobs
-      where work = member and group_key = of_group and group_key <> ''
-        and lease_expires_at is not null
-      order by seq + 0 limit coalesce(per_group, 0)) leases))
-  into blocked_until, slots
-  from unnest(q.members) member;
-  rate := mesh.rate_room(q, r, of_group);
-  room := case when blocked_until is null then least(slots, rate.room) else 0 end;
-  blocked_until := greatest(blocked_until, rate.blocked_until);
+  return array(select turn::mesh.group_turn from (
+    select name as group_key, part as wanted,
+      case when paused_until is null then least(slots, (rate).room) else 0 end as room,
+      slots,
+      greatest(paused_until, (rate).blocked_until) as blocked_until,
+      array(select ctid from mesh.turns
+        where work = q.name and group_key = name order by seq limit max_merged) as addresses
+    from unnest(groups, parts) as g (name, part), lateral (
+      select
+        max((select until_at from mesh.work_pauses
+          where work = member and group_key = name and until_at > r.now)) as paused_until,
+        q.per_group - sum((select count(*)::int from (select from mesh.jobs
+          where work = member and group_key = name and group_key <> ''
+            and lease_expires_at is not null
+          order by seq + 0 limit coalesce(q.per_group, 0)) leases)) as slots,
+        case when name <> '' and q.limits -> 'rateLimit' is not null
+          then mesh.rate_room(q, r, name) end as rate
+      from unnest(q.members) member
+      where name <> '') usage) turn);
 end $$;
 
 -- What the rate limit leaves to a group, or with '' to the whole queue. Null if it does not apply.
 create or replace function mesh.rate_room(
-  q mesh.queue_claim, r mesh.claim_request, of_group text, out room int, out blocked_until bigint)
-language plpgsql as $$
+  q mesh.queue_claim, r mesh.claim_request, of_group text, out allowed mesh.group_turn)
+language plpgsql stable as $$
 declare
   clock_skew_ms constant int := 1000;
   rate jsonb := q.limits -> 'rateLimit';
 begin
   if (rate @> '{"perGroup": true}') = (of_group <> '') then
     select (rate -> 'starts')::int - coalesce(sum(count), 0), min(expires_at)
-    into room, blocked_until
+    into allowed.room, allowed.blocked_until
     from mesh.rate_starts
     -- The row comparison keeps the planner on the primary key.
     where work = q.name and group_key = of_group and (group_key, expires_at) > (of_group, r.now)
       -- Starts that expire later were counted by a clock that was ahead.
       and expires_at <= r.now + mesh.elapsed_ms() + clock_skew_ms
         + 2 * (rate -> 'perSeconds')::float8 * 1000;
-    blocked_until := case when room <= 0 then blocked_until end;
+    allowed.blocked_until := case when allowed.room <= 0 then allowed.blocked_until end;
   end if;
 end $$;
 

@@ -9,6 +9,8 @@
 create or replace function mesh.pick_queue(
   inout q mesh.queue_claim, r mesh.claim_request, quota int)
 language plpgsql as $$
+declare
+  ungrouped mesh.group_turn;
 begin
   if q.timer_at <= r.now then
     q := mesh.promote_due(q, r);
@@ -16,7 +18,9 @@ begin
   if q.has_turns or q.other_slots > 0 then
     q := mesh.pick_in_turns(q, r, quota);
   else
-    q := mesh.pick_jobs(q, r, '', wanted => quota, group_room => null);
+    ungrouped.group_key := '';
+    ungrouped.wanted := quota;
+    q := mesh.pick_jobs(q, r, array[ungrouped]);
   end if;
   q.is_open := q.is_open or q.picked <> '{}';
 end $$;
@@ -68,69 +72,76 @@ begin
     where work = q.name and ready_at = 0 and group_key <> '' order by seq limit 1) is true;
 end $$;
 
--- Adds the first Jobs of a group to picked. A Job that only another worker can run uses up room
+-- Adds the first Jobs of each group to picked. A Job that only another worker can run uses up room
 -- too, so that a limit does not let one handler overtake another.
 create or replace function mesh.pick_jobs(
-  inout q mesh.queue_claim, r mesh.claim_request, of_group text, wanted int, group_room int)
+  inout q mesh.queue_claim, r mesh.claim_request, turns mesh.group_turn[])
 language plpgsql as $$
 declare
-  room int := least(q.room, group_room);
-  own tid[] := '{}';
-  left_count int := 0;
+  picked tid[] := q.picked;
+  taken int[] := array_fill(0, array[cardinality(turns)]);
+  used int[] := taken;
+  has_left_head boolean[] := array_fill(false, array[cardinality(turns)]);
   job record;
 begin
-  for job in select * from mesh.lock_first_jobs(q, r, of_group, own_count => least(wanted, room),
-    other_count => case when room > 0 and q.other_slots > 0 then least(room, q.other_slots)
-      else 0 end)
+  for job in select * from mesh.lock_first_jobs(q, r, turns) with ordinality
+    order by turn, ordinality
   loop
+    exit when q.room = 0 or q.bytes_left <= 0;
+    continue when taken[job.turn] = job.wanted or used[job.turn] = job.room;
     if job.handler = any(q.works) then
-      own := own || job.address;
+      picked := array_append(picked, job.address);
+      taken[job.turn] := taken[job.turn] + 1;
       q.bytes_left := q.bytes_left - job.bytes;
     else
-      left_count := left_count + 1;
+      continue when q.other_slots = 0 or least(q.room, job.room) is null;
+      q.other_slots := q.other_slots - 1;
       q.left_for := jsonb_build_object(job.handler, job.job_seq) || q.left_for;
+      has_left_head[job.turn] := has_left_head[job.turn] or used[job.turn] = 0;
     end if;
-    exit when cardinality(own) = wanted or cardinality(own) + left_count = room
-      or q.bytes_left <= 0;
+    used[job.turn] := used[job.turn] + 1;
+    q.room := q.room - 1;
   end loop;
-  q.picked := q.picked || own;
-  q.room := q.room - cardinality(own) - left_count;
-  q.other_slots := q.other_slots - left_count;
+  q.picked := picked;
+  q.taken := taken;
+  q.has_left_head := has_left_head;
 end $$;
 
--- Locks the first startable Jobs that each handler has in a group, and returns them in start order.
--- It skips the rows that other transactions have locked. An ordered group offers only its head.
+-- Locks the first startable Jobs that each handler has in each group, and returns them in start
+-- order. It skips the rows that other transactions have locked.
 create or replace function mesh.lock_first_jobs(
-  q mesh.queue_claim, r mesh.claim_request, of_group text, own_count int, other_count int)
-returns table (address tid, handler text, job_seq bigint, bytes int) language plpgsql as $$
-declare
-  handlers text[] := q.works || case when other_count > 0 then q.other_works end;
-  head record;
+  q mesh.queue_claim, r mesh.claim_request, turns mesh.group_turn[])
+returns table (turn int, wanted int, room int, address tid, handler text, job_seq bigint, bytes int)
+language plpgsql as $$
 begin
-  if of_group <> '' and q.limits @> '{"ordered": true}' then
-    head := mesh.ordered_head(q, r, of_group);
-    if head.is_startable and head.handler = any(handlers) then
-      return query select ctid, work, seq, octet_length(spec) from mesh.jobs
-        where ctid = head.address for update skip locked;
-    end if;
-    return;
+  -- An ordered group offers only its head.
+  if q.is_ordered then
+    return query select t.ordinality::int, t.wanted, t.room, job.*
+      from unnest(turns) with ordinality t, mesh.ordered_head(q, r, t.group_key) head, lateral (
+        select ctid, work, seq, octet_length(spec) from mesh.jobs
+        where ctid = head.address and head.is_startable
+          and head.handler = any(q.works || q.other_works)
+        for update skip locked) job
+      where t.group_key <> '' and t.room > 0;
   end if;
-  return query select job.ctid, name, job.seq, job.size
-    from unnest(handlers) name,
-      lateral (select case when name = any(q.works) then own_count else other_count end as n) wanted,
+  return query select t.ordinality::int, t.wanted, t.room, job.ctid, name, job.seq, job.size
+    from unnest(turns) with ordinality t, unnest(q.works || q.other_works) name,
+      lateral (select least(t.room, q.room,
+        case when name = any(q.works) then t.wanted else q.other_slots end) as count) most,
       lateral (
         select * from (select ctid, priority, due_at, seq, octet_length(spec) as size from mesh.jobs
-          where work = name and lane = 'fifo' and of_group = '' and due_at <= r.now
+          where work = name and lane = 'fifo' and t.group_key = '' and due_at <= r.now
             and worker is null and coalesce(reserved_until <= r.expired_by, true)
-          order by due_at, seq limit wanted.n for update skip locked) fifo
+          order by due_at, seq limit most.count for update skip locked) fifo
         union all
         select * from (select ctid, priority, due_at, seq, octet_length(spec) from mesh.jobs
-          where work = name and lane = 'sorted' and group_key = of_group and due_at <= r.now
+          where work = name and lane = 'sorted' and group_key = t.group_key and due_at <= r.now
             and worker is null and coalesce(reserved_until <= r.expired_by, true)
             and (debounce_key is null
               or q.has_debounce and mesh.is_first_of_key(work, debounce_key, seq))
-          order by priority desc, due_at, seq limit wanted.n for update skip locked) sorted) job
-    order by job.priority desc, job.due_at, job.seq;
+          order by priority desc, due_at, seq limit most.count for update skip locked) sorted) job
+    where coalesce(t.room > 0, true) and (t.group_key = '' or not q.is_ordered)
+    order by t.ordinality, job.priority desc, job.due_at, job.seq;
 end $$;
 
 -- When a Job of these handlers in the group is next due and unreserved, and which of them have a
@@ -142,7 +153,7 @@ language plpgsql as $$
 declare
   head record;
 begin
-  if of_group <> '' and q.limits @> '{"ordered": true}' then
+  if of_group <> '' and q.is_ordered then
     head := mesh.ordered_head(q, r, of_group);
     free_at := head.free_at;
     waiting_works := array[head.handler];

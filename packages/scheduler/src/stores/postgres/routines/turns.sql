@@ -13,8 +13,12 @@ declare
   page_size int := quota + 200;
   groups text[];
   is_page_full boolean;
-  part int;
-  next_group text;
+  part int := 1;
+  remainder int := 0;
+  parts int[];
+  visited int := 0;
+  batch_end int;
+  turns mesh.group_turn[];
 begin
   -- No trigger gives a turn to the Jobs without a group.
   if q.has_ungrouped and (mesh.next_start(q, r, '', q.works || q.other_works)).free_at <= r.now then
@@ -23,9 +27,9 @@ begin
       where work = q.name and group_key = '' order by seq limit 1) is null;
   end if;
 
-  select coalesce(array_agg(group_key order by seq), '{}'), sum(turns) >= page_size
+  select coalesce(array_agg(group_key order by seq), '{}'), sum(row_count) >= page_size
   into groups, is_page_full
-  from (select group_key, min(seq) as seq, count(*) as turns
+  from (select group_key, min(seq) as seq, count(*) as row_count
     from ((select group_key, seq from mesh.turns
         where work = q.name and ready_at = 0 and coalesce(only_for && q.works, true)
         order by seq limit page_size)
@@ -37,67 +41,79 @@ begin
         order by seq limit least(q.room, q.other_slots))) page
     group by group_key) merged;
   -- A group gets a second Job only if no group beyond this page waits for its first.
-  part := case when is_page_full then 1 else greatest(1, quota / nullif(cardinality(groups), 0)) end;
+  if not is_page_full and quota > cardinality(groups) then
+    part := quota / cardinality(groups);
+    -- The first groups get one more, and so go to the back last.
+    remainder := quota % cardinality(groups);
+    groups := groups[remainder + 1:] || groups[1:remainder];
+  end if;
+  parts := array_fill(part, array[cardinality(groups) - remainder])
+    || array_fill(part + 1, array[remainder]);
 
-  foreach next_group in array groups loop
-    q := mesh.take_turn(q, r, next_group, wanted => part, must_move => is_page_full);
-    exit when cardinality(q.picked) >= quota or q.room <= 0 or q.bytes_left <= 0;
+  -- Each batch has as many groups as Jobs are missing.
+  while visited < cardinality(groups) loop
+    batch_end := visited + quota - cardinality(q.picked);
+    exit when batch_end = visited or q.room = 0 or q.bytes_left <= 0;
+    turns := mesh.count_group_room(
+      q, r, groups[visited + 1 : batch_end], parts[visited + 1 : batch_end]);
+    q := mesh.pick_jobs(q, r, turns);
+    q := mesh.end_turns(q, r, turns, is_page_full);
+    visited := batch_end;
   end loop;
 end $$;
 
--- Picks the Jobs of one group within its limits, and decides when it has its next turn.
-create or replace function mesh.take_turn(
-  inout q mesh.queue_claim, r mesh.claim_request, of_group text, wanted int, must_move boolean)
+-- Decides when each group has its next turn: at the back of the ready ones, at a time, or only when
+-- a trigger wakes it.
+create or replace function mesh.end_turns(
+  inout q mesh.queue_claim, r mesh.claim_request, turns mesh.group_turn[], is_page_full boolean)
 language plpgsql as $$
 declare
-  max_merged constant int := 10000;
-  picked_before int := cardinality(q.picked);
+  turn mesh.group_turn;
   taken int;
-  addresses tid[];
-  allowed record;
   upcoming record;
   next_turn_at bigint;
+  next_turns bigint[] := array_fill(null::bigint, array[cardinality(turns)]);
+  ended tid[];
 begin
-  -- First, so that a row which commits after the group was read survives and wakes it again.
-  addresses := array(select ctid from mesh.turns
-    where work = q.name and group_key = of_group order by seq limit max_merged);
-
-  allowed := mesh.group_room(q, r, of_group);
-  if coalesce(allowed.room > 0, true) then
-    q := mesh.pick_jobs(q, r, of_group, wanted, allowed.room);
-  end if;
-  taken := cardinality(q.picked) - picked_before;
-
-  if allowed.room <= 0 or allowed.slots = taken then
-    next_turn_at := allowed.blocked_until;
-  elsif taken = wanted then
-    next_turn_at := 0;
-  else
-    upcoming := mesh.next_start(q, r, of_group, q.members);
-    if taken = 0 and upcoming.free_at <= r.now then
-      -- Its first Jobs are locked or for other workers, so the group keeps its place.
-      if of_group <> '' and not upcoming.waiting_works && q.works then
-        q.is_open := mesh.leave_turn(addresses, upcoming.waiting_works) or q.is_open;
-        return;
-      elsif not must_move then
-        return;
+  for i in 1..cardinality(turns) loop
+    turn := turns[i];
+    taken := q.taken[i];
+    if turn.room <= 0 or turn.slots = taken then
+      next_turn_at := turn.blocked_until;
+    elsif taken > 0 and q.has_left_head[i] then
+      perform mesh.keep_turn(turn.addresses, handlers => null);
+      continue;
+    elsif taken = turn.wanted then
+      next_turn_at := 0;
+    else
+      upcoming := mesh.next_start(q, r, turn.group_key, q.members);
+      -- A group that could have started a Job keeps its place, unless such groups fill the page.
+      if taken = 0 and upcoming.free_at <= r.now then
+        if turn.group_key <> '' and not upcoming.waiting_works && q.works then
+          q.is_open := mesh.keep_turn(turn.addresses, upcoming.waiting_works) or q.is_open;
+          continue;
+        end if;
+        continue when not is_page_full or q.has_left_head[i] or q.room = 0 or q.bytes_left <= 0;
       end if;
+      -- No trigger fires when a reservation expires.
+      next_turn_at := case when upcoming.free_at <= r.now then 0
+        when turn.group_key <> '' then least(upcoming.free_at,
+          case when q.may_reserve and taken > 0 then r.reserve_until end) end;
     end if;
-    next_turn_at := case when upcoming.free_at <= r.now then 0
-      when of_group <> '' then least(upcoming.free_at,
-        case when q.may_reserve and taken > 0 then r.reserve_until end) end;
-  end if;
+    ended := ended || turn.addresses;
+    next_turns[i] := next_turn_at;
+    q.is_open := q.is_open or next_turn_at is distinct from 0 or cardinality(turn.addresses) > 1;
+  end loop;
 
-  delete from mesh.turns where ctid = any(addresses);
-  if next_turn_at is not null then
-    insert into mesh.turns (work, group_key, ready_at) values (q.name, of_group, next_turn_at);
-  end if;
-  q.is_open := q.is_open or next_turn_at is distinct from 0 or cardinality(addresses) > 1;
+  with deleted as (delete from mesh.turns where ctid = any(ended))
+  insert into mesh.turns (work, group_key, ready_at)
+  select q.name, t.group_key, next_turns[t.ordinality] from unnest(turns) with ordinality t
+  where next_turns[t.ordinality] is not null;
 end $$;
 
--- Keeps the first of the turns, for the workers with one of these handlers. The others skip it from
--- now on. Returns whether anything has changed.
-create or replace function mesh.leave_turn(addresses tid[], handlers text[])
+-- Keeps a group in the place of its first turn. With handlers, workers that have none of them skip
+-- it from now on. Returns whether anything has changed.
+create or replace function mesh.keep_turn(addresses tid[], handlers text[])
 returns boolean language plpgsql as $$
 begin
   delete from mesh.turns where ctid = any(addresses[2:]);
@@ -105,7 +121,7 @@ begin
   update mesh.turns
   set only_for = handlers, ready_at = 0, xid = default,
     first_rank = default, first_due_at = default, first_seq = default, first_leased = default
-  where ctid = addresses[1] and (cardinality(addresses) > 1 or only_for is distinct from handlers);
+  where ctid = addresses[1] and (cardinality(addresses) = 1 and only_for = handlers) is not true;
   return found;
 end $$;
 
@@ -144,7 +160,7 @@ begin
       where work = q.name and group_key = next_group and ready_at + 0 <= at
         and coalesce(only_for && q.works, true)
       order by seq limit 1);
-    continue when (mesh.group_room(q, r, next_group)).room <= 0;
+    continue when (mesh.count_group_room(q, r, array[next_group], array[1]))[1].room <= 0;
     upcoming := mesh.next_start(q, r, next_group, q.works);
     if upcoming.free_at <= at and upcoming.waiting_works && q.works then
       insert into mesh.turns (work, group_key) values (q.name, next_group);
@@ -153,9 +169,10 @@ begin
   perform mesh.delete_unused_turns();
 end $$;
 
--- Deletes the turns of queues without due Jobs, because no worker may ever claim from them.
+-- Bounds the turns of queues without due Jobs, because no worker may ever claim from them.
 create or replace function mesh.delete_unused_turns() returns void language plpgsql as $$
 declare
+  kept_rows constant int := 1000;
   max_rows constant int := 5000;
   queue_name text := '';
 begin
@@ -163,9 +180,10 @@ begin
     select work into queue_name from mesh.turns where work > queue_name order by work limit 1;
     exit when not found;
     delete from mesh.turns
-    where ctid = any(array(select ctid from mesh.turns
-        where work = queue_name and ready_at = 0 and group_key <> ''
-        order by seq limit max_rows for update skip locked))
+    where ctid = any(array(select ctid from mesh.turns where ctid = any(array(
+          select ctid from mesh.turns where work = queue_name and ready_at = 0
+          order by seq offset kept_rows limit max_rows))
+        for update skip locked))
       and not exists (select
         from (select queue_name union all select work from mesh.handlers where queue = queue_name)
           member (name),

@@ -1,4 +1,4 @@
--- The two values that every step of a claim gets. Times are milliseconds since 1970.
+-- The values that the steps of a claim pass to each other. Times are milliseconds since 1970.
 
 create type mesh.claim_request as (
   worker text,
@@ -34,6 +34,8 @@ create type mesh.queue_claim as (
   -- What inspect_queues finds. The members are all handlers of the queue.
   members text[],
   limits jsonb,
+  is_ordered boolean,
+  per_group int,
   prefetch text,
   has_debounce boolean,
   has_ungrouped boolean,
@@ -53,12 +55,28 @@ create type mesh.queue_claim as (
   has_lock boolean,
   bytes_left bigint,
   picked tid[],
+  -- For each group of the last pick: its picked Jobs, and whether its first was left to others.
+  taken int[],
+  has_left_head boolean[],
 
   -- The report: see QueueReport.
   state text,
   next_at bigint,
   -- By handler, the seq of the first Job for which room was left. The key '' is for the share.
   left_for jsonb);
+
+-- A group whose turn it is.
+create type mesh.group_turn as (
+  group_key text,
+  -- Its part of the quota.
+  wanted int,
+  -- How many of its Jobs may start, and how many by its concurrency alone. Null is no limit.
+  room int,
+  slots int,
+  -- The end of its pause or rate limit.
+  blocked_until bigint,
+  -- Its rows in the table turns.
+  addresses tid[]);
 
 -- A row of the function exchange: either a Job, or only a report.
 create type mesh.exchange_row as (

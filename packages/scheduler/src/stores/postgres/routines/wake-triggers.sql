@@ -1,8 +1,9 @@
 -- The triggers that give a group a turn whenever it may have become able to start a Job: see
 -- turns.sql. A turn too many costs one visit. They also serve the claim of release 2726143.
+-- Their names differ from those of that release, which installs its own in a schema new to it.
 
 -- A Job was enqueued. A delayed one gets its turn when a claim moves it to the sorted lane.
-create or replace function mesh.wake_new_groups() returns trigger language plpgsql as $$
+create or replace function mesh.wake_for_insert() returns trigger language plpgsql as $$
 declare
   -- An insert that draws one of the first numbers checks whether the sequence has restarted.
   first_seqs constant int := 32;
@@ -24,12 +25,12 @@ begin
   return null;
 end $$;
 
-create trigger wake_on_insert after insert on mesh.jobs
+create trigger wake_after_insert after insert on mesh.jobs
 referencing new table as new_jobs
-for each statement execute function mesh.wake_new_groups();
+for each statement execute function mesh.wake_for_insert();
 
 -- An attempt ended, or a Job began or stopped waiting. Claims and heartbeats wake nothing.
-create or replace function mesh.wake_changed_groups() returns trigger language plpgsql as $$
+create or replace function mesh.wake_for_update() returns trigger language plpgsql as $$
 declare
   changed record;
 begin
@@ -52,13 +53,13 @@ begin
   return null;
 end $$;
 
-create trigger wake_on_update after update on mesh.jobs
+create trigger wake_after_update after update on mesh.jobs
 referencing old table as old_jobs new table as new_jobs
 for each statement when (coalesce(current_setting('mesh.claim_step', true), '') = '')
-execute function mesh.wake_changed_groups();
+execute function mesh.wake_for_update();
 
 -- An unfinished Job was deleted, or the pause of a group was changed or lifted.
-create or replace function mesh.wake_group() returns trigger language plpgsql as $$
+create or replace function mesh.wake_for_row() returns trigger language plpgsql as $$
 begin
   :check_trigger_schema;
   if tg_table_name = 'jobs' then
@@ -69,13 +70,13 @@ begin
   return null;
 end $$;
 
-create trigger wake_on_delete after delete on mesh.jobs
+create trigger wake_after_delete after delete on mesh.jobs
 for each row when ((old.group_key <> '' or old.debounce_key is not null)
   and coalesce(old.due_at, old.lease_expires_at) is not null)
-execute function mesh.wake_group();
+execute function mesh.wake_for_row();
 
-create trigger wake_on_resume after update or delete on mesh.work_pauses
-for each row when (old.group_key <> '') execute function mesh.wake_group();
+create trigger wake_after_resume after update or delete on mesh.work_pauses
+for each row when (old.group_key <> '') execute function mesh.wake_for_row();
 
 -- Wakes a group, and the groups of the Jobs with a debounce key.
 create or replace function mesh.wake_behind(of_work text, of_group text, job_key text)
@@ -97,8 +98,7 @@ begin
 end $$;
 
 -- A queue has new limits, or a handler has moved to another queue: wakes all their groups.
--- Release 2726143 looks for a function of this name, and would otherwise reinstall its triggers.
-create or replace function mesh.wake_moved_groups() returns trigger
+create or replace function mesh.wake_for_limits() returns trigger
 language plpgsql :pinned_plans as $$
 begin
   :check_trigger_schema;
@@ -124,5 +124,5 @@ begin
   return null;
 end $$;
 
-create trigger wake_on_new_limits after insert or update on mesh.handlers
-for each row execute function mesh.wake_moved_groups();
+create trigger wake_after_new_limits after insert or update on mesh.handlers
+for each row execute function mesh.wake_for_limits();
